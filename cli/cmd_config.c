@@ -155,8 +155,8 @@ static int run_reference(const struct cli_call *call) {
 
 // CHECK
 
-// Prints the options that the file, the environment and the flags set. The server has reported
-// what is wrong with them.
+// Prints the options that the file, the environment and the flags set. The server's dry run has
+// already reported any errors.
 static void settings_print(const struct rt_option_table *options,
                            const struct rt_config_source *source) {
     union config {

@@ -189,8 +189,8 @@ static rt_err context_save(struct place *place, const struct cli_call *call, con
     return err;
 }
 
-// Removes a context, and the choice of it: a chosen context that does not exist would make every
-// command fail.
+// Removes a context, and deselects it if it is the current one. A missing current context would
+// make every command fail.
 static rt_err context_remove(struct place *place, const struct cli_call *call, const char *name) {
     struct rt_buf path = {0}, current = {0};
     rt_err err = RT_OK;
@@ -203,7 +203,7 @@ static rt_err context_remove(struct place *place, const struct cli_call *call, c
     return err;
 }
 
-// Returns a variable that sends commands elsewhere than the context with this name, or NULL.
+// Returns the name of an environment variable that overrides the context `name`, or NULL.
 static const char *overruling_variable(const struct cli_call *call, struct rt_bytes name) {
     static const char *const addresses[] = {"GEMINGA_URL",
                                             "GEMINGA_url",

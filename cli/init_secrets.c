@@ -46,7 +46,7 @@ static rt_err file_read(struct secrets *self, const char *folder, const char *na
     return init_file_read(self->plan, init_path(self->plan, folder, name), text);
 }
 
-// Writes `text`, and leaves it empty. `kept` may be NULL.
+// Writes self->text to a file and clears it. `kept` gets a copy, unless it is NULL.
 static rt_err text_write(struct secrets *self, const char *folder, const char *name,
                          enum init_access access, struct rt_bytes *kept) {
     struct init_plan *plan = self->plan;
@@ -135,8 +135,8 @@ static rt_err authority_create(struct secrets *self) {
     return RT_OK;
 }
 
-// Only the first machine makes an authority, and only if it does not have the certificate of
-// another authority yet.
+// Creates the certificate authority if it is missing. Only the first machine may, and only if it
+// does not trust another authority yet.
 static rt_err authority_ensure(struct secrets *self) {
     struct init_plan *plan = self->plan;
     struct rt_bytes issuer, trusted;

@@ -40,7 +40,8 @@ rt_err init_file_read(struct init_plan *plan, const char *path, struct rt_bytes 
     return err;
 }
 
-// The draft is a new file, so that no other process has it open with a wider mode.
+// Creates the temporary file anew, so that no process still has it open from a time with wider
+// permissions.
 static rt_err draft_write(struct init_plan *plan, const char *draft, struct rt_bytes text) {
     struct rt_file *file;
     RT_IGNORE(rt_path_remove_now(plan->machine, draft));  // an interrupted run may have left it

@@ -10,8 +10,8 @@ enum { SIZE_SIZE = sizeof(uint32_t), NUM_MESSAGES_FIELD = 11 };
 enum { ENTRY_HEAD_SIZE = 10 };  // magic, checksum, and the size of the metadata
 enum { USUAL_METADATA_MAX = 1024 };
 
-// With plain_max: the metadata of an entry once they are decoded, and of a message in a batch as
-// they are stored. Both are enough for about 50,000 properties.
+// Limits that apply if plain_max is set: for an entry's decoded metadata, and for the stored
+// metadata of a message in a batch. Both are enough for about 50,000 properties.
 enum { DECODED_METADATA_MAX = 5 << 20, SINGLE_METADATA_MAX = 512 << 10 };
 
 // BATCHES
@@ -43,8 +43,8 @@ size_t client_batch_cost(const struct client_payload *payload) {
            payload->data.size;
 }
 
-// Writes the properties, which are the first field, and takes them out of `single`. The tables
-// would walk each of them twice.
+// Writes the properties, which are the first field, and removes them from `single`. The
+// table-driven encoder would visit each of them twice.
 static void properties_write(struct proto_pulsar_single_metadata *single, struct rt_writer *w) {
     enum { FIRST_TEXT = 1 << 3 | 2, SECOND_TEXT = 2 << 3 | 2, TAGS_SIZE = 2 };
     for (size_t i = 0; i < single->properties_count; i++) {

@@ -30,10 +30,10 @@ struct client_chunk_assembly {
 
 void client_chunk_assembly_init(struct client_chunk_assembly *assembly);
 void client_chunk_assembly_clear(struct client_chunk_assembly *assembly);
-// Adds a chunk. Returns the message if it is complete, else NULL; it stays in `complete` until
-// client_chunk_assembly_forget(). Sets is_spare if the producer has stored this chunk twice, so
-// that the second copy can be acknowledged. A redelivered chunk is not spare, since acknowledging
-// it would lose a part of the message.
+// Adds a chunk. Returns the message if it is complete, else NULL. A complete message stays in
+// `complete` until client_chunk_assembly_forget(). Sets `is_spare` if the producer has stored this
+// chunk twice; the second copy can then be acknowledged. A redelivered chunk is not spare, since
+// acknowledging it would lose a part of the message.
 struct client_chunked_message *client_chunk_assembly_add(
     struct client_chunk_assembly *assembly, const struct proto_pulsar_metadata *metadata,
     struct rt_bytes payload, const struct client_id *id, bool *is_spare);

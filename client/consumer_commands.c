@@ -105,7 +105,8 @@ void client_receiver_redeliver(struct client_receiver *receiver) {
     client_acks_send(receiver);
     receiver->epoch++;
     redeliver_send(receiver, NULL, 0, false);
-    // A reader has acknowledged the chunks before its last message, so they do not come again.
+    // A reader keeps its chunks: it has acknowledged those before its last message, so they are not
+    // redelivered.
     if (!receiver->is_reader) client_chunk_assembly_clear(&receiver->assembly);
     client_receiver_return(receiver);
 }

@@ -19,8 +19,8 @@ static bool is_retriable(client_result result) {
            result == CLIENT_REFUSED + (int)PROTO_PULSAR_ERR_TRANSACTION_COORDINATOR_NOT_FOUND;
 }
 
-// A coordinator that is not loaded has to be connected to first. This is also the case for the
-// first request of any client.
+// If the coordinator is not loaded, sends it a connect request and then retries. Any client's first
+// request may need this.
 static void on_answer(void *owner, client_result result, const char *why,
                       const struct proto_pulsar_command *answer) {
     struct client_coordinator_request *self = owner;
@@ -29,8 +29,8 @@ static void on_answer(void *owner, client_result result, const char *why,
         result == CLIENT_REFUSED + (int)PROTO_PULSAR_ERR_TRANSACTION_COORDINATOR_NOT_FOUND;
     uint64_t now_ns = rt_loop_now(self->client->loop), wait_ns = 0;
     if (!has_connected && !is_retriable(result)) return self->done(self, result, why, answer);
-    // Backs off, except when the coordinator is first found unloaded. If it was loaded before, it
-    // is moving, or cannot store anything now.
+    // Backs off, except the first time that the coordinator is found unloaded. One that was loaded
+    // before is moving, or cannot store anything now.
     if (result && (self->connects || !is_unloaded || self->was_loaded))
         wait_ns = client_backoff_ns(self->client, ++self->failures);
     // If the last step only loaded the coordinator, the request itself was not carried out.

@@ -158,15 +158,15 @@ static void load_start(struct client_credentials *self) {
     token_load_start(&self->load);
 }
 
-// Starts a new read of the file for the waiting requests. A read that began before a request could
-// miss a file that was replaced just before it.
+// Starts a new read of the file for the waiting requests. They cannot share a read under way, which
+// may have missed a replacement of the file.
 static void file_serve(struct client_credentials *self) {
     if (self->is_loading) return;
     rt_list_splice(&self->loading, &self->waiting);
     load_start(self);
 }
 
-// While the issuer is known to fail, requests do not wait for it if the old token still serves.
+// While the issuer is failing, requests get the old token at once, if it is still valid.
 static void oauth2_serve(struct client_credentials *self) {
     uint64_t now_ns = rt_loop_now(self->loop);
     bool is_usable = has_usable_data(self);

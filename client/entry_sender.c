@@ -1,8 +1,8 @@
 // See docs/protocols/pulsar-geo-replication.md, 4 and 6.
 //
-// Entries of a topic have the sequence ids of many producers, so a sequence id does not name an
-// entry. Brokers with the feature supports_repl_dedup_by_lid_and_eid confirm the position that the
-// entry has in its source topic. Others confirm the sequence id, and in the order of sending.
+// A topic's entries come from many producers, so a sequence id does not identify an entry. Brokers
+// with the feature supports_repl_dedup_by_lid_and_eid confirm the entry's position in its source
+// topic. Other brokers confirm the sequence id, in the order of sending.
 #include "client/entry_sender.h"
 
 #include "client/replicated_entry.h"
@@ -44,7 +44,7 @@ client_result client_sender_send_entry(struct client_sender *sender,
     size_t at = entry->bytes.size - made.payload.size;
     struct client_pending_entry *pending = RT_NEW(struct client_pending_entry);
     *pending = (struct client_pending_entry){
-        // Charged to the budget, since a broker holds many of these heads while another cluster
+        // Charged to the budget, since many of these entry headers pile up while the other cluster
         // does not answer.
         .bytes = rt_slice_copy(rt_loop_slabs(loop), &rt_loop_machine(loop)->budget,
                                rt_buf_bytes(&made.head)),
@@ -104,10 +104,9 @@ static struct client_pending_entry *first_data_entry(const struct client_sender 
     return NULL;
 }
 
-// Handles a receipt that names a source position. The broker answers at once for a duplicate entry,
-// but stores markers without checking for duplicates. So a duplicate's receipt may overtake those
-// of earlier markers. These are completed as well: losing a marker only delays a snapshot of
-// replicated subscriptions.
+// Handles a receipt that names a source position. The remote broker confirms a duplicate entry at
+// once, but always stores markers. So a duplicate's receipt may overtake those of earlier markers.
+// Those markers are completed too: losing one only delays a snapshot of replicated subscriptions.
 static bool position_receipt_handle(struct client_sender *sender,
                                     const struct proto_pulsar_send_receipt *receipt) {
     struct client_pending_entry *pending = first_data_entry(sender);

@@ -24,7 +24,8 @@ static struct client_fetch_owner *owner_detach(struct client_link *link) {
     return owner;
 }
 
-// Sets readCompacted on a Shared subscription, which brokers that do not support fetches refuse.
+// Sets readCompacted on a Shared subscription, so that brokers without support for fetches refuse
+// it.
 static void on_attach(struct client_link *link, struct proto_pulsar_command *command) {
     const struct client_fetch *self = fetch_of(link);
     *command = (struct proto_pulsar_command){.type = PROTO_PULSAR_SUBSCRIBE,

@@ -10,8 +10,9 @@
 
 struct client_fetch;
 
-// Embedded in the caller's state. No callback runs after client_fetch_close(), and each of them may
-// call it. Arguments are borrowed for the call. After any but `arrived` the fetch must be closed.
+// Embedded in the caller's state. Any callback may call client_fetch_close(), after which none
+// runs. Arguments are borrowed for the call. After any callback but `arrived`, the fetch must be
+// closed.
 struct client_fetch_owner {
     void (*arrived)(struct client_fetch_owner *owner, int64_t ledger, int64_t entry,
                     struct rt_slice bytes);

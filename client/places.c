@@ -1,4 +1,4 @@
-// The brokers of topics that were used for single requests (topic_request.h).
+// Remembers which broker serves each topic that was used for single requests (topic_request.h).
 #include <string.h>
 
 #include "client/internal.h"

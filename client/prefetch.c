@@ -6,7 +6,7 @@
 
 #include "runtime/account.h"
 
-// MEMORY of a consumer with a client_holding
+// MEMORY accounting, for a consumer whose options have `holding`
 
 enum { SCARCE_QUEUE_BYTES = 64 << 10 };
 
@@ -41,8 +41,8 @@ void client_holding_update(struct client_receiver *receiver) {
     receiver->open_bytes = bytes;
 }
 
-// Adapts the number of permits. They count messages, whose size is not known before they arrive, so
-// the window begins at one and grows while the messages are small.
+// Adapts the number of permits to the memory limit. Permits count messages, whose sizes are unknown
+// in advance, so the window begins at one and grows while messages are small.
 static void window_adapt(struct client_receiver *receiver) {
     size_t bytes = receiver->options->holding->queue_bytes;
     if (bytes > SCARCE_QUEUE_BYTES && rt_budget_is_scarce(flight_of(receiver)))
@@ -155,7 +155,7 @@ static bool is_prefetched(const struct client_receiver *receiver, const struct c
            is_same_entry(&receiver->message.id, id) && id->batch_index >= receiver->current.index;
 }
 
-// Also forgets the ids whose copies have left the queue.
+// Also drops recorded ids that are no longer in the prefetch queue.
 void client_prefetch_mark_stored(struct client_receiver *receiver, const struct client_id *id) {
     struct client_id *ids = (struct client_id *)(void *)receiver->stored_ids.data;
     size_t kept = 0;
@@ -184,7 +184,7 @@ static void spent_size_record(const struct client_id *id, const struct proto_pul
     }
 }
 
-// Only redelivered entries are compared, so that a consumer without any pays little.
+// Compares only redelivered entries, which keeps this cheap for a consumer that has none.
 void client_prefetch_mark_spent(struct client_receiver *receiver, const struct proto_pulsar_id *ids,
                                 size_t count) {
     bool ends_batch = false;

@@ -30,7 +30,7 @@ void client_receiver_return(struct client_receiver *receiver);
 // after a reconnection, must not be delivered any more.
 void client_prefetch_mark_stored(struct client_receiver *receiver, const struct client_id *id);
 bool client_prefetch_is_stored(const struct client_receiver *receiver, const struct client_id *id);
-// Marks the prefetched copies of the batches that these acknowledgements complete.
+// If these acknowledgements complete a batch, marks any prefetched copy of it as acknowledged.
 void client_prefetch_mark_spent(struct client_receiver *receiver, const struct proto_pulsar_id *ids,
                                 size_t count);
 
@@ -40,7 +40,7 @@ void client_permits_free(struct client_receiver *receiver, uint32_t count);
 
 // Sends the permits of a receiver that has subscribed.
 void client_permits_begin(struct client_receiver *receiver);
-// Brings the client_holding up to date after `current` or `assembly` has changed.
+// Updates the memory charged to client_holding after `current` or `assembly` has changed.
 void client_holding_update(struct client_receiver *receiver);
 
 #endif

@@ -101,9 +101,9 @@ static bool is_unnumbered(struct rt_bytes metadata) {
     return false;
 }
 
-// Renumbers an unnumbered entry, which the destination would drop as a duplicate since its sequence
-// ids do not ascend. The producer name is made from its ledger, whose date distinguishes it from a
-// ledger from before a restore.
+// Gives an unnumbered entry a producer name and a sequence id from its position. Otherwise the
+// destination would drop it as a duplicate. The name has the ledger's id and date, since a restore
+// reuses ids.
 static void numbering_write(struct rt_writer *w, const struct client_entry *source) {
     struct rt_buf name = {0};
     rt_buf_append(&name, source->replicated_from);

@@ -98,7 +98,7 @@ static bool is_behind(const struct client_receiver *receiver,
     const struct client_id *from = receiver->has_last ? &receiver->last : &receiver->start;
     const struct client_id *chunk = &receiver->assembly.newest;
     if ((int64_t)last->entry_id < 0) return false;
-    // The topic may end in a chunked message that its producer never finishes.
+    // An incomplete chunked message at the end does not count: its producer may never finish it.
     if (receiver->assembly.has_newest && place_compare(last, chunk->ledger, chunk->entry) == 0)
         return false;
     bool knows_place = receiver->has_last || receiver->has_start;
@@ -113,8 +113,9 @@ static bool is_behind(const struct client_receiver *receiver,
     return is_in ? last->batch_index >= from->batch_index : last->batch_index > from->batch_index;
 }
 
-// The mark-delete position of a reader that has received nothing is its start. It is before all
-// ledgers only if the topic is empty, or if the broker has closed the reader meanwhile.
+// Pins the start of a reader that began at "latest" and has received nothing to its mark-delete
+// position. That lies before all ledgers only if the topic is empty, or the broker has closed the
+// reader meanwhile.
 static void start_pin(struct client_receiver *receiver,
                       const struct proto_pulsar_last_id_response *response) {
     const struct proto_pulsar_id *mark = &response->consumer_mark_delete_position;
@@ -127,8 +128,8 @@ static void start_pin(struct client_receiver *receiver,
     receiver->has_start = receiver->start.ledger >= 0;
 }
 
-// Whether the response says "stored". Other brokers answer without that word, and before they have
-// stored anything.
+// Whether the response says "stored". Brokers without this extension answer without the word,
+// before they store anything.
 static bool confirms_storing(const struct proto_pulsar_command *response) {
     return response->type == PROTO_PULSAR_ACK_RESPONSE &&
            rt_bytes_equal(response->ack_response.message, RT_BYTES_LITERAL("stored"));
@@ -157,7 +158,7 @@ static void answered(struct client_request *request, const struct client_respons
     request_end(pending, result, response->text);
 }
 
-// The command carries the individual acknowledgements that are due, so that it fails with them.
+// The command carries the individual acknowledgements that are due, so that it fails if they fail.
 static void store_fill(const struct subscription_request *pending, struct rt_arena *arena,
                        struct proto_pulsar_command *command) {
     struct proto_pulsar_number_property *property = rt_arena_zero(arena, 1, sizeof(*property));

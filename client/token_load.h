@@ -9,8 +9,8 @@
 #include "runtime/http/http_client.h"
 #include "runtime/work.h"
 
-// The owner zeroes the struct and sets the members up to the results. It may be started again
-// after `done`.
+// The owner zeroes the struct and sets the members through `done`. A load may be started again
+// after `done` has run.
 struct token_load {
     struct rt_loop *loop;
     const char *path;  // The file with the token; NULL: `oauth2` counts.

@@ -103,8 +103,8 @@ static void on_ended(struct client_coordinator_request *request, client_result r
     struct client_txn *txn = rt_container_of(request, struct client_txn, request);
     struct client_call *call = txn->ending;
     client_result failure = txn->failure;
-    // A coordinator that moves may have begun to commit. After it has moved, it does not know how
-    // a transaction has ended.
+    // An earlier attempt may have begun the commit. A coordinator that has moved since no longer
+    // knows how the transaction ended.
     bool is_forgotten =
         result == CLIENT_REFUSED + (int)PROTO_PULSAR_ERR_TRANSACTION_NOT_FOUND && txn->ends > 1;
     bool is_unknown = txn->commits && result && (!answer || is_forgotten);

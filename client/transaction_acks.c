@@ -31,7 +31,8 @@ static void on_answer(struct client_request *request, const struct client_respon
     ack_end(rt_container_of(request, struct txn_ack, request), response->result);
 }
 
-// Only the bit of this message is 0: other messages of its batch may be acknowledged elsewhere.
+// Clears only this message's bit in ack_set, since the rest of its batch may be acknowledged
+// elsewhere.
 static void id_fill(struct rt_arena *arena, const struct client_id *id,
                     struct proto_pulsar_id *wire) {
     *wire = (struct proto_pulsar_id){.ledger_id = (uint64_t)id->ledger,

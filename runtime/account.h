@@ -63,8 +63,8 @@ enum rt_resource { RT_RESOURCE_LOOPS, RT_RESOURCE_STORAGE, RT_RESOURCE_COUNT };
 bool rt_account_contends(struct rt_account *account, struct rt_loop *loop,
                          enum rt_resource resource);
 
-// WAITING. `run` is called once, in a later turn and as work of the account: its time is counted,
-// and it may ask rt_account_should_yield. It may free the wait. A wait holds its account.
+// WAITING. `run` is called once, in a later turn. Its time is charged to the account, and it may
+// call rt_account_should_yield or free the wait. A wait holds a reference to its account.
 
 struct rt_account_wait {  // private; zeroed at first
     struct rt_list link;
@@ -84,7 +84,7 @@ static inline bool rt_account_is_waiting(const struct rt_account_wait *wait) {
     return wait->queue != NULL;
 }
 
-// STATISTICS. The counters begin anew when an account has ended.
+// STATISTICS. The counters restart at 0 when an account is freed and created again.
 
 enum rt_wait_reason { RT_WAITS_MEMORY, RT_WAITS_TURN, RT_WAITS_STORAGE, RT_WAIT_REASON_COUNT };
 // Adds `more` to the count of waiting work, for a caller that keeps its own queue.

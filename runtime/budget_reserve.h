@@ -1,9 +1,9 @@
-// The reserve of a budget: memory beyond its limit, for light parties while heavy ones hold it all.
+// The reserve of a budget: memory beyond its limit, for light users while heavy ones hold it all.
 //
-// The reserve of the memory in flight is half of the limit, and a share is assured of a sixteenth
+// For memory in flight, the reserve is half of the limit, and each share is guaranteed a sixteenth
 // of the limit. State does not come back by itself and grows with the machine, so its reserve is
-// only as large as the machine can spare. It is given out in steps: the more of it is taken, the
-// less a share is assured of, so that some hundred full shares still leave room for a small one.
+// only as large as the machine can spare. Its guarantee per share shrinks in steps as the reserve
+// is used, so a few hundred full shares still leave room for a small one.
 #ifndef GEMINGA_RUNTIME_BUDGET_RESERVE_H
 #define GEMINGA_RUNTIME_BUDGET_RESERVE_H
 

@@ -142,7 +142,7 @@ static double quota_in(struct reading *reading, const struct place *place) {
     return period ? (double)number_of(quota) / (double)period : 0;
 }
 
-// Version 1 counts time in a controller of its own, which may have a hierarchy of its own.
+// In cgroup v1, CPU time is in the controller cpuacct, which may have its own hierarchy.
 static double cpu_s_read(struct reading *reading, unsigned levels_up) {
     struct place place = cgroup_dir_of(reading, "cpuacct");
     if (!place.path) return 0;

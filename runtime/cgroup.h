@@ -8,8 +8,8 @@
 
 struct rt_arena;
 
-// 0: no limit, or unknown. The use is that of the group that has the limit, since all its members
-// share the limit. Without a limit it is that of the process's own group.
+// 0: no limit, or unknown. Usage is that of the cgroup that sets the limit, since all its members
+// share the limit. Without a limit it is that of the process's own cgroup.
 struct rt_cgroup {
     double cpus;   // quota: 0.5 is half of a core
     double cpu_s;  // since the group was created
@@ -35,8 +35,8 @@ double rt_cgroup_cpus(const struct rt_cgroup *group, const char *request, double
 // The defaults of caches and budgets are made for a process with 1 GiB. Returns what a default of
 // `bytes` becomes under a lower limit. A limit of 0 is no limit.
 uint64_t rt_memory_share(uint64_t limit_bytes, uint64_t bytes);
-// The limit of a machine's budget of state (account.h): a share of 256 MiB, and seven eighths of
-// all memory beyond 1 GiB.
+// Returns the limit of a machine's state budget (account.h): rt_memory_share of 256 MiB, plus seven
+// eighths of all memory beyond 1 GiB.
 uint64_t rt_memory_for_state(uint64_t limit_bytes);
 enum {
     RT_MEMORY_BASE_BYTES = 64 << 20,    // for code, stacks, connections and topics

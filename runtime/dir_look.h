@@ -12,9 +12,9 @@ struct rt_dir_look {
     // ----
     bool exists;  // `name`
 };
-// Resolves `dir` once, so both results are about the same directory; of two calls with whole paths,
-// one could see a bare mount point and the other the share on it. Fails with RT_ENOTFOUND if `dir`
-// or `witness` does not exist. Blocks.
+// Resolves `dir` once and looks up both names in it. With two separate lookups, one could see a
+// bare mount point and the other the mounted share. Fails with RT_ENOTFOUND if `dir` or `witness`
+// does not exist. Blocks.
 rt_err rt_dir_look_now(struct rt_machine *machine, struct rt_dir_look *look);
 
 #endif

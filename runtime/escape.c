@@ -35,7 +35,7 @@ static bool needs_quotes(struct rt_bytes text) {
     return text.size == 0;
 }
 
-// Quotes and backslashes stand outside the quotes, because fish reads them differently inside.
+// Puts ' and \ outside the single quotes, because the fish shell reads them differently inside.
 void rt_escape_shell_word(struct rt_buf *out, struct rt_bytes text) {
     if (!needs_quotes(text)) return rt_buf_append(out, text);
     rt_buf_print(out, "'");

@@ -9,8 +9,8 @@
 // JSON stays valid; a byte that is not UTF-8 becomes \xff. has_lines: line feeds and tabs stay.
 void rt_escape_text(struct rt_buf *out, struct rt_bytes text, bool has_lines);
 
-// Appends the text as one word of a command on one line, quoted if that is needed. A word with
-// characters that rt_escape_text would escape is a syntax error in fish.
+// Appends the text as one shell word on one line, quoted if needed. If it has characters that
+// rt_escape_text would escape, the fish shell cannot parse it.
 void rt_escape_shell_word(struct rt_buf *out, struct rt_bytes text);
 
 #endif

@@ -13,8 +13,8 @@ uint64_t rt_file_stamp_now(struct rt_machine *machine, const char *path);
 // Returns a number that stays the same while the file or folder stays in its place, and differs for
 // a copy of it, unless that is a copy of the whole disk at the same path. 0: unknown. Blocks.
 uint64_t rt_file_identity_now(struct rt_machine *machine, const char *path);
-// Returns a number for the path's device in this boot of the kernel. It differs for a copy of the
-// disk that is in use at the same time, on any machine. 0: unknown. Blocks.
+// Returns a number that identifies the path's device during this boot. A copy of the disk that is
+// in use at the same time, on any machine, gets another number. 0: unknown. Blocks.
 uint64_t rt_file_mount_now(struct rt_machine *machine, const char *path);
 
 #endif

@@ -43,10 +43,10 @@ __attribute__((always_inline)) static inline void rt_pqueue_place(struct rt_pque
     if (order.placed) order.placed(slot, at, order.context);
 }
 
-// Copies `item` to the vacant index `at` of `count` items, or as far above or below as the order
-// demands. `item` lies outside these. An addition settles the new item at the last index; a removal
-// settles the former last item at the index of the removed one. An item whose key has changed is
-// settled at its own index. With constant functions in `order`, their calls are inlined.
+// Copies `item` into the vacant index `at` of `count` items, sifting it up or down as the order
+// demands. `item` must lie outside those items. To add, settle the new item at the last index. To
+// remove, settle the former last item at the removed index. After a key change, settle the item at
+// its own index. Constant functions in `order` are inlined.
 __attribute__((always_inline)) static inline void rt_pqueue_settle(struct rt_pqueue_order order,
                                                                    void *items, size_t count,
                                                                    size_t at, const void *item) {

@@ -11,7 +11,7 @@ struct rt_slab_pool;
 
 enum { RT_HUGE_PAGE = 2 << 20 };
 
-// Like rt_slab_get, for a slab that will be filled soon: its first byte makes a whole huge page
+// Like rt_slab_get, for a slab that will be filled soon: touching one byte makes a whole huge page
 // resident. The slab's header is part of that page.
 struct rt_slab *rt_slab_get_huge(struct rt_slab_pool *pool, size_t size, struct rt_budget *budget);
 

@@ -101,7 +101,7 @@ static enum match match_of(bool is_inside) {
     return is_inside ? MATCH_INSIDE : MATCH_OUTSIDE;
 }
 
-// ::/0 contains no IPv4 address, although these are stored within it.
+// A prefix matches only its own family: ::/0 matches no IPv4 address, despite their mapped form.
 static enum match prefix_match(struct rt_bytes base_text, struct rt_bytes length_text,
                                const struct rt_ip *ip) {
     struct rt_ip base;

@@ -5,7 +5,8 @@
 
 #include "runtime/mem.h"
 
-// Lines and statements beyond these numbers in one window are written without being counted.
+// Maximum distinct lines and log statements tracked in one window. Further ones are written
+// uncounted.
 enum { LINES_MAX = 256, STATEMENTS_MAX = 64, NAME_SIZE = 65 };
 
 // The first line of a kind, and how many of that kind were written and held back.
@@ -97,7 +98,7 @@ bool rt_log_repeats_admit(struct rt_log_repeats *repeats, const struct rt_log_li
 
 // SUMMING UP
 
-// The count comes first, because a line that is too long loses its end.
+// Prints the count before the message, because a line that is too long is truncated.
 static void tallies_sum_up(struct tallies *tallies, const char *lead, uint64_t wall_ns,
                            void (*write_line)(struct rt_log *log, const struct rt_log_line *line),
                            struct rt_log *log) {

@@ -1,7 +1,7 @@
-// Sums up warnings and errors that repeat, so that one failure does not fill the log. Within a
-// window of a minute a line is written RT_LOG_SAME_MAX times, and one statement of the code writes
-// RT_LOG_SIMILAR_MAX different warnings. Further lines are counted. Different errors are always
-// written. Pure; the caller locks. Private to runtime/.
+// Summarizes repeated warnings and errors, so that one failure does not fill the log. In each
+// window of a minute, the same line is written at most RT_LOG_SAME_MAX times, and one log statement
+// writes at most RT_LOG_SIMILAR_MAX different warnings. Further lines are only counted. Distinct
+// errors are always written. Pure; the caller locks. Private to runtime/.
 #ifndef GEMINGA_RUNTIME_LOG_REPEATS_H
 #define GEMINGA_RUNTIME_LOG_REPEATS_H
 

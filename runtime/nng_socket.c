@@ -1,4 +1,5 @@
-// What both machines share of nng's sockets: the list of URLs, and the state of a socket.
+// The code of nng's sockets that the real machine and the simulator share: URL lists and socket
+// state.
 #include "runtime/nng_socket.h"
 
 #include <assert.h>

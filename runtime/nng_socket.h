@@ -50,8 +50,8 @@ struct rt_nng_options {
     size_t message_size_max;   // a peer that announces a larger message is disconnected
     unsigned peers_max;        // further peers are disconnected
     const struct rt_tls *tls;  // for tls+tcp; borrowed until on_closed
-    // Until rt_nng_sender_logged_in a peer has one message in flight, awaits a login
-    // (login/login_budget.h), and gives up its place among `peers_max` to a newer one.
+    // If set, a peer awaits a login (login/login_budget.h) until rt_nng_sender_logged_in. Meanwhile
+    // it has one message in flight, and at `peers_max` a newer peer may displace it.
     bool needs_login;
     struct rt_account *account;  // of the peers otherwise; borrowed until on_closed; may be NULL
 };

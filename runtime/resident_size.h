@@ -1,4 +1,4 @@
-// For accounts of many small objects.
+// For charging many small objects to a budget.
 #ifndef GEMINGA_RUNTIME_RESIDENT_SIZE_H
 #define GEMINGA_RUNTIME_RESIDENT_SIZE_H
 

@@ -5,10 +5,10 @@
 
 #include "runtime/stream.h"
 
-// When the peer last took output that had to wait for it; 0: never. Output that fits into the
-// peer's socket at once does not count, because the kernel takes it for a process that hangs, too.
-// Returns the present time while the connection is not read for lack of memory. May cost system
-// calls: for timers, not for each frame.
+// Returns when the peer last accepted output that had been waiting for it; 0: never. Output that
+// fits into the peer's socket at once does not count, since the kernel accepts that even for a hung
+// process. Returns the present time while the connection is not read for lack of memory. May cost
+// system calls, so use it in timers, not for each frame.
 uint64_t rt_conn_alive_ns(struct rt_conn *conn);
 
 #endif

@@ -1,7 +1,7 @@
-// Ticks: periodic timers that share their wake-ups. A tick is a multiple of its period on the
+// Ticks: periodic timers that share their wake-ups. A tick fires at multiples of its period on the
 // loop's clock, so an idle loop wakes once for all timers with periods of 1, 2 or 5 seconds.
 //
-// Use it for upkeep that a server, a loop or a shard has once. Timers of topics or connections
+// Use it for upkeep that exists once per server, loop or shard. Timers per topic or connection
 // would all fire in one turn, and retries need their jitter (backoff.h).
 #ifndef GEMINGA_RUNTIME_TICK_H
 #define GEMINGA_RUNTIME_TICK_H

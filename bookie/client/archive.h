@@ -41,15 +41,15 @@ struct ledger_archive *ledger_client_archive(const struct ledger_client *client)
 struct ledger_fill {
     // Set by the caller.
     int64_t ledger;
-    // The fill fails with RT_ENOSPACE if a bookie's disk usage would exceed `disk_percent`,
-    // counting the whole ledger and the bytes that `booked` returns: those of other fills, which
-    // the bookie may not report yet.
+    // The fill fails with RT_ENOSPACE if a bookie's disk usage would exceed `disk_percent` with the
+    // whole ledger added. The bytes that `booked` returns are added too: they belong to other
+    // fills, and the bookie may not report them yet.
     unsigned disk_percent;
     uint64_t (*booked)(struct ledger_fill *fill);
     // Called with the bytes of each round. Returns how long the next round has to wait.
     uint64_t (*pause_ns)(struct ledger_fill *fill, size_t bytes);
     struct ledger_shape shape;  // the least
-    // Returns further replicas that the ledger gets if there are bookies for them.
+    // Returns the extra replicas that the ledger gets if enough bookies are available.
     struct ledger_preference (*preference)(struct rt_bytes note);
     // Called with RT_OK if the ledger is no longer archived or does not exist. After an error,
     // retry.

@@ -1,5 +1,6 @@
-// What a cut needs of the ledger client: a moment at which no add completes, the ends of the
-// open ledgers at that moment, and reads of ledgers that may have been deleted since.
+// Support for cuts (consistent snapshots of a running cluster): pausing the completion of adds,
+// listing the ends of open ledgers during the pause, and reading ledgers that may have been deleted
+// since.
 //
 // Loop: the client's.
 #ifndef GEMINGA_BOOKIE_CLIENT_CUT_H
@@ -33,7 +34,7 @@ enum ledger_growth {
 enum ledger_growth ledger_client_growth(const struct ledger_client *client);
 
 // Returns a handle for reading the entries up to `end`, without asking the metadata service.
-// `metadata` and `version` are from a moment at which these entries were confirmed.
+// `metadata` and `version` must date from a time when these entries were confirmed.
 rt_err ledger_open_known(struct ledger_client *client, const struct ledger_cut_end *end,
                          const struct proto_ledger_metadata *metadata, int32_t version,
                          struct ledger **ledger, struct rt_why *why);

@@ -27,9 +27,9 @@ static bool has_same_identity(const struct proto_ledger_metadata *stored,
            stored->digest == wanted->digest && rt_bytes_equal(stored->password, wanted->password);
 }
 
-// Changes the metadata to take over the copy. Drops segments that begin after the next entry: they
-// hold nothing of the copy, and the writer must continue with the bookies of the segment before
-// them.
+// Changes the metadata to take over the copy. Drops segments that begin after the next entry to be
+// written: they hold no entries of the copy, and the writer must continue on the bookies of the
+// preceding segment.
 static rt_err takeover_apply(struct ledger_update *update) {
     const struct opening *self = rt_container_of(update, struct opening, update);
     struct proto_ledger_metadata *next = &update->next;
@@ -70,8 +70,8 @@ static void on_read(struct ledger_store_op *op, rt_err err) {
     ledger_update_start(&self->update, open->ledger);
 }
 
-// Builds the metadata of a copy from those of the original, which may be an archived ledger or a
-// copy itself, and in an old format names no digest type.
+// Builds a copy's metadata from the original's. The original may be archived or itself a copy. In
+// an old format it has no digest type.
 static struct proto_ledger_metadata metadata_build(const struct ledger_copy *copy, uint64_t token,
                                                    struct rt_arena *arena) {
     const struct proto_ledger_metadata *original = copy->original;

@@ -1,26 +1,26 @@
 // Copies of another cluster's ledgers, which grow with their originals. A copy has the id, creation
-// time, password, digest type and custom metadata of its original, and ensembles of this cluster.
+// time, password, digest type and custom metadata of its original, but ensembles of this cluster.
 //
-// The caller stores how far each copy is complete, and gives that end whenever it opens the copy.
-// Bookies may have later entries. They are ignored, and must have the same payloads if they are
-// appended again. ledger_open_known (cut.h) reads an open copy up to such an end.
+// The caller stores the end up to which each copy is complete, and passes it whenever it opens the
+// copy. Bookies may have later entries. These are ignored, and must have the same payloads if they
+// are appended again. ledger_open_known (cut.h) reads an open copy up to such an end.
 //
-// An opening gives up the entries behind its end, as it drops their segments; and a closed copy
-// keeps its end. So the caller stores an end before it opens or closes the copy there. A deleted
-// ledger may be created again as a copy, with the same payloads. Adds then fail on a bookie while
-// its garbage collection decides about the ledger.
+// Opening a copy drops the segments after the given end, and so discards their entries. The end of
+// a closed copy never changes. So the caller must store an end before it opens or closes the copy
+// at that end. A deleted ledger may be created again as a copy, with the same payloads. Adds to a
+// bookie then fail while its garbage collection is deciding whether to delete the ledger.
 //
-// A recovery would end the copy at the last entry that bookies have. So while the copy is open, its
-// custom metadata have LEDGER_COPY_KEY: LEDGER_RECOVER fails with RT_EBUSY, and auto-recovery
-// repairs only the segments before the last. The writer replaces a lost or read-only bookie even
-// while it is idle, which begins a new segment. So the caller keeps a handle of each open copy.
-// Entries that a bookie loses in the last segment while it stays registered are restored only when
-// that segment has ended.
-// BookKeeper's auto-recovery does not know the key, and must not run in the cluster.
+// An open copy must not be recovered, as that would close it at the last entry that bookies have.
+// So its custom metadata contain LEDGER_COPY_KEY, which makes LEDGER_RECOVER fail with RT_EBUSY and
+// auto-recovery skip the last segment. The writer replaces a lost or read-only bookie even while
+// idle, which begins a new segment. So the caller must keep a handle of each open copy. If a
+// registered bookie loses entries of the last segment, they are restored only after that segment
+// has ended. BookKeeper's auto-recovery does not know the key, and must not run in the cluster.
 //
-// The key's value is a random token of the last opening. An earlier writer is not fenced, but it
-// can neither change the ensemble nor close the copy (RT_ELOCKED). Its adds may still complete, on
-// bookies that the metadata no longer name: only those of the last writer count.
+// The key's value is a random token, chosen anew each time the copy is opened. An earlier writer is
+// not fenced, but it can neither change the ensemble nor close the copy (RT_ELOCKED). Its adds may
+// still complete on bookies that the metadata no longer name, so only the latest writer's adds
+// count.
 //
 // Loop: the client's.
 #ifndef GEMINGA_BOOKIE_CLIENT_LEDGER_COPY_H

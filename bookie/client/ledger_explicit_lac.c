@@ -84,8 +84,7 @@ void ledger_write_lac(struct ledger *ledger, struct ledger_op *op, ledger_op_don
     rt_buf_fini(&record);
 }
 
-// IDLE WRITERS: each add carries the LAC, so only a writer without new adds has to send it by
-// itself.
+// IDLE WRITERS: each add carries the LAC, so only an idle writer has to send an explicit LAC.
 
 static void lac_was_sent(struct ledger_op *op, rt_err err) {
     (void)err;  // a failure is harmless: the next add or the close tells the LAC too

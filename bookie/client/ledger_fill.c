@@ -182,8 +182,8 @@ static void free_space_check(struct ledger_filling *self) {
     metadata_write(self, on_ensemble_saved);
 }
 
-// Handles a bookie's reply about its disk space. A bookie that is in doubt about its data reports
-// no disk, and counts as unreachable.
+// Handles a bookie's reply about its disk space. A bookie that may have lost data reports no disk
+// space, and counts as unreachable.
 static void on_free_space(struct bookies_op *op, enum bookies_result result,
                           const struct bookies_answer *answer) {
     const struct fill_add *ask = rt_container_of(op, struct fill_add, op);

@@ -56,8 +56,8 @@ void ledger_hold(struct ledger *ledger) {
     ledger->holds++;
 }
 
-// Frees the writer's state. An ensemble change holds a reference to the ledger, so no replacement
-// bookies are left to free.
+// Frees the writer's state. No replacement bookies need freeing: an ensemble change holds a
+// reference to the ledger, so none is in progress.
 static void writer_free(struct ledger *ledger) {
     for (unsigned i = 0; i < ledger->writer->options.shape.ensemble_size; i++)
         rt_free(ledger->ensemble[i]);

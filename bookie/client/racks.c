@@ -90,7 +90,7 @@ static void racks_were_read(struct meta_record_op *op, rt_err err) {
     size_t count = 0;
     racks->is_reading = false;
     if (err == RT_ECANCELED || racks->is_stopped) return;
-    // A node that does not exist has no watch, so a timer reads it again.
+    // Rereads the record on a timer, because no watch is set on a missing node.
     if (err || racks->reads_again)
         rt_timer_backoff(&racks->again, RT_RETRY_LONG, racks->reads_again ? 0 : 1);
     if (err && err != RT_ENOTFOUND) {

@@ -46,7 +46,7 @@ struct bookie_racks {
     bool is_ready, is_reading, reads_again, is_stopped;
 };
 
-// `path` is copied; the others are borrowed and closed before bookie_racks_fini.
+// `path` is copied. The other arguments are borrowed; close them before bookie_racks_fini.
 void bookie_racks_open(struct bookie_racks *racks, struct rt_loop *loop,
                        struct meta_records *records, const struct bookie_registry *registry,
                        const char *path);

@@ -1,6 +1,7 @@
-// Which bookies are in the zone of this process, and how many bytes travel to and from each kind.
-// A zone is the first part of a network location: "/a" of "/a/rack". The process has the location
-// of its host in the record of racks. A change of that record takes effect within a second.
+// Tracks which bookies are in this process's zone, and the bytes exchanged with bookies inside and
+// outside it. A zone is the first part of a network location: "/a" of "/a/rack". The process's
+// location is that of its host in the record of racks. A change of that record takes effect within
+// a second.
 //
 // Loop: that of the bookies.
 #ifndef GEMINGA_BOOKIE_CLIENT_ZONES_H

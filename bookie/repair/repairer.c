@@ -1,7 +1,8 @@
 // The steps of a repair: read the metadata. If the ledger is in limbo and open, recover it and read
 // the metadata again. List the entries that the bookie has, unless all are to be replaced. Then, in
-// each segment that names the bookie, copy the missing entries, one run of consecutive ones at a
-// time. For an unsure ledger only the open segment is copied, up to an entry that no replica has.
+// each segment that names the bookie, copy the missing entries, one consecutive run at a time. If
+// only the latest writes may be lost (`catches_up`), copy only the open segment, up to the first
+// entry that no replica has.
 #include "bookie/repair/repairer.h"
 
 #include <assert.h>
@@ -69,7 +70,8 @@ static int64_t segment_last(const struct ledger_repairer *repairer, size_t segme
     return end < repairer->last ? end : repairer->last;
 }
 
-// Skips an entry that no replica has. In an open segment another replica may still get it.
+// Skips an entry that no replica has. In an open segment it is not lost: a replica may still
+// receive it.
 static void on_copy_done(struct segment_copy *copy, rt_err err) {
     struct ledger_repairer *repairer = rt_container_of(copy, struct ledger_repairer, copy);
     if (end_if_canceled(repairer)) return;
@@ -97,8 +99,8 @@ static void copy_start(struct ledger_repairer *repairer, unsigned slot, int64_t 
     const struct rt_bytes *ensemble = metadata->segments[repairer->segment].bookies;
     struct segment_copy *copy = &repairer->copy;
     const struct bookie_repair_request *repair_request = repairer->repair_request;
-    // When catching up, reads only one entry at first, because usually no replica has even that
-    // one.
+    // When catching up, starts with a single entry, because usually no other replica has any
+    // further entries.
     if (repair_request->catches_up && (uint64_t)(last - first) > repair_request->entries)
         last = first + (int64_t)repair_request->entries;
     uint64_t sources = 0;
@@ -196,7 +198,8 @@ static void on_entry_list(struct bookies_op *op, enum bookies_result result,
 }
 
 // Determines the last entry to check. In an open ledger this is the end of the last complete
-// segment, because the writer takes care of the rest. Damaged entries are replaced there too.
+// segment, because the writer takes care of the rest. But damaged entries are replaced in the open
+// segment too.
 static void last_entry_set(struct ledger_repairer *repairer) {
     const struct proto_ledger_metadata *metadata = repairer->metadata;
     const struct bookie_repair_request *repair_request = repairer->repair_request;

@@ -24,7 +24,7 @@ static bool is_text(struct rt_bytes bytes, const char *text) {
     return rt_bytes_equal(bytes, rt_bytes_of(text));
 }
 
-// Returns whether any request ever asks for the ACL's operation on its kind of resource.
+// Returns whether the broker ever checks the ACL's operation for its kind of resource.
 static bool is_operation_checked(const struct broker_acl *acl) {
 #define OP(name) (1U << BROKER_OP_##name)
     static const unsigned asked[BROKER_ON_USER + 1] = {
@@ -117,8 +117,8 @@ static rt_err grant_admit(const struct broker_config *config, const char *what, 
     return err ? err : broker_typed_name_check(what, rt_bytes_of(name ? name : ""), why);
 }
 
-// Validates `roles`, which maps roles to their actions. A certificate's name may begin with *, so
-// only a * at the end is certainly meant as a wildcard.
+// Validates `roles`, which maps roles to their actions. Only a trailing * is treated as a wildcard,
+// because a certificate's name may begin with *.
 static rt_err roles_admit(const struct broker_config *config, json_t *roles, struct rt_why *why) {
     for (void *at = json_object_iter(roles); at; at = json_object_iter_next(roles, at)) {
         const char *role = json_object_iter_key(at);

@@ -1,9 +1,10 @@
-// Which new rules and grants a broker takes from people: only those that can take effect. What is
-// stored, restored or replicated from another cluster is not checked, and can always be removed.
-// Pure.
+// Validates rules and grants that users add: only those that can take effect are accepted. Rules
+// and grants that are already stored, restored or replicated from another cluster are not checked,
+// and can always be removed. Pure.
 //
-// Without authorization, rules are refused. So are grants if clients log in. On a server without
-// logins a grant, or RabbitMQ's permission for everything, says what is true, and prepares logins.
+// With authorization off, rules are refused, and so are grants if clients log in. Without logins, a
+// grant or a RabbitMQ permission for everything is accepted: it is already true, and prepares for
+// logins.
 #ifndef GEMINGA_BROKER_AUTH_ADMISSION_H
 #define GEMINGA_BROKER_AUTH_ADMISSION_H
 
@@ -22,7 +23,7 @@ rt_err broker_rule_can_match(struct rt_bytes principal, const struct broker_rule
                              struct rt_why *why);
 rt_err broker_rules_admit(const struct broker_config *config, const struct broker_rules *rules,
                           struct rt_why *why);
-// `grants` is a namespace's member auth_policies, or a part of it in the same form.
+// `grants` is the auth_policies member of a namespace's record, or a subset of it.
 rt_err broker_grants_admit_new(const struct broker_config *config, const json_t *grants,
                                struct rt_why *why);
 

@@ -23,8 +23,8 @@ enum broker_audit_kind {
 // client, but never a password, a token, a hash or the body of a request.
 struct broker_audit_event {
     enum broker_audit_kind kind;
-    // The role of the client. After a failed login it is set only if the user exists, because
-    // people type passwords in place of the name.
+    // The client's role. After a failed login it is set only if the user exists, because people
+    // sometimes type their password as the name.
     const char *user;
     const char *proxy;         // the role of a proxy that acts for the client
     const char *peer;          // "host:port"

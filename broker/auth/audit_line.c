@@ -6,8 +6,8 @@
 #include "runtime/text/time_text.h"
 #include "runtime/utf8.h"
 
-// RESERVE_SIZE bytes of a line are kept for the names and first characters of the JSON members that
-// follow a text.
+// When a long text is truncated, RESERVE_SIZE bytes of the line stay free for the names and first
+// characters of the later JSON members.
 enum { RESERVE_SIZE = 160, GAP_SIZE_MAX = 512, SHARE_NAME_SIZE_MAX = 256 };
 
 const char *audit_kind_name(enum broker_audit_kind kind) {
@@ -21,8 +21,8 @@ static struct rt_bytes bytes_or_empty(const char *text) {
 
 // LINES
 
-// Appends a JSON member. Its text takes at most half of the space that is left, so that a long text
-// hides no other.
+// Appends a JSON member. Its text takes at most half of the remaining space, so that it cannot
+// crowd out later members.
 static void member_print(struct rt_buf *out, size_t end, const char *name, struct rt_bytes text) {
     if (!text.size) return;
     rt_buf_print(out, ",\"%s\":\"", name);

@@ -14,9 +14,9 @@ void audit_line_print(const struct broker_audit_event *event, uint64_t wall_ms, 
 void audit_gap_print(enum broker_audit_kind kind, struct rt_bytes tenant, uint64_t count,
                      uint64_t wall_ms, struct rt_buf *out);
 
-// The budget of lines for one kind of event over some seconds. A tenant gets a line while it has
-// used fewer than `left`, and a client while it has used fewer than half of `left`. So however many
-// flood the log at once, some budget remains for the quiet ones.
+// The budget of lines for one kind of event over some seconds. `left` counts the lines that remain.
+// A tenant gets a line while it has used fewer than `left`, and a client while it has used fewer
+// than half of `left`. So even if many flood the log, some budget remains for the quiet ones.
 struct audit_budget {
     uint64_t left;
     uint64_t left_out;  // events that count for no tenant

@@ -15,7 +15,7 @@
 #include "broker/names/tenant.h"
 #include "runtime/text/comma_list.h"
 
-// A role, and the roles of its token (broker/types/roles.h) or NULL.
+// A client's role, and the list of roles in its token (broker/types/roles.h) or NULL.
 struct party {
     const char *role, *list;
     struct rt_ip host;
@@ -107,7 +107,7 @@ static bool reads_topic(const struct broker_access_request *access_request) {
            (operation ? operation == BROKER_OP_READ : access_request->action == BROKER_CONSUME);
 }
 
-// Returns a Deny of Read on `topic`, or with NULL on any topic of the namespace.
+// Finds a Deny of Read on `topic`, or on any topic of the namespace if `topic` is NULL.
 static struct broker_ruling denial_find(const struct broker_authority *by, struct rt_bytes role,
                                         const struct broker_subject *client, struct rt_bytes space,
                                         const struct broker_name *topic) {
@@ -135,8 +135,8 @@ static struct broker_ruling tenant_denial_find(const struct broker_authority *by
     return ruling;
 }
 
-// Skips origins marked is_in_letters for AMQP, which asks only for the denials on the topic of a
-// queue and checks each of its own dead letters itself.
+// For AMQP, skips origins marked is_in_letters. AMQP asks only for the denials on a queue's topic,
+// and checks the origin named in each of its dead letters separately.
 struct broker_ruling broker_origins_ruling(const struct broker_authority *by, struct rt_bytes role,
                                            const struct broker_subject *client,
                                            const struct broker_access_request *access_request) {
@@ -197,18 +197,19 @@ bool broker_may_be_denied(const struct broker_authority *by, const struct broker
             if (broker_rule_index_may_deny(by->index, principal_of(role, room))) return true;
         }
     }
-    // Checks only the topic's own tenant, so that a Deny for all clients costs other tenants
-    // nothing. Their shadow topics end when their creator loses the right.
+    // Checks only the topic's own tenant, so that one tenant's Deny for all clients does not slow
+    // down others. A shadow topic in another tenant ends when its creator loses the permission.
     return broker_rule_index_may_deny(by->index, asking->access_request->topic->tenant);
 }
 
 // ONE ROLE
 
-// Returns whether the request is barred because it concerns a system topic. Their entries, such as
-// policies, take effect without the admin API's checks, so besides superusers only the named
-// replicators of other clusters may write them. Without its compaction, a system topic loses
-// policies that only superusers may change. Delayed messages reach their topic with the broker's
-// rights, and are checked for that topic when they are sent.
+// Returns whether the request is barred because it concerns a system topic. Entries in such topics
+// (policies, for example) take effect without the admin API's checks, so only superusers and the
+// configured replicators of other clusters may write them. Internal cursors are protected too:
+// without compaction, the topic loses policies that only superusers may change. Staging topics of
+// delayed messages are protected because the broker forwards the messages with its own rights; a
+// producer is checked against the final topic when it sends.
 static bool is_protected(const struct broker_config *config, const char *role,
                          const struct broker_access_request *access_request) {
     const char *replicators = config->replicator_roles;
@@ -236,8 +237,8 @@ static bool ruling_refuses(struct broker_ruling ruling, struct broker_decision *
     return ruling.verdict >= BROKER_RULES_DENY;
 }
 
-// Decides by Pulsar's grants. A grant covers every group and transactional id that no ACL gives to
-// a principal. role_decide then checks the owner of that name.
+// Decides by Pulsar's grants. A grant covers every group and transactional id, except those that an
+// ACL assigns to a principal. role_decide then checks who owns the group or id.
 static struct broker_decision grants_decide(const struct broker_authority *by,
                                             const struct broker_asking *asking, const char *role,
                                             const struct broker_access_request *access_request) {
@@ -274,8 +275,8 @@ static struct broker_decision request_decide(const struct broker_authority *by,
     return grants_decide(by, asking, role, access_request);
 }
 
-// A producer that asks for a subscription to be created needs the right to consume it. A share
-// group's subscription needs the right on that group, whichever protocol reaches it.
+// A producer that asks for a subscription to be created needs the right to consume it. Using a
+// share group's subscription needs Read on that group, in any protocol.
 static struct broker_decision rights_decide(const struct broker_authority *by,
                                             const struct broker_asking *asking, const char *role) {
     const struct rt_bytes subscription = asking->access_request->subscription;
@@ -299,8 +300,8 @@ static struct broker_decision rights_decide(const struct broker_authority *by,
     return next.err ? next : first;
 }
 
-// Checks that the role owns the name, or that an ACL for that name allows it. An ACL for a topic
-// does not suffice.
+// Checks that the role owns the group or transactional id, or that an ACL on that name allows
+// access. An ACL on a topic does not suffice.
 static rt_err owner_check(const struct broker_authority *by, const struct broker_asking *asking,
                           const char *role, const struct broker_owned *owned) {
     const struct broker_name_owner *owner = NULL;
@@ -318,8 +319,7 @@ static rt_err owner_check(const struct broker_authority *by, const struct broker
                                                                                : RT_EACCESS;
 }
 
-// Runs owner_check for every group of the namespace. As with closed subscriptions, it does not
-// matter which topics a group reads.
+// Runs owner_check for every group of the namespace, whichever topics the group reads.
 static rt_err group_owners_check(const struct broker_authority *by,
                                  const struct broker_asking *asking, const char *role) {
     struct broker_owned owned = {
@@ -340,8 +340,8 @@ static rt_err group_owners_check(const struct broker_authority *by,
     return err == RT_EACCESS ? err : RT_EUNREACHABLE;
 }
 
-// Decides for one role: first its rights, then ownership. The owner check is skipped for a proxy,
-// whose `asking` has no client role: it owns nothing.
+// Decides for one role: checks its rights, then the ownership of names. A proxy owns nothing, so
+// the second check is skipped if `asking` has no client role.
 static struct broker_decision role_decide(const struct broker_authority *by,
                                           const struct broker_asking *asking, const char *role) {
     const struct broker_decision decision = rights_decide(by, asking, role);
@@ -365,8 +365,8 @@ static struct broker_decision role_decide(const struct broker_authority *by,
 static struct broker_ruling party_ruling(const struct broker_authority *by, struct party party,
                                          const struct broker_access_request *access_request,
                                          struct rt_bytes *role) {
-    // As with grants, if the client has a list of roles, its own role only names it and gives no
-    // rights.
+    // If the client has a list of roles, its own role only identifies it and allows nothing, as
+    // with grants.
     bool counts = !party.list;
     struct broker_ruling result = {.verdict = BROKER_RULES_SILENT};
     while (role_next(&party, role)) {
@@ -456,7 +456,7 @@ bool broker_topic_is_denied(const struct broker_authority *by, struct broker_ask
            broker_decide_by_rules(by, &client).verdict >= BROKER_RULES_DENY;
 }
 
-// THE GROUND FOR PEOPLE: the reason for a decision, as text
+// EXPLANATIONS: the reason for a decision, as text
 
 static void grant_print(const struct broker_authority *by, const struct broker_asking *asking,
                         const char *role, struct rt_buf *out) {
@@ -475,7 +475,8 @@ static void grant_print(const struct broker_authority *by, const struct broker_a
                  (int)name.size, (const char *)name.data);
 }
 
-// Prints nothing if the role has that ACL, or if a Deny on the topic itself would override it.
+// Explains which ACL a topic with unknown origins needs. Silent if the role has it, or a Deny on
+// the topic overrides it.
 static void unknown_origins_print(const struct broker_authority *by,
                                   const struct broker_asking *asking, struct rt_bytes role,
                                   struct rt_buf *out) {

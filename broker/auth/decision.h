@@ -1,4 +1,4 @@
-// The one decision of what a client may do. docs/security.md, "How rules combine", has the order.
+// Decides what a client may do. The order of checks is in docs/security.md, "How rules combine".
 //
 // Loop: any; it reads that loop's copy of users and rules.
 #ifndef GEMINGA_BROKER_AUTH_DECISION_H
@@ -49,19 +49,20 @@ struct broker_decision broker_decide(const struct broker_authority *by,
 // The step of broker_decide that needs no metadata records. A superuser gets BROKER_RULES_ALLOW.
 struct broker_ruling broker_decide_by_rules(const struct broker_authority *by,
                                             const struct broker_asking *asking);
-// Whether a rule denies the action on the topic with this full name. `client` needs no request.
+// Returns whether a rule denies the action on `topic`, a full name. `client.access_request` need
+// not be set.
 bool broker_topic_is_denied(const struct broker_authority *by, struct broker_asking client,
                             enum broker_action action, struct rt_bytes topic);
 // Appends the reason for the decision as one human-readable line.
 void broker_decision_print(const struct broker_authority *by, const struct broker_asking *asking,
                            const struct broker_decision *decision, struct rt_buf *out);
 
-// Finds a superuser among the role and its list, by the configuration and, with `counts_users`, by
-// the users of the cluster. Fails with RT_ENOTFOUND if there is none, and with other errors if the
-// users are not known.
+// Finds a superuser among `role` and the roles in `list`. Checks the configuration and, with
+// `counts_users`, the cluster's table of users. Fails with RT_ENOTFOUND if there is none, and with
+// other errors if the users are not known.
 rt_err broker_superuser_find(const struct broker_authority *by, const char *role, const char *list,
                              bool counts_users, struct rt_bytes *found);
-// Finds the rules of "tenant/namespace" for a role. After an error nothing is known.
+// Finds a role's rules in the namespace `space`. After an error they are unknown.
 rt_err broker_subject_find(const struct broker_authority *by, struct rt_bytes space,
                            struct rt_bytes role, struct broker_subject *subject);
 // Checks whether the request reads a topic that holds dead letters from a topic denied to the role
@@ -70,8 +71,8 @@ rt_err broker_subject_find(const struct broker_authority *by, struct rt_bytes sp
 struct broker_ruling broker_origins_ruling(const struct broker_authority *by, struct rt_bytes role,
                                            const struct broker_subject *client,
                                            const struct broker_access_request *access_request);
-// Returns whether the request reads a topic, and an ACL of any namespace may deny the client some
-// topic. If so, the requested topic must not be a shadow of a denied one.
+// Returns whether the request reads a topic while an ACL of any namespace may deny the client some
+// topic. If so, the caller must check that the requested topic is not a shadow of a denied one.
 bool broker_may_be_denied(const struct broker_authority *by, const struct broker_asking *asking);
 
 #endif

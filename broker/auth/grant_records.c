@@ -13,8 +13,8 @@ struct grant_record {
     UT_hash_handle hh;
     json_t *parsed;
     size_t bytes;
-    // These three members identify one version together, because a record that is created again
-    // begins at version 0.
+    // The version and the creation zxid and time together identify the content, because a recreated
+    // record restarts at version 0.
     int32_t version;
     int64_t made_zxid, made_ms;
     char path[];

@@ -1,9 +1,9 @@
-// The records of tenants and namespaces as the checks of permissions need them, parsed once for
-// each version. The record of a namespace holds the grants of all its topics, so parsing it for
-// each check would make a check cost more with every grant.
+// Caches the parsed records of tenants and namespaces for permission checks. A namespace's record
+// holds the grants of all its topics, so parsing it for each check would make checks slower with
+// every grant.
 //
-// The cache never decides alone: the caller asks the metadata service for the current version. So a
-// revocation takes effect as soon as it would without the cache. Loop: one cache for each.
+// The caller always asks the metadata service for the current version, so the cache never delays a
+// revocation. Loop: each has its own cache.
 #ifndef GEMINGA_BROKER_AUTH_GRANT_RECORDS_H
 #define GEMINGA_BROKER_AUTH_GRANT_RECORDS_H
 

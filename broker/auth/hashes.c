@@ -324,8 +324,8 @@ bool broker_hash_matches(struct rt_bytes hash, struct rt_bytes password) {
     struct rt_buf salt = {0}, sum = {0};
     char apr1[MD5_SUM_SIZE];
     if (password.size > BROKER_PASSWORD_BYTES_MAX || broker_hash_validate(hash, NULL)) return false;
-    // Refuses a password with a NUL: HMAC pads its key with zeroes, so a NUL at the end would not
-    // count.
+    // Refuses a password with a NUL. HMAC pads its key with zeroes, so a trailing NUL would be
+    // ignored.
     if (password.size && memchr(password.data, 0, password.size)) return false;
     if (parts.form == FORM_CRYPT) return rt_password_hash_matches(hash, password);
     if (parts.form == FORM_APR1) {

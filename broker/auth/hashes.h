@@ -27,7 +27,7 @@ rt_err broker_hash_validate(struct rt_bytes hash, struct rt_why *why);
 bool broker_hash_matches(struct rt_bytes hash, struct rt_bytes password);
 // Returns "rabbit_password_hashing_sha256", "..._sha512" or "..._md5"; NULL for other forms.
 const char *broker_hash_rabbit_algorithm(struct rt_bytes hash);
-// Returns a number for the hash, which is not 0 and tells nothing of the password.
+// Returns a non-zero id for the hash, which reveals nothing about the password.
 uint64_t broker_hash_id(struct rt_bytes hash);
 
 // SCRAM
@@ -62,8 +62,8 @@ struct broker_scram_verifier {
 };
 struct broker_scram_verifier broker_scram_verifier_of(struct rt_bytes hash);
 
-// THE PASSWORD OF A USER. `former` is the password that it has now; NULL: none. If the new one is
-// the same, the result keeps its "id", so that no connection ends. Results are new objects that
+// THE PASSWORD OF A USER. `former` is the current password, or NULL. If the new password is the
+// same, the result keeps its "id", so that no connection is closed. Results are new objects that
 // share nothing with `former`.
 
 // Takes a hash of another program. The errors are those of broker_hash_validate.
@@ -77,7 +77,7 @@ uint64_t broker_password_id(const json_t *password);
 // Returns the hash for this mechanism, or an empty text if there is none.
 struct rt_bytes broker_password_scram(const json_t *password, const struct broker_scram_kind *kind);
 // Sets the hash of one mechanism, as Kafka's clients do. From then on this hash checks cleartext
-// passwords, and the only former hash kept is one that such a client set for the other mechanism.
+// passwords. Former hashes are dropped, except one that a Kafka client set for the other mechanism.
 // An empty `hash` removes the mechanism's hash; `password` gets NULL if none is left. Fails with
 // RT_ENOTFOUND if there is none to remove, and RT_EINVAL if `hash` is not for this mechanism.
 rt_err broker_password_set_scram(const json_t *former, const char *mechanism, struct rt_bytes hash,

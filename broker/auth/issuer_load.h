@@ -13,8 +13,8 @@
 #include "runtime/fetch.h"
 #include "runtime/work.h"
 
-// The owner zeroes the struct and sets the members up to the results. It may be started again
-// after `done`.
+// The owner zeroes the struct and sets the members from `loop` to `done`. A load may be started
+// again after `done`.
 struct issuer_load {
     struct rt_loop *loop;
     const struct broker_openid_config *config;

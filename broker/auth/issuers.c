@@ -67,8 +67,8 @@ struct message {
     struct rt_task task;
     struct loop_state *state;
     unsigned source;
-    // The other members are set in a reply. Without `is_final` the load was not made for a token,
-    // so a client may still request one.
+    // The members below are set only in a reply. Unless `is_final` is set, a client may still
+    // request a load, because no token triggered this one.
     bool is_final, has_result, has_failed;
     char *issuer;
     struct rt_buf keys;
@@ -259,8 +259,8 @@ static void failure_record(struct source *source) {
     rt_timer_backoff(&source->next_load, RT_RETRY_NORMAL, source->failures);
 }
 
-// Records a successful load and schedules the next one before the keys expire, whatever refresh_s
-// and expiration_s say.
+// Records a successful load. Schedules the next one before the keys expire, even if refresh_s is
+// too long for that.
 static void success_record(struct source *source, size_t key_count) {
     const struct broker_openid_config *config = source->issuers->config;
     uint64_t refresh_ns = (uint64_t)config->refresh_s * RT_NS_PER_S;
@@ -358,8 +358,8 @@ static void on_loop_stopped(struct rt_task *task) {
     stop_count_down(rt_container_of(task, struct loop_state, stop)->issuers);
 }
 
-// Sends the task back to the first loop. Posts arrive in order, so no message is in flight once it
-// is there.
+// Sends the stop task back to the first loop. Posts arrive in order, so once it arrives, no message
+// of this loop is in flight.
 static void loop_stop(struct rt_task *task) {
     const struct loop_state *state = rt_container_of(task, struct loop_state, stop);
     assert(state->waiter_count == 0);

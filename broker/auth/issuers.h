@@ -19,7 +19,7 @@ struct issuers;
 // `config` is borrowed. `kubernetes_url` is NULL without a fallback.
 struct issuers *issuers_new(struct rt_machine *machine, const struct broker_openid_config *config,
                             const char *kubernetes_url);
-// These two run on the first loop. No client may wait when the stop begins.
+// Start and stop run on the first loop. No client may be waiting for keys when the stop begins.
 void issuers_start(struct issuers *self);
 void issuers_stop(struct issuers *self, struct rt_task *stopped);
 void issuers_free(struct issuers *self);  // It was not started, or it has stopped.

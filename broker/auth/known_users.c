@@ -168,8 +168,8 @@ struct broker_user_watch *broker_user_watch_start(struct broker_known_users *use
         broker_password_file_watch(users->file, &all->file_watch);
         broker_tables_watch(users->tables, &all->tables_watch);
     }
-    // Queues the watch for a sweep if its password has changed since it was checked, because the
-    // sweep for that change may be over.
+    // If the password changed after the login was checked, queues the watch for a sweep: the sweep
+    // for that change may already be over.
     rt_list_push_back(is_login_revoked(watch) ? &all->unswept : &all->swept, &watch->link);
     if (!rt_list_is_empty(&all->unswept)) sweep_later(all);
     return watch;

@@ -1,6 +1,6 @@
-// The users that log in by password: those of basicAuthConf and those of the cluster's table. The
-// file has the first word: a name in it is checked against its line alone. SCRAM is the exception,
-// since few lines can serve it.
+// The users that log in by password: those in the file basicAuthConf and those in the cluster's
+// table. The file takes precedence: a name in it is checked only against its line. SCRAM is the
+// exception, since few lines have a hash that SCRAM can use.
 //
 // Loop: any of the machine's. A watch stays on the loop that started it.
 #ifndef GEMINGA_BROKER_AUTH_KNOWN_USERS_H

@@ -8,7 +8,8 @@
 #include "runtime/utf8.h"
 #include "runtime/backoff.h"
 
-// Each new origin that a replicated message names costs its replicator a reconnection.
+// Limits the origins that replicated messages may add, as each new one makes the replicator
+// reconnect.
 enum { CLAIMS_MAX = 8, CLAIM_BYTES_MAX = 255 };
 
 // A change is a JSON object of origins to add. If it has this member, the stored origins are
@@ -65,9 +66,9 @@ static rt_err change_merge(struct broker_table_edit *edit, size_t item, json_t *
     return RT_OK;
 }
 
-// Queues the changes of a failed edit again: a route is recorded only when its topic is loaded, so
-// a transient failure must not drop it. A removal is not retried, since newer dead letters may have
-// arrived.
+// Queues the changes of a failed edit again. A dead-letter route is recorded only when its topic is
+// loaded, so a transient failure must not drop it. A removal is not retried, since newer dead
+// letters may have arrived.
 static void changes_requeue(struct origin_notes *self) {
     const char *key;
     json_t *change;
@@ -174,8 +175,8 @@ static bool change_post(const struct broker_auth *auth, const struct broker_name
     return is_stored;
 }
 
-// Returns the origins that `target` lacks for dead letters of `source`, or NULL if the table cannot
-// be read. The source's own origins are copied, so they outlast its deletion.
+// Returns the origins to add to `target` before it gets dead letters of `source`, or NULL if the
+// table cannot be read. They include the source's own origins, which thus outlast its deletion.
 static json_t *missing_origins_list(const struct broker_auth *auth,
                                     const struct broker_name *source,
                                     const struct broker_name *target, bool is_in_letters,

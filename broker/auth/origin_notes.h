@@ -5,9 +5,9 @@
 
 #include "broker/auth/auth.h"
 
-// Loop: any. Returns whether a later Deny of Read on `source`, or on one of its origins, would
-// apply to `target`. If not, it starts storing these origins, and the caller retries a moment
-// later. Both are full names; returns true if one is empty. Origins are stored even with
+// Loop: any. Returns whether `source` and its own origins are recorded as origins of `target`, so
+// that a later Deny of Read on them applies to it. If not, starts storing them; the caller retries
+// a moment later. Both are full names; returns true if one is empty. Origins are stored even with
 // authorization off, since it may be turned on later.
 bool broker_origin_record(const struct broker_auth *auth, struct rt_bytes source,
                           struct rt_bytes target, bool is_in_letters);
@@ -22,7 +22,7 @@ bool broker_claimed_origin_record(const struct broker_auth *auth, struct rt_byte
 // Loop: any. Removes the origins of a topic that was deleted with its messages.
 void broker_origins_forget(const struct broker_auth *auth, const struct broker_name *topic);
 
-// FOR auth.c. The stop runs on the first loop, before that of the tables; rt_free follows.
+// FOR auth.c. Stop the notes on the first loop before the tables stop, then rt_free them.
 
 struct origin_notes *origin_notes_new(struct rt_machine *machine, struct broker_tables *tables);
 void origin_notes_stop(struct origin_notes *notes, struct rt_task *stopped);

@@ -1,13 +1,14 @@
 // The origins of a topic are the topics whose dead letters it may hold. A Deny of Read on an origin
-// also holds for the topic, even if it is newer than the letters.
+// also applies to the topic, even if the Deny is newer than the dead letters.
 //
-// They are the entries of BROKER_TABLE_ORIGINS: the key is a topic's local name, and the value an
-// object with a member for each origin. Its name is a topic's full name, or "tenant/namespace" for
-// all topics there. Its value is true if AMQP's letters name that origin themselves. An origin that
-// the topic's name shows (broker_rules_name_copy) is not stored.
+// Origins are stored in BROKER_TABLE_ORIGINS. The key is a topic's local name, and the value is an
+// object with one member per origin. The member's name is a topic's full name, or
+// "tenant/namespace" for all topics there. The member is true if the dead letters are AMQP's and
+// name that origin themselves. An origin that follows from the topic's name
+// (broker_rules_name_copy) is not stored.
 //
-// A tenant's name stands for origins that are not known. Any Deny of Read in that tenant closes the
-// topic, unless an ACL allows the role to read the topic by its name.
+// A bare tenant name stands for unknown origins. Any Deny of Read in that tenant then bars the role
+// from the topic, unless an ACL allows it to read the topic by name.
 //
 // Loop: any; it reads that loop's copy of the tables.
 #ifndef GEMINGA_BROKER_AUTH_ORIGINS_H
@@ -40,13 +41,13 @@ struct rt_bytes broker_origins_key(const struct broker_name *topic);
 // `*origins` is NULL if the topic has none. After an error nothing is known.
 rt_err broker_origins_find(const struct broker_tables *tables, const struct broker_name *topic,
                            const struct broker_origins **origins);
-// Returns whether `origins`, which may be NULL, already deny access to their topic in every case in
-// which `origin` would.
+// Returns whether `origin` is redundant: `origins` (may be NULL) already deny access whenever it
+// would.
 bool broker_origins_cover(const struct broker_origins *origins, const struct broker_origin *origin);
-// Adds one origin to an entry's value. If it is there, the stricter form stays.
+// Adds one origin to an entry's value. If it is already there, is_in_letters=false (stricter) wins.
 void broker_origin_add(json_t *value, struct rt_bytes text, bool is_in_letters);
-// Adds the members of `added` to an entry's value. If that grows too large, namespaces take the
-// place of their topics.
+// Adds the members of `added` to an entry's value. If the value grows too large, topics are
+// replaced by their namespaces.
 void broker_origins_unite(json_t **value, json_t *added);
 
 #endif

@@ -17,8 +17,8 @@ struct broker_origins_wait {  // private; zeroed at first
 };
 
 // Calls `run` once, in a later turn, when the loop sees a change of any origins. The caller then
-// asks again. An edit that fails changes nothing, so the wait also ends after a second. Does
-// nothing if it waits already.
+// checks again. A failed edit causes no change, so the wait also ends after a second. Does nothing
+// if `wait` is already waiting.
 void broker_origins_await(const struct broker_auth *auth, struct broker_origins_wait *wait,
                           void (*run)(struct broker_origins_wait *wait));
 void broker_origins_wait_cancel(struct broker_origins_wait *wait);  // harmless if it does not wait

@@ -17,13 +17,14 @@ static inline bool broker_has_client_plugin(const struct broker_config *config) 
     return config->client_auth_plugin && config->client_auth_plugin[0];
 }
 
-// Whether the broker has credentials that other brokers can know.
+// Returns whether the broker has credentials that other brokers can verify.
 static inline bool broker_has_shared_login(const struct broker_config *config) {
     return broker_has_client_plugin(config) || config->process.shares_secrets;
 }
 
-// Returns the secret that the broker presents. It is empty if the broker has none, or uses its
-// client plugin, which Apache's brokers know too. A standalone keeps the plugin for other clusters.
+// Returns the secret with which the broker logs in. It is empty if there is none, or if the broker
+// uses its client auth plugin, which Apache's brokers accept too. A standalone uses the plugin only
+// for other clusters.
 static inline struct rt_bytes broker_own_secret(const struct broker_config *config) {
     const char *secrets = config->process.secrets;
     if (!secrets || (broker_has_client_plugin(config) && !config->process.own_address))

@@ -32,7 +32,7 @@ static bool owned_from_subscription(struct broker_owned *owned, struct rt_bytes 
     return owned_from_group(owned, is_of_rocketmq, name) && name.size <= BROKER_OWNED_NAME_MAX;
 }
 
-// A group of producers is to RocketMQ what a transactional id is to Kafka.
+// Treats a RocketMQ producer group like a Kafka transactional id.
 static bool owned_from_staging(struct broker_owned *owned, const struct broker_name *topic) {
     struct rt_bytes target;
     const enum broker_half_role half = broker_half_role_of(topic, &target);
@@ -68,8 +68,8 @@ bool broker_owned_of(const struct broker_access_request *access_request,
            owned_from_subscription(owned, access_request->subscription);
 }
 
-// Only the grant on `topic` counts, not those on other topics, so the cost does not grow with their
-// number.
+// Checks only the grant on `topic`, so the cost does not grow with the number of grants on other
+// topics.
 bool broker_group_description_access(const struct broker_name *topic, struct rt_bytes subscription,
                                      struct broker_access_request *access_request) {
     struct broker_owned owned = {.kind = BROKER_OWNED_KAFKA_GROUP};
@@ -172,7 +172,7 @@ const struct broker_name_owner *broker_owner_claim_of(const struct broker_name_o
     return owner;
 }
 
-// Returns whether this is the claim of a removed user, which closes the name.
+// Returns whether the claim is a removed user's, which keeps the name locked.
 static bool is_closed(const json_t *claim) {
     return strcmp(rt_json_text_of(claim, "role"), BROKER_OWN_ROLE) == 0;
 }
@@ -183,7 +183,7 @@ static bool precedes(const json_t *a, const json_t *b) {
     return strcmp(rt_json_text_of(a, "cluster"), rt_json_text_of(b, "cluster")) < 0;
 }
 
-// Inserts a claim in order. A name that was closed stays closed, whichever cluster keeps its claim
+// Inserts a claim in order. A removed user's name stays locked, whichever cluster keeps its claim
 // longest.
 static void claim_insert(json_t *claims, const json_t *former, const char *cluster,
                          const char *role, uint64_t ms) {

@@ -2,9 +2,9 @@
 // topics of RocketMQ's producer groups. broker/service/identity/ownership.h stores and removes
 // owners.
 //
-// They are the entries of BROKER_TABLE_OWNERS. The key is the letter of the kind and the name; the
-// value is a claim, {"role": …, "cluster": that has state of the name, "ms": of the first use}. The
-// oldest claim gives the owner. Those of further clusters are the list "others" in it.
+// Owners are stored in BROKER_TABLE_OWNERS. The key is a letter for the kind, followed by the name.
+// The value is a claim: {"role": …, "cluster": one that has state for the name, "ms": time of first
+// use}. The oldest claim determines the owner. Claims of further clusters are in its list "others".
 //
 // Loop: any.
 #ifndef GEMINGA_BROKER_AUTH_OWNERS_H
@@ -39,8 +39,8 @@ struct broker_name_owner {
 };
 extern const struct broker_table_form broker_owners_form;
 
-// Finds the group or other ownable name that the request uses, also through a group's subscription.
-// `owned` borrows.
+// Finds the group or other ownable name that the request uses, directly or through a group's
+// subscription. `owned` borrows from the request.
 bool broker_owned_of(const struct broker_access_request *access_request,
                      struct broker_owned *owned);
 // Builds the request to describe the group behind a subscription. Returns false if it stands for no
@@ -71,7 +71,8 @@ const struct broker_name_owner *broker_owner_claim_of(const struct broker_name_o
 // is NULL without claims. The same claims give the same owner in any order.
 void broker_owner_claim_set(json_t **value, const char *cluster, const char *role, uint64_t ms);
 
-// The most bytes that the claims of one table bucket may take, so that they fit into a definition.
+// The most bytes that the claims of one table bucket may take, so that they fit into one record of
+// broker/service/definitions.
 enum { BROKER_OWNERS_BUCKET_BYTES = 300 << 10 };
 static inline size_t broker_owner_claim_bytes(struct rt_bytes key, struct rt_bytes role) {
     return key.size + role.size + sizeof("\"\":[\"\",1000000000000],");

@@ -26,7 +26,7 @@ struct broker_password_file {
     bool is_stopping;
     struct rt_task stopper, *stopped;
 
-    // These belong to the read, and then to the task that visits the loops.
+    // The members below are owned by the read, and then by the task that visits the loops.
     struct rt_work work;
     struct rt_task visit;
     struct rt_buf text;  // of the last read
@@ -99,7 +99,7 @@ static void on_read(struct rt_work *work) {
     rt_post(file->machine->loops[file->machine->loop_count - 1], &file->visit);
 }
 
-// The work is detached, since the file may be on a network share.
+// Reads on a detached thread, since a network share may block.
 static void read_start(struct rt_timer *timer) {
     struct broker_password_file *file = rt_container_of(timer, struct broker_password_file, timer);
     file->is_busy = true;

@@ -1,6 +1,6 @@
-// The users of basicAuthConf on all loops. A file is looked at each second, by its path, so it
-// may be replaced in any way, and is read again if it may have changed. New content counts when two
-// reads in a row agree.
+// Provides the users of basicAuthConf to all loops. The file is checked by its path every second,
+// so it may be replaced in any way. It is read again if it may have changed. New content takes
+// effect when two reads in a row agree.
 //
 // Loop: the first, except for broker_password_file_users and broker_password_file_watch.
 #ifndef GEMINGA_BROKER_AUTH_PASSWORD_FILE_H
@@ -11,7 +11,7 @@
 
 struct broker_password_file;
 
-// Blocks. `given` has the forms of broker_key_read, and is borrowed; "": there are no users.
+// Blocks. `given` is borrowed, in any form that broker_key_read accepts; "" means no users.
 rt_err broker_password_file_open(struct rt_machine *machine, const char *given,
                                  struct broker_password_file **file, struct rt_why *why);
 void broker_password_file_start(struct broker_password_file *file);

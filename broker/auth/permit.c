@@ -85,7 +85,7 @@ static void permit_end(struct broker_permit *permit, rt_err err) {
 
 static void shadow_source_find(struct broker_permit *permit);
 
-// Each step on the way to a shadow's source decides anew, since the rules may have changed.
+// Decides anew after each step towards a shadow topic's source, since the rules may have changed.
 static void permit_decide(struct broker_permit *permit, bool may_have_source) {
     const struct broker_authority by = broker_auth_authority(permit->auth);
     const struct broker_asking asking = {{permit->roles[0], permit->roles[1]},
@@ -112,8 +112,8 @@ static void permit_decide(struct broker_permit *permit, bool may_have_source) {
     permit_end(permit, decision->err);
 }
 
-// THE SOURCE OF A SHADOW is in the record of its partitioned topic, or else in that of its log.
-// The topic of a queue with x-pulsar-topic counts as a shadow of that topic.
+// THE SOURCE OF A SHADOW TOPIC is stored in its partitioned topic's record, or else in its log's
+// record. The topic of a queue with x-pulsar-topic counts as a shadow of the topic named there.
 
 static void source_apply(struct broker_permit *permit, struct rt_bytes given) {
     struct rt_buf full = {0};

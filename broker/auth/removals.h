@@ -1,9 +1,9 @@
-// What the cluster remembers of removed users, so that a namesake is another user.
+// Remembers removed users, so that a new user with the same name counts as a different user.
 //
-// A removal is the entry "user NAME" of BROKER_TABLE_ENDS; no namespace has a blank in its name.
-// The value is {"ms": when, "generation": that of the next user with the name}. That user gets
-// both, as "removalMs" and "generation", and takes them to other clusters. The first user of a name
-// has neither, and is of generation 0.
+// A removal is the entry "user NAME" in BROKER_TABLE_ENDS; it cannot clash with a namespace, whose
+// name has no blank. The value is {"ms": time of removal, "generation": that of the next user with
+// the name}. That next user stores both, as "removalMs" and "generation", and they are replicated
+// with it to other clusters. The first user of a name has neither, and is of generation 0.
 //
 // Loop: any.
 #ifndef GEMINGA_BROKER_AUTH_REMOVALS_H

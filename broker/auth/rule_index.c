@@ -40,7 +40,8 @@ static void claims_index(json_t *claimers, const struct broker_rules *rules) {
     }
 }
 
-// Adds what the entry's rules deny and claim to `deniers` and `claimers`. Either set may be NULL.
+// Adds the entry's Deny rules to `deniers`, and the names that its rules claim to `claimers`.
+// Either may be NULL.
 static void entry_index(struct rt_bytes space, const struct broker_entry *entry, json_t *deniers,
                         json_t *claimers) {
     const struct broker_rules *rules = entry->value;
@@ -136,8 +137,8 @@ struct broker_ruling broker_rule_index_claim(struct broker_rule_index *index, st
     return set_search(json_object_get(claimers, PREFIXES_KEY), table, query);
 }
 
-// Builds the set of principals that have a Deny. Rules that cannot be read may deny anything to any
-// client of the tenant.
+// Builds the set of principals that have a Deny. Unreadable rules count as a possible Deny for
+// every client of the tenant.
 static void deniers_build(struct broker_rule_index *index) {
     watch_begin(index);
     index->deniers = json_object();

@@ -1,6 +1,6 @@
-// What cannot be looked up by a client's role: which principals have a group, and which a Deny in
-// any namespace. Each part is built when it is first asked for, and then follows the changes of
-// single principals. Private to broker/auth.
+// Indexes what a lookup by a client's role cannot find: the principals to which an ACL assigns a
+// group, and those with a Deny in any namespace. Each index is built on first use, and then updated
+// when a principal's rules change. Private to broker/auth.
 //
 // Loop: each has its own index.
 #ifndef GEMINGA_BROKER_AUTH_RULE_INDEX_H

@@ -54,7 +54,7 @@ rt_err broker_password_import(const json_t *former, struct rt_bytes hash, json_t
     return RT_OK;
 }
 
-// Keeps the password's id as long as every password that was valid stays valid.
+// Keeps the password's id unless the change invalidates a password that was valid.
 rt_err broker_password_set_scram(const json_t *former, const char *mechanism, struct rt_bytes hash,
                                  json_t **password, struct rt_why *why) {
     const size_t index = strcmp(mechanism, broker_scram_kinds[0].mechanism) != 0;

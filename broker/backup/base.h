@@ -1,5 +1,5 @@
-// Lists what the place has of one cluster, and reads the base of the next backup: the checkpoint of
-// an unfinished backup, or else the last manifest.
+// Lists a cluster's objects at the backup place (a bucket or folder), and reads the base of the
+// next backup: the checkpoint of an unfinished backup, or else the last manifest.
 //
 // Loop: that of the place's store.
 #ifndef GEMINGA_BROKER_BACKUP_BASE_H
@@ -26,7 +26,7 @@ struct backup_base {
     struct backup_fetch fetch;
 };
 void backup_base_find(struct backup_base *self);
-// Returns a backup id such that no later backup is complete.
+// Returns an upper bound for the id of the newest complete backup.
 uint64_t backup_base_last_whole(const struct backup_base *self);
 void backup_base_fini(struct backup_base *self);
 

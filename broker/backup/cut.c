@@ -25,8 +25,8 @@ static uint64_t wall_ms(const struct backup_cut *cut) {
     return rt_machine_wall_ns(rt_loop_machine(cut->loop)) / RT_NS_PER_MS;
 }
 
-// WRITING to the metadata service. Nothing waits for a reply: the local copy of the metadata shows
-// the result.
+// WRITING to the metadata service. Replies are ignored: the result shows up in the local copy of
+// the metadata.
 
 struct change {
     struct meta_client_op op;
@@ -115,8 +115,9 @@ static void on_finished(struct rt_task *task) {
     cut->done(cut, cut->err);
 }
 
-// Ends this cut's turn by deleting its call, which resumes every loop, and the answers to it. A
-// call that is still being written disappears with the session.
+// Releases the lock on cuts by deleting this cut's call record, which resumes every loop. Also
+// deletes the answer records. A call record that is still being written disappears with the
+// session.
 static void turn_end(struct backup_cut *cut) {
     const struct stored_call own = call_find(cut);
     cut->is_called = false;
@@ -150,9 +151,9 @@ static void attempt_begin(struct backup_cut *cut) {
     stage_announce(cut, BACKUP_READY, READY_MS);
 }
 
-// Returns whether another cut's call is abandoned. One of the same kind, backup or series, was left
-// by a killed broker. One that does not change was left by a failed cut whose session is still
-// open.
+// Returns whether another cut's call record is abandoned. If it is of the same kind as this cut
+// (backup or series), a killed broker left it. If it has stopped changing, a failed cut whose
+// session is still open left it.
 static bool is_abandoned(struct backup_cut *cut, const struct stored_call *found) {
     const struct proto_zk_stat *stat = &found->node->stat;
     const uint64_t now_ns = rt_loop_now(cut->loop);
@@ -262,7 +263,7 @@ static rt_err answers_check(struct backup_cut *cut) {
                       missing);
 }
 
-// What the loops that are at the stage of the call report about changes since the last cut.
+// A summary of the loops' answers at the call's stage: what has changed since the last cut.
 struct survey {
     uint64_t members_hash;
     bool knows_changes;  // they are the loops of the last cut, and can tell what has grown since
@@ -309,7 +310,7 @@ static bool ends_collect(struct backup_cut *cut, const char *member) {
     return true;
 }
 
-// Only the loops that were paused at the cut count.
+// Checks and collects the ledger ends of the loops that paused.
 static void ends_check(struct backup_cut *cut) {
     const char *const *members = (const void *)cut->members.data;
     size_t count = cut->members.size / sizeof(*members);
@@ -338,8 +339,8 @@ static void ends_check(struct backup_cut *cut) {
 
 // STAGES
 
-// Finishes without a pause, because the last cut still covers all that was confirmed before the
-// call.
+// Finishes without a pause, because the last cut still covers all writes confirmed before this cut
+// began.
 static void pause_skip(struct backup_cut *cut, const struct backup_node *ready) {
     backup_tree_freeze(&cut->tree);
     cut->pause_zxid = ready->stat.mzxid;
@@ -405,8 +406,8 @@ static void tree_changed(struct backup_tree *tree, rt_err err) {
     freeze(cut, own.node);
 }
 
-// Waits for this cut's turn, with a timeout that excludes the first reading of the metadata. Their
-// copy need not be quiet for this.
+// Waits until no other cut is running. The timeout starts once the metadata have been read. The
+// copy of the metadata need not be quiet (tree.h).
 static void turn_check(struct backup_cut *cut) {
     const uint64_t now_ns = rt_loop_now(cut->loop);
     if (!cut->tree.is_listed) cut->began_ns = now_ns;
@@ -417,7 +418,7 @@ static void turn_check(struct backup_cut *cut) {
     if (cut->tree.is_listed) turn_try_acquire(cut);
 }
 
-// A broker that does not answer at all is not worth another attempt.
+// Fails without another attempt if a broker does not answer at all.
 static void timer_fire(struct rt_timer *timer) {
     struct backup_cut *cut = rt_container_of(timer, struct backup_cut, timer);
     if (!cut->is_called) return turn_check(cut);

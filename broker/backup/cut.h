@@ -1,14 +1,14 @@
-// The cut: the metadata and the end of each open ledger, as a power failure of the whole cluster
-// could have left them. The usual recovery of a broker therefore makes them consistent.
+// A cut is a snapshot of the metadata and of the end of each open ledger, as a power failure of the
+// whole cluster could have left them. A broker's usual recovery therefore makes them consistent.
 //
 // Every loop of every broker stops completing adds and notes the ends of its ledgers (member.h).
-// When all have, the copy of the metadata (tree.h) is frozen at its next quiet moment, and the
-// loops go on. All adds that had completed by that moment are within the ends, and nothing in the
-// ends or the metadata can depend on a later add. An attempt that takes too long is repeated.
+// When all have done so, the copy of the metadata (tree.h) is frozen as soon as no read of it is
+// pending, and the loops resume. All adds completed by that moment are within the ends, and neither
+// the ends nor the metadata can depend on a later add. An attempt that takes too long is repeated.
 //
-// A backup takes one cut. A SERIES takes one after the other, at a cost that follows the changes:
-// the copy stays open and collects them, and the loops report only the ledgers that have grown. At
-// most one backup and one series may run in a cluster. They take turns.
+// A backup takes one cut. A SERIES takes cuts repeatedly, at a cost proportional to the changes:
+// the copy of the metadata stays open and collects them, and the loops report only the ledgers that
+// have grown. At most one backup and one series may run in a cluster. They take turns.
 //
 // Loop: the one given.
 #ifndef GEMINGA_BROKER_BACKUP_CUT_H
@@ -27,8 +27,9 @@ struct backup_cut {
     const char *broker;
     int64_t alone_since_ms;  // registrations and calls from before this time do not count
     bool is_series;
-    // Called instead of a pause, with the frozen copy, to fill in the results. It is for a cluster
-    // in which no loop writes, and whose metadata describe a cut. If it is NULL, the loops pause.
+    // If set, replaces the pause: it is called with the frozen copy of the metadata and fills in
+    // the results. For a cluster in which no loop writes, and whose metadata already describe a
+    // cut. If it is NULL, the loops pause.
     rt_err (*derive)(struct backup_cut *cut);
     // Fails with RT_ETIMEDOUT if a broker does not take part, or no attempt was fast enough. `why`
     // says which.
@@ -36,10 +37,10 @@ struct backup_cut {
     // ----
     struct backup_tree tree;  // frozen until the next cut is taken
     struct rt_buf ends;       // struct ledger_cut_end, in no order
-    // The same loops as at the last cut have taken part, and `ends` lacks the ledgers that have not
-    // grown since. No loop has paused if there are neither ends nor changes of the tree.
+    // Set if `ends` omits the ledgers that have not grown since the last cut, in which the same
+    // loops took part. If `ends` is empty and the tree is unchanged, no loop has paused.
     bool is_partial;
-    // The zxid of the call to pause or, if no loop has paused, of the call to be ready. A ledger
+    // The zxid of the PAUSE call (records.h) or, if no loop has paused, of the READY call. A ledger
     // that was created later had no entries at the cut.
     int64_t pause_zxid;
     int64_t zxid;       // of the frozen metadata

@@ -172,8 +172,8 @@ static void on_followed(struct meta_record_op *op, rt_err err) {
     if (err && err != RT_ENOTFOUND) rt_timer_retry(&self->retry, RT_RETRY_NORMAL);
 }
 
-// If the record is missing, reads it with meta_record_follow, the only read that then leaves a
-// watch. That is not used first, because its sync would prolong the pause.
+// If the record is missing, reads it again with meta_record_follow, the only read that sets a watch
+// on a missing record. It is not used first because its sync would prolong the pause.
 static void on_read(struct meta_record_op *op, rt_err err) {
     struct backup_member *self = rt_container_of(op, struct backup_member, read);
     if (err != RT_ENOTFOUND || self->closed) return on_followed(op, err);
@@ -192,7 +192,7 @@ static void call_read(struct backup_member *self) {
 
 static void watch_fired(struct meta_client_watch *watch, const struct proto_zk_event *event) {
     struct backup_member *self = rt_container_of(watch, struct backup_member, watch);
-    // After a session event the read is deferred, because the records keep the ended session's
+    // After a session event, defers the read, because `records` still use the ended session's
     // client for a moment.
     if (event->type != PROTO_ZK_EVENT_NONE) return call_read(self);
     if (!self->closed) rt_timer_after(&self->retry, 0);

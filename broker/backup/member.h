@@ -1,5 +1,5 @@
-// The part that one loop of a broker takes in a cut: it follows the call and answers
-// it (records.h). It never pauses for longer than BACKUP_PAUSE_MAX_MS, whatever else happens.
+// One broker loop's side of a cut: it watches the call record and answers it (records.h). It never
+// pauses for longer than BACKUP_PAUSE_MAX_MS, whatever else happens.
 //
 // Loop: that of the access.
 #ifndef GEMINGA_BROKER_BACKUP_MEMBER_H

@@ -33,7 +33,7 @@ static void on_former_deleted(struct meta_record_op *op, rt_err err) {
     record_create(pin_of(op));
 }
 
-// A pin with the id of this broker is from a process that was killed.
+// Takes over a pin with this broker's id, which a killed process has left.
 static void on_other_read(struct meta_record_op *op, rt_err err) {
     struct backup_pin *self = pin_of(op);
     json_t *other = NULL;

@@ -41,7 +41,7 @@ struct backup_pin {
 // `session` has the options of a session that is open. `progress` has the member "broker".
 void backup_pin_open(struct backup_pin *self, const struct meta_client_options *session,
                      const json_t *progress);
-// Finds out whether the pin has lasted from its opening until now.
+// Checks that the pin has been held without interruption since it was opened.
 void backup_pin_confirm(struct backup_pin *self);
 // Replaces a standby's pin by a new one, with one request, so that bookies may drop the ledgers
 // that were deleted before. Success also confirms the pin. After an error, close it. Must not be

@@ -17,11 +17,11 @@
 #define SIDE_LOGS "/side-logs/"
 #define SCHEMAS "/schemas/"
 
-// A pack is sparse if less than 1/SPARSE_SHARE of it is needed. Copying from such packs adds at
-// most that fraction of the new bytes to an upload.
+// A pack is sparse if less than 1/SPARSE_SHARE of it is still needed. Data copied out of sparse
+// packs adds at most 1/SPARSE_SHARE to an upload's new bytes.
 enum { SPARSE_SHARE = 10 };
 
-// What the metadata say about a ledger: its own node, or the record of a topic.
+// One mention of a ledger in the metadata: its own node, or a topic's record.
 struct mention {
     int64_t id;
     const struct backup_node *node;
@@ -60,9 +60,9 @@ static bool is_topic(const char *path) {
            memcmp(path + size - domain.size, domain.data, domain.size) == 0;
 }
 
-// Records the ledgers that a topic's rows name. A ledger is created before a record names it, and
-// deleted after the record has dropped it. Only a shadow topic names ledgers that its source has
-// deleted.
+// Records the ledgers that a topic's record or page lists. They must exist: a ledger is created
+// before it is listed, and deleted only after it is unlisted. Only a shadow topic lists ledgers
+// that its source has deleted.
 static void rows_collect(struct planning *self, const char *name,
                          const struct proto_ml_info *rows) {
     struct rt_arena *arena = &self->plan->arena;
@@ -90,9 +90,9 @@ static void loss_record(struct backup_plan *plan, const char *kind, const char *
         rt_why_write(&plan->loss, "the %s %s is %s", kind, path, exists ? "damaged" : "missing");
 }
 
-// Records the ledgers of a page. A page that the cut lacks is lost: pages are created before the
-// record names them and deleted afterwards, and a cut fails unless the server has answered every
-// read.
+// Records the ledgers listed in one page of a topic's record. A page missing from the cut is lost:
+// a page exists for as long as the record names it, and a cut fails unless the server has answered
+// every read.
 static void page_scan(struct planning *self, const char *name, const struct broker_page *page) {
     struct rt_buf path = {0};
     struct proto_ml_info rows;
@@ -106,7 +106,8 @@ static void page_scan(struct planning *self, const char *name, const struct brok
     rows_collect(self, name, &rows);
 }
 
-// A record that cannot be decoded is still in the snapshot, and so are its ledgers on the bookies.
+// A record that cannot be decoded is still backed up, as are those of its ledgers that are on
+// bookies.
 static void log_record_scan(struct planning *self, const struct backup_node *node,
                             const char *name) {
     struct broker_log_record record;

@@ -1,5 +1,5 @@
-// The plan of a backup: from a cut and the backup before, it finds the ledgers and their ends,
-// which entries the place lacks, and the bytes of the snapshot. No I/O, so it runs on a worker.
+// Plans a backup from a cut and the previous backup: finds the ledgers and their ends, the entries
+// that the backup place lacks, and the bytes of the snapshot. No I/O, so it runs on a worker.
 #ifndef GEMINGA_BROKER_BACKUP_PLAN_H
 #define GEMINGA_BROKER_BACKUP_PLAN_H
 

@@ -87,7 +87,7 @@ static bool is_held(const struct backup_prune *self, uint64_t id) {
     return false;
 }
 
-// Whether this pruning has deleted the manifest, and no restored cluster has read it before.
+// Returns whether this pruning has deleted the manifest, and no restored cluster holds the backup.
 static bool is_deleted(const struct backup_prune *self, uint64_t id) {
     return is_listed(self, MANIFESTS, id) && !is_kept(self, id) && !is_held(self, id);
 }
@@ -258,7 +258,7 @@ static bool needs_manifest(const struct backup_prune *self, uint64_t id) {
     if (!is_listed(self, MANIFESTS, id))
         return is_listed(self, SNAPSHOTS, id) || is_held(self, id) ||
                has_unreferenced_pack(self, id);
-    // A checkpoint, which has no snapshot, lacks packs that the manifest of its id names.
+    // A checkpoint (it has no snapshot) does not list all packs of the manifest with the same id.
     const bool is_noted = self->newest && self->newest->id == id && self->newest->snapshot_size;
     return self->unnamed && !is_deleted(self, id) && !is_noted;
 }
@@ -323,8 +323,9 @@ static void manifests_deleted(struct backup_prune *self) {
     list(self, HOLDS, on_holds_relisted);
 }
 
-// Returns whether the roster lacks a stored backup. A place written by release 0.4 has no roster
-// until the next backup is stored, and may need free space for that one.
+// Returns whether the roster (the list of manifests) lacks a stored backup. A place written by
+// Geminga 0.4 has no roster until the next backup is stored, and may need pruning to fit that
+// backup.
 static bool roster_lags(const struct backup_prune *self) {
     const struct backup_listing *manifests = &self->lists[MANIFESTS];
     const uint64_t newest = self->newest && self->newest->snapshot_size ? self->newest->id : 0;

@@ -35,8 +35,8 @@ struct backup_prune {
     uint64_t spared_up_to, fallback, last_whole;  // ids of backups that stay in any case
     bool spares_whole;  // only manifests go that are read and found incomplete
     // The id of a backup that found the place full, or 0. It counts as the last failed backup even
-    // if it has left no pack; otherwise the packs of an earlier failed one could keep the place
-    // full for ever.
+    // if it wrote no pack. Otherwise an earlier failed backup's packs would be kept, and could fill
+    // the place for ever.
     uint64_t failed;
     uint64_t now_ms;
     // Asks the caller whether the pruning may still delete. The caller replies with

@@ -13,8 +13,8 @@ static void opened_later(struct backup_reader *self, rt_err err) {
     rt_defer(self->context->loop, &self->task);
 }
 
-// IN OBJECT STORAGE. The policies of the namespace and of the topic may have the credentials. If
-// they cannot be read, as after a deletion, those of the broker are tried.
+// IN OBJECT STORAGE. The credentials may be in the policies of the namespace or topic. If the
+// policies cannot be read, as after a deletion, the broker's credentials are tried.
 
 static void on_tiered_opened(struct managed_source_open *open, rt_err err) {
     struct backup_reader *self = rt_container_of(open, struct backup_reader, open);
@@ -79,7 +79,7 @@ static void tiered_open(struct backup_reader *self) {
 
 // ON THE BOOKIES
 
-// A ledger that has been deleted meanwhile keeps the entries that earlier backups have.
+// A ledger deleted meanwhile is no error: the backup keeps the entries that earlier backups have.
 static void on_ledger_opened(struct ledger_open *open, rt_err err) {
     struct backup_reader *self = rt_container_of(open, struct backup_reader, following);
     if (!err) {

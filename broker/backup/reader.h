@@ -30,7 +30,7 @@ struct backup_reader {
     rt_err err;
 };
 
-// Opens the first copy. Sets the end of a job that lacks one.
+// Opens the ledger's preferred copy. Sets the job's end if it is unknown.
 void backup_reader_open(struct backup_reader *self, struct backup_job *job);
 // After a failure: begins to open the other copy, or returns false if there is none.
 bool backup_reader_fall_back(struct backup_reader *self);

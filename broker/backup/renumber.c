@@ -20,8 +20,9 @@
 
 #define QUEUE_FORMER "geminga.queueFormer"  // broker/service/backlogs/placing.c
 
-// Properties that the restored topic does not get. Indexes and side logs are rebuilt from the log,
-// and a newly declared queue adopts a topic only if it has no other queue's id.
+// Properties that the restored topic does not get. Indexes and side logs are rebuilt from the log.
+// The queue id is dropped because a newly declared queue cannot adopt a topic that has another
+// queue's id.
 static const char *const dropped_properties[] = {"geminga.compaction",
                                                  "geminga.delayed",
                                                  "geminga.log",
@@ -33,8 +34,8 @@ static const char *const dropped_properties[] = {"geminga.compaction",
                                                  BROKER_TXN_RESTORED_KEY,
                                                  BROKER_RESTORED_MARK,
                                                  NULL};
-// Cursor numbers that are dropped: those with positions in their names, and those about other
-// clusters.
+// Numeric cursor properties that are dropped: those with positions in their names, and those about
+// other clusters.
 static const char *const dropped_numbers[] = {
     "geminga.moving.",       "geminga.backlog.failures.",
     "geminga.backlog.mark.", "geminga.told",
@@ -127,8 +128,8 @@ static const char *positions_rewrite(const struct backup_renumbering *ids, const
     return text_move_to_arena(&out, arena);
 }
 
-// Rewrites a list of floors. A floor applies from its ledger on, so it moves to the next ledger
-// that the topic has.
+// Rewrites a list of floors ("LEDGER…;"). Each applies from its ledger on, so it moves to the
+// topic's next existing ledger.
 static const char *floors_rewrite(const struct backup_renumbering *ids, const char *text,
                                   struct rt_arena *arena) {
     struct rt_buf out = {0};
@@ -166,9 +167,9 @@ static const char *value_rewrite(const struct backup_renumbering *ids, const cha
     return rt_arena_print(arena, "%" PRId64, backup_renumber_position(ids, position).ledger);
 }
 
-// Returns where the replay of transactions begins: at the same place as before. The replay finds
-// the open transactions and ends them, since no coordinator knows their ids once these count as
-// foreign.
+// Returns the start of the transaction replay, translated to the new ledger ids. The replay finds
+// the open transactions and ends them, since they count as foreign after the restore and no
+// coordinator knows their ids.
 static const char *replay_start_of(const struct backup_renumbering *ids,
                                    const struct proto_ml_info *info, struct rt_arena *arena) {
     const struct backup_renumbered *last = &ids->ledgers[ids->count - 1];

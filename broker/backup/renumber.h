@@ -9,8 +9,8 @@
 
 #define BACKUP_SCHEMAS_ROOT "/schemas/"
 
-// Return the paths of the records of a topic or partition. For a partition, the last two are those
-// of its partitioned topic.
+// These return the metadata paths of a topic or partition. For a partition, the last two return the
+// paths of its partitioned topic.
 const char *backup_topic_path(const struct broker_name *name, struct rt_arena *arena);
 const char *backup_partitioned_path(const struct broker_name *name, struct rt_arena *arena);
 const char *backup_schema_path(const struct broker_name *name, struct rt_arena *arena);
@@ -27,8 +27,8 @@ struct backup_renumbering {
 };
 
 // Translates a position to the new ledger ids. A position in a trimmed ledger is unchanged if it
-// also precedes the new ledgers. Other positions outside the topic's ledgers become the end of the
-// ledger before them.
+// also precedes the new ledgers. Any other position outside the topic's ledgers becomes the end of
+// the preceding ledger.
 struct proto_ml_position backup_renumber_position(const struct backup_renumbering *ids,
                                                   struct proto_ml_position position);
 // Whether the positions in this ledger remain distinct and in order.
@@ -41,8 +41,8 @@ const char *backup_renumber_setting(const char *key, const char *value, uint64_t
 // `info` has a row for each of `ids`, and no pages. `mark` is the value of BROKER_RESTORED_MARK.
 void backup_renumber_topic(const struct backup_renumbering *ids, struct proto_ml_info *info,
                            const char *mark, uint64_t nonce, struct rt_arena *arena);
-// Returns the offset that a group's mirror shows, or -1 if it has none or the cursor is not a
-// mirror.
+// Returns the offset in a cursor that mirrors a consumer group, or -1 if it has none or is another
+// kind of cursor.
 int64_t backup_mirror_offset(const struct proto_ml_acks *state);
 // Moves the latest state of a cursor into its record. `compacted` is the new id of the compacted
 // ledger, if the cursor names one.

@@ -14,7 +14,8 @@
 
 enum { CUTS_MAX = 5, TICK_MS = 1000 };
 
-// What the run is waiting for. A cancellation has to end that, besides requests to the place.
+// What the run is waiting for. A cancellation must abort this, and also requests to the backup
+// place.
 enum waiting { AT_OTHER, AT_PIN, AT_INSTANCE, AT_CUT, AT_COUNTER, AT_UPLOAD };
 
 struct backup_run {
@@ -142,8 +143,8 @@ void backup_run_cancel(struct backup_run *self, const char *reason) {
     stop(self, RT_ECANCELED, reason);
 }
 
-// Stops the run, unless the manifest is being written: then the confirmation of the pin after that
-// write decides.
+// Stops the run, unless the manifest is being written. In that case the pin check after the write
+// decides the result.
 static void pin_lost(struct backup_pin *pin) {
     struct backup_run *self = rt_container_of(pin, struct backup_run, pin);
     if (self->is_committing && !self->is_stored) return;
@@ -273,7 +274,7 @@ static bool write_failure_handle(struct backup_run *self, rt_err err, const stru
     return true;
 }
 
-// THE SNAPSHOT AND THE MANIFEST. Without the pin, another run may have deleted the new packs.
+// THE SNAPSHOT AND THE MANIFEST. If the pin was lost, another run may have deleted the new packs.
 
 static void save(struct backup_run *self, enum backup_kind kind, struct rt_bytes bytes,
                  void (*done)(struct backup_save *, rt_err)) {
@@ -300,8 +301,8 @@ static void on_still_pinned(struct backup_run *self, rt_err err) {
     }
     if (finish_if_failed(self, err, &self->pin.why)) return;
     self->is_stored = true;
-    // An incomplete backup may displace only incomplete ones, so all up to `last_whole` are kept.
-    // `last_whole` may miss a backup that was listed late.
+    // An incomplete backup may displace only incomplete ones, so all backups up to `last_whole` are
+    // kept. `last_whole` may miss a backup that appeared late in the listing.
     prune(self, &self->manifest, self->gaps.text[0] ? self->manifest.last_whole : 0, 0);
 }
 

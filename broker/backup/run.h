@@ -23,10 +23,10 @@ struct backup_host {
     struct topic_policies *policies;  // may be NULL
     const struct rt_bytes *store_id;  // of broker/storage/log/origin.h
     const char *broker, *cluster, *release;
-    // The start time of a standalone, or 0. Older ephemeral records belong to a process that was
-    // killed, which may have had another id.
+    // The start time of a standalone server, or 0. Older ephemeral records were left by a killed
+    // process, which may have had another broker id.
     int64_t alone_since_ms;
-    // As in struct backup_cut. With it, the run recovers no ledger.
+    // See struct backup_cut. If set, the run recovers no ledger.
     rt_err (*derive)(struct backup_cut *cut);
     // Called when a cut has been taken, before any of its ledgers is read. May be NULL.
     void (*has_cut)(struct backup_host *host, const struct backup_cut *cut);
@@ -44,7 +44,7 @@ struct backup_run_options {
     struct backup_key key;
     struct backup_keeping keeping;
     uint64_t bytes_per_s;
-    // A folder without the mark of a store is taken for a share that is not mounted.
+    // If set, a folder without a store's marker counts as a share that is not mounted.
     bool needs_mark;
 };
 

@@ -1,6 +1,6 @@
-// Finds the packs that a new backup must not rely on: those that the listing calls archived, and
-// those that fail a partial check (verify.h) of the backup before. The check's share grows with
-// the time since that backup, so that all packs are read within a month.
+// Finds the packs that a new backup must not rely on: those listed as archived, and those that fail
+// a partial check (verify.h) of the previous backup. The checked fraction grows with the time since
+// that backup, so that all packs are read within a month.
 //
 // Loop: that of the place's store.
 #ifndef GEMINGA_BROKER_BACKUP_SCRUB_H

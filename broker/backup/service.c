@@ -255,8 +255,8 @@ static json_t *key_source_of(const struct broker_config *config) {
                      json_string_nocheck(config->backup.key_file));
 }
 
-// Reads the key again, but only if the place or the key file has changed; trial.h has checked the
-// key for such a change.
+// Rereads the backup key, but only if the place or the key file has changed. The trial (trial.h) of
+// that change has checked the key.
 static rt_err key_renew(struct backup_service *self, struct rt_why *why) {
     const struct broker_config *config = self->options.config;
     json_t *source = key_source_of(config);
@@ -368,7 +368,7 @@ struct backup_state backup_service_state(const struct backup_service *self) {
     if (self->failed_ms > whole_ms) state.error = self->failure.text;
     state.since_ms = state.last_ms;
     if (!state.interval_s) return state;
-    // Only scheduled backups count here; one to another place does not replace them.
+    // Counts only scheduled backups. A backup to another place is no substitute for them.
     state.failures = number_of(self->status, "scheduledFailures");
     state.since_ms = number_of(self->status, "scheduledMs");
     if (!state.since_ms) state.since_ms = number_of(self->status, "scheduledSinceMs");
@@ -407,7 +407,7 @@ static void gauges_register(struct backup_service *self) {
                       "1 if the last backup found damage or another key, or could not prune.", "");
 }
 
-// Keeps the cluster's claim at the place of the schedule fresh between backups.
+// Renews the cluster's claim on the place of scheduled backups between runs.
 static void custody_follow(const struct backup_service *self) {
     const struct broker_config_backup *config = &self->options.config->backup;
     struct rt_arena arena = {0};

@@ -226,7 +226,7 @@ static void reads_begin(struct backup_tree *tree) {
 
 // CHANGES
 
-// The parent of a node that is created or deleted gets no event, but its counters change.
+// If a node is created or deleted, also rereads its parent, whose counters change without an event.
 static void watch_fired(struct meta_client_watch *watch, const struct proto_zk_event *event) {
     struct backup_tree *tree = rt_container_of(watch, struct backup_tree, watch);
     struct rt_bytes parent = event->path;

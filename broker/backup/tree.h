@@ -1,10 +1,10 @@
-// A copy in memory of the metadata, read by a client while others go on writing.
+// An in-memory copy of the metadata, read by a client while others go on writing.
 //
 // One recursive watch announces changes, and each announced node is read again. An event arrives
-// before any reply that reflects its change. So when no read is wanted or in flight, the copy is
-// QUIET: it equals the state that the server had at its last reply. The time that this takes
-// depends on the rate of changes, not on the number of nodes. The watch misses changes while there
-// is no connection, so the copy fails when it loses one.
+// before any reply that reflects its change. So when no read is queued or in flight, the copy is
+// QUIET: it equals the server's state at its last reply. The time to become quiet depends on the
+// rate of changes, not on the number of nodes. The watch misses changes while disconnected, so the
+// copy fails if it loses its connection.
 //
 // Loop: the one given. After the close any thread may read and free the nodes.
 #ifndef GEMINGA_BROKER_BACKUP_TREE_H
@@ -45,7 +45,8 @@ struct backup_tree {
     struct backup_node *nodes;
     struct rt_list noted;  // the nodes below BACKUP_RECORDS and BACKUP_BROKERS
     // The nodes outside BACKUP_RECORDS that were read since backup_tree_forget_changes, and are or
-    // were persistent. The metadata service announces no change of an ACL alone.
+    // were persistent. A change of only the ACL is missed, as the metadata service does not
+    // announce it.
     struct rt_list changes;
     bool is_listed;        // every node has been read at least once
     struct rt_why why;
@@ -67,8 +68,8 @@ void backup_tree_open(struct backup_tree *tree, struct rt_loop *loop,
 // Called while the copy is quiet. Until the thaw, only the nodes below BACKUP_RECORDS change.
 void backup_tree_freeze(struct backup_tree *tree);
 void backup_tree_thaw(struct backup_tree *tree);
-// Changes or adds a node of a frozen copy, which is not thawed again. All is copied. A node keeps
-// its ACL if `acl` is empty.
+// Changes or adds a node of a frozen copy, which must not be thawed afterwards. The arguments are
+// copied. A node keeps its ACL if `acl` is empty.
 void backup_tree_put(struct backup_tree *tree, struct rt_bytes path, struct rt_bytes data,
                      const struct proto_zk_stat *stat, const struct proto_zk_acls *acl);
 void backup_tree_forget_changes(struct backup_tree *tree);

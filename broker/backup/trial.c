@@ -15,7 +15,7 @@
 #define CONTENT RT_BYTES_LITERAL("A broker has tried this place. This object may be deleted.\n")
 
 enum { TIMEOUT_MS = 2000, STEP_MS = 10000 };
-// Polled because a store does not report the requests that follow those that were given up.
+// Polled because a store does not report the follow-up requests of abandoned requests.
 enum { GIVEN_UP_POLL_MS = 50 };
 enum { OFFLOAD, BACKUPS, PLACES };
 static const unsigned kinds[PLACES] = {BROKER_OFFLOAD_PLACE, BROKER_BACKUP_PLACE};
@@ -31,8 +31,8 @@ enum step {
     WITNESS_DELETE,
     END
 };
-// The steps of each broker in a trial. The other brokers read first, because a write marks a folder
-// as a store.
+// The steps of each broker in a trial. Brokers other than the first begin with a read, because a
+// write would mark the folder as a store.
 static const enum step scripts[][7] = {
     [STORE_TRIAL_FIRST] = {MARK_SEEK, WRITE, READ, DELETE, KEY_CHECK, WITNESS_WRITE, END},
     [STORE_TRIAL_OTHER] = {WITNESS_READ, WRITE, READ, DELETE, END, END, END},
@@ -168,7 +168,7 @@ static void error_record(struct store_trial_state *self, enum step step, rt_err 
                            deeds[step], err == RT_ECANCELED ? "there is no answer" : why->text);
 }
 
-// An object that was written is deleted also if it cannot be read.
+// After a failed read, still deletes the object that was written.
 static void step_end(struct store_trial_state *self, rt_err err, const struct rt_why *why) {
     const enum step step = *self->step++;
     error_record(self, step, err, why);

@@ -1,9 +1,9 @@
-// Tries new options of the offload store and of backups (broker/config/stores.h) on one broker,
-// before they are stored: their checks, their files, and a write, a read and a delete at each
-// place.
+// Tries new options for the offload store and for backups (broker/config/stores.h) on one broker
+// before they are stored: validates them, reads their files, and writes, reads and deletes an
+// object at each place.
 //
-// The broker that got the request goes FIRST, and leaves a witness at each place. Each OTHER broker
-// must find it there, or the place is not shared. The first broker deletes it LAST.
+// The broker that got the request goes FIRST, and leaves a witness object at each place. Each OTHER
+// broker must find it there, or the place is not shared. The first broker deletes it LAST.
 //
 // Loop: the one given.
 #ifndef GEMINGA_BROKER_BACKUP_TRIAL_H

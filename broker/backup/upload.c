@@ -49,7 +49,7 @@ static bool is_checkpoint_due(const struct backup_upload *self) {
            now_ns(self) - self->checkpoint_ns >= CHECKPOINT_MS * RT_NS_PER_MS;
 }
 
-// Each piece so far is in a pack that is stored or being sent.
+// Requires that all pieces so far are in packs that are stored or being sent.
 static void checkpoint_begin(struct backup_upload *self) {
     const struct backup_plan *plan = self->plan;
     struct backup_checkpoint *checkpoint = &self->checkpoint;

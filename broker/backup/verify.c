@@ -33,7 +33,7 @@ static void damage_report(struct backup_verify *self, const char *key, const cha
     if (self->damaged) self->damaged(self, key, reason);
 }
 
-// Returns what the error of a read says about the object itself, or NULL.
+// Describes a read error that is due to the object itself. Returns NULL for others.
 static const char *reason_of(rt_err err) {
     if (err == RT_EUNSUPPORTED) return "it is in an archive";
     return err == RT_ENOTFOUND ? "it does not exist" : NULL;
@@ -119,7 +119,7 @@ static void pieces_locate(struct backup_verify *self) {
     for (size_t i = 0; i < manifest->ledger_count; i++) {
         for (size_t k = 0; k < manifest->ledgers[i].piece_count; k++) {
             const struct backup_piece *piece = &manifest->ledgers[i].pieces[k];
-            // The rank wraps around for the packs from `verified_pack` on.
+            // Unsigned wrap-around sorts the packs from `verified_pack` on last.
             const struct located item = {manifest->verified_pack - 1 - piece->pack, piece,
                                          &manifest->ledgers[i]};
             rt_buf_append(&self->pieces, RT_BYTES(&item, sizeof(item)));

@@ -1,8 +1,9 @@
-// Reads everything that the manifest of a backup names, and checks it as a restore would. It goes
-// on after damage, so that all damaged objects are named.
+// Reads everything that a backup's manifest names, and checks it as a restore would. It continues
+// after damage, so that all damaged objects are reported.
 //
-// A partial check reads only a share of the packs. It goes from the manifest's `verified_pack` to
-// older packs, and then on from the newest, so new packs never keep it from reaching the old ones.
+// A partial check reads only some packs. It moves from the manifest's `verified_pack` to older
+// packs, and then wraps around to the newest. So new packs never keep it from reaching the old
+// ones.
 //
 // Loop: that of the place's store.
 #ifndef GEMINGA_BROKER_BACKUP_VERIFY_H

@@ -9,8 +9,8 @@
 static const char bundles_root[] = "/loadbalance/bundle-data",
                   brokers_root[] = "/loadbalance/broker-time-average";
 
-// Steps are carried out one after the other. A step with a record writes it. Other steps list the
-// children of a path, which become steps, too; a path without children is a record.
+// Steps run one after the other. A step with a record writes it. A step without one lists the
+// children of its path, and adds a step for each. A path without children is a record.
 struct broker_load_history_step {
     struct broker_load_history_step *next;
     const char *path;
@@ -91,9 +91,9 @@ static void on_policies(struct meta_record_op *op, rt_err err) {
     step_next(history);
 }
 
-// Deletes the record of a bundle or broker that is gone. A bundle without a broker is remembered
-// for an hour, and anew by each leader that reads its record, so only its namespace tells whether
-// it still exists.
+// Deletes the record of a bundle or broker that is gone. An unowned bundle stays in memory for an
+// hour, and each new leader that reads its record restarts that hour. So only its namespace's
+// policies tell whether it still exists.
 static void stale_sweep(struct broker_load_history *history, const char *path) {
     const struct broker_load_cluster *cluster = &history->peers->cluster;
     const char *bundle = name_in(path, bundles_root), *broker = name_in(path, brokers_root);

@@ -23,8 +23,8 @@ static double number_after(const char *text, const char *name) {
     return at ? strtod(at + size, NULL) : 0;
 }
 
-// The first line has the time of all processors: user, nice, system, idle, iowait, irq, softirq,
-// steal. Idle and waiting processors are not used.
+// The first line has the times of all processors: user, nice, system, idle, iowait, irq, softirq,
+// steal. Idle and iowait do not count as busy.
 static double busy_s(const char *stat) {
     enum { COLUMNS = 8, IDLE = 3, WAITING = 4 };
     double ticks = 0;

@@ -246,8 +246,8 @@ static void round_plan_and_send(struct broker_load_manager *manager) {
     queued_moves_send(manager);
 }
 
-// Nothing is moved while the metadata service cannot be reached: brokers that lose their sessions
-// then only seem to be gone.
+// Nothing is moved while the metadata service is unreachable, because running brokers may then lose
+// their sessions and seem to be gone.
 static bool may_act(const struct broker_load_manager *manager) {
     const struct broker_load_settings *settings = manager->options.settings;
     const struct broker_peers *peers = peers_of(manager);

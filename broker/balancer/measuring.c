@@ -66,8 +66,8 @@ static double work_read(struct broker_traffic *traffic) {
     return broker_load_meter_read(&sampled->topic.meter, sum + sampled->topic.work);
 }
 
-// Adds a topic's load to its bundle. The leader's topics get no hot_spot_add, because they do not
-// move with their bundle.
+// Adds a topic's load to its bundle. Topics bound to the leader do not count as hot spots, because
+// they do not move with their bundle.
 static void topic_add(struct broker_measuring *measuring, const struct broker_topic *topic) {
     double work = work_read(topic->in) + work_read(topic->out);
     struct broker_load_stats *stats =

@@ -18,8 +18,8 @@ struct broker_measuring {
     struct broker_topics *const *shards;  // borrowed; one for each loop
     unsigned shard_count;
     double gigabits;  // loadBalancerOverrideBrokerNicSpeedGbps; 0: not set
-    // Called on the loop of each shard, once in a round. Adds the work that belongs to no topic
-    // with broker_measuring_add, and returns the sum of the loop's work that was in no bundle.
+    // Called once per round on each shard's loop. Must report work that belongs to no topic through
+    // broker_measuring_add. Returns the loop's total work outside any bundle.
     double (*visit)(struct broker_measuring *measuring, unsigned shard);
 
     struct rt_loop *loop;  // private from here

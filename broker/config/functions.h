@@ -5,8 +5,8 @@
 #include "broker/config/config.h"
 
 rt_err broker_functions_check(const struct broker_config *config, struct rt_why *why);
-// Fails if the configuration expects an embedded worker. That stops a broker, because the functions
-// of a cluster would end with the last of Apache's brokers. A standalone only warns.
+// Fails if the configuration expects an embedded function worker. A broker then stops, because the
+// cluster's functions would stop running with its last Apache broker. A standalone only warns.
 rt_err broker_worker_check(const struct broker_config *config, struct rt_why *why);
 
 #endif

@@ -8,19 +8,19 @@
 
 #define BROKER_LOG_CONFIG_PREFIX "kafka."
 #define BROKER_LOG_DEFAULT_PREFIX "kafka.default."
-// Random text, on topics that were created through Kafka's or RocketMQ's protocol.
+// A property with random text, set on topics created through Kafka's or RocketMQ's protocol.
 #define BROKER_LOG_NONCE "geminga.kafkaNonce"
-// The nonce's prefix on a topic whose retention.ms goes by timestamps unless its config says
-// otherwise. A separate property would make clusters of release 0.3 refuse the topic's copy.
+// The nonce's prefix on a topic whose retention.ms uses record timestamps by default. It is not a
+// separate property because clusters on Geminga 0.3 would then refuse the topic's copy.
 #define BROKER_LOG_NONCE_OF_TIMESTAMPS "t"
 // The nonce's prefix on RocketMQ's topics: their default retention is 72 hours, and entries get the
 // broker's time.
 #define BROKER_LOG_NONCE_OF_ROCKETMQ "r"
-// On a managed ledger that a client has used by offset, and on its partitioned topic.
+// Marks a managed ledger that a client has used by offset, and its partitioned topic.
 #define BROKER_OFFSETS_MARK "geminga.offsets"
-// On a topic that gets its messages from another cluster: how long they are kept there.
+// Set on a topic that gets its messages from another cluster: the retention in that cluster.
 #define BROKER_LOG_SOURCE_RETENTION BROKER_LOG_CONFIG_PREFIX "source.retention.ms"
-// The replication factor. It is no config, so that AlterConfigs leaves it alone.
+// The replication factor. It is not a config, so that AlterConfigs leaves it alone.
 #define BROKER_LOG_REPLICAS BROKER_LOG_CONFIG_PREFIX "replication.factor"
 
 enum { BROKER_LOG_REPLICAS_MAX = 32 };
@@ -86,8 +86,8 @@ struct rt_bytes broker_log_default_property(const void *space_properties, const 
 struct broker_retention {
     int64_t ms, bytes;
 };
-// Returns the retention of a topic without configs: the namespace's. If that keeps nothing, it is
-// default_retention_ms, or source_retention_ms if that is longer.
+// Returns the retention of a topic without configs: normally the namespace's. If the namespace
+// keeps nothing, returns the longer of default_retention_ms and source_retention_ms.
 struct broker_retention broker_log_retention_default(struct broker_retention inherited,
                                                      const struct broker_log_configs *configs);
 

@@ -1,6 +1,6 @@
 // A namespace's defaults for Kafka's topics (log_configs.h) apply to each topic that is read by
-// offset. Another protocol exempts a topic from them before its own reads by offset would make the
-// topic lose messages. Pure.
+// offset. If that would make a topic lose messages, a protocol other than Kafka exempts the topic
+// before reading it by offset. Pure.
 #ifndef GEMINGA_BROKER_CONFIG_LOG_EXEMPTION_H
 #define GEMINGA_BROKER_CONFIG_LOG_EXEMPTION_H
 

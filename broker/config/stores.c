@@ -131,8 +131,8 @@ static rt_err folder_check(const char *folder, const char *path, struct rt_why *
                       folder);
 }
 
-// Sets the option to `path` or, if that is refused, to the folder, which cannot be read as a key.
-// An empty text or the value of broker.conf would give the store other credentials, and backups
+// Sets the option to `path`. If the path is refused, sets it to the folder, so that reading the key
+// fails. Falling back to "" or to broker.conf would give the store other credentials, and backups
 // another key.
 static rt_err key_file_set(const char *folder, const struct rt_option *option, const char *path,
                            struct broker_config *config, struct rt_why *why) {

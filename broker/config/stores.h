@@ -33,9 +33,9 @@ json_t *broker_stores_select(const json_t *values, unsigned kinds);
 // RT_EINVAL if both stores name one file for different secrets.
 rt_err broker_stores_remember(const json_t *before, json_t *after, struct rt_why *why);
 
-// Sets all options of these kinds in `config`, and returns the first error. A secret that cannot be
-// read keeps its file's name as its value, so its store refuses requests and no other store gets
-// them. A text whose value is unchanged keeps its address.
+// Sets all options of these kinds in `config`, and returns the first error. If a secret cannot be
+// read, its file name stays as the value, so requests to its store fail instead of going to another
+// store. Pointers to unchanged texts stay valid.
 rt_err broker_stores_apply_now(struct rt_machine *machine, const struct broker_config *files,
                                const json_t *values, unsigned kinds, struct broker_config *config,
                                struct rt_why *why);

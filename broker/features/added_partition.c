@@ -1,15 +1,15 @@
-// A partition that was added to a topic takes the subscriptions of the first partition before it
+// A partition that was added to a topic copies the subscriptions of the first partition before it
 // stores its first message. Otherwise consumers that start at the latest message would miss what is
 // published before they learn of the partition.
 //
-// The growth creates the subscriptions too (broker/service/manage/growth.c), but it may fail, miss
-// a new subscription, or pass over a cluster. They are read from the metadata here, so that the
-// owner of the first partition is not needed.
+// The request that adds partitions creates the subscriptions too (broker/service/manage/growth.c),
+// but it may fail, miss a new subscription, or skip a cluster. This feature reads them from the
+// metadata, so it does not need the owner of the first partition.
 //
-// LATE SUBSCRIPTIONS. A consumer may read the number of partitions before the growth, and subscribe
-// after that first message. So a grace period follows, in which nothing is trimmed. A subscription
-// that the first partition gets in this period starts here no later than it did there. At the end
-// of the period the partition takes the subscriptions that it still lacks.
+// LATE SUBSCRIPTIONS. A consumer may read the old number of partitions, and subscribe only after
+// the new partition's first message. So a grace period follows, in which nothing is trimmed. If the
+// first partition gets a subscription in this period, the new partition's copy starts no later than
+// that time. At the end of the period the partition copies the subscriptions that it still lacks.
 #include <inttypes.h>
 #include <string.h>
 
@@ -42,7 +42,7 @@ struct grace {
     int64_t zxid;  // the partition has seen the cursors that were created up to this change
 };
 
-// The entries up to this ordinal had been stored by that time, by the broker's clock.
+// The entries up to `ordinal` had been stored by the time `ms`, by the broker's clock.
 struct arrival {
     int64_t ms;
     uint64_t ordinal;
@@ -97,8 +97,8 @@ static const char *first_path_of(const struct broker_topic *topic, struct rt_are
     return rt_arena_print(arena, "/managed-ledgers/%.*s-0", (int)(strrchr(own, '-') - own), own);
 }
 
-// Whether the new partition takes this subscription. Not the dependents of a hold, which its
-// holders create themselves.
+// Returns whether the new partition copies this subscription. Dependents of a hold
+// (holds/dependents.c) are created by its holders instead.
 static bool should_be_copied(const struct broker_topic *topic, struct rt_bytes name) {
     return !broker_subscription_is_reserved(topic->topics, name) &&
            (!broker_label_is_own(name) || broker_label_is_hold(name));
@@ -124,9 +124,9 @@ static void arrival_record(struct added *self, uint64_t ordinal) {
         rt_buf_append(&self->arrivals, RT_BYTES(&now, sizeof(now)));
 }
 
-// Returns an ordinal up to which all entries were stored before the time `ms` of the metadata
-// service. A prompt consumer gets the smallest allowance for clock skew, since it does not want
-// earlier messages.
+// Returns an ordinal up to which all entries were stored before `ms`, a time of the metadata
+// service. A consumer that subscribed promptly gets the smallest allowance for clock skew, since it
+// does not want earlier messages.
 static uint64_t stored_before(const struct added *self, int64_t ms) {
     const struct arrival *arrivals = (const struct arrival *)self->arrivals.data;
     const int64_t delay_ms = now_ms(self->feature.topic) - ms - PROMPT_MS;
@@ -186,8 +186,8 @@ static bool continue_or_retry(struct taking *self, rt_err err) {
     return false;
 }
 
-// Measures how far the metadata service's clock leads: it cannot have dated the mark before the
-// broker began to write it.
+// Measures how far the metadata service's clock is ahead, from the time that it gave the write of
+// the property TAKEN.
 static void on_mark_time_read(struct meta_record_op *op, rt_err err) {
     struct taking *self = rt_container_of(op, struct taking, record);
     if (!continue_or_retry(self, err)) return;
@@ -254,8 +254,8 @@ static bool is_mirror_name(struct rt_bytes name) {
            rt_bytes_equal(name, RT_BYTES_LITERAL(BROKER_LOG_START_MIRROR));
 }
 
-// The record of a cursor that has a ledger lacks the numeric properties, so the name has to decide
-// then.
+// Decides by the name if the cursor has a ledger, because its record then lacks the numeric
+// properties.
 static bool is_mirror(const struct taking *self) {
     if (self->cursor.cursor_ledger >= 0) return is_mirror_name(rt_buf_bytes(&self->name));
     for (size_t i = 0; i < self->cursor.property_count; i++) {
@@ -274,8 +274,8 @@ static void cursor_decode(struct taking *self, struct rt_bytes stored) {
         self->cursor = (struct proto_ml_cursor){0};
 }
 
-// A subscription may exist without its properties: a consumer has made it, or an attempt has
-// failed.
+// The subscription may already exist without its properties, if a consumer created it or an earlier
+// attempt failed.
 static void on_cursor(struct meta_record_op *op, rt_err err) {
     struct taking *self = rt_container_of(op, struct taking, record);
     const struct rt_bytes name = rt_buf_bytes(&self->name);
@@ -370,7 +370,7 @@ static void on_first_cursor_read(struct meta_record_op *op, rt_err err) {
     rt_free(self);
 }
 
-// A stated position stays as it is, and so does the mirror of a group's offset.
+// Leaves an explicit start position unchanged, and also cursors that mirror a group's offset.
 static void before_cursor_create(struct broker_topic *topic, struct rt_bytes name,
                                  struct broker_cursor_change *change) {
     struct broker_feature *feature = broker_feature_of(topic, &broker_feature_added_partition);

@@ -44,7 +44,7 @@ static uint64_t wall_us(const struct clock *self) {
 }
 
 // Advances the clock to at least `least_us`, and returns its time. Reads the loop's real clock:
-// with the turn's start time it would gain what the turn has taken so far.
+// using the turn's start time would push this clock ahead by the time spent in the turn.
 static uint64_t clock_raise(struct clock *self, uint64_t least_us) {
     uint64_t passed_us = (rt_loop_clock(self->feature.topic->loop) - self->at_ns) / RT_NS_PER_US;
     self->at_ns += passed_us * RT_NS_PER_US;
@@ -175,13 +175,14 @@ static void on_settings_change(struct broker_topic *topic) {
     if (topic->settings.replicates) clock_add(topic);
 }
 
-// Adds the clock for a replicator, since a topic may receive copies without sending any.
+// Adds the clock when a replicator connects, since a topic may receive replicated entries without
+// sending any.
 static void before_producer_add(struct broker_topic *topic,
                                 const struct broker_producer *producer) {
     if (producer->is_replicator) clock_add(topic);
 }
 
-// The last entry stays until the wall clock has passed its time.
+// Keeps the last entry from being trimmed until the wall clock has passed its time.
 static bool limit_trim(struct broker_feature *feature, uint64_t *consumed) {
     struct clock *self = clock_of(feature);
     uint64_t last = broker_ledger_list_last(managed_ledger_spans(feature->topic->log));

@@ -1,9 +1,9 @@
-// The clock of a replicated topic, whose time each entry gets (broker/forms/version.h). It follows
-// the wall clock, but never falls. A copy with a later time sets it forward, and it runs on from
-// there. So a value is newer than all that its topic had, however far the clocks of brokers and
-// clusters are apart.
+// The clock of a replicated topic, which timestamps each entry (broker/forms/version.h). It follows
+// the wall clock, but never goes back. A replicated entry with a later time sets it forward, and it
+// runs on from there. So a new value is newer than all earlier ones in its topic, however far apart
+// the clocks of brokers and clusters are.
 //
-// The next owner of the topic takes the time from the last entry, before it stores its first one.
+// The topic's next owner reads the time from the last entry before it stores a new one.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_FEATURES_CLOCK_H

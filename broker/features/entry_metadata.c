@@ -60,8 +60,8 @@ static bool index_read(const struct broker_entry_facts *facts, int64_t *index) {
     return !err && metadata.has_index;
 }
 
-// Returns the ordinal of the entry to look at after one without an index; 0: none. Markers of
-// transactions never have one. If a message has none, no entry of its ledger has.
+// Returns the ordinal to read next after an entry without an index; 0: none. Transaction markers
+// never have an index. If a message has none, neither has any entry of its ledger.
 static uint64_t earlier_ordinal_of(const struct broker_entry_metadata *self,
                                    const struct managed_entry *entry, bool is_marker) {
     const struct broker_topic *topic = self->feature.topic;

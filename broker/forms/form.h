@@ -1,4 +1,4 @@
-// The two forms of a stored entry, and what can be learned about one without a look at its
+// The two forms of a stored entry, Pulsar's and Kafka's, and what can be known without reading its
 // messages. README.md has the formats. Pure.
 #ifndef GEMINGA_BROKER_FORMS_FORM_H
 #define GEMINGA_BROKER_FORMS_FORM_H
@@ -10,7 +10,8 @@ enum {
     BROKER_FORM_PLAIN_MAX = 64 << 20,   // bytes of the records of a batch, once they are expanded
     BROKER_FORM_RECORDS_MAX = 1 << 20,  // of a batch
     BROKER_FORM_HEADERS_MAX = 1 << 16,  // of a record
-    // The limit for a decompressed Pulsar payload. The same records take more space in that form.
+    // The limit for a decompressed Pulsar payload. It is higher, since records take more space in
+    // Pulsar's form.
     BROKER_FORM_PULSAR_PLAIN_MAX = 4 * BROKER_FORM_PLAIN_MAX,
 };
 
@@ -22,7 +23,8 @@ enum { BROKER_FORM_MARK_FIELD = 1001, BROKER_FORM_HEADERS_FIELD, BROKER_FORM_TIM
 struct broker_form_scratch {
     struct rt_buf plain, built, packed, metadata, text, headers;
     struct rt_expander *expander;
-    // A payload of Pulsar that expands to more is unreadable. 0: BROKER_FORM_PULSAR_PLAIN_MAX.
+    // A Pulsar payload that decompresses to more counts as unreadable. 0:
+    // BROKER_FORM_PULSAR_PLAIN_MAX.
     size_t pulsar_plain_max;
 };
 // Frees the buffers that a large entry has grown. Call it on a long-lived scratch.

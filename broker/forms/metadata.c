@@ -31,7 +31,8 @@ static void event_time_set(struct form_message *message, uint64_t event_ms) {
     message->has_timestamp = message->timestamp > 0;
 }
 
-// These fields have the same numbers in the metadata of an entry and of a message in a batch.
+// Reads our header and timestamp fields, which have the same numbers in an entry's and a batched
+// message's metadata.
 static void exact_field_apply(struct form_message *message, const struct proto_pb_item *item) {
     if (item->number == BROKER_FORM_HEADERS_FIELD) message->exact_headers = item->bytes;
     if (item->number != BROKER_FORM_TIMESTAMP_FIELD) return;

@@ -36,7 +36,7 @@ bool form_payload_expand(const struct form_metadata *metadata, struct broker_for
 bool form_message_next(struct rt_reader *payload, struct form_message *message);
 int64_t form_message_timestamp(const struct form_message *message,
                                const struct form_metadata *entry);
-// Neither key nor value is null.
+// The key and value are never null.
 struct proto_pulsar_property form_property_decode(struct rt_bytes encoded);
 bool form_is_property_of_form(const struct proto_pb_item *field);
 
@@ -46,8 +46,8 @@ void form_write_property(struct rt_writer *w, uint32_t field,
                          struct proto_pulsar_property property);
 // Writes the entry's broker entry metadata as they are stored, if it has any.
 void form_write_prefix(struct rt_writer *w, const struct proto_pulsar_entry *entry);
-// These two put a 4-byte size in front of what is appended between the calls. The first returns
-// `start`.
+// These two put a 4-byte size in front of what is appended between the calls. Pass the first one's
+// result as `start`.
 size_t form_sized_begin(struct rt_buf *out);
 void form_sized_end(struct rt_buf *out, size_t start);
 

@@ -63,8 +63,8 @@ struct broker_batch_envelope {
     size_t headroom;
 };
 
-// The functions below take a batch that has passed the check. Their entries have a right checksum,
-// and are marked as unnumbered for Pulsar's deduplication.
+// The functions below take a batch that has passed broker_batch_check. Their entries have a valid
+// checksum, and are marked as having no sequence id for Pulsar's deduplication.
 
 // Appends all bytes of the Kafka entry that come before `batch->records`, without reading those.
 void broker_batch_entry_head(const struct proto_kafka_batch *batch,
@@ -73,15 +73,15 @@ void broker_batch_entry_head(const struct proto_kafka_batch *batch,
 struct rt_slice broker_batch_entry(const struct proto_kafka_batch *batch,
                                    const struct broker_batch_envelope *envelope,
                                    struct rt_slab_pool *pool);
-// For entryFormat=pulsar: returns an entry in Pulsar's form, from which Kafka's readers get the
-// same records, and broker_form_summarize() the same producer. It may be larger than the batch.
+// For entryFormat=pulsar: returns an entry in Pulsar's form. Kafka's readers get the same records
+// from it, and broker_form_summarize() gives the same producer. It may be larger than the batch.
 struct rt_slice broker_batch_pulsar_entry(struct broker_form_scratch *scratch,
                                           const struct proto_kafka_batch *batch,
                                           const struct broker_batch_envelope *envelope,
                                           struct rt_slab_pool *pool);
 
 // For an entry that does not come from the Kafka listener: returns why it must not be stored, or
-// NULL. Only a replicator may send a Kafka entry, and no client may name a Kafka producer.
+// NULL. Only a replicator may send a Kafka entry, and no client may claim a Kafka producer id.
 const char *broker_form_refusal(const struct proto_pulsar_entry *entry);
 
 #endif

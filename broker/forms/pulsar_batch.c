@@ -9,8 +9,8 @@
 
 enum {
     FEW_HEADERS = 8,  // these are compared in pairs; more are sorted
-    // The broker cannot name the messages of a batch with more than this many to a consumer, so it
-    // lists none.
+    // A larger batch gets no list of its remaining messages, since the broker cannot name that many
+    // to a consumer.
     LISTED_COUNT_MAX = 1 << 16,
 };
 
@@ -18,7 +18,8 @@ static bool is_text(struct rt_bytes bytes) {
     return rt_utf8_valid_size(bytes) == bytes.size;
 }
 
-// HEADERS. Clients differ in which property of a name they keep, so only the last one is written.
+// HEADERS. Of headers with the same name only the last is written, since clients differ in which
+// duplicate they keep.
 
 struct header {
     struct proto_kafka_record_header pair;

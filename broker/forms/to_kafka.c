@@ -4,7 +4,8 @@
 #include "broker/forms/records.h"
 #include "runtime/text/base64.h"
 
-// Clients limit the size of a response, so a batch that has expanded to more is compressed again.
+// A batch that expands beyond this size is compressed again, since clients limit the size of a
+// response.
 enum { UNCOMPRESSED_MAX = 16 << 20 };
 
 // A replicator adds this property to the entry. It does not belong to the application.

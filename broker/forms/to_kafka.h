@@ -5,10 +5,10 @@
 
 #include "broker/forms/form.h"
 
-// Appends the beginning of the batch to `out`, and returns the rest of it, which lies within the
-// entry. For a Kafka entry these are the head and the records; for any other the rest is empty.
-// It appends nothing if the entry has no records: its offsets are a gap.
-// `base_offset` is that of the entry's first message.
+// Appends the first part of the batch to `out`, and returns the rest, which points into the entry.
+// For a Kafka entry the first part is the header and the rest is the records; for any other entry
+// the rest is empty. An entry without records appends nothing: its offsets are a gap. `base_offset`
+// is that of the entry's first message.
 struct rt_bytes broker_form_to_kafka(struct broker_form_scratch *scratch,
                                      const struct proto_pulsar_entry *entry, int64_t base_offset,
                                      struct rt_buf *out);

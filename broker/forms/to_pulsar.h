@@ -4,7 +4,7 @@
 
 #include "broker/forms/form.h"
 
-// The beginnings of the log lines for a result above `size_max`, and for RT_ECORRUPT.
+// Log message prefixes for a result above `size_max`, and for RT_ECORRUPT.
 #define BROKER_FORM_TOO_LARGE_TEXT \
     "a converted Kafka batch is too large for Pulsar's clients; raise maxMessageSize"
 #define BROKER_FORM_DAMAGED_TEXT "a Kafka batch is damaged and was not converted"

@@ -17,8 +17,8 @@ struct broker_original broker_original_read(struct rt_bytes metadata) {
         if (item.value > BROKER_ORIGINAL_NUMBER_MAX) continue;
         if (item.number == SOURCE_TIME_FIELD) original.time_us = item.value;
     }
-    // Ignores the fields without a source cluster: a copy that is published again, like a dead
-    // letter, still has them.
+    // Ignores these fields unless the entry has a source cluster. A republished copy, such as a
+    // dead letter, still has them.
     return original.cluster.data ? original : (struct broker_original){0};
 }
 

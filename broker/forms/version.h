@@ -13,7 +13,8 @@
 
 #include "proto/pulsar/pulsar.h"
 
-// A consumer with this property gets broker entry metadata, though the broker does not expose them.
+// A consumer with this property gets broker entry metadata even if the broker is set not to expose
+// them.
 #define BROKER_LABELS_PROPERTY "geminga.entryMetadata"
 
 enum { BROKER_ORIGIN_BITS = 22 };
@@ -33,7 +34,7 @@ static inline bool broker_versions_compete(struct broker_version a, struct broke
     return a.time_us && b.time_us && a.origin != b.origin;
 }
 
-// Whether a value replaces `held`, which lies before it in the log.
+// Whether the value `later` replaces `held`, which precedes it in the log.
 static inline bool broker_version_replaces(struct broker_version later,
                                            struct broker_version held) {
     if (later.is_estimate || !broker_versions_compete(later, held)) return true;

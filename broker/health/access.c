@@ -1,5 +1,5 @@
-// Findings about ports that need no login and certificates that expire, as each server reports
-// them, and about brokers that refuse each other.
+// Findings about ports without a login, expiring certificates, and brokers that refuse each other.
+// Each server reports its own ports and certificates.
 #include <string.h>
 
 #include "broker/health/findings.h"

@@ -1,4 +1,4 @@
-// Whether the cluster is taken for a copy of another one.
+// Findings about a cluster that counts as a copy of another one.
 #include "broker/health/findings.h"
 
 void health_custody_check(const struct health_facts *facts, json_t *problems) {

@@ -26,13 +26,13 @@ static inline double health_number_of(const json_t *object, const char *key) {
     return json_number_value(json_object_get(object, key));
 }
 
-// The name in a row of a broker's `memory`.
+// Returns the holder's name from a broker's memory row.
 static inline const char *health_holder_of(const json_t *row) {
     const char *tenant = health_text_of(row, "tenant");
     return tenant[0] ? tenant : "(no tenant)";
 }
 
-// Append problems.
+// These add problems.
 void health_views_check(const struct health_facts *facts, json_t *problems);       // reach.c
 void health_damage_check(const struct health_facts *facts, json_t *problems);      // damage.c
 void health_custody_check(const struct health_facts *facts, json_t *problems);     // custody.c

@@ -14,8 +14,8 @@ static bool has_text(const json_t *object, const char *key, const char *text) {
     return strcmp(health_text_of(object, key), text) == 0;
 }
 
-// Returns whether the group has no consumers. Also uses the reply of why-blocked, which is exact
-// where a broker's list cannot tell.
+// Returns whether the group has no consumers. Also uses the reply to the why-blocked query, which
+// is exact where a broker's list of groups is not.
 static bool lacks_consumers(const json_t *group) {
     const json_t *why = json_array_get(json_object_get(group, "why"), 0);
     return has_text(group, "reason", "noConsumers") || has_text(why, "reason", "noConsumers");

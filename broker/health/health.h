@@ -36,8 +36,9 @@ void health_facts_fini(struct health_facts *facts);
 // A server that answers without a role runs, but is not part of a majority.
 bool health_server_runs(const json_t *server);
 bool health_server_serves(const json_t *server);
-// Whether the metadata servers are known and none of them serves. A leader keeps its role for some
-// seconds without a majority, so a minority also counts if the broker could not list the bookies.
+// Whether the metadata servers are known and none of them serves. Also true if only a minority
+// serves and the broker could not list the bookies, since a leader keeps its role for some seconds
+// without a majority.
 bool health_is_metadata_lost(const struct health_facts *facts);
 // Scores a broker's view: the more of the cluster the broker reaches, the lower the result.
 size_t health_view_fault_score(const json_t *view);

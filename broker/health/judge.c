@@ -8,8 +8,8 @@
 enum {
     DISK_FULL = 85,  // percent
     LOAD_FULL = 90,
-    // The load of a report is that of the whole machine. A broker with fewer messages and bytes a
-    // second than these is not the cause of it.
+    // A load report covers the whole machine. A broker below these rates of messages and bytes per
+    // second is not the cause of that load.
     BUSY_MESSAGES = 1000,
     BUSY_BYTES = 10 << 20,
     REPORT_INTERVAL_MIN = 15  // the default of loadBalancerReportUpdateMaxIntervalMinutes
@@ -88,8 +88,8 @@ static void majority_check(struct health_findings *findings, const json_t *serve
             serving, count);
 }
 
-// Checks one metadata server. Unreachable peers count only if all servers run: a stopped one is
-// unreachable for all, and has its own finding.
+// Checks one metadata server. Its unreachable peers are reported only if all servers run, since a
+// stopped server has its own finding.
 static void server_health_check(json_t *problems, const json_t *server, bool do_all_run) {
     const char *name = health_text_of(server, "server");
     double total = health_number_of(server, "totalBytes"),
@@ -137,7 +137,8 @@ static void servers_check(struct health_findings *findings, const json_t *server
 
 // BROKERS
 
-// A broker that has stepped aside is not registered either, and has its own finding.
+// Reports missing brokers. One that has stepped aside is unregistered, too, but has its own
+// finding.
 static void absences_check(json_t *problems, const struct health_facts *facts) {
     const json_t *broker;
     size_t i = 0;
@@ -298,8 +299,8 @@ static void command_add(json_t *finding, const json_t *topic) {
                            health_text_of(json_object_get(topic, "blocked"), "subscription"));
 }
 
-// Counts the blocked topics that lack consumers, or those that do not, and returns the one with the
-// largest backlog, or NULL.
+// Returns the blocked topic with the largest backlog, or NULL, and counts the candidates.
+// `lack_consumers` selects those without consumers; false selects the rest.
 static const json_t *worst_blocked_find(const json_t *topics, bool lack_consumers, size_t *count) {
     const json_t *topic, *worst = NULL;
     size_t i = 0;
@@ -314,8 +315,8 @@ static const json_t *worst_blocked_find(const json_t *topics, bool lack_consumer
     return worst;
 }
 
-// Reports blocked subscriptions. One that only lacks consumers is not a problem: keeping messages
-// meanwhile is its purpose.
+// Reports blocked subscriptions. A lack of consumers is not a problem, since a subscription exists
+// to keep messages for them.
 static void topics_check(struct health_findings *findings, const struct health_facts *facts) {
     size_t count = 0;
     const json_t *topic = worst_blocked_find(facts->blocked, false, &count);
@@ -338,9 +339,9 @@ static void topics_check(struct health_findings *findings, const struct health_f
 
 // MQTT
 
-// Sorts MQTT's findings. Those about shards, which serve all tenants, are problems. Those about
-// data topics or a full offline session are notes: a tenant can cause the former by itself, and a
-// device may stay away for long.
+// Classifies MQTT's findings. Shards serve all tenants, so their findings are problems. Findings
+// about data topics are notes, since a tenant can cause them itself. So is a full offline session,
+// since a device may stay away for long.
 static void mqtt_check(struct health_findings *findings, const json_t *list) {
     for (size_t i = 0; i < json_array_size(list); i++) {
         json_t *finding = json_array_get(list, i);

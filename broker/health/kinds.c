@@ -13,7 +13,7 @@
 #define ANY "GemingaProblem", SERVERS  // the alert of all problems that no other alert covers
 #define UNKNOWN "GemingaHealthUnknown", SERVERS, "unknown"
 
-// A run book entry has the name of the alert that fires. The first row stands for unlisted kinds.
+// A run book entry has the name of its alert. The first row is the default for unlisted kinds.
 static const struct kind {
     const char *name, *entry, *section, *severity;
 } kinds[] = {

@@ -9,14 +9,15 @@
 static const double BACKUP_FAILURES = 3, HELD_UP_S = 20, BEHIND_S = 300;
 static const double BACKUP_SLACK_S = 120;  // for the backup itself, and the first after a start
 
-// TOPICS. A view has for each condition a count, and the first topic with its reason.
+// TOPICS. For each condition, a broker's view has a count, and the first such topic with its
+// reason.
 
 struct sum {
     double count;
     const json_t *example;
 };
 
-// `key` selects within the member, and may be NULL.
+// Sums `member` over all views, or member[key] if `key` is set.
 static struct sum sum_of(json_t *views, const char *member, const char *key) {
     struct sum sum = {0};
     const char *id;
@@ -81,7 +82,8 @@ static void regions_check(json_t *views, json_t *problems) {
     json_decref(clusters);
 }
 
-// BACKUPS. The leader takes them; a schedule that only other brokers have is a differing setting.
+// BACKUPS. The leader takes them. A schedule that only other brokers have is reported under
+// SETTINGS.
 
 static void backups_check(const struct health_facts *facts, json_t *problems) {
     const json_t *view = json_object_get(facts->views, health_text_of(facts->leader, "brokerId"));

@@ -1,5 +1,5 @@
-// Compares the views of the brokers: a server that only some of them reach runs, and a link is
-// broken. A server that none reaches is reported as down by judge.c.
+// Compares which servers each broker reaches. If only some brokers reach a server, it runs and a
+// network link is broken. judge.c reports a server that none reaches as down.
 #include "broker/health/findings.h"
 
 static size_t unreached_count(const json_t *view, const char *group) {

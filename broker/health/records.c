@@ -1,8 +1,8 @@
 // Topics whose record in the metadata service is filling up.
 #include "broker/health/findings.h"
 
-// The margin below the limit that still counts as full, because a record that has refused a ledger
-// is a little below the limit again after its next change.
+// A record this close to the limit counts as full. After refusing a ledger, a record shrinks
+// slightly below the limit with its next change.
 static const double MARGIN_PERCENT = 5;
 
 void health_records_check(const struct health_facts *facts, struct health_findings *findings) {

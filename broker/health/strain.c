@@ -1,6 +1,6 @@
 // Findings about full memory, file descriptors, refused and dropped messages, and messages that
-// wait for an operator. Each comes from one member of a broker's view, or from what a bookie or a
-// metadata server is short of.
+// wait for an operator. Each comes from one field of a broker's view, or from a shortage that a
+// bookie or a metadata server reports.
 #include <string.h>
 
 #include "broker/health/findings.h"

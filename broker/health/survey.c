@@ -8,7 +8,7 @@
 #include "runtime/backoff.h"
 
 enum { ELECTION_MS = 3000 };
-// Polled because the brokers and their leader are facts of a survey, which has to be repeated.
+// Polled because only a repeated survey shows the current brokers and their leader.
 enum { ELECTION_POLL_MS = 100 };
 enum phase { PHASE_NEW, PHASE_BROKERS, PHASE_ALL, PHASE_RETRY, PHASE_REASONS };
 
@@ -333,8 +333,8 @@ static json_t *top_of(json_t *all, const char *member) {
     return top;
 }
 
-// Resolves the failed requests. A broker that has left during the query does not count as
-// unresponsive, and an unresponsive one already has its finding.
+// Records the failed requests as unanswered. Skips a broker that has left during the survey, and
+// one that never responded, which already has a finding.
 static void failures_record(struct health_survey *self) {
     const char *id;
     json_t *failure;
@@ -349,7 +349,8 @@ static void failures_record(struct health_survey *self) {
     }
 }
 
-// A broker that has stepped aside runs, although it is not registered and may be out of reach.
+// Counts a broker that has stepped aside as running, although it is unregistered and may be
+// unreachable.
 static void stepped_aside_apply(struct health_survey *self) {
     const json_t *peer;
     size_t i = 0;

@@ -2,7 +2,7 @@
 // caller asks those of a round at once:
 //
 //     health_survey_init(&survey, own_id);
-//     while (health_survey_next(&survey)) wait survey.pause_ms, then answer survey.questions;
+//     while (health_survey_next(&survey)) wait survey.pause_ms, then answer survey.queries;
 //     report = health_survey_end(&survey, now_ms);
 //
 // Pure.

@@ -240,8 +240,7 @@ static void legacy_routes_add(struct broker_admin *admin, const struct admin_rou
     for (size_t i = 0; i < count; i++) route_add(admin, route, old[i]);
 }
 
-// Old paths are added last. If one of them has another meaning in the new API, the row in the table
-// comes first and is used.
+// Adds legacy paths last, so that a route of the new API wins if both have the same path.
 static void routes_fill(struct broker_admin *admin) {
     size_t count = 0;
     for (size_t i = 0; i < TABLES; i++) count += 6 * tables[i]->count;

@@ -8,8 +8,8 @@
 
 enum {
     ARENA_CHUNK_SIZE = 256,
-    // Lookups leave a silent broker after at most four of these intervals. That has to be before
-    // the next owners of its shards stop waiting for claims.
+    // Lookups give up on a silent broker after at most four of these intervals. That must be sooner
+    // than the new owners of its shards stop waiting for claims.
     KEEP_ALIVE_MS = 3000,
 };
 

@@ -13,7 +13,7 @@ struct mqtt_brokers {
     struct rt_list sent;
 };
 
-// `config` has been settled, and is borrowed.
+// `config` has passed mqtt_host_config_resolve(), and is borrowed.
 void mqtt_brokers_open(struct mqtt_brokers *brokers, struct rt_loop *loop,
                        const struct mqtt_host_config *config);
 // All calls have ended or were abandoned.

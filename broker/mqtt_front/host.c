@@ -143,7 +143,8 @@ static void loop_start(struct rt_task *task) {
     }
 }
 
-// A connection is posted to its loop after `start`, and the first loop starts at once.
+// No connection reaches a loop before it has started: connections are posted after `start`, and the
+// first loop starts at once.
 static void loops_start(struct mqtt_host *host) {
     const unsigned count = host->open_loops = host->machine->loop_count;
     host->servers = rt_alloc_zero(count, sizeof(*host->servers));

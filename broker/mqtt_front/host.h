@@ -9,7 +9,8 @@
 
 struct mqtt_host;
 
-// Reads the keys of authentication, which blocks. `config` has been settled, and is borrowed.
+// Reads the authentication keys, which blocks. `config` has passed mqtt_host_config_resolve(), and
+// is borrowed.
 rt_err mqtt_host_open(struct rt_machine *machine, const struct mqtt_host_config *config,
                       struct mqtt_host **opened, struct rt_why *why);
 // Opens the ports. `name` and `address` are as `host` and `address` of mqtt_ports_listen().

@@ -6,7 +6,8 @@
 
 enum {
     INTERVAL_MS = 1000,
-    // The first call to a broker only makes it read the rules.
+    // The first retries are quick, since the first call to a broker only makes it start reading the
+    // rules.
     QUICK_ATTEMPTS = 10,
     QUICK_INTERVAL_MS = 50,
     FAILURES_PER_WARNING = 30,

@@ -68,7 +68,7 @@ rt_err mqtt_host_web_listen(struct mqtt_host_web *web, struct rt_why *why) {
     return RT_OK;
 }
 
-// The server has closed after the answer to its last request, so no check is under way.
+// The server closes only after answering its last request, so no check is under way.
 static void on_http_closed(struct rt_http_closing *closing) {
     struct mqtt_host_web *web = rt_container_of(closing, struct mqtt_host_web, closing);
     broker_logins_close(web->logins, web->closed);

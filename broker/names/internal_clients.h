@@ -10,7 +10,7 @@
 
 #define BROKER_OWN_PREFIX "geminga.own."
 
-// The rules above do not apply to the next four.
+// The rules above do not apply to the next four names.
 #define BROKER_COMPACTION_CURSOR "__compaction"
 // The prefix of a Kafka share group's subscription, which lasts as long as the group.
 #define BROKER_SHARE_GROUP_PREFIX "kafka-share."
@@ -22,10 +22,10 @@
 // With the value "local", this property of a namespace keeps its queues in their clusters.
 #define BROKER_QUEUES_PROPERTY "geminga.amqpQueues"
 
-// A system topic that release 0.4 may have left, with copies of MQTT sessions.
+// A system topic that Geminga 0.4 may have left, with copies of MQTT sessions.
 #define BROKER_SESSIONS_TOPIC "__mqtt_standby"
 
-// The texts in which operators are told of a queue's topic, and of the group that a mirror shows.
+// Texts for operators about a queue's topic, and about the group behind a mirror subscription.
 #define BROKER_QUEUE_REFUSAL "It has the messages of an AMQP queue. Delete the queue instead"
 #define BROKER_MIRROR_GROUP_TEXT "Kafka group"
 #define BROKER_MIRROR_GROUP_JSON "kafkaGroup"

@@ -10,9 +10,9 @@
 
 #include "runtime/arena.h"
 
-// Turns Kafka's name into that of its topic, in place.
+// Turns a Kafka topic name into the stored topic's name, in place.
 void broker_kafka_name_escape(void *name, size_t size);
-// Whether this is the name of a topic that has another name in Kafka.
+// Whether this stored topic name is spelled differently in Kafka.
 bool broker_kafka_name_is_escaped(struct rt_bytes name);
 // Returns Kafka's name of a topic: `name` itself, or a changed copy in `arena`.
 struct rt_bytes broker_kafka_name_of(struct rt_bytes name, struct rt_arena *arena);

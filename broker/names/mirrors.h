@@ -16,7 +16,7 @@ enum broker_mirror_family {
 #define BROKER_OTHER_MIRROR_JSON "rocketmqGroup"
 #define BROKER_OTHER_MIRROR_TEXT "RocketMQ group"
 
-// A group of RocketMQ copies failed messages to the topics with these prefixes and its name.
+// A RocketMQ group copies failed messages to topics named by these prefixes and the group's name.
 #define BROKER_GROUP_RETRIES_PREFIX "%RETRY%"
 #define BROKER_GROUP_LETTERS_PREFIX "%DLQ%"
 
@@ -34,7 +34,8 @@ static inline const struct broker_mirror_traits *broker_mirror_traits(
     return &traits[family];
 }
 
-// Returns NULL if no group's mirror can have this name. An ordinary subscription may have any name.
+// Returns NULL if no group's mirror can have this name. A match is no proof: an ordinary
+// subscription may have any name.
 static inline const struct broker_mirror_traits *broker_mirror_traits_of(struct rt_bytes name) {
     for (enum broker_mirror_family family = 0; family < BROKER_MIRROR_FAMILIES; family++) {
         const struct broker_mirror_traits *traits = broker_mirror_traits(family);
@@ -48,8 +49,8 @@ static inline struct rt_bytes broker_mirror_group_name(struct rt_bytes mirror) {
     return traits ? rt_bytes_skip(mirror, strlen(traits->prefix)) : mirror;
 }
 
-// The mirror of a group of another namespace ends in "TENANT/NAMESPACE/GROUP". So may the name of
-// a group in the topic's own namespace.
+// The mirror of a group from another namespace ends in "TENANT/NAMESPACE/GROUP". A local group's
+// name may look the same, so true only means "maybe".
 static inline bool broker_mirror_may_be_foreign(struct rt_bytes mirror) {
     size_t slashes = 0;
     for (size_t i = 0; i < mirror.size; i++) slashes += mirror.data[i] == '/';

@@ -1,6 +1,6 @@
 // The default name of the topic in which an AMQP queue parks messages
-// (broker/features/queues/shared). The name alone protects these messages, so they are also
-// protected in a cluster that has only their replicas.
+// (broker/features/queues/shared). The topic is protected by its name alone, so the protection also
+// holds in a cluster that only has a replica of it.
 #ifndef GEMINGA_BROKER_NAMES_PARKED_TOPICS_H
 #define GEMINGA_BROKER_NAMES_PARKED_TOPICS_H
 

@@ -18,9 +18,9 @@
 // The metadata path with an empty record for each staging topic, named by its encoded full name.
 // The record of a deleted staging topic stays for some seconds.
 #define BROKER_HALF_LIST_PATH "/admin/half-topics"
-// The metadata path with an ephemeral record, named likewise, for each non-partitioned topic that
-// is being deleted on condition that it is empty. Meanwhile no staging topic with delayed messages
-// is bound to that topic.
+// The metadata path with an ephemeral record, also named by the encoded full name, for each
+// non-partitioned topic that is being deleted only if empty. While the record exists, no staging
+// topic for delayed messages is bound to that topic.
 #define BROKER_EMPTY_DELETIONS_PATH "/admin/empty-deletions"
 #define BROKER_HALF_CHECKS "check"  // the only subscription of a staging topic
 #define BROKER_DELAYS_PREFIX "__delay."

@@ -77,7 +77,7 @@ rt_err broker_name_parse(struct rt_bytes full, struct broker_name *name) {
     rest = rt_bytes_skip(rest, strlen(name->is_persistent ? persistent : other));
     if (!segment_consume(&rest, &name->tenant) || !segment_consume(&rest, &name->space))
         return RT_EINVAL;
-    // A name of Pulsar's first version: so far `space` has only the cluster.
+    // A v1 name (tenant/cluster/namespace/local): so far `space` has only the cluster.
     if (rest.size && memchr(rest.data, '/', rest.size)) {
         struct rt_bytes space;
         if (!segment_consume(&rest, &space)) return RT_EINVAL;
@@ -205,7 +205,8 @@ bool broker_local_name_is_system(const char *tenant, const char *space, struct r
 
 // KAFKA'S NAMES
 
-// Returns where `mark` has its last character, if the local name ends in it and a number; else 0.
+// If the local name ends in `mark` and a number, returns the index of the mark's last character.
+// Otherwise returns 0.
 static size_t partition_sign_find(struct rt_bytes name, const char *mark) {
     if (number_after(name, mark) < 0) return 0;
     size_t at = name.size - 1;

@@ -28,8 +28,7 @@ static inline struct rt_bytes broker_name_namespace(const struct broker_name *na
     return RT_BYTES(name->tenant.data, name->tenant.size + 1 + name->space.size);
 }
 
-// Split a namespace of the first version, "cluster/namespace". For other namespaces the cluster is
-// "".
+// These split a v1 namespace, "cluster/namespace". For other namespaces the cluster is "".
 struct rt_bytes broker_namespace_local(struct rt_bytes space);
 struct rt_bytes broker_namespace_cluster(struct rt_bytes space);
 // Whether a namespace exists without a record. As in Pulsar, this is true for namespaces with a

@@ -3,7 +3,7 @@
 #include "runtime/text/comma_list.h"
 #include "runtime/utf8.h"
 
-// Controls, and the characters of Unicode that show as a blank or as nothing.
+// Control characters, and the Unicode characters that show as a blank or as nothing.
 static bool is_hidden(uint32_t code) {
     static const struct {
         uint32_t first, last;

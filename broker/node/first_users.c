@@ -102,7 +102,8 @@ static void on_marker_read(struct meta_record_op *op, rt_err err) {
     broker_table_edit_start(&self->edit, self->tables);
 }
 
-// The read syncs, so that a metadata server that is behind does not hide the mark.
+// The read syncs first, so that a lagging metadata server cannot hide the record which says that
+// the users were added.
 void broker_first_users_begin(struct broker_first_users *users) {
     users->is_busy = true;
     meta_record_follow(users->records, &users->op, MARK_PATH, &users->arena, NULL, on_marker_read);

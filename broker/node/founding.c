@@ -59,7 +59,8 @@ static void record_create(struct broker_founding *founding) {
 }
 #pragma GCC diagnostic pop
 
-// Warns of changed defaults after an error, since the cluster may then be an upgraded one.
+// If the release record is missing or unreadable, the cluster may have been upgraded, so this warns
+// of changed defaults.
 static void on_release_read(struct meta_record_op *op, rt_err err) {
     struct broker_founding *founding = rt_container_of(op, struct broker_founding, op);
     const char *line = (const char *)founding->config->process.changed_defaults->data;
@@ -68,8 +69,8 @@ static void on_release_read(struct meta_record_op *op, rt_err err) {
     founding_end(founding, RT_OK, NULL);
 }
 
-// The cluster's own record is written last. If it exists, all others were written before, and those
-// that an operator has deleted since are not created again.
+// The cluster's own record is written last. So if it exists, all other records were written too,
+// and any that an operator has since deleted are not recreated.
 static void on_cluster(struct meta_record_op *op, rt_err err) {
     struct broker_founding *founding = rt_container_of(op, struct broker_founding, op);
     if (err && err != RT_ENOTFOUND)

@@ -9,7 +9,8 @@
 #include "broker/service/reach/reach.h"
 #include "broker/topic/departures.h"
 
-// The topics of a broker that is cut off may not close until its links work again.
+// A short limit, since a broker that is cut off may be unable to close its topics until its links
+// work again.
 enum { ASIDE_UNLOAD_MS = 1000 };
 
 struct broker_topics **node_shards(struct broker_node *node) {
@@ -18,7 +19,8 @@ struct broker_topics **node_shards(struct broker_node *node) {
     return shards;
 }
 
-// With an ownership table, clients can wait at the broker that is to have the bundle.
+// With the extensible load manager's ownership table, clients can be sent to wait at the bundle's
+// next owner.
 static bool next_owner_find(struct broker_node *node, const struct broker_eviction *eviction,
                             struct rt_arena *arena, struct broker_urls *urls) {
     const struct broker_units *units = broker_extensible_units(node->extensible);

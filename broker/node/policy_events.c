@@ -72,8 +72,8 @@ struct broker_policy_events *broker_policy_events_open(struct rt_loop *loop,
         .timeout_ms = TIMEOUT_MS,
         .owner = &events->owner};
     events->policies = topic_policies_open(&options);
-    // Brokers that refuse each other cannot share a system topic, so new policies of single topics
-    // go to the metadata. A standalone puts them there too, where 0.4 looks for them.
+    // Brokers without a shared login cannot share a system topic, so new topic-level policies go to
+    // the metadata. A standalone stores them there too, where Geminga 0.4 looks for them.
     if (config->authenticates && !broker_has_shared_login(config))
         topic_policies_keep_records(events->policies);
     return events;

@@ -1,8 +1,9 @@
-// A switch does not wait for a broker whose sessions have expired. Such a broker could write to a
-// cluster that has become the standby, before its pair (broker/standby/pair.h) has reconnected and
-// closes it. So each session reads the role first, and all other operations wait for that. The
-// session is read-only, and has no access to ledgers, unless the cluster is unpaired or is the
-// primary without a promotion since the guard's first read.
+// A switchover does not wait for a broker whose sessions have expired. Such a broker could write to
+// a cluster that has become the standby, before broker/standby/pair.h reconnects and stops it. So
+// each session reads the cluster's role first, and all other operations wait for that.
+//
+// A session may write and use ledgers only if the cluster is unpaired, or is the primary and was
+// not promoted since the guard's first read.
 //
 // Loop: that of the access.
 #ifndef GEMINGA_BROKER_NODE_ROLE_GUARD_H

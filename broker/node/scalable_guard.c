@@ -9,8 +9,8 @@ static const char root[] = "/topics";
 
 static void path_visit_next(struct broker_scalable_guard *guard);
 
-// Waits for the watch to end: that of a session that is ending cannot be cancelled, and is still
-// called.
+// Waits for the watch to end: while its session is ending, a watch cannot be cancelled and still
+// fires.
 static void guard_close_if_done(struct broker_scalable_guard *guard) {
     const struct rt_list *registrations = &guard->watch.registrations;
     if (guard->is_busy) return;

@@ -190,7 +190,8 @@ rt_err broker_shard_open(struct broker_shard *shard, struct rt_loop *loop,
         shard->storage.access.session = on_session;
     }
     config_copy(shard, config);
-    // This is the first read of the records, so the custody greets the cluster's offload store.
+    // This is the first read of the records, so it also triggers the custody check of the cluster's
+    // offload store (broker/storage/offload/custody.h).
     shard->dynamic =
         (struct broker_dynamic){.config = &shard->config, .files = config, .changed = on_dynamic};
     broker_dynamic_open(&shard->dynamic, loop, &shard->storage.access);

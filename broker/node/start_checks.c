@@ -35,8 +35,8 @@ static void retention_check(const struct broker_config *config) {
                     has_time ? "defaultRetentionSizeInMB" : "defaultRetentionTimeInMinutes");
 }
 
-// A broker that cannot connect to itself cannot read the policies of single topics, and would
-// delete messages that their retention keeps.
+// A broker that cannot connect to itself cannot read topic-level policies, and would delete
+// messages that a topic's retention should keep.
 static rt_err client_plugin_check(const struct broker_config *config, struct rt_why *why) {
     const char *plugin = config->client_auth_plugin;
     rt_err err = client_credentials_check(plugin, config->client_auth_params, why);

@@ -1,4 +1,4 @@
-// The records that a broker loads before it serves. The steps run from the last to the first.
+// The records that a broker loads before it serves. The steps appear in reverse order.
 #include "broker/names/former_standby.h"
 #include "broker/node/node_internal.h"
 #include "runtime/log.h"
@@ -34,8 +34,8 @@ static void tables_load(struct broker_node *node) {
     broker_first_users_begin(&node->first_users);
 }
 
-// KAFKA'S TRANSACTIONS turn the coordinators on, and may outlast its listener. Only a coordinator
-// ends them, and readers wait until then.
+// KAFKA'S TRANSACTIONS turn the coordinators on, even after Kafka's listener is disabled. Only a
+// coordinator can end an open transaction, and readers wait until it does.
 
 #define KAFKA_TRANSACTIONS_PATH \
     "/admin/partitioned-topics/pulsar/system/persistent/__kafka_producers"
@@ -61,7 +61,7 @@ static void kafka_transactions_seek(struct broker_node *node) {
                      RT_BYTES_LITERAL(KAFKA_TRANSACTIONS_PATH), on_kafka_transactions);
 }
 
-// ENDING THE STANDBY NAMESPACES of release 0.4
+// ENDING THE STANDBY NAMESPACES of Geminga 0.4
 
 static void on_standby_ended(struct former_standby *former, rt_err err) {
     struct broker_node *node = rt_container_of(former, struct broker_node, former_standby);
@@ -80,7 +80,8 @@ static void standby_end(struct broker_node *node) {
     former_standby_begin(&node->former_standby);
 }
 
-// READING THE RECOVERY RECORD. Without it, the broker could take lost state of clients for current.
+// READING THE RECOVERY RECORD. Without it, the broker could accept clients' state from the lost
+// history as current.
 
 static void on_recovery(struct meta_record_op *op, rt_err err) {
     struct broker_node *node = rt_container_of(op, struct broker_node, recovery.op);

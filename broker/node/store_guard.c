@@ -77,7 +77,7 @@ static void on_instance_stored(struct meta_record_op *op, rt_err err) {
     configuration_check(guard);
 }
 
-// The cluster may have kept its ledgers beside its own metadata so far.
+// Until now, the cluster may have kept its ledgers' metadata in its own metadata store.
 static void on_local_instance(struct meta_record_op *op, rt_err err) {
     struct broker_store_guard *guard = guard_of(op);
     if (has_failed(guard, err)) return;

@@ -188,7 +188,7 @@ void proxy_directory_open(struct proxy_shard *shard) {
     directory->discovery.done = on_discovery_done;
     rt_list_init(&directory->waiting);
     rt_list_init(&directory->counted);
-    rt_timer_init(&directory->timer, shard->loop, discovery_fire, "proxy.census");
+    rt_timer_init(&directory->timer, shard->loop, discovery_fire, "proxy.discovery");
     shard->directory = directory;
 }
 

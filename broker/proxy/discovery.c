@@ -84,8 +84,8 @@ static bool report_parse(struct proxy_discovery *discovery, json_t *report) {
     return has_address;
 }
 
-// The id of a broker has its plain HTTP port if there is one, which must not get the credentials of
-// a proxy that uses TLS. Such a proxy tries the port of brokerWebServiceURLTLS.
+// A broker's id names its plain HTTP port if it has one. A proxy that uses TLS must not send its
+// credentials there, so it tries the port of brokerWebServiceURLTLS instead.
 static bool broker_url_print(const struct proxy_config *config, const char *id,
                              char url[URL_SIZE]) {
     struct proxy_target broker;

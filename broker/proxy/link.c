@@ -81,7 +81,8 @@ static void response_send(struct proxy_link *link, struct rt_bytes method, struc
     proxy_command_send(&link->conn, &command);
 }
 
-// If the proxy gets no credentials, the client's are not at fault, so it gets a retriable error.
+// If the proxy cannot get its own credentials, the client is not at fault, so the client gets a
+// retriable error.
 static void on_credentials(struct client_credentials_request *request, rt_err err) {
     struct proxy_link *link = rt_container_of(request, struct proxy_link, credentials);
     link->awaits_credentials = false;
@@ -113,8 +114,8 @@ static void renewal_await(struct proxy_link *link) {
               RT_BYTES_LITERAL("the client's credentials have expired"));
 }
 
-// A broker that has the client's credentials asks for new ones of the client. A broker that has
-// only the proxy's asks for the proxy's.
+// If the broker has the client's credentials, its challenge is for the client. If it has only the
+// proxy's, the proxy answers.
 static void challenge_answer(struct proxy_link *link) {
     if (link->client->data.size) return renewal_await(link);
     credentials_fetch(link);

@@ -200,7 +200,8 @@ static void authority_set(struct request *request, bool is_authoritative) {
 
 // ANSWERS
 
-// Both fields get the same URL, since a client chooses the field by its own use of TLS.
+// The plain and the TLS field get the same URL, since a client picks the field by whether it uses
+// TLS itself.
 static void owner_send(struct proxy_client *client, uint64_t id, struct rt_bytes url) {
     const struct proto_pulsar_command answer = {
         .type = PROTO_PULSAR_LOOKUP_RESPONSE,

@@ -13,7 +13,8 @@ struct proxy_lookups;
 
 // A lookup for the proxy's own use, with the client's role. The directory learns the answer.
 struct proxy_probe {
-    // Called when the client's earlier requests are answered, too. `why` is NULL after a success.
+    // Called only once the client's earlier requests are answered, too. `why` is NULL after a
+    // success.
     void (*done)(struct proxy_probe *probe, enum proto_pulsar_server_error error, const char *why);
 };
 

@@ -136,7 +136,8 @@ static void shard_start(struct rt_task *task) {
     proxy_directory_open(shard);
 }
 
-// A connection is posted to its loop after `start`, and the first loop starts at once.
+// No connection reaches a loop before it has started: connections are posted after `start`, and the
+// first loop starts at once.
 static void shards_start(struct proxy *proxy) {
     struct proxy_site *site = &proxy->site;
     for (unsigned i = 0; i < site->shard_count; i++) {
@@ -187,8 +188,8 @@ static rt_err port_open(struct proxy *proxy, enum proxy_port kind, struct rt_why
                         : rt_listener_open(&port->listener, proxy->machine->loops[0], address,
                                            &events, true, tls, why);
     if (err) return rt_why_prefix(why, err, "%s", proxy_port_key(kind));
-    // Shifts the round-robin over the loops, because each client opens a connection for lookups and
-    // then a tunnel, which has all the traffic.
+    // Shifts the round-robin over the loops, to spread the tunnels evenly: each client opens one
+    // connection for lookups and then a tunnel, which carries all the traffic.
     if (!is_web) rt_listener_shift_rounds(&port->listener);
     if (!is_web && config->shared.reads_proxy_header)
         rt_listener_read_proxy_headers(&port->listener, config->shared.trusted_proxies);

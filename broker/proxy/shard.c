@@ -34,6 +34,6 @@ void proxy_broadcast_start(struct proxy_broadcast *broadcast, struct proxy_shard
     broadcast->next = 0;
     broadcast->end = count;
     proxy_shard_hold(home);
-    rt_task_init(&broadcast->task, broadcast_visit_next, "proxy.tour");
+    rt_task_init(&broadcast->task, broadcast_visit_next, "proxy.broadcast");
     rt_post(home->site->shards[0].loop, &broadcast->task);
 }

@@ -99,7 +99,8 @@ static void on_connected(struct proxy_link *link, const struct proto_pulsar_conn
         rt_conn_send(&link->client->conn, frame);
         return rt_conn_close(&link->conn, RT_OK);
     }
-    // The directory has the target now, so the client's next connection gets the right CONNECTED.
+    // The client has got a CONNECTED that differs from this broker's, so it must reconnect. The
+    // directory now has the target, so its next connection gets the right one.
     if (setup->is_greeted && !greetings_are_equal(setup->greeting, *connected)) {
         proxy_client_refuse(link->client, setup->request, PROTO_PULSAR_ERR_SERVICE_NOT_READY,
                             "the broker has other features than were announced; connect again");
@@ -227,7 +228,7 @@ static void membership_check(struct tunnel_setup *setup) {
     proxy_directory_ask(setup->client->shard, &setup->query);
 }
 
-// The checked address is dialed, since the name may resolve to another one the next time.
+// Dials the checked IP address, since the name may resolve differently the next time.
 static void address_check(struct tunnel_setup *setup, rt_err err) {
     if (err) return target_refuse(setup, rt_dial_err_text(err));
     for (unsigned i = 0; i < setup->resolution.count; i++) {

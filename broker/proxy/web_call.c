@@ -27,8 +27,8 @@ void proxy_call_refuse(struct proxy_call *call, int status, const char *reason) 
 }
 
 // A request with a token or password is exempt, since a web page can send those only if it knows
-// them. Brokers cannot make this check, since they get their own name as Host, not the name by
-// which the page has reached the proxy.
+// them. The proxy has to make this check: brokers see their own name as Host, not the name that the
+// page used.
 bool proxy_call_admit_page(struct proxy_call *call) {
     const struct broker_config *config = &call->shard->site->config->shared;
     const struct rt_http_sites sites = {.is_loopback = rt_host_is_loopback(config->bind_address),

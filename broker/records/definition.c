@@ -145,8 +145,8 @@ bool broker_definition_is_newer(const struct broker_definition *a,
     return a->digest != b->digest ? a->digest > b->digest : a->form > b->form;
 }
 
-// A value that was only found or lost does not get the time as its version, so that it loses
-// against every change that this cluster has not heard of yet.
+// A value that was merely found or found missing gets the next version number instead of the time.
+// So it loses against every change that this cluster has not heard of yet.
 void broker_definition_change(struct broker_definition *self, enum broker_definition_form form,
                               json_t *value, const char *cluster, int64_t now_ms) {
     bool is_weak = form == BROKER_DEFINITION_FOUND || form == BROKER_DEFINITION_MISSING;

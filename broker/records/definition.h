@@ -40,7 +40,8 @@ struct broker_definition_here {
     int64_t base;     // the digest of the local value as it was last read; 0: it was never read
     int64_t next;     // the digest of the value that is being applied; 0: none
     int64_t made_ms;  // of the subject that had `base`
-    // For a guarded kind: the start of the sharing period in which the value was last read.
+    // For a guarded kind (`has_messages` in definitions.h): the start of the sharing period in
+    // which the value was last read.
     int64_t period_ms;
     bool is_original;  // the value was there at its first read in that period
     bool is_pending;   // the record has arrived, and is not applied yet
@@ -55,7 +56,7 @@ struct broker_definition {
     int64_t version;  // 0: there is no record
     int64_t changed_ms;
     // `changed_ms` by this cluster's clock. It is stored, and sent as an age. 0: the change may
-    // have been made while the clusters did not share.
+    // date from a time when the clusters did not share definitions.
     int64_t local_ms;
     int64_t digest;  // of the value
     int64_t first;   // the digest of the value that the changes began with; 0: not known
@@ -89,7 +90,8 @@ bool broker_definition_kind_is_replicated(const json_t *options, const char *kin
                                           bool is_optional);
 // Returns the other clusters in a namespace's record, if it lists this one. Never NULL.
 json_t *broker_definition_peer_clusters(const json_t *space, const char *cluster);
-// Whether a topic's own list of clusters is empty, or has all these partners of its namespace.
+// Whether a topic's own list of clusters is empty, or includes all of `partners`, its namespace's
+// other clusters.
 bool broker_definition_list_covers(const json_t *listed, const json_t *partners);
 
 #endif

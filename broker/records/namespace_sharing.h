@@ -1,16 +1,17 @@
 // What the record of a namespace says about sharing queues, groups and definitions with its other
 // clusters.
 //
-// A namespace is inherited if its record lists several clusters and lacks the mark that release 0.4
-// writes. Its regions may use the same names for independent work, so AMQP's queues, Kafka's
-// groups, definitions and deletions stay local until the operator asks for more.
+// A namespace is "inherited" if its record lists several clusters but lacks the sharing mark that
+// Geminga 0.4 writes. Its regions may use the same names for independent work. So AMQP's queues,
+// Kafka's groups, definitions and deletions stay local until the operator asks to share them.
 #ifndef GEMINGA_BROKER_RECORDS_NAMESPACE_SHARING_H
 #define GEMINGA_BROKER_RECORDS_NAMESPACE_SHARING_H
 
 #include "broker/names/internal_clients.h"
 #include "runtime/json/json.h"
 
-// The mark: `began_ms`, or true in a namespace that was created with several clusters.
+// The sharing mark. Its value is `began_ms`, or true if the namespace was created with several
+// clusters.
 #define BROKER_NAMESPACE_SHARES "geminga_shares"
 #define BROKER_NAMESPACE_SHARING_CHANGED "geminga_sharingChanged"
 

@@ -12,8 +12,8 @@ static inline uint32_t broker_partitions_max(int64_t configured) {
     return is_lower ? (uint32_t)configured : BROKER_PARTITIONS_MAX;
 }
 
-// Members that an increase of the partition count stores before it creates a partition. Clients do
-// not see them.
+// JSON members that are stored before any new partition is created, when the partition count grows.
+// Clients do not see them.
 #define BROKER_PARTITIONS_ADDED_FROM "geminga_addedFrom"
 #define BROKER_PARTITIONS_PREPARED "geminga_prepared"
 

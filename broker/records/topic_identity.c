@@ -42,8 +42,8 @@ json_t *broker_deletion_of_record(struct rt_bytes record) {
     return deletion;
 }
 
-// The number of replicas depends on a cluster's bookies, and the source's retention is only set on
-// a copy.
+// Two properties stay local: the number of replicas depends on a cluster's bookies, and the
+// source's retention is set only on a copy.
 static bool is_shared_property(const char *key) {
     if (strcmp(key, "kafka.replication.factor") == 0) return false;
     if (strcmp(key, "kafka.source.retention.ms") == 0) return false;

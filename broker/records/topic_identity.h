@@ -9,17 +9,17 @@
 
 #include "runtime/json/json.h"
 
-// On a topic that another cluster has created here: the id of the topic there.
+// A property of a topic that another cluster has created here: the topic's id in that cluster.
 #define BROKER_TOPIC_COPY_OF "geminga.copyOf"
-// On a topic that has returned after its deletion: when its first record was made, which keeps its
-// id for Kafka's and RocketMQ's groups.
+// A property of a topic that was restored after its deletion: when its first record was made. It
+// keeps the topic's id the same for Kafka's and RocketMQ's groups.
 #define BROKER_TOPIC_FIRST_MADE "geminga.firstMadeMs"
 
 // `properties` are those of the partitioned topic, or of a topic without partitions; may be NULL.
 json_t *broker_topic_identity(const json_t *properties, int64_t made_ms, const char *cluster);
-// Whether the deletion applies to this topic. Both may be NULL. It also applies to a topic with
-// another id that is older by more than clocks can differ, since clusters may have created it
-// independently.
+// Whether the deletion applies to this topic. Both arguments may be NULL. It also applies to a
+// topic with another id, if that topic is older by more than the clock skew, since clusters may
+// have created it independently.
 bool broker_deletion_covers(const json_t *deletion, const json_t *identity);
 // Returns the deletion that follows `former`, which may be NULL. `others` are the other clusters.
 json_t *broker_deletion_next(const json_t *former, const json_t *identity, json_t *others,

@@ -1,5 +1,5 @@
-// Which other clusters have, or may have had, the data of a namespace: for a listener that gives
-// out numbers which they must not give out, too.
+// Tells which other clusters have, or may have had, a namespace's data. A listener needs this to
+// give out numbers that those clusters do not also give out.
 //
 // Loop: the service's.
 #ifndef GEMINGA_BROKER_SERVICE_CLUSTER_PLACE_H
@@ -13,8 +13,8 @@ struct broker_cluster_place {
     unsigned rank, count;  // of this cluster among the namespace's, by name; `count` is at least 1
 };
 
-// Called when a listener that needs the cluster's place starts. Lets the cluster record where its
-// metadata is, so that a copy in another place does not count as alone
+// Called at the start of a listener that uses these queries. Lets the cluster record where its
+// metadata is, so that a copy running elsewhere does not count as alone
 // (broker/storage/offload/custody.h).
 void broker_place_share_custody(struct broker_service *service);
 

@@ -111,8 +111,8 @@ void broker_principal_stop(struct broker_principal *principal);
 // still be under way.
 void broker_principal_fini(struct broker_principal *principal);
 
-// Whether the principal needs no permissions now. A user of the store may cease to be a superuser,
-// so for an action that lasts it holds a grant like any other role.
+// Whether the principal needs no permissions now. A stored user can lose its superuser status, so
+// it still holds a grant for a lasting action, like any other role.
 bool broker_principal_is_superuser(const struct broker_principal *principal);
 // Whether it is a superuser by the configuration, so that no permission can be revoked.
 bool broker_principal_needs_no_grants(const struct broker_principal *principal);
@@ -132,8 +132,8 @@ struct broker_access {
     // wants created; "": none.
     struct rt_bytes subscription;
     bool accepts_any_topic;  // the permission on any one topic of `space` is enough
-    // The request that is put to the rules (broker/auth/rules/request.h). The members above say
-    // what a grant has to give if no rule decides.
+    // The query for the access rules (broker/auth/rules/request.h). If no rule decides, a grant
+    // must give what the members above describe.
     struct broker_request query;
     bool asks_only_denials;  // it is permitted unless a rule denies it, as for a copy of messages
     bool is_quiet;           // a refusal is no denial for the audit log, as when a list is filtered
@@ -160,13 +160,14 @@ struct broker_permission {  // private; zeroed or used before
 void broker_permission_check(struct broker_permission *permission,
                              const struct broker_principal *principal,
                              const struct broker_access *access, broker_permission_fn *done);
-// Decides another access in the same namespace from the records of this check. Only within a `done`
-// that has got RT_OK, RT_EACCESS or RT_ENOTFOUND.
+// Decides another access in the same namespace from the records that this check has read. Call it
+// only within a `done` that got RT_OK, RT_EACCESS or RT_ENOTFOUND.
 bool broker_permission_also_allows(const struct broker_permission *permission,
                                    const struct broker_principal *principal,
                                    const struct broker_access *access);
-// Whether broker_permission_also_allows can decide this access if another one was checked. It
-// cannot if a role with a Deny reads a topic, since the topic may be a shadow of the denied one.
+// Whether broker_permission_also_allows can decide this access after the check of another. False if
+// the access reads a topic and the role has a Deny rule, since the topic may be a shadow of the
+// denied topic.
 bool broker_permission_covers(const struct broker_principal *principal,
                               const struct broker_access *access);
 // `done` is not called, and the struct may be freed at once. Harmless if no check is under way.
@@ -177,7 +178,7 @@ void broker_permission_abandon(struct broker_permission *permission);
 // BROKER_RULES_ALLOW.
 struct broker_ruling broker_principal_ruling(const struct broker_principal *principal,
                                              const struct broker_access *access);
-// Whether a list leaves out the topic with this full name, because a rule denies the action on it.
+// Whether a rule denies the action on the topic with this full name, so that lists must omit it.
 bool broker_principal_is_denied(const struct broker_principal *principal, enum broker_action action,
                                 struct rt_bytes topic);
 // Finds the rules of a namespace for one role, for broker_rules_ask. They are valid until
@@ -189,8 +190,8 @@ rt_err broker_rules_subject(const struct broker_service *service, struct rt_byte
 bool broker_role_is_superuser(const struct broker_service *service, const char *role,
                               const char *list);
 uint64_t broker_rules_generation(const struct broker_service *service);
-// Writes a denial to the audit log, for a listener that has refused by a ruling. Checks do so
-// themselves.
+// Writes a denial to the audit log, after a listener has refused by broker_principal_ruling.
+// Permission checks log their own.
 void broker_denial_audit(const struct broker_principal *principal,
                          const struct broker_access *access);
 
@@ -203,9 +204,9 @@ struct broker_grant {  // zeroed at first
     void (*revoked)(struct broker_grant *grant);
     struct broker_grant_entry *entry;  // private
 };
-// Called when the permitted action has begun; `access` names a topic or a namespace. A permission
-// that was taken away since its check is noticed, too. Never calls back before it returns. Replaces
-// what the grant watched before, and does nothing else if the principal needs no grants.
+// Watches for the revocation of a permitted action that has begun; `access` names a topic or a
+// namespace. Also notices a revocation between the check and this call. Never calls back before it
+// returns. Ends the grant's previous watch, and starts no new one if the principal needs no grants.
 void broker_grant_watch(struct broker_grant *grant, struct broker_principal *principal,
                         const struct broker_access *access);
 void broker_grant_end(struct broker_grant *grant);  // harmless if it watches nothing

@@ -200,7 +200,8 @@ void broker_connection_end(struct broker_connection *connection) {
     connection->is_pending = false;
 }
 
-// STEPPING ASIDE. An order is posted to each loop, and back when it has been carried out.
+// STEPPING ASIDE: the broker turns clients away. An order is posted to each loop, and back when it
+// is done.
 
 enum { DISMISSALS_PER_TURN = 1000 };
 

@@ -106,7 +106,7 @@ extern const char broker_stepped_aside[];  // the text for clients, which may tr
 struct broker_connection {
     // Called once in a later turn after BROKER_CONNECTION_PENDING, unless the connection has left.
     void (*decided)(struct broker_connection *connection);
-    // The broker has stepped aside (reach/reach.h): the listener has to close this admitted
+    // The broker is turning clients away (reach/reach.h). The listener must close this admitted
     // connection, so that its client tries another broker. Called at most once.
     void (*dismissed)(struct broker_connection *connection);
     const char *refusal;  // result: the text for the client; NULL: it is admitted

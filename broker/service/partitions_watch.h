@@ -1,10 +1,10 @@
-// Follows the number of partitions of a topic, for clients that are told of changes instead of
-// asking again.
+// Follows the number of partitions of a topic, for clients that are notified of changes instead of
+// polling.
 //
 // New partitions may get their subscriptions after the record has changed: with a shared
 // configuration store, or from brokers of other releases. A consumer that subscribed in between
-// would begin behind the first messages. So a new number is reported once the last partition has
-// the subscriptions of the first, or after a minute, the interval at which other clients ask.
+// would miss the first messages. So a new number is reported once the last partition has the first
+// one's subscriptions, or after a minute, the polling interval of other clients.
 //
 // Loop: that of any service.
 #ifndef GEMINGA_BROKER_SERVICE_PARTITIONS_WATCH_H

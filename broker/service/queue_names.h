@@ -9,9 +9,9 @@
 #include "broker/topic/queue_topic.h"
 #include "runtime/json/json.h"
 
-// Whether the topic may get a queue. Automatic creation gives such a topic no partitions, since
-// they would hide the topic of a queue that is declared later from the clients of all other
-// protocols.
+// Whether the name may become that of an AMQP queue's topic. Automatic creation does not partition
+// such a topic: if the queue is declared later, the partitions would hide its topic from the
+// clients of all other protocols.
 static inline bool broker_name_may_get_queue(const struct broker_service *service,
                                              const struct broker_name *name) {
     return rt_bytes_starts_with(name->local, RT_BYTES_LITERAL(BROKER_QUEUE_NAME_PREFIX)) &&

@@ -7,7 +7,7 @@
 
 enum { ASK_LIMIT_MS = 1000 };
 
-// A topic table that closes forgets its watches, so that they may end later.
+// A topic table detaches its watches when it closes, so they can safely be ended later.
 struct lookout {
     struct broker_common common;
 };

@@ -34,8 +34,8 @@ void broker_partition_name(const struct broker_name *topic, int64_t partition, s
 // PARTITIONS
 
 struct broker_partitions_query {
-    // A missing topic is created if its namespace permits that: a partitioned one here, any other
-    // by its first producer or consumer.
+    // Creates a missing topic if its namespace permits that. The query itself creates a partitioned
+    // topic; any other is created by its first producer or consumer.
     bool creates;
     // Gets RT_ENOTFOUND if the topic does not exist and will not be created, and RT_ETOOBIG if new
     // topics of the namespace would have more partitions than the broker permits. After any other
@@ -54,12 +54,12 @@ void broker_resolve_partitions_abandon(struct broker_partitions_query *query);
 // OWNERS
 
 enum broker_location_kind {
-    // This broker serves the topic. It is also the answer if the namespace does not exist, which
-    // attaching then reports.
+    // This broker serves the topic. Also the answer if the namespace does not exist; attaching to
+    // the topic then reports that.
     BROKER_LOCATION_HERE,
     BROKER_LOCATION_THERE,  // another broker owns it
-    // No broker owns it yet. The other broker has to be asked next, by a lookup of Pulsar's
-    // protocol or over HTTP: it is the leader, or the leader has chosen it.
+    // No broker owns the topic yet. The client must next ask the named broker, by a Pulsar lookup
+    // or over HTTP. That broker is the leader, or the leader's choice.
     BROKER_LOCATION_ASK_THERE,
     BROKER_LOCATION_NOWHERE  // no broker owns it; only with `only_looks`
 };
@@ -131,9 +131,9 @@ void broker_topic_snapshot_unref(struct broker_topic_snapshot *snapshot);  // ac
 // Non-persistent topics count if this loop has loaded them: see broker_service_of_namespace.
 enum { BROKER_LIST_PERSISTENT = 1, BROKER_LIST_NON_PERSISTENT = 2 };
 
-// Queries for a namespace are answered in rounds. All that wait when a round begins share one list,
-// so each gets a list that was read after it began, and a thousand take the memory of one. The next
-// round begins when every query of this one has been ended.
+// Queries for a namespace are answered in rounds. All queries that are waiting when a round begins
+// share one list. So each gets a list read after its own start, and a thousand queries need the
+// memory of one. The next round begins when all queries of the current round have been ended.
 struct broker_list_query {
     unsigned kinds;  // BROKER_LIST_...
     // An invalid or missing namespace has no topics. After an error the query has ended.

@@ -33,9 +33,9 @@ struct broker_service {
     // which is before the first topic is loaded. Only `loop` reads this member.
     const struct broker_address *addresses;
 
-    // A listener creates topics with this local name, with one partition. Automatic creation then
-    // makes them partitioned too, or both kinds could come to exist. Only `loop` uses it; may be
-    // NULL.
+    // A listener creates topics of this local name with one partition. Automatic creation therefore
+    // partitions them too, or a name could exist both partitioned and not. Only `loop` uses it; may
+    // be NULL.
     const char *partitioned_name;
 
     // Set by Kafka's listener. Otherwise Kafka's batches from other clusters are converted before
@@ -83,8 +83,8 @@ struct broker_service *broker_service_of_namespace(const struct broker_service *
 const struct broker_address *broker_service_address(const struct broker_service *service,
                                                     const char *listener);
 const char *broker_service_cluster(const struct broker_service *service);
-// These return the message size limit of Pulsar's protocol and of handles, and the higher limit for
-// a listener that has its own and publishes on the topic's broker.
+// The first returns the message size limit of Pulsar's protocol and of handles. The second returns
+// the higher limit for a listener that has its own limit and publishes on the topic's broker.
 size_t broker_service_message_size_max(const struct broker_service *service);
 size_t broker_service_entry_size_max(const struct broker_service *service);
 // Whether the broker has begun to close the topics of this loop.

@@ -1,6 +1,6 @@
 // Groups and transactional ids end with their namespace. Deleting a namespace stores the time of
-// the deletion, and coordinators drop the records that are older. A namespace record that is merely
-// missing, as after a wrong restore, costs no offsets.
+// the deletion, and coordinators drop older records. No offsets are dropped if a namespace's record
+// is merely missing, as after a wrong restore.
 //
 // Loop: that of the service.
 #ifndef GEMINGA_BROKER_SERVICE_SPACE_END_H

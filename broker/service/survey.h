@@ -35,7 +35,8 @@ void broker_record_watch_start(struct broker_record_watch *watch, struct broker_
                                const struct broker_name *name);
 void broker_record_watch_end(struct broker_record_watch *watch);
 
-// THE PERSISTENT TOPICS OF A NAMESPACE, partitioned ones as one, without those of the broker
+// THE PERSISTENT TOPICS OF A NAMESPACE, without the broker's own; a partitioned topic is listed
+// once
 
 struct broker_wholes_query {
     // `locals` are the local names, ascending. A missing namespace has none.
@@ -93,7 +94,8 @@ struct broker_owners_query {
 };
 void broker_survey_owners(struct broker_service *service, struct broker_owners_query *query);
 
-// THE SIZES OF TOPICS that this broker owns. Only this query loads them, and waits for that.
+// THE SIZES OF TOPICS that this broker owns. Unlike the other queries, this one loads the topics,
+// and waits for that.
 
 struct broker_sizes_query {
     const struct broker_name *names;  // borrowed until `done`

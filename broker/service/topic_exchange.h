@@ -1,5 +1,5 @@
-// The way of a device's message to the queues that are bound to AMQP's exchange amq.topic. AMQP's
-// listener offers it on each loop, and MQTT's listener uses it; neither includes the other.
+// Routes a device's message to the queues that are bound to AMQP's exchange amq.topic. AMQP's
+// listener implements this on each loop, and MQTT's listener calls it; neither includes the other.
 //
 // Loop: the service's.
 #ifndef GEMINGA_BROKER_SERVICE_TOPIC_EXCHANGE_H
@@ -39,8 +39,8 @@ struct broker_topic_exchange {
     struct broker_operator_door door;  // only names it; no request of an operator is run
     // Returns false if it is known that the exchange has no binding. Nothing is under way then.
     bool (*may_route)(struct broker_topic_exchange *exchange, struct rt_bytes space);
-    // Whether a message with `is_patient` would go to a queue for which too many messages wait
-    // already. Only the name and the properties are read.
+    // Whether a message with `is_patient` would go to a queue that already has too many messages
+    // waiting. Reads only the message's name and properties.
     bool (*is_congested)(struct broker_topic_exchange *exchange, struct rt_bytes space,
                          const struct broker_exchange_message *message);
     // Called after `may_route`. The first attempts for the messages of a namespace are made in the

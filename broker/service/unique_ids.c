@@ -1,5 +1,5 @@
-// The record is a text: the first number that is not reserved, a space, and a random word. After a
-// lost reply the word tells a loop's own write from that of another loop for the same block.
+// The record is a text: the first unreserved number, a space, and a random word. After a lost
+// reply, the word tells a loop whether it or another loop has reserved the block.
 #include "broker/service/unique_ids.h"
 
 #include <inttypes.h>
@@ -69,8 +69,8 @@ static void on_read(struct meta_record_op *op, rt_err err) {
     if (self->is_closed || (!is_new && (err || !record_parse(self, op->data))))
         return reservation_end(self);
     struct rt_machine *machine = rt_loop_machine(self->service->loop);
-    // Numbers start at the clock's time at least, since a restore sets the record back while
-    // clients keep their numbers.
+    // Numbers are at least the current time, since a restore rolls the record back while clients
+    // keep their numbers.
     int64_t now_us = (int64_t)(rt_machine_wall_ns(machine) / RT_NS_PER_US);
     if (self->wanted < now_us) self->wanted = now_us;
     rt_machine_entropy(machine, &word, sizeof(word));

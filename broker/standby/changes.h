@@ -52,8 +52,8 @@ struct standby_head {
 void standby_head_write(struct rt_buf *out, const struct standby_head *head);
 void standby_head_read(struct rt_reader *r, struct standby_head *head);  // the reader may fail
 
-// Whether a node is copied as it is. The others describe one cluster: its servers, its backups and
-// its ledgers, which are copied by id.
+// Whether a node is copied unchanged. Nodes about one cluster's servers and backups are not copied,
+// and ledgers are copied separately by id.
 bool standby_path_is_copied(struct rt_bytes path, const char *ledgers_root);
 bool standby_path_is_ledger(struct rt_bytes path, const char *ledgers_root, int64_t *id);
 

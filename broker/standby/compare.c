@@ -5,7 +5,7 @@
 #include "broker/standby/follower.h"
 #include "broker/storage/log/origin.h"
 
-// After this many parts of the journal, a cut repeats the ends of all open ledgers.
+// Once the journal has this many parts, a cut restates the ends of all open ledgers.
 enum { JOURNAL_PARTS_MAX = 100 };
 
 const char *standby_ledger_path(const struct standby_follower *self, int64_t id,
@@ -83,8 +83,8 @@ static bool is_same_node(const struct backup_node *local, const struct backup_re
            rt_bytes_equal(rt_buf_bytes(&local->data), node->data);
 }
 
-// Compares a node of the cut. Nodes that a whole cut names are removed from the changes of the
-// tree, the standby's own metadata.
+// Compares a node of the cut. A node that a whole cut names is unlinked from the change list of
+// `tree`, the standby's own metadata.
 static rt_err node_compare(struct standby_follower *self, const struct standby_change *change,
                            struct rt_arena *arena) {
     const struct backup_record *node = &change->node;
@@ -112,7 +112,7 @@ static void ledger_delete_write(struct standby_follower *self, int64_t id, struc
     standby_gone_write(&self->changes, rt_bytes_of(standby_ledger_path(self, id, arena)));
 }
 
-// After a switch, an open ledger of another program is in this cluster only, so it stays.
+// Keeps another program's open ledger, since after a switch only this cluster has it.
 static void leftover_deletes_write(struct standby_follower *self, struct rt_arena *arena) {
     const bool is_seed = !self->pair->stored.complete.number;
     rt_list_each (link, &self->tree.changes) {
@@ -195,7 +195,8 @@ static rt_err original_record(struct standby_follower *self, const struct standb
     return RT_OK;
 }
 
-// A ledger of the complete cut stays open until the commit, since a promotion would end it earlier.
+// A ledger that was open in the last complete cut stays open until the commit, since a promotion
+// would close it at that cut's end.
 static rt_err ledger_compare(struct standby_follower *self, const struct standby_change *change,
                              struct rt_arena *arena) {
     struct standby_copy *copy;

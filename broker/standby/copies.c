@@ -8,7 +8,7 @@
 #include "broker/storage/backup/piece.h"
 #include "runtime/digest/siphash.h"
 
-// A worker waits for BATCH_MIN ledgers while more are being opened.
+// While more ledgers are being opened, a worker waits until BATCH_MIN are ready.
 enum { OPENINGS_MAX = 64, HUNGRY_MAX = 2048, BATCH_MIN = 128, ADDS_MAX = 4096 };
 
 // THE TABLE

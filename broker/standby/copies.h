@@ -53,8 +53,8 @@ void standby_copies_fini(struct standby_copies *self);  // while no `done` is du
 struct standby_copy *standby_copy_find(const struct standby_copies *self, int64_t id);
 struct standby_copy *standby_copy_add(struct standby_copies *self, int64_t id);
 void standby_copy_remove(struct standby_copies *self, struct standby_copy *copy);
-// Returns a hash of what a copy has in common with its original, and with no other ledger of that
-// id.
+// Returns a hash that is equal for a copy and its original, but differs for any other ledger with
+// that id.
 uint64_t standby_identity_of(const struct proto_ledger_metadata *metadata);
 
 // Adds the ledger to the next run, with its `target` and `closes`. It is closed only once `written`

@@ -32,7 +32,7 @@ static void storage_close(struct standby_drill *self) {
     broker_storage_close(&self->storage, &self->closed);
 }
 
-// A result is shown once the pin is gone, so that the next backup can begin.
+// Publishes the result only after the backup's pin is released, so that the next backup can begin.
 static void on_run_closed(struct rt_task *task) {
     struct standby_drill *self = rt_container_of(task, struct standby_drill, closed);
     self->pair->drill = NULL;
@@ -56,7 +56,8 @@ static void on_ended(struct backup_host *host, rt_err err, json_t *result) {
     backup_run_close(self->run, &self->closed);
 }
 
-// The brokers of a promoted cluster take backups themselves, and need the pin for them.
+// Cancels the backup after a promotion, since the brokers then take their own backups, and need the
+// pin.
 void standby_drill_review(struct standby_pair *pair) {
     struct standby_drill *self = pair->drill;
     if (!self || self->has_ended) return;

@@ -1,10 +1,11 @@
-// A backup of a standby cluster, from which `geminga restore` makes a cluster for a rehearsal. The
-// leader runs it (broker/backup/run.h) beside the follower, which does not wait for it. It needs no
-// primary.
+// A drill is a backup of a standby cluster, from which `geminga restore` makes a cluster for a
+// rehearsal. The leader runs it (broker/backup/run.h) beside the follower, which does not wait for
+// it. It needs no primary.
 //
 // The backup is stored under the standby's own instance id, so it neither builds on nor prunes the
-// backups of the primary. It writes no claim, which would have the primary's lineage. Its place and
-// key are those of the request or of broker.conf; the offload store is that of the cut.
+// primary's backups. It writes no claim to the store, since a claim would carry the primary's
+// lineage. Its location and key come from the request or from broker.conf; the offload store comes
+// from the cut.
 //
 // Loop: the pair's.
 #ifndef GEMINGA_BROKER_STANDBY_DRILL_H

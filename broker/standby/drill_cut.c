@@ -1,6 +1,6 @@
-// The cut of a standby's backup. A copy of the metadata as of one moment is what a kill would have
-// left, so its role and journal describe the last complete cut, whatever the follower was doing.
-// The copy is changed in memory as a promotion would change the metadata (takeover.c).
+// The cut of a standby's backup. A point-in-time copy of the metadata equals the state after a
+// kill. So its role and journal describe the last complete cut, whatever the follower was doing.
+// The copy is then changed in memory as a promotion would change the metadata (takeover.c).
 #include <stdint.h>
 
 #include "bookie/client/ledger_copy.h"
@@ -47,8 +47,8 @@ static rt_err parts_apply(struct derivation *self, int64_t first, int64_t next, 
     return err;
 }
 
-// A copy that is not in the cut is from the next cut. Damaged metadata are left for the backup's
-// plan to report.
+// Drops a copied ledger that is not in the cut, since it belongs to the next cut. Damaged metadata
+// are left for the backup's plan to report.
 static void ledger_fit_to_cut(struct derivation *self, struct backup_node *node, int64_t id) {
     const struct standby_copy *copy = standby_copy_find(&self->ends, id);
     struct proto_ledger_metadata metadata;

@@ -1,7 +1,8 @@
-// The route `export`: compares the metadata of a fenced cluster with the fork of the promoted one.
+// The route `export`: compares a fenced cluster's metadata with the fork, the cut at which its
+// partner was promoted.
 //
-// Beyond the fork are the entries behind the ends of the ledgers that were open at the cut, and all
-// entries of ledgers that were created later.
+// An entry is beyond the fork if it follows the cut's end of a ledger that was open at the cut, or
+// if its ledger was created later.
 #include "broker/standby/export.h"
 
 #include <inttypes.h>
@@ -112,8 +113,8 @@ static int64_t newest_ledger(const struct backup_node *node, struct rt_arena *ar
     return directory->count ? directory->pages[directory->count - 1].last_ledger : -1;
 }
 
-// The front is a topic's oldest ledger on the bookies. An open transaction keeps its ledgers there,
-// so none has begun before the front.
+// A topic's "front" is its oldest ledger on the bookies. An open transaction keeps its ledgers on
+// the bookies, so no open transaction began before the front.
 void standby_fork_fronts_write(const struct backup_tree *tree, struct rt_buf *out) {
     json_t *fronts = fronts_find(tree);
     struct rt_arena arena = {0};
@@ -135,7 +136,7 @@ void standby_fork_fronts_write(const struct backup_tree *tree, struct rt_buf *ou
     rt_arena_fini(&arena);
 }
 
-// A topic at the cut. Both are -1 if it had no ledger.
+// A topic's front and newest ledger at the cut; -1 if it had none.
 struct front {
     int64_t ledger, newest;
 };
@@ -161,20 +162,22 @@ static bool is_on_bookies(struct survey *self, int64_t id) {
     return node && node->exists;
 }
 
-// Returns whether the partner has handed over to this cluster, and was then promoted at that same
-// cut.
+// Returns whether the partner handed over to this cluster, and was then itself promoted at that
+// same cut.
 static bool is_fork_at_takeover(const struct survey *self) {
     return self->promoted.handover_cut == self->promoted.complete.number;
 }
 
-// The nodes of copied ledgers have this cluster's own zxids, but its ids go on from the cut.
+// After a takeover, compares ids, which continue from the cut: the nodes of copied ledgers have
+// this cluster's own zxids.
 static bool is_created_later(const struct survey *self, const struct backup_node *node,
                              int64_t id) {
     if (is_fork_at_takeover(self)) return id >= self->promoted.complete.next_ledger;
     return node->stat.czxid > self->promoted.fork_zxid;
 }
 
-// A ledger names its topic itself, so one that the topic has trimmed but not deleted is found, too.
+// Takes the topic from the ledger's own metadata, so ledgers that were trimmed but not deleted are
+// found, too.
 static void ledger_plan_add(struct survey *self, const struct backup_node *node, int64_t id) {
     const struct ledger_cut_end *end = end_find(self, id);
     int64_t first = end ? end->last_entry + 1 : is_created_later(self, node, id) ? 0 : -1;
@@ -197,8 +200,8 @@ static bool has_tail(const json_t *ledgers) {
     return false;
 }
 
-// Drops the managed ledgers without a tail, and notes in the others whether their front (oldest
-// ledger at the cut) is gone.
+// Drops the managed ledgers without entries beyond the fork. Notes in the others whether their
+// front (oldest ledger at the cut) is gone.
 static void logs_finish(struct survey *self) {
     const char *name;
     json_t *ledgers;
@@ -253,7 +256,7 @@ static void page_plan_add(struct survey *self, const char *name, const struct br
         rows_plan_add(self, name, &rows);
 }
 
-// A shadow topic names the ledgers of its source, also after their deletion.
+// Skips a shadow topic, whose record lists its source's ledgers, even deleted ones.
 static void record_plan_add(struct survey *self, const struct backup_node *node, const char *name) {
     struct broker_log_record record;
     if (broker_record_decode(rt_buf_bytes(&node->data), &self->scratch, &record)) {
@@ -266,7 +269,8 @@ static void record_plan_add(struct survey *self, const struct backup_node *node,
     rows_plan_add(self, name, &record.info);
 }
 
-// The record of a topic with a tail may be unchanged, and its front deleted after the cut.
+// Examines even an unchanged record if the topic has entries beyond the fork: its front may have
+// been deleted since.
 static void topic_plan_add(struct survey *self, const struct backup_node *node) {
     const char *name = rt_arena_text(&self->scratch, broker_record_name(rt_bytes_of(node->path)));
     const size_t lost = json_array_size(self->lost);
@@ -311,7 +315,8 @@ static json_t *plan_build(struct survey *self) {
                      "lacking", self->lacking, "changed", self->changed);
 }
 
-// A standalone's marker may be that of its last process, whose session has not expired.
+// A standalone ignores the markers: one may be from its previous process, whose session has not
+// expired.
 static bool has_serving_broker(const struct survey *self) {
     const struct backup_node *markers = backup_tree_find(&self->tree, STANDBY_SERVING_PATH);
     if (self->pair->options.is_alone) return self->pair->activity != STANDBY_IDLE;
@@ -377,8 +382,8 @@ static const char *fork_refusal(const struct standby_role *own, const struct sta
     return NULL;
 }
 
-// The zxids and ledger ends of a cut mean something only in the cluster that has taken it, or has
-// taken over at it.
+// A cut's zxids and ledger ends are meaningful only in the cluster that took the cut, or took over
+// at it.
 static void on_instance(struct meta_record_op *op, rt_err err) {
     struct survey *self = rt_container_of(op, struct survey, instance);
     struct standby_pair *pair = self->pair;

@@ -30,7 +30,7 @@ void standby_fork_answer(struct standby_pair *pair, struct rt_http_request *requ
 void standby_export_answer(struct standby_pair *pair, struct rt_http_request *request);
 void standby_tail_answer(struct standby_pair *pair, struct rt_http_request *request);
 
-// Appends the fronts of the tree of a standby that is being promoted.
+// Appends each topic's front (oldest ledger on the bookies) for a standby being promoted.
 void standby_fork_fronts_write(const struct backup_tree *tree, struct rt_buf *out);
 
 // Returns false after refusing the request.

@@ -6,7 +6,7 @@
 enum { PAGE_BYTES_MAX = 16 << 20 };
 
 // ONE CUT. An error of the link or of a copy loses no work, so the next cut is requested. After
-// other errors the follower ends, and the next one begins by reading this cluster's metadata.
+// other errors the follower ends, and a new follower begins by reading this cluster's metadata.
 
 static void cut_request(struct standby_follower *self);
 
@@ -27,8 +27,8 @@ static void on_cut_committed(struct standby_follower *self) {
     standby_apply(self, on_cut_applied);
 }
 
-// Commits the cut, unless a promotion has begun meanwhile: that has told the operator the time of
-// the previous cut.
+// Commits the cut, unless a promotion has begun meanwhile: the operator has already been told the
+// time of the previous cut.
 static void cut_commit(struct standby_follower *self) {
     struct standby_role *role = &self->pair->role;
     if (role->state != STANDBY_FOLLOWING)
@@ -51,8 +51,8 @@ static void entries_copy(struct standby_follower *self) {
     standby_copies_run(&self->copies, self->head.cut.number);
 }
 
-// The cut's number is stored before entries are copied. A primary that has lost this cut could have
-// other entries at the same ids, and is refused from then on.
+// Stores the cut's number before copying entries. A primary that has lost this cut is refused from
+// then on, since it could have different entries at the same ids.
 static void cut_compare(struct standby_follower *self) {
     struct rt_reader r = rt_reader_over(rt_buf_bytes(&self->fetched));
     standby_head_read(&r, &(struct standby_head){.age_ms = 0});

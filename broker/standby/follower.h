@@ -28,8 +28,8 @@ struct standby_follower {
     bool restates_ends;     // `changes` has every open ledger, so earlier parts can go
     bool has_committed;     // a cut, since this follower began
     int64_t stale_parts;    // the parts of the journal before this one have been deleted
-    // The ACL for nodes that are not the primary's. It is that of the topics' root, since the
-    // journal has secrets.
+    // The ACL for nodes that the standby creates itself. It is the ACL of the topics' root, since
+    // the journal contains secrets.
     struct proto_zk_acls acl;
     struct rt_arena acl_arena;
     int64_t next_ledger;  // takeover.c
@@ -71,7 +71,7 @@ rt_err standby_compare(struct standby_follower *self, struct rt_reader r);
 const char *standby_ledger_path(const struct standby_follower *self, int64_t id,
                                 struct rt_arena *arena);
 
-// journal.c Appends the parts from `first` up to but not including `next`. Fails with RT_ECORRUPT
+// journal.c: appends the parts from `first` up to but not including `next`. Fails with RT_ECORRUPT
 // if one is missing.
 rt_err standby_journal_parts(const struct backup_tree *tree, int64_t first, int64_t next,
                              struct rt_buf *out, struct rt_why *why);

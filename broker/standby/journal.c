@@ -81,7 +81,8 @@ static void nodes_put(struct standby_follower *self, struct rt_bytes changes, st
 
 // WRITING
 
-// The zxid lifts this cluster's later zxids, and so the epochs of owners, above the primary's.
+// Uses the cut's zxid, which raises this cluster's later zxids, and so the owners' epochs, above
+// the primary's.
 struct proto_zk_stat standby_stat_build(const struct standby_follower *self) {
     const struct standby_pair *pair = self->pair;
     const int64_t now_ms = standby_wall_ms(pair), zxid = pair->role.complete.zxid;

@@ -68,7 +68,7 @@ bool standby_greeting_of(struct rt_http_request *request, struct standby_greetin
 
 // ANSWERS
 
-// A broker that does not lead may have an outdated role, so it does not greet.
+// Only the leader adds a greeting, since another broker may have an outdated role.
 void standby_request_reply(struct standby_pair *pair, struct rt_http_request *request, int status,
                            const char *type, struct rt_bytes body) {
     struct rt_buf greeting = {0};

@@ -29,8 +29,8 @@ static rt_err result_of(const struct standby_pair *pair, rt_err err) {
     return pair->membership.claimed ? err : RT_ECANCELED;
 }
 
-// CLAIMING an ephemeral record. One with this broker's id and another session is from a process or
-// a session that has ended.
+// CLAIMING an ephemeral record. A record with this broker's id but another session was left by an
+// earlier process or session.
 
 static bool claims_leader(const struct standby_membership *self) {
     return self->claimed != self->marker_path;
@@ -129,7 +129,8 @@ static void role_read(struct standby_pair *pair) {
                        &self->arena, &self->role_watch, on_role);
 }
 
-// The root of topics is read before the role, since a seed copies it after the role was stored.
+// Reads the topics' root before the role, since the seed (first copy) writes that root after the
+// role is stored.
 static void on_cluster(struct meta_record_op *op, rt_err err) {
     struct standby_pair *pair = pair_of(op);
     err = result_of(pair, err);

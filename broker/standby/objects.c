@@ -5,13 +5,13 @@
 #include "meta/client/records.h"
 #include "runtime/hash.h"
 
-// A full table takes no more marks. Evicting the oldest would let a sweep over more objects than
-// the table holds lose each mark before it asks again. But the marks of objects that another loop
-// has deleted must go some time.
+// A full table accepts no new marks. If it evicted the oldest, a sweep over more objects than it
+// holds would lose each mark before asking again. Marks expire after MARK_STALE_S, since another
+// loop may have deleted their objects.
 enum { MARKS_MAX = 100000, MARK_STALE_S = 24 * 3600, TIMEOUT_MS = 2000 };
 
-// An intent ends only when one pass has deleted all its objects, and each pass asks for all of
-// them. So the SPENT_MAX objects that were deleted last stay permitted.
+// The last SPENT_MAX deleted objects stay permitted. A deletion intent ends only when one pass
+// deletes all its objects, and each pass asks for all of them again.
 enum { SPENT_MAX = 10000 };
 
 struct mark {
@@ -158,6 +158,6 @@ void standby_objects_guard(struct offload_storage *storage) {
     rt_list_init(&self->asks);
     rt_list_init(&self->later);
     rt_task_init(&self->begin, role_read, "standby.objects");
-    rt_timer_init(&self->timeout, storage->loop, timeout_fire, "standby.objects_patience");
+    rt_timer_init(&self->timeout, storage->loop, timeout_fire, "standby.objects_timeout");
     storage->guard = &self->face;
 }

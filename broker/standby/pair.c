@@ -12,7 +12,7 @@ enum { TICK_MS = 250, GREETING_MS = 1000, SILENCE_MS = 2000 };
 
 // THE WORKER
 
-// A primary takes cuts only while this broker is a member of them, or no broker is.
+// A primary takes cuts only while this broker serves, or during a switch, when no broker does.
 static bool wants_worker(const struct standby_pair *pair) {
     if (!pair->leads || pair->role.state != pair->stored.state) return false;
     switch (pair->role.state) {
@@ -24,8 +24,8 @@ static bool wants_worker(const struct standby_pair *pair) {
     }
 }
 
-// Also suspends the store of ledger metadata, which would carry a request of the worker over to the
-// next session, in which another broker may lead.
+// Also suspends the store of ledger metadata. It would otherwise resend a request of the worker in
+// the next session, when another broker may lead.
 static void worker_cancel(struct standby_pair *pair) {
     if (!pair->worker || pair->is_worker_ending) return;
     pair->is_worker_ending = true;

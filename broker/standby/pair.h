@@ -1,6 +1,6 @@
 // One broker's part in a pair of clusters. It knows the cluster's role (role.h) and tells its owner
 // whether clients may be served. One broker of each cluster leads: it changes the role, and ships
-// or follows. The others pass requests on to it.
+// cuts (primary) or follows them (standby). The other brokers forward requests to it.
 //
 // Loop: the broker's first.
 #ifndef GEMINGA_BROKER_STANDBY_PAIR_H

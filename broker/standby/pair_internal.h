@@ -42,8 +42,8 @@ struct standby_store {
     struct rt_list link;  // private
 };
 
-// The work of a leader: it ships or follows. A worker ends by itself after an error, and when it is
-// canceled; then it calls standby_worker_ended.
+// A leader's work: shipping cuts or following them. A worker ends after an error or when it is
+// canceled, and then calls standby_worker_ended.
 struct standby_worker {
     void (*cancel)(struct standby_worker *worker);
     // Handles a request of the partner. NULL if the worker takes none.
@@ -140,9 +140,10 @@ static inline bool standby_has_bug(const struct standby_pair *pair, unsigned bug
 // settings.c. The options borrow `tls`.
 struct ledger_access_options standby_access_options(const struct standby_pair *pair,
                                                     struct rt_tls *tls);
-// Gives the broker's settings to an object storage that has no custody, and so only reads.
-// `dynamic` is the record of the cluster's dynamic options, or empty. Reads the files of secrets.
 struct offload_storage;
+
+// Gives the broker's settings to a read-only object storage (one without custody). `dynamic` is the
+// record of the cluster's dynamic options, or empty. Reads the files of secrets.
 void standby_offload_configure(const struct standby_pair *pair, struct rt_bytes dynamic,
                                struct offload_storage *offload);
 
@@ -172,7 +173,7 @@ void standby_greeting_apply(struct standby_pair *pair, const struct standby_gree
 void standby_silence_check(struct standby_pair *pair);
 void standby_promotion_begin(struct standby_pair *pair, int64_t epoch, bool is_forced);
 
-// link.c If `url` is NULL, the partner's is used. The body is copied.
+// link.c: if `url` is NULL, the partner's is used. The body is copied.
 void standby_call_start(struct standby_pair *pair, struct standby_call *call, const char *url,
                         const char *route, struct rt_bytes body);
 void standby_call_cancel(struct standby_call *call);  // does nothing unless it is under way

@@ -125,8 +125,8 @@ static void on_join_greeted(struct standby_call *call, rt_err err) {
     order_store(self);
 }
 
-// Greets the standby before accepting it. Copying needs only the standby's calls, so a primary that
-// cannot call its standby would otherwise look sound until its brokers restart, or a switch is due.
+// Calls the standby before accepting it. Copying needs only calls from the standby, so a primary
+// that cannot call it would look healthy until its brokers restart or a switch is due.
 static void join_begin(struct order *self) {
     const char *url = url_of(self, "url");
     if (!url || !join_admit(self)) return;
@@ -135,8 +135,9 @@ static void join_begin(struct order *self) {
     standby_call_start(self->pair, &self->call, url, "hello", (struct rt_bytes){0});
 }
 
-// The bookies may still have entries of deleted ledgers, so no id may name two ledgers. The seed
-// keeps this cluster's ledgers, so they must have all entries up to the cut of the promotion.
+// The clusters must not have used the same ledger ids, since bookies may still have entries of
+// deleted ledgers. The seed keeps this cluster's ledgers, so they must have all entries up to the
+// promotion's cut.
 static void on_counter(struct ledger_store_op *op, rt_err err) {
     struct order *self = rt_container_of(op, struct order, counter);
     struct standby_role *role = &self->pair->role;
@@ -247,7 +248,7 @@ static void switch_abort(struct order *self) {
     order_store(self);
 }
 
-// PROMOTING. For a primary that waits for its standby, the order means that the standby is
+// PROMOTING. Sent to a primary that waits for its standby, the order declares the standby
 // unreachable.
 
 static void promotion_decide(struct order *self) {
@@ -280,8 +281,7 @@ static void on_promotion_greeted(struct standby_call *call, rt_err err) {
     promotion_decide(self);
 }
 
-// Greets the partner first, since its reply may tell of a handover, after which no ids have to
-// jump.
+// Greets the partner first, since its reply may report a handover; ids then need not be advanced.
 static void promotion_begin(struct order *self) {
     const struct standby_role *role = &self->pair->role;
     if (role->state != STANDBY_FOLLOWING || !role->complete.number || is_set(self, "force"))

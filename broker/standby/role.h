@@ -52,15 +52,15 @@ struct standby_role {
     int64_t pair;  // random, and the same in both clusters
     int64_t epoch;
     char partner_url[STANDBY_URL_SIZE];  // "": a standby that has no primary yet
-    // The number of the last cut that the primary has offered, or from which the standby has stored
-    // something. A primary with a lower number than its standby has lost history.
+    // On a primary, the number of the last cut offered. On a standby, the last cut of which it
+    // stored anything. A primary with a lower number than its standby has lost history.
     int64_t last_cut;
     struct standby_cut complete;  // the last cut that the standby has whole
     // ---- Of a primary.
     bool is_partner_away;  // so brokers may start without asking it
     int64_t deadline_ms;   // of a switch
-    // ---- Of a standby. The journal has the parts from `journal_first` up to, and without,
-    // `journal_next`. Those from `journal_last` on may not have been applied.
+    // ---- Of a standby. The journal has the parts from `journal_first` up to but excluding
+    // `journal_next`. Parts from `journal_last` on may not have been applied.
     int64_t journal_first, journal_last, journal_next;
     int64_t handover_cut;  // the number of the cut at which this cluster last handed over
     bool is_forced;        // the promotion does not follow a handover

@@ -91,7 +91,7 @@ static void ledger_ends_update(struct standby_series *series) {
     }
 }
 
-// Ledgers of Pulsar and of 0.3 have no origin, but name their topic.
+// Ledgers made by Pulsar or Geminga 0.3 have no origin, but name their topic.
 static bool is_of_topic(const struct standby_series *series, int64_t id,
                         const struct proto_ledger_metadata *metadata, struct rt_arena *arena) {
     const struct rt_bytes name = managed_custom_value(metadata, "pulsar/managed-ledger");
@@ -147,8 +147,8 @@ static void series_finish(struct standby_series *series, rt_err err) {
     series->done(series, err);
 }
 
-// STRAYS: open ledgers of this cluster that no loop writes. Only a recovery finds the end of such a
-// ledger, and it also stops a broker that has lost its session. The cut is then taken again.
+// STRAYS: open ledgers of this cluster that no loop writes. Each is recovered, which finds its end
+// and fences a broker that has lost its session. The cut is then taken again.
 
 struct stray {
     struct ledger_open open;

@@ -19,8 +19,8 @@ struct standby_series {
     void (*done)(struct standby_series *series, rt_err err);
     // ---- The result, until the next cut is taken.
     struct backup_cut cut;  // the changed nodes are `cut.tree.changes`
-    // The cut has all nodes and all ends, and tells nothing about deletions: it is the first, or
-    // the connection to the metadata service was lost.
+    // The cut lists all nodes and all ends, and no deletions. This happens for the first cut, and
+    // after the connection to the metadata service was lost.
     bool is_whole;
     struct rt_buf ends;  // struct ledger_cut_end
     size_t foreign;      // open ledgers of other programs, whose ends are unknown until they close

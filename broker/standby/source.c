@@ -253,7 +253,8 @@ static bool holds_custody(const struct source *self) {
     return holds;
 }
 
-// A broker without geminga.standbyKeyFile has no marker, and does not close for a switch.
+// Finds a broker that still runs. One without geminga.standbyKeyFile has no marker, and does not
+// close for a switch.
 static const char *remaining_broker_find(const struct source *self) {
     rt_list_each (link, &self->series.cut.tree.noted) {
         const struct backup_node *node = rt_container_of(link, struct backup_node, noted);
@@ -373,7 +374,7 @@ static void cut_begin(struct source *self) {
 
 // REQUESTS
 
-// The cluster's own state is the last cut, so it can be promoted again at once.
+// This cluster's state equals the last cut, so it can be promoted again at once.
 static void hand_over(struct source *self, const struct standby_cut *acknowledged) {
     struct standby_role *role = &self->pair->role;
     role->state = STANDBY_FOLLOWING;

@@ -43,8 +43,8 @@ bool standby_wants_marker(const struct standby_pair *pair) {
     return role_lets_serve(pair) || pair->activity != STANDBY_IDLE;
 }
 
-// A switch stores its state and then looks for markers. A broker creates its marker and then reads
-// the state. So at least one of the two sees the other.
+// A switch stores its state and then looks for the brokers' serving markers. A broker creates its
+// marker and then reads the state. So at least one of the two sees the other.
 bool standby_pair_may_serve(const struct standby_pair *pair) {
     return role_lets_serve(pair) && !pair->is_broker_outdated &&
            (pair->activity != STANDBY_IDLE || pair->membership.is_read_since_marker);
@@ -111,8 +111,8 @@ static void on_stored(struct meta_client_op *op, rt_err err, const struct proto_
     standby_drop(pair);
 }
 
-// The write goes through the session that has the leader's record, so a former leader changes
-// nothing.
+// Writes through the session that holds the leader record, so a former leader's write has no
+// effect.
 static void role_write(struct standby_pair *pair) {
     const struct rt_bytes path = RT_BYTES_LITERAL(STANDBY_ROLE_PATH);
     struct meta_client *client = pair->access.meta;

@@ -14,8 +14,8 @@
 #include "broker/storage/offload/tiered.h"
 
 enum { READ_ENTRIES = 1024 };
-// Polled because the close of the pair only sets a flag, and each further step needs its own
-// cancel.
+// Polled because closing the pair only sets a flag, and each further step of a read must be
+// canceled separately.
 enum { POLL_MS = 250 };
 enum { STORE_TIMEOUT_MS = 10000 };  // less than a relay to the leader waits
 
@@ -46,9 +46,9 @@ struct reading {
     struct rt_task closing;
 };
 
-// Cancels the read at its deadline or at the pair's close. Neither a silent store nor an absent
-// metadata service must delay that close, or the export of other ledgers. A step may have ended
-// already, so each tick cancels again.
+// Cancels the read at its deadline or when the pair closes. A hanging store or metadata service
+// must not delay that close, or the export of other ledgers. Each tick cancels again, since a
+// cancel may arrive after its step has ended.
 static void poll_fire(struct rt_timer *timer) {
     struct reading *self = rt_container_of(timer, struct reading, poll);
     rt_timer_after(timer, POLL_MS * RT_NS_PER_MS);
@@ -142,8 +142,8 @@ static void reading_fail(struct reading *self, rt_err err) {
     reading_end(self, why.text);
 }
 
-// The entries before an error are sent, and the next request meets the error again. In object
-// storage only RT_ECORRUPT concerns a single entry.
+// Sends the entries read before an error; the next request meets the error again. In object
+// storage, only RT_ECORRUPT is an error of a single entry.
 static void entries_end(struct reading *self, rt_err err) {
     const bool is_of_entry =
         err == RT_ECORRUPT || (!self->context.offload && (err == RT_ENOTFOUND || err == RT_EIO));
@@ -184,7 +184,8 @@ static void on_read(struct ledger_read *read, rt_err err) {
     err ? entries_end(self, err) : entries_read(self);
 }
 
-// IN OBJECT STORAGE. It is opened without a custody, so no object is written or deleted.
+// IN OBJECT STORAGE. The storage is opened read-only (without custody), so no object is written or
+// deleted.
 
 static void on_object(struct backup_reader *reader, rt_err err) {
     struct reading *self = rt_container_of(reader, struct reading, reader);

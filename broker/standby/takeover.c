@@ -1,8 +1,8 @@
-// A promotion: the changes that make the last complete cut the state of a cluster that can serve.
+// A promotion: the changes that turn the last complete cut into a cluster that can serve.
 //
-// Each open copy is closed at the cut's end; a recovery would find later entries. After a handover
-// nothing else has happened since the cut. Otherwise the former primary may have gone on, so ids
-// and offsets jump and the recovery record is written, as in a restore.
+// Each open ledger copy is closed at the cut's end, since a recovery would find later entries.
+// After a handover, nothing has happened since the cut. Without one the former primary may have
+// kept running, so ids and offsets jump ahead and the recovery record is written, as in a restore.
 
 #include "broker/records/recovery.h"
 #include "broker/standby/export.h"
@@ -16,12 +16,12 @@ enum { PLAIN_RECORD_BYTES = 512 << 10 };
 // The former primary is assumed to have made at most this many metadata changes a second since the
 // cut.
 enum { ZXIDS_PER_S = 256 };
-// The epoch of an adoption is a time, and the partner's clock may be ahead.
+// An adoption of the object store uses the time as its epoch, and the partner's clock may be ahead.
 enum { CLOCKS_APART_MS = 3600000 };
 
-// Returns how many promotions this one has to allow for. A partner that has not heard of a handover
-// may have been promoted at the same cut, and this promotion must then exceed its jump and
-// adoption.
+// Returns how many promotions at this cut to allow for. A partner that missed a handover may have
+// been promoted at the same cut. This promotion must then exceed the partner's jump of ids and its
+// adoption epoch.
 static int promotions_at_cut(const struct standby_role *role) {
     return role->handover_cut == role->complete.number ? 2 : 1;
 }
@@ -34,7 +34,7 @@ static void node_change_add(struct standby_follower *self, const char *path, str
     standby_node_write(&self->changes, rt_bytes_of(path), data, &stat, old ? old->acl : NULL);
 }
 
-// A copy that is not in the cut is from the next cut, which was not completed.
+// Closes the open copies at the cut's ends, and deletes copies from the next, incomplete cut.
 static void ledgers_end(struct standby_follower *self, struct rt_buf *ends,
                         struct rt_arena *arena) {
     for (const struct standby_copy *copy = self->copies.table; copy; copy = copy->hh.next) {
@@ -58,9 +58,9 @@ static void counter_set(struct standby_follower *self, int64_t next, struct rt_a
                     counter.creates);
 }
 
-// Takes over the custody of the object store. A primary that was a copy, or in doubt, passes that
-// state on. One that had no record at the cut may have claimed a store since, and only an adoption
-// outranks that claim.
+// Takes over the custody of the object store (custody.h). If the primary was a copy or in doubt,
+// this cluster inherits that state. If the primary had no custody record at the cut, it may have
+// claimed a store since, and only an adoption outranks that claim.
 static void offload_custody_claim(struct standby_follower *self) {
     const struct standby_pair *pair = self->pair;
     const struct backup_node *node = backup_tree_find(&self->tree, OFFLOAD_CUSTODY_PATH);
@@ -96,8 +96,8 @@ static void topic_counters_raise(struct standby_follower *self, const struct bac
     rt_buf_fini(&data);
 }
 
-// The record's zxid lifts the later ones above those that the former primary has used since the
-// cut. The epochs of owners are zxids, and Kafka's clients ignore a leader with a lower one.
+// Gives the record a high zxid, so that later zxids exceed those that the former primary has used
+// since the cut. Owners' epochs are zxids, and Kafka's clients ignore a leader with a lower epoch.
 static void recovery_change_add(struct standby_follower *self, int64_t seconds) {
     const struct backup_node *node = backup_tree_find(&self->tree, BROKER_RECOVERY_PATH);
     struct broker_recovery earlier = {0};
@@ -121,7 +121,8 @@ static int64_t jump_seconds(const struct standby_pair *pair) {
     return promotions_at_cut(role) * seconds;
 }
 
-// Returns the next ledger id. Deletions are applied before puts, so new parts of the fork stay.
+// Returns the next ledger id. Deleting the old fork parts is safe for the new ones, since deletions
+// are applied before puts.
 static int64_t counters_raise(struct standby_follower *self, struct rt_buf *ends,
                               struct rt_arena *arena) {
     const struct standby_cut *cut = &self->pair->role.complete;

@@ -13,8 +13,8 @@ void standby_promotion_begin(struct standby_pair *pair, int64_t epoch, bool is_f
     pair->role.is_prepared = false;
 }
 
-// A partner that follows with a higher epoch has handed over, at the cut that this cluster has
-// acknowledged last.
+// If the partner follows with a higher epoch, it has handed over at the last cut that this cluster
+// acknowledged.
 static bool higher_epoch_apply(struct standby_pair *pair, const struct standby_role *partner) {
     struct standby_role *role = &pair->role;
     if (role->state == STANDBY_FENCED) return false;
@@ -45,8 +45,8 @@ static bool is_shipping(const struct standby_role *role) {
     return role->state == STANDBY_PRIMARY || role->state == STANDBY_STOPPING;
 }
 
-// No two primaries of a pair have the same epoch, so a primary's greeting with this primary's epoch
-// is this cluster's own.
+// Two primaries of a pair never have the same epoch, so a greeting from a primary with this
+// primary's epoch came from this cluster itself.
 bool standby_is_partner(const struct standby_pair *pair, const struct standby_role *other) {
     const struct standby_role *own = &pair->stored;
     return own->state != STANDBY_UNPAIRED && other->pair == own->pair &&

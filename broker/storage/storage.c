@@ -6,9 +6,8 @@
 
 enum { TAILS_BYTES_MAX = 64 << 20, CLOSING_AT_ONCE = 1000 };
 
-// Returns the limit of the tail caches. The newest entries stay in the memory that they were
-// received in. If they could fill it, no producer would be read any more, so no newer entry would
-// ever evict them.
+// Returns the limit of the tail caches. Cached entries stay in the receive memory. If they could
+// fill it, producers would no longer be read, and no newer entry would ever evict them.
 static size_t tails_bytes_max(struct rt_loop *loop) {
     size_t quarter = rt_loop_machine(loop)->budget.limit_bytes / 4;
     return quarter < TAILS_BYTES_MAX ? quarter : TAILS_BYTES_MAX;

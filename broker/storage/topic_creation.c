@@ -75,8 +75,8 @@ static bool is_marked_deleted(struct rt_bytes record) {
     return is_deleted;
 }
 
-// Called with the namespace's record. The local copy of a shared store may lag, so the store
-// confirms what was read, unless it is unreachable.
+// Called with the namespace's record. The local copy of a shared store may lag, so the record's
+// version is checked at the store itself, unless that is unreachable.
 static void on_namespace(struct meta_record_op *step, rt_err err) {
     struct creation *self = creation_of(step);
     const bool is_unrecorded = err == RT_ENOTFOUND && self->needs_no_space;

@@ -1,10 +1,10 @@
-// Creates the record of a topic so that the deletion of its namespace cannot miss it.
+// Creates a topic's record in such a way that a deletion of its namespace cannot miss it.
 //
-// That deletion marks the namespace, writes the roots below, and then deletes the namespace's
-// folders when they are empty. So it finds each record that is created in an existing folder. A
-// missing folder is created only if the namespace has no mark, in one transaction with a check that
-// its root was not written since before that read. The namespace's own record cannot be part of
-// the transaction, since it may be in another store.
+// That deletion marks the namespace, writes the root nodes defined below, and then deletes the
+// namespace's folders once they are empty. So it finds each record that is created in an existing
+// folder. A missing folder is created only after a read has found the namespace unmarked. The same
+// transaction checks that the folder's root was not written since before that read. The namespace's
+// own record cannot be part of the transaction, since it may be in another store.
 //
 // Loop: that of the records.
 #ifndef GEMINGA_BROKER_STORAGE_TOPIC_CREATION_H

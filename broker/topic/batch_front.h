@@ -1,4 +1,4 @@
-// A batch that is acknowledged up to one of its messages, as an offset can say it.
+// Acknowledges the first messages of a batch, as needed for an offset that points into the batch.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_TOPIC_BATCH_FRONT_H

@@ -47,8 +47,8 @@ enum broker_block broker_consumer_block(const struct broker_consumer *consumer) 
 
 // A SUBSCRIPTION
 
-// Dispatch limits may be meant only for subscriptions that are this many entries behind, as in
-// Pulsar (managedLedgerCursorBackloggedThreshold).
+// Dispatch limits can be configured to apply only to subscriptions that are this many entries
+// behind, as in Pulsar (managedLedgerCursorBackloggedThreshold).
 enum { BACKLOG_MIN = 1000 };
 
 uint64_t broker_subscription_throttle_ns(const struct broker_subscription *subscription) {
@@ -97,7 +97,7 @@ static void reason_add(struct list *list, struct broker_blocked_reason why) {
     if (list->count < BROKER_WHYS_MAX) list->whys[list->count++] = why;
 }
 
-// Adds the slots that drain at one consumer as one common reason.
+// Adds one reason for all slots that are draining at the same consumer.
 static void draining_reason_add(struct list *list, const struct broker_consumer *holder,
                                 uint64_t sent) {
     for (size_t i = 0; i < list->count; i++) {
@@ -183,8 +183,8 @@ static void limit_reasons_add(const struct broker_subscription *subscription, st
                                                         .count = subscription->unacked});
     if (broker_subscription_has_full_acks(subscription))
         reason_add(list, (struct broker_blocked_reason){.block = BROKER_BLOCK_ACK_STATE});
-    // A feature may have a rate limit of its own, or wait for its log. Its other reasons matter
-    // only without others.
+    // Adds a feature's own rate limit, or its wait for its log. Its other reasons are shown only if
+    // nothing else blocks.
     for (const struct broker_feature *feature = topic->features; feature && !wait_ns;
          feature = feature->next) {
         struct broker_blocked_reason why;
@@ -274,8 +274,8 @@ size_t broker_subscription_blocked_reason(const struct broker_subscription *subs
     else if (!backlog)
         reason_add(&list, (struct broker_blocked_reason){.block = BROKER_BLOCK_CAUGHT_UP});
     bool is_settled = list.count || !subscription->consumer_count;
-    // Entries that cannot be moved to another topic stay, whatever the consumers do. Committed
-    // half messages are in no backlog.
+    // An entry that cannot be moved to another topic stays, whatever consumers do. Staging topics
+    // are always checked: committed half messages are in no backlog.
     if (backlog || broker_name_is_staging(&subscription->topic->name))
         feature_reasons_add(subscription, &list, BROKER_BLOCK_MOVE_STUCK);
     size_t stuck = list.count;

@@ -54,7 +54,7 @@ enum broker_block {
         BROKER_BLOCK_COUNT
 };
 const char *broker_block_name(enum broker_block block);
-// Returns what the records that a mirror has not yet passed are waiting for.
+// Returns why the records after a mirror's position are waiting.
 enum broker_block broker_mirror_block(const struct broker_subscription *mirror);
 
 struct broker_blocked_reason {
@@ -77,8 +77,8 @@ void broker_blocked_reason_print(const struct broker_blocked_reason *why, struct
 
 // Returns the nanoseconds until rate limits permit a delivery; 0: now.
 uint64_t broker_subscription_throttle_ns(const struct broker_subscription *subscription);
-// Whether new entries wait, because their acknowledgements might not be stored. Entries in the gaps
-// of the acknowledgements never wait, since only they can make the state smaller.
+// Whether new entries are held back because the acknowledgement state is almost too large to store.
+// Entries in its gaps are still delivered, since only they can make it smaller.
 bool broker_subscription_has_full_acks(const struct broker_subscription *subscription);
 // Key_Shared: with this many entries that wait for the consumer of their key, no new entries are
 // read (keySharedLookAheadMsgInReplayThresholdPer...).

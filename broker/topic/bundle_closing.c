@@ -33,15 +33,15 @@ static bool is_in_bundle(const struct broker_bundle_closing *evicting,
            broker_range_has(&evicting->range, name->full);
 }
 
-// Whether the topic waits to hear which broker owns its bundle. The answer comes only after the
-// bundle was given up, so waiting for this topic would never end. It has opened nothing yet.
+// Whether the topic is waiting to learn its bundle's owner. That answer comes only after the bundle
+// is given up, so waiting for this topic would deadlock. It has opened nothing yet.
 static bool asks_for_owner(const struct broker_topic *topic) {
     return topic->state == BROKER_TOPIC_LOADING && topic->loading && topic->loading->ask.done;
 }
 
-// Whether the topic waits for its policies, which would never end either: they may be in a system
-// topic of this bundle, which can be read only after another broker has opened it. Then loading the
-// topic fails.
+// Whether the topic is waiting for its policies. That could deadlock, too: they may be in a system
+// topic of this bundle, which can be read only after another broker has opened it. Loading the
+// topic then fails.
 static bool reads_policies(const struct broker_topic *topic) {
     return topic->state == BROKER_TOPIC_LOADING && topic->loading && topic->loading->reads_policies;
 }
@@ -62,8 +62,8 @@ void broker_topics_evict(struct broker_topics *topics, struct broker_bundle_clos
     pending_drop(topics, evicting);
 }
 
-// Ends the requests that wait for topics whose log is closing. Such a topic outlives their
-// callbacks.
+// Ends the requests that wait for topics whose log is closing. The callbacks cannot free such a
+// topic.
 void broker_topics_refuse_waiting(struct broker_topics *topics,
                                   const struct broker_bundle_closing *evicting) {
     for (struct broker_topic *topic = topics->items; topic; topic = topic->hh.next) {

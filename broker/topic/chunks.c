@@ -18,7 +18,8 @@ enum {
     CHUNK_OVERHEAD_MAX = 64  // of encryption
 };
 
-// The loose chunks with one key. A producer that reconnects may store some of them twice.
+// The loose chunks (chunks.h) with one key. A producer that reconnects may store some of them
+// twice.
 struct broker_loose_group {
     struct broker_chunk_key key;
     UT_hash_handle hh;
@@ -142,7 +143,8 @@ static bool chain_find(const struct broker_loose_group *group,
 
 // LOOSE CHUNKS THAT NO MESSAGE NEEDS
 
-// Acknowledges the chunks that lie before the end of an acknowledged message with their key.
+// Once the message is acknowledged, acknowledges the duplicate chunks with its key that precede its
+// end.
 static void copies_discard(struct broker_chunking *self,
                            const struct broker_chunked_message *message) {
     struct broker_loose_group *group = group_find(self, &message->key);

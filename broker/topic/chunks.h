@@ -1,25 +1,25 @@
-// Chunked messages. A client needs all chunks of a message, in their order, and it acknowledges the
-// chunks of an incomplete message after a minute. See
-// docs/protocols/pulsar-wire-behaviour.md, 8.4.
+// Chunked messages. A client needs all chunks of a message, in order, and acknowledges the chunks
+// of an incomplete message after a minute. See docs/protocols/pulsar-wire-behaviour.md, 8.4.
 //
-// So Shared and Key_Shared only note the ordinal of a chunk, which is then *loose*, and go on. The
-// chunk that completes a message chooses the consumer. All chunks become pending there at once, are
-// read again (delivery.h), and come back together. Like a batch, they may exceed permits and
-// limits.
+// So Shared and Key_Shared do not send a chunk at once. They note its ordinal, which makes the
+// chunk *loose*, and go on. The consumer is chosen when the last chunk arrives. All chunks then
+// become pending there at once, are read again (delivery.h), and are redelivered together. Like a
+// batch, they may exceed permits and limits.
 //
-// A queue or share group joins the chunks in the broker's memory, and would wait for the memory
-// that it holds itself. So a message waits only before its first read, and then reserves its whole
-// size.
+// A queue or share group joins the chunks in the broker's memory, and could end up waiting for
+// memory that it holds itself. So a message waits for memory only before its first read, and then
+// reserves its whole size.
 //
 // Exclusive and Failover send each chunk at once. A durable subscription still notes it as loose
 // until its message is complete.
 //
-// A loose chunk is acknowledged if no message can need it: it is a second copy within an
-// acknowledged message, or the first chunk of its message is gone. If a message stays incomplete
-// for an hour, its first chunk is sent alone. Only a client gives a first chunk up, since the
-// producer may send the rest after any time.
+// A loose chunk is acknowledged if no message can need it: it is a duplicate within an acknowledged
+// message, or its message's first chunk is gone. If a message stays incomplete for an hour, its
+// first chunk is sent alone. The broker never discards a first chunk itself, since the producer may
+// send the rest at any later time.
 //
-// The state is a note of the subscription, from its first chunk until its last consumer leaves.
+// The state is a broker_note of the subscription, from its first chunk until its last consumer
+// leaves.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_TOPIC_CHUNKS_H
@@ -117,7 +117,7 @@ struct broker_chunked_message *broker_chunking_add(struct broker_chunking *chunk
                                                    uint64_t ordinal,
                                                    struct broker_consumer *consumer);
 
-// Whether the entry is a loose copy of a chunk within an acknowledged message. It will be
+// Whether the entry is a loose duplicate of a chunk of an acknowledged message. It will be
 // acknowledged within seconds.
 bool broker_chunk_is_spent(const struct broker_subscription *subscription,
                            const struct broker_chunk *chunk, uint64_t ordinal);

@@ -1,5 +1,5 @@
-// Partitions that were deleted while they had clients. A topic may be named x-partition-3 without a
-// partitioned topic x, so these clients would create the partitions again when they reconnect.
+// Remembers partitions that were deleted while they had clients. A topic may be named x-partition-3
+// without a partitioned topic x, so reconnecting clients would otherwise recreate them.
 //
 // Loop: the topics'.
 #ifndef GEMINGA_BROKER_TOPIC_DELETED_PARTITIONS_H
@@ -9,8 +9,8 @@
 
 // Called when a topic is about to be deleted, before its clients are disconnected.
 void broker_deleted_partition_record(const struct broker_topic *topic);
-// Whether a topic with the name of a partition may be created without a partitioned topic. It may
-// not for a replicator, and not while the clients of a deleted partition keep asking for it.
+// Whether a topic with a partition's name may be created without a partitioned topic. False for a
+// replicator, and while the clients of a deleted partition keep asking for it.
 bool broker_partition_may_stand_alone(const struct broker_topic *topic);
 
 #endif

@@ -20,7 +20,7 @@ void broker_subscription_discard(struct broker_subscription *subscription, uint6
 // budget are used. Nothing is read ahead then.
 bool broker_topic_lacks_memory(const struct broker_topic *topic, uint64_t ordinal);
 // Like broker_topic_lacks_memory, but the readers of a tenant take turns. If it returns true, `run`
-// is called later, and the reader passes `has_turn` until it has read.
+// is called when it is this reader's turn. The reader then sets `has_turn` until it has read.
 bool broker_topic_awaits_memory(const struct broker_topic *topic, uint64_t ordinal, bool has_turn,
                                 struct rt_account_wait *wait,
                                 void (*run)(struct rt_account_wait *wait));
@@ -29,7 +29,8 @@ bool broker_topic_awaits_memory(const struct broker_topic *topic, uint64_t ordin
 bool broker_subscription_awaits_memory(struct broker_subscription *subscription, uint64_t ordinal);
 // Whether the subscription, its topic or the broker has a limit of the dispatch rate.
 bool broker_subscription_has_rate(const struct broker_subscription *subscription);
-// As broker_rate_take(). A limit that is relative to the publish rate is raised by the topic's.
+// Like broker_rate_take(). A limit that is relative to the publish rate is first raised by the
+// topic's publish rate.
 void broker_dispatch_rate_charge(const struct broker_topic *topic, struct broker_rate *rate,
                                  const struct broker_rate_limit *limit, uint64_t messages,
                                  uint64_t bytes);

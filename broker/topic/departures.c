@@ -60,7 +60,8 @@ void broker_departure_begin(struct broker_topics *topics, struct rt_bytes space,
 static struct departure *departure_of(const struct broker_topic *topic) {
     const struct broker_name *name = &topic->name;
     struct rt_bytes space = broker_name_namespace(name);
-    // The leader's topics do not move, and the end of the move has to be written to one of them.
+    // The leader's topics never wait: they do not move, and the end of the move must be written to
+    // one of them.
     if (broker_name_is_of_leader(name)) return NULL;
     rt_list_each (node, &topic->topics->departures) {
         struct departure *departure = rt_container_of(node, struct departure, link);

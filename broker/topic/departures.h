@@ -1,10 +1,12 @@
-// Producers of a bundle that moves to a given broker. Their clients learn of the move only when
-// that broker has the bundle, together with its address. So they connect to it at once, while a
-// client that is told earlier looks the topic up too early, and waits longer after each attempt.
-// What it sends meanwhile is dropped, and it sends that again to the new broker.
-// Consumers are told at once: clients keep acknowledgements while they are not connected, and
-// acknowledgements that they send to a closed topic would be lost. They get the address if the new
-// broker lets them wait until it has the bundle.
+// Notifies the clients of a bundle that moves to a known broker.
+//
+// Producers are told only once that broker has the bundle, and get its address, so they connect at
+// once. Told earlier, a client would look the topic up too soon, and back off longer after each
+// attempt. What a producer sends meanwhile is dropped, and it resends that to the new broker.
+//
+// Consumers are told at once: a disconnected client keeps its acknowledgements, while those sent to
+// a closed topic would be lost. They get the address if the new broker lets them wait until it has
+// the bundle.
 #ifndef GEMINGA_BROKER_TOPIC_DEPARTURES_H
 #define GEMINGA_BROKER_TOPIC_DEPARTURES_H
 

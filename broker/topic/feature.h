@@ -160,9 +160,8 @@ struct broker_feature_kind {
     // The entry is about to be appended. The feature may replace it, or add metadata.
     void (*before_append)(struct broker_feature *feature, struct broker_publish *publish,
                           struct broker_append *append);
-    // The append has ended with `err`. If a later feature decides against an entry that this
-    // feature's `check_publish` let continue, it also runs: then `err` is RT_EREFUSED, and
-    // `before_append` has not run.
+    // The append has ended with `err`. Also runs if this feature's `check_publish` let the entry
+    // pass but a later feature did not. Then `err` is RT_EREFUSED, and `before_append` has not run.
     void (*on_append_done)(struct broker_feature *feature, struct broker_publish *publish,
                            rt_err err);
     // Replaces the three hooks above on a non-persistent topic, which stores nothing. Returns NULL,
@@ -245,9 +244,9 @@ struct broker_feature_kind {
     // 8. AN ENTRY IS DELIVERED AGAIN, OR DROPPED
 
     // An entry has come back unacknowledged, and is no longer pending. Returns true if the feature
-    // takes it over; later features are not called. Dispatch restarts at the mark-delete position
-    // when the last consumer has left, so `next_deliverable` or `is_entry_withheld` has to withhold
-    // the entry, too.
+    // takes it over; later features are then not called. The feature must also withhold the entry
+    // in `next_deliverable` or `is_entry_withheld`, since dispatch restarts at the mark-delete
+    // position when the last consumer has left.
     bool (*intercept_redelivery)(struct broker_feature *feature,
                                  const struct broker_returned *returned);
     // The cursor of a durable subscription was reset (a seek): all entries after its new position

@@ -6,7 +6,7 @@ static const struct broker_slot_item *highest_share(const struct broker_keys *ke
     return broker_slot_index_before(&keys->shares, BROKER_SLOTS);
 }
 
-// The range of a share ends at its number and begins after the share before it.
+// A share's range of slots begins after the previous share's number and ends at its own.
 static struct broker_slot_range range_of(const struct broker_keys *keys,
                                          const struct broker_share *share) {
     uint32_t last = share->place.number;

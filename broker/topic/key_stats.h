@@ -11,8 +11,8 @@
 size_t broker_key_stats_ranges(const struct broker_keys *keys, const struct broker_member *member,
                                struct broker_slot_range **ranges);
 
-// A slot that has moved to another member, and whose entries wait until the holder has acknowledged
-// the earlier ones.
+// A slot that has moved to another member. Its new entries wait until `holder`, the former member,
+// has acknowledged the earlier ones.
 struct broker_draining_slot {
     const struct broker_member *holder;
     uint32_t number;

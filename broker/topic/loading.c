@@ -259,10 +259,10 @@ static void log_open_or_count(struct broker_topic *topic) {
     rt_buf_fini(&path);
 }
 
-// NAMESPACE AND PARTITIONED TOPIC. A partition is created only if the partitioned topic has that
-// many partitions, or if there is none and the name only looks like that of a partition. Pulsar's
-// brokers copy the ledgers of the source into the record of a shadow topic's partition, but only
-// the record of the partitioned topic names the source.
+// NAMESPACE AND PARTITIONED TOPIC. A partition is created only if the partitioned topic includes
+// it, or if there is no such topic and the name merely looks like a partition's. For a shadow
+// topic, only the partitioned topic's record names the source; Pulsar's brokers just copy the
+// source's ledgers into each partition's record.
 
 // Forbids creating the topic while a shared configuration store is unreachable. Another cluster may
 // meanwhile give the name to a partitioned topic, which would hide the new topic's messages from
@@ -295,7 +295,8 @@ static void on_partitioned(struct meta_record_op *op, rt_err err) {
     if (err) broker_whole_leave(topic);
     if (topic->creates && err) topic->creates = broker_partition_may_stand_alone(topic);
     if (err) creation_check_name(topic);
-    // Another cluster has created the partitioned topic, but only its own partitions.
+    // Another cluster has created the partitioned topic, but has created the partitions only for
+    // itself.
     if (!err && topic->loading->takes_shared_partitions) topic->creates = topic->is_wanted;
     if (!err && (whole.is_deleted || (uint32_t)topic->name.partition >= whole.count))
         topic->creates = false;
@@ -315,8 +316,8 @@ static void on_partitioned_read(struct meta_record_op *op, rt_err err) {
     rt_buf_fini(&path);
 }
 
-// A topic that waits for its policies does not count as being loaded: one namespace whose policies
-// cannot be read would keep topics of all others from being loaded for their bundles.
+// A topic that waits for its policies does not count as loading. Otherwise one namespace with
+// unreadable policies would block the bundle loading of all other namespaces.
 static void policies_wait(struct broker_topic *topic) {
     topic->loading->reads_policies = true;
     topic->topics->loading_count--;
@@ -351,9 +352,9 @@ static void on_policies(struct broker_topic *topic, rt_err err) {
     rt_buf_fini(&path);
 }
 
-// Whether the namespace's deletion needs this topic loaded. A namespace that is being deleted has
-// no owners, so any other load would take the topic away from the deletion, and create records that
-// it has already passed.
+// Whether the namespace's deletion needs this topic loaded. Such a namespace has no owners, so any
+// other load would take the topic away from the deletion, and could recreate records that the
+// deletion has already removed.
 static bool is_needed_by_deletion(const struct broker_topic *topic) {
     rt_list_each (node, &topic->waiting) {
         if (rt_container_of(node, struct broker_wait, link)->deletes) return true;

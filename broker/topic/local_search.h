@@ -4,8 +4,8 @@
 
 #include "broker/topic/search.h"
 
-// As broker_search_older, but it reads nothing if it would have to begin in tiered storage. So the
-// entries of such a ledger become old together, by the time at which it was closed.
+// Like broker_search_older, but reads nothing if it would have to begin in tiered storage. All
+// entries of an offloaded ledger therefore age together, by the ledger's closing time.
 void broker_search_older_locally(struct broker_topic *topic, struct broker_search *search,
                                  uint64_t from, uint64_t time_ms, uint64_t enough,
                                  broker_search_done_fn *done);

@@ -44,7 +44,7 @@ struct broker_log_configs broker_topic_log_configs(const struct broker_topic *to
         layers.space_properties = NULL;
     struct broker_log_configs configs =
         broker_log_configs_read(broker_log_layered_property, &layers);
-    // The dead letters of a group that reads by offset have no subscription that would keep them.
+    // Keeps the dead letters of a group that reads by offset, since no subscription retains them.
     if (rt_bytes_starts_with(topic->name.local, RT_BYTES_LITERAL(BROKER_GROUP_LETTERS_PREFIX)))
         configs.default_retention_ms = -1;
     struct broker_stream_limits limits;
@@ -97,8 +97,8 @@ static bool limit_lower(uint64_t *limit, int64_t wanted) {
 }
 
 // Lowers the rollover limits so that no ledger outgrows the retention, since only closed ledgers
-// are deleted. The topic's record lists all ledgers, so a ledger's minimum age rises with their
-// number, up to the broker's minimum.
+// are deleted. To keep the topic's record small, a ledger's minimum age rises with the number of
+// ledgers, up to the broker's minimum.
 static void rollover_configure(struct broker_topic *topic, struct broker_retention retention) {
     const struct broker_log_configs configs = broker_topic_log_configs(topic);
     struct managed_options limits = topic->topics->options;

@@ -1,6 +1,6 @@
 // How long a topic's log is kept, when it gets a new ledger, and with how many replicas. For a
-// topic that is read by offset, its configs (broker/config/log_configs.h) stand between the
-// policies of its namespace and its own. A stream (queue_topic.h) has only its own limits.
+// topic that is read by offset, its configs (broker/config/log_configs.h) override the namespace's
+// policies, and its own policies override both. A stream (queue_topic.h) has only its own limits.
 //
 // Loop: the topic's. Its log must be open.
 #ifndef GEMINGA_BROKER_TOPIC_LOG_RULES_H

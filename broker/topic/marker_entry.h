@@ -22,8 +22,8 @@ static inline void broker_marker_entry_encode(uint32_t type, struct rt_bytes pay
     rt_write_bytes(&w, payload);
 }
 
-// The type of a replicator's marker that stands in for the message whose position it names (found
-// in data of release 0.4). It has no payload.
+// The type of a replicator's marker that stands in for the message whose position it names. It has
+// no payload, and occurs in data written by Geminga 0.4.
 enum { BROKER_STAND_IN_MARKER = 32 };
 
 #endif

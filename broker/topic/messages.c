@@ -7,7 +7,7 @@
 
 enum { MEMBER_BYTES_MIN = 4 };  // a message in a batch begins with the size of its metadata
 
-// What the metadata of the entry say.
+// The fields of the entry's own metadata.
 struct outside {
     struct broker_entry_message *message;
     uint64_t messages, chunks, chunk;
@@ -130,11 +130,11 @@ static bool batch_read(struct broker_entry_messages *self, const struct outside 
 
 // If the records are damaged, the entry stays as it is, and is opaque.
 static void entry_convert(struct broker_entry_messages *self) {
-    const struct broker_pulsar_options requests = {.is_exact = true};
+    const struct broker_pulsar_options options = {.is_exact = true};
     struct broker_form_scratch scratch = {0};
     rt_buf_clear(&self->converted);
     self->is_converted =
-        !broker_form_to_pulsar(&scratch, &self->parts, &requests, &self->converted) &&
+        !broker_form_to_pulsar(&scratch, &self->parts, &options, &self->converted) &&
         !proto_pulsar_entry_decode(rt_buf_bytes(&self->converted), &self->parts);
     broker_form_scratch_fini(&scratch);
 }

@@ -23,8 +23,8 @@ bool broker_mirror_is_of(const struct broker_subscription *subscription,
 void broker_mirror_recognize(struct broker_subscription *subscription);
 struct broker_mirror_state broker_mirror_state(const struct broker_subscription *mirror);
 void broker_mirror_set_state(struct broker_subscription *mirror, struct broker_mirror_state state);
-// Whether the subscription keeps no entries and counts for no quota. That is so for a mirror,
-// unless it is a group's and a policy of the topic has turned retention off.
+// Whether the subscription retains no entries and counts for no quota. True for a mirror, except
+// for a group's mirror on a topic whose policy has turned retention off.
 bool broker_subscription_is_display_only(const struct broker_subscription *subscription);
 
 #endif

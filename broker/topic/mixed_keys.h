@@ -1,11 +1,12 @@
-// Keeps the order of keys on Key_Shared if a batch has several keys, as clients make them by
+// Keeps the order per key on Key_Shared when a batch has several keys, as clients' batches do by
 // default.
 //
 // A topic with such a subscription splits these batches before it stores them
-// (broker/features/queues/split). Those that were stored before, and encrypted ones, stay whole.
-// They cannot be divided among consumers either: an id does not say which part it acknowledges. So
-// the subscription merges its slots (keys.h), and one consumer gets all entries in order. Behind
-// the last such batch, dispatch waits for that consumer's acknowledgements and separates the slots.
+// (broker/features/queues/split). Batches stored earlier, and encrypted ones, stay whole. They
+// cannot be divided among consumers either, since a message id does not say which part it
+// acknowledges. So the subscription merges its slots (keys.h), and one consumer gets all entries in
+// order. After the last such batch, dispatch waits for that consumer's acknowledgements and
+// separates the slots.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_TOPIC_MIXED_KEYS_H
@@ -16,8 +17,8 @@
 #include "broker/topic/feature.h"
 #include "broker/topic/subscription.h"
 
-// The state of the feature that splits batches begins with this, and the topic points to it. It
-// tells dispatch which entries go by the key of their own metadata, without a look at their
+// The first member of the batch-splitting feature's state; the topic points to it. It tells
+// dispatch which entries it may route by the key in their own metadata, without examining their
 // messages.
 struct broker_trusted_keys {
     struct broker_feature feature;
@@ -33,9 +34,9 @@ enum broker_batch_keys {
     BROKER_KEYS_HIDDEN  // the messages cannot be read
 };
 
-// `facts` get the first key among the messages, which may be borrowed from `scratch`.
-// An entry of another form counts as one key, since all of them have the same ordering key.
-// In messages.c.
+// Sets the key in `facts` to the first key among the messages; it may borrow from `scratch`. An
+// entry in another form counts as one key, since all such entries have the same ordering key.
+// Defined in messages.c.
 enum broker_batch_keys broker_batch_keys(struct broker_entry_facts *facts,
                                          struct broker_entry_messages *scratch);
 

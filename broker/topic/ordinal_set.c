@@ -88,8 +88,8 @@ bool broker_ordinal_set_has(const struct broker_ordinal_set *set, uint64_t ordin
     return block && block->words[ordinal / 64 % WORDS] >> ordinal % 64 & 1;
 }
 
-// Returns the first member at or after `from` in its block, or with `inverts` the first non-member;
-// 0: none.
+// Searches the block from `from` on. Returns the first member, or the first non-member if `inverts`
+// is set; 0: none.
 static uint64_t next_in_block(const struct broker_ordinal_block *block, uint64_t from,
                               bool inverts) {
     uint64_t base = from - from % BLOCK_ORDINALS;

@@ -14,10 +14,10 @@ enum { BROKER_PIECES_MAX = 1 << 16 };  // of one batch
 // How deduplication recognises a piece. The values are stored.
 enum broker_piece_tie {
     BROKER_PIECE_FREE,  // by its own sequence id
-    // By the highest sequence id of its batch, which the last piece has. Batches that a client
-    // makes for each key have interleaved ids, so a lower id does not prove a duplicate.
+    // By the highest sequence id of its batch, which the last piece carries. With key-based
+    // batching the ids of batches interleave, so a lower id does not prove a duplicate.
     BROKER_PIECE_TIED,
-    // By the position of its batch in another cluster, which only the last piece has.
+    // By its batch's position in the source cluster. Only the last piece carries that position.
     BROKER_PIECE_TIED_TO_SOURCE
 };
 

@@ -19,8 +19,8 @@ static const struct broker_ledger_list *spans_of(const struct broker_subscriptio
     return managed_ledger_spans(subscription->topic->log);
 }
 
-// Whether the place is stored in a cursor. Excludes `__compaction`, whose cursor moves only when
-// its compactor says so.
+// Whether the readCompacted position (`place`) is stored in a cursor. It is not for `__compaction`,
+// whose cursor only the compactor moves.
 static bool is_tracked(const struct broker_subscription *subscription) {
     return subscription->place && subscription->cursor && !subscription->is_system;
 }
@@ -54,7 +54,8 @@ static void start_store(struct managed_cursor *cursor, const struct proto_ml_pos
 static void start_set(const struct broker_subscription *subscription,
                       struct proto_ml_position start) {
     if (!broker_position_compare(start, subscription->place->start)) return;
-    // A place that began at the end of a log without ledgers has passed nothing.
+    // `passed` is BROKER_POSITION_LATEST if the place began at the end of a log without ledgers.
+    // Nothing was passed then.
     if (subscription->place->passed.ledger == INT64_MAX) subscription->place->passed = start;
     subscription->place->start = start;
     if (is_tracked(subscription)) start_store(subscription->cursor, &start);
@@ -103,7 +104,7 @@ static void entries_clear(struct broker_place *place) {
     place->next = place->passed = place->start;
 }
 
-// A durable subscription cannot begin behind the end of the log: it gets all that comes later.
+// A durable subscription's start is capped at the end of the log, so it gets all later entries.
 void broker_subscription_begin_at(struct broker_subscription *subscription,
                                   struct proto_ml_position start) {
     const struct broker_ledger_list *spans = spans_of(subscription);
@@ -158,8 +159,8 @@ bool broker_place_is_before_log(const struct broker_subscription *subscription) 
     return broker_position_compare(subscription->place->start, first) < 0;
 }
 
-// Follows the mark-delete position as long as its entry is in the log, unless compacted entries
-// from before the log are still to be acknowledged.
+// Moves the start up to the mark-delete position if that entry is still in the log. Does not move
+// it while compacted entries from before the log still need acknowledging.
 static void mark_follow_within_log(struct broker_subscription *subscription) {
     const struct broker_ledger_list *spans = spans_of(subscription);
     if (!is_tracked(subscription)) return broker_place_follow_mark(subscription);

@@ -1,10 +1,11 @@
-// Where a subscription with readCompacted is. Until the end of the last compaction it gets entries
-// of the compacted ledger (broker/features/compaction). Their originals may have been deleted from
-// the log, and then they have no ordinals, so the place is a position.
+// The "place": the read position of a subscription with readCompacted. Up to the end of the last
+// compaction, the subscription gets entries of the compacted ledger (broker/features/compaction).
+// Originals that were deleted from the log have no ordinals, so the place is a (ledger, entry)
+// position.
 //
-// A durable subscription stores `start` with the position of its cursor. It also remembers the
-// entries that it has dispatched: what lies before the first unacknowledged one was acknowledged or
-// left out by a compaction, and counts as acknowledged.
+// A durable subscription stores `start` with the position of its cursor. It also remembers its
+// dispatched entries. Everything before the first unacknowledged one counts as acknowledged, since
+// it was either acknowledged or compacted away.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_TOPIC_PLACE_H
@@ -21,7 +22,7 @@ struct broker_place {
 
     struct proto_ml_position
         passed;  // private from here; all before it were dispatched or left out
-    // Dispatched entries from this position on were too many to be remembered.
+    // `entries` was full, so dispatched entries from this position on are not in it.
     struct proto_ml_position untracked;
     bool has_untracked;
     struct broker_place_entry *entries;  // dispatched, in order, from index `first` on
@@ -34,10 +35,10 @@ void broker_place_load(struct broker_subscription *subscription);
 void broker_place_remove(struct broker_subscription *subscription);
 void broker_place_free(struct broker_place *place);
 
-// Called when an operator has skipped to the mark-delete position, or with `is_all` to the end of
-// the topic. A durable subscription without consumers gets a place, because its first consumer with
-// readCompacted cannot tell a skipped log that was trimmed from one that the subscription never
-// had. Returns whether dispatch has to be rewound, since it is at skipped entries.
+// Called when an operator has skipped to the mark-delete position, or to the end of the topic if
+// `is_all`. Returns whether dispatch is at skipped entries and must be rewound. A durable
+// subscription without consumers is given a place here. Otherwise its first readCompacted consumer
+// could not tell skipped and trimmed entries from entries that the subscription never had.
 bool broker_place_skip(struct broker_subscription *subscription, bool is_all);
 
 // Whether a durable subscription may have to acknowledge compacted entries that were trimmed from
@@ -47,11 +48,9 @@ bool broker_place_is_before_log(const struct broker_subscription *subscription);
 // The following functions do nothing for a subscription without a place. broker_place_rewind
 // restarts dispatch at the first position that is not acknowledged.
 void broker_place_rewind(struct broker_subscription *subscription);
-// Called when the mark-delete position was set or skipped to, so nothing before it is to be
-// delivered.
+// Called after a set or skip of the mark-delete position. Earlier entries must not be delivered.
 void broker_place_follow_mark(struct broker_subscription *subscription);
-// Called when the subscription was reset to the mark-delete position, which may lie before its
-// place.
+// Called after a reset of the subscription. The new mark-delete position may lie before its place.
 void broker_place_reset(struct broker_subscription *subscription);
 // Called when a new entry was dispatched. `is_owed`: a consumer has to acknowledge it.
 void broker_place_dispatched(struct broker_subscription *subscription,
@@ -61,8 +60,8 @@ void broker_place_passed(const struct broker_subscription *subscription,
                          struct proto_ml_position last);
 // Called when entries of the log were acknowledged.
 void broker_place_update(struct broker_subscription *subscription);
-// Called when the entry at this position, which the log may no longer have, was acknowledged, or
-// with `is_cumulative` all up to it.
+// Called when the entry at `position` was acknowledged, or all entries up to it if `is_cumulative`.
+// The entry may be gone from the log.
 void broker_place_ack(struct broker_subscription *subscription, struct proto_ml_position position,
                       bool is_cumulative);
 

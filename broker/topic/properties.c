@@ -110,7 +110,7 @@ static void whole_free(struct broker_whole *whole) {
 
 static void whole_read(struct broker_whole *whole);
 
-// Ends a read, or the write that follows it, which fires the watch.
+// Called when the record was read, or written after a read. The write fires the watch.
 static void on_ended(struct meta_record_op *op, rt_err err) {
     struct broker_whole *whole = rt_container_of(op, struct broker_whole, op);
     struct broker_topics *topics = whole->topics;
@@ -125,7 +125,7 @@ static void on_ended(struct meta_record_op *op, rt_err err) {
     broker_topics_drop(topics);
 }
 
-// Returns false if the record that was read needs no mark.
+// Adds BROKER_OFFSETS_MARK to the record just read. Returns false if it starts no write.
 static bool mark_write(struct broker_whole *whole) {
     const struct broker_partitions stored = broker_partitions_read(whole->op.data);
     json_t *record = NULL;

@@ -29,16 +29,16 @@ struct rt_bytes broker_subscription_property(const struct broker_subscription *s
                                              const char *key);
 // Tells the features that properties of the topic or of a subscription have changed.
 void broker_topic_properties_changed(struct broker_topic *topic);
-// Notes in the record of the partitioned topic, if there is one, that it is read by offset. Its
-// other partitions, also later ones, then keep their messages (log_rules.h).
+// Records in the partitioned topic's metadata, if any, that the topic is read by offset. All other
+// partitions, including future ones, then keep their messages (log_rules.h).
 void broker_topic_mark_partitions(struct broker_topic *topic);
 // Whether it is a partition that was added after the creation of its partitioned topic.
 bool broker_topic_is_added_partition(const struct broker_topic *topic);
-// Returns how many partitions its partitioned topic has, also unused ones; 0: it has none.
+// Returns the partitioned topic's partition count, including unused ones; 0: not a partition.
 uint32_t broker_topic_partition_count(const struct broker_topic *topic);
 
-// INTERNAL
-// Returns the watch for the read of the partitioned topic's record that loads a partition.
+// INTERNAL. Returns the watch to pass when a loading partition reads its partitioned topic's
+// record.
 struct meta_client_watch *broker_whole_join(struct broker_topic *topic);
 void broker_whole_apply(struct broker_topic *topic, struct rt_bytes record);  // result of that read
 void broker_whole_leave(struct broker_topic *topic);  // does nothing if it has not joined

@@ -24,7 +24,7 @@ RT_ALWAYS_INLINE bool broker_property_decode_short(struct rt_bytes encoded,
     return true;
 }
 
-// `r` reads the metadata, and `field` is that of struct broker_properties.
+// `r` reads the metadata. `field` is the protobuf field number, as in struct broker_properties.
 RT_ALWAYS_INLINE bool broker_property_next_inline(struct rt_reader *r, uint32_t field,
                                                   struct proto_pulsar_property *property) {
     struct proto_pb_item item;

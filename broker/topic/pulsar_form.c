@@ -10,7 +10,7 @@
 enum { SLOTS = 1024, KEPT_MS = 200, KEPT_BYTES_MAX = 16 << 20, BUDGET_SHARE = 64 };
 enum { BYTES_BETWEEN_PAUSES = 16 << 20 };
 
-// A compaction makes another entry with the same position, which the checksum tells apart.
+// A cached conversion. The checksum tells an entry from its compacted copy at the same position.
 struct conversion {
     struct proto_ml_position position;
     uint32_t checksum;
@@ -52,7 +52,7 @@ static void on_loop_stop(struct broker_common *common) {
 static const struct broker_feature_kind converter_kind = {.name = "pulsar_form",
                                                           .on_loop_stop = on_loop_stop};
 
-// Returns the loop's converter, creating it if needed. One created while the table of topics closes
+// Returns the loop's converter, creating it if needed. While `topics` is closing, a new converter
 // is not registered, so the caller has to stop it.
 static struct converter *converter_get(struct broker_topics *topics) {
     struct broker_common *common = broker_common_of(topics, &converter_kind);
@@ -68,7 +68,7 @@ static struct converter *converter_get(struct broker_topics *topics) {
 static struct rt_slice entry_convert(struct converter *self, const struct broker_topic *topic,
                                      const struct managed_entry *entry, enum broker_form_use use,
                                      const struct proto_pulsar_entry *parts) {
-    const struct broker_pulsar_options requests = {
+    const struct broker_pulsar_options options = {
         .size_max = topic->topics->spaces.settings.message_size_max,
         .partition = rt_bytes_of(topic->full),
         .is_exact = use != BROKER_FOR_CONSUMER,
@@ -76,9 +76,9 @@ static struct rt_slice entry_convert(struct converter *self, const struct broker
         .adds_mark = use == BROKER_FOR_OWN_LOG};
     if (!rt_timer_is_armed(&self->expiry)) rt_timer_after(&self->expiry, KEPT_MS * RT_NS_PER_MS);
     rt_buf_clear(&self->output);
-    rt_err err = broker_form_to_pulsar(&self->scratch, parts, &requests, &self->output);
+    rt_err err = broker_form_to_pulsar(&self->scratch, parts, &options, &self->output);
     self->made_bytes += self->scratch.built.size;
-    if (self->output.size > requests.size_max + PROTO_PULSAR_FRAME_PADDING)
+    if (self->output.size > options.size_max + PROTO_PULSAR_FRAME_PADDING)
         rt_log_warn("broker", BROKER_FORM_TOO_LARGE_TEXT " topic=%s entry=%lld:%lld", topic->full,
                     (long long)entry->position.ledger, (long long)entry->position.entry);
     if (!err)

@@ -16,9 +16,8 @@ enum broker_form_use {
     BROKER_FOR_OWN_LOG   // the same in this topic, with the mark of its first form
 };
 
-// Returns a reference to the entry in Pulsar's form, and makes `facts` those of the result. An
-// entry whose records are damaged is returned as it is, and its reader treats it like any damaged
-// batch.
+// Returns a reference to the entry in Pulsar's form, and updates `facts` to describe the result. An
+// entry with damaged records is returned unchanged; its reader treats it like any damaged batch.
 struct rt_slice broker_pulsar_form_hold(const struct broker_topic *topic,
                                         const struct managed_entry *entry, enum broker_form_use use,
                                         struct broker_entry_facts *facts);

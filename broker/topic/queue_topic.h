@@ -17,10 +17,10 @@
 // limits in this property, "AGE_MS,BYTES,SEGMENT_BYTES", where -1 means no limit.
 #define BROKER_QUEUE_STREAM_PROPERTY "geminga.stream"
 
-// A queue recognises a repeated message by its identity for at least BROKER_QUEUE_IDENTITY_MS,
-// which covers the failover of its publisher. The next owner finds identities in the last
-// BROKER_QUEUE_RECALL_BYTES of the log. The topic retains that much while the cursor's
-// BROKER_QUEUE_FLAGS_NUMBER has BROKER_QUEUE_HAS_IDENTITIES.
+// A queue recognises a duplicate message by its identity for at least BROKER_QUEUE_IDENTITY_MS,
+// which covers a publisher's failover. The topic's next owner recovers the identities from the last
+// BROKER_QUEUE_RECALL_BYTES of the log. The topic retains that much while the cursor property
+// BROKER_QUEUE_FLAGS_NUMBER has the flag BROKER_QUEUE_HAS_IDENTITIES.
 enum { BROKER_QUEUE_IDENTITY_MS = 600000, BROKER_QUEUE_RECALL_BYTES = 64 << 20 };
 #define BROKER_QUEUE_FLAGS_NUMBER "geminga.backlog.flags"
 enum { BROKER_QUEUE_HAS_IDENTITIES = 64 };
@@ -63,8 +63,8 @@ static inline bool broker_cursor_outlives_queue(const struct broker_topics *topi
            !broker_subscription_is_reserved(topics, rt_bytes_of(name));
 }
 
-// A queue reads another topic through a subscription that is named BROKER_QUEUE_NAME_PREFIX and
-// LABEL.ID, with 16 hexadecimal digits.
+// Whether a queue reads another topic through this subscription. Its name is then
+// BROKER_QUEUE_NAME_PREFIX + LABEL.ID, where ID has 16 hexadecimal digits.
 static inline bool broker_subscription_feeds_queue(const struct broker_subscription *subscription) {
     enum { PREFIX_SIZE = sizeof(BROKER_QUEUE_NAME_PREFIX) - 1, ID_DIGITS = 16 };
     if (strncmp(subscription->name, BROKER_QUEUE_NAME_PREFIX, PREFIX_SIZE) != 0) return false;

@@ -31,8 +31,8 @@ static void timer_update(struct broker_read_window *window) {
     rt_timer_at(&window->timer, has_capacity(window) ? 0 : oldest_end_ns(window));
 }
 
-// Dispatches waiting subscriptions at once, so that if one does not read after all, the next gets
-// its capacity.
+// Runs the dispatch of waiting subscriptions synchronously. If one starts no read after all, the
+// next can use the free capacity.
 static void waiting_dispatch(struct rt_timer *timer) {
     struct broker_read_window *window = rt_container_of(timer, struct broker_read_window, timer);
     for (unsigned i = 0;

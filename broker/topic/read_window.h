@@ -1,9 +1,9 @@
-// Limits what is read from storage at a time for the consumers of one connection. Otherwise a
-// thousand subscriptions that catch up would each read a megabyte, which the connection cannot
-// send. Subscriptions beyond the limit wait in the order in which they came.
+// Limits the concurrent storage reads for the consumers of one connection. Otherwise a thousand
+// subscriptions that catch up would each read a megabyte, which the connection cannot send.
+// Subscriptions beyond the limit wait in FIFO order.
 //
-// A read counts until its entries are dispatched, but only for a moment: one that hangs must not
-// stop the other subscriptions of the connection.
+// A read counts against the limit until its entries are dispatched or a short time has passed, so a
+// hanging read does not stop the connection's other subscriptions.
 //
 // Loop: the topics'.
 #ifndef GEMINGA_BROKER_TOPIC_READ_WINDOW_H

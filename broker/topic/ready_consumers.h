@@ -1,8 +1,8 @@
-// Finds the consumer of a Shared subscription that gets the next entry, without a walk over all of
-// them: the one with the lowest priority value that was served least recently.
+// Finds the consumer of a Shared subscription that gets the next entry, without scanning all
+// consumers. It is the least recently served of those with the lowest priority value.
 //
-// Candidates lie in a heap. One that turns out to be blocked leaves it, and whatever may unblock a
-// consumer offers it again: permits, acknowledgements, room in its connection.
+// Candidates are in a heap. A consumer that turns out to be blocked is removed. Any event that may
+// unblock it adds it again: permits, acknowledgements, room in its connection.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_TOPIC_READY_CONSUMERS_H

@@ -1,5 +1,5 @@
-// What the last sample of a topic or subscription has seen (broker/features/trends, and
-// broker/balancer). It is allocated with the counters of traffic, so an idle topic has none.
+// The values from the last sampling of a topic or subscription (broker/features/trends and
+// broker/balancer). They are allocated with the traffic counters, so an idle topic has none.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_TOPIC_SAMPLED_H
@@ -29,7 +29,8 @@ union broker_sampled {
     struct {
         uint64_t progress;
         uint64_t stalled_since_ns;  // 0: nothing was due
-        // Of a queue (queue_topic.h): the number of messages at its clients. NULL: none was read.
+        // For a queue (queue_topic.h): the number of messages that its clients hold. NULL: not
+        // read.
         const uint64_t *taken;
         struct broker_sampled_oldest oldest;
         struct broker_sampled_count caught_up;  // what the topic had got when nothing waited

@@ -102,7 +102,8 @@ static void on_cursor(struct managed_cursor_open *open, rt_err err) {
         broker_subscription_trimmed(made);  // entries may have been trimmed during the opening
         features_notify_opened(made);
     }
-    // A waiting request may close the topic, which then ends this subscription too.
+    // Checked before the callbacks: if one of them closes the topic, that also ends this
+    // subscription.
     bool is_late = topic->state == BROKER_TOPIC_CLOSING;
     while (!rt_list_is_empty(&change->waits)) {
         struct broker_wait *wait = next_wait(change);

@@ -22,10 +22,10 @@ bool broker_subscription_is_reserved(const struct broker_topics *topics, struct 
 // Number of cursors being opened.
 size_t broker_topic_subscribing_count(const struct broker_topic *topic);
 
-// Keeps the cursor of a subscription that is about to be closed or deleted until
-// broker_cursor_drop. A feature holds it while it deletes the subscription's data: after a crash,
-// data without a cursor would be mistaken for that of a new subscription with the same name. Call
-// it in `before_subscription_close`.
+// Delays the closing or deletion of a subscription's cursor until broker_cursor_drop. Call it in
+// `before_subscription_close`. A feature holds the cursor while it deletes the subscription's data.
+// Otherwise a crash could leave data without a cursor, which a new subscription of the same name
+// would take for its own.
 struct broker_cursor_change *broker_cursor_hold(const struct broker_subscription *subscription);
 void broker_cursor_drop(struct broker_cursor_change *change);
 

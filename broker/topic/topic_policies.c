@@ -23,13 +23,13 @@ struct reading {
     struct broker_topics *topics;  // while a loaded topic waits for `ask`: where to find it again
     char *full;
     struct rt_timer retry;
-    // NULL: apply the policies to the topic, which is loaded.
+    // NULL: the topic is already loaded, and the policies are applied to it.
     void (*done)(struct broker_topic *topic, rt_err err);
 };
 
-// Forces the settings of topics for half messages. These belong to one cluster, and only their
-// verdicts may remove them or hold them back. They are deduplicated by their ids, and their
-// delivery times apply in the target topic.
+// Forces the settings of topics for half messages. Half messages stay in one cluster, and only
+// their commit or rollback may remove them or hold them back. They are deduplicated by their ids,
+// and their delivery times apply in the target topic.
 static void half_settings_force(const struct broker_topic *topic,
                                 struct broker_settings *settings) {
     enum broker_half_role role = broker_half_role_of(&topic->name, NULL);
@@ -41,8 +41,8 @@ static void half_settings_force(const struct broker_topic *topic,
     settings->compaction_bytes = 0;
 }
 
-// Forces the settings of a topic that holds delayed messages. They are moved within one cluster,
-// and their copies in the target are replicated. Only that move removes them.
+// Forces the settings of a staging topic for delayed messages. It is not replicated; the copies in
+// the target topic are. Only the move to the target topic removes a message.
 static void delays_settings_force(struct broker_settings *settings) {
     settings->replicates = false;
     settings->delays = settings->transacts = settings->has_shadows = settings->deletes_idle = false;
@@ -86,7 +86,8 @@ static void overrides_apply(const struct broker_topic *topic, struct broker_sett
 
 void broker_topic_override(const struct broker_topic *topic, struct broker_settings *settings) {
     const bool space_replicates = settings->replicates;
-    // Parked messages are as safe as in their queue, unless their topic has policies of its own.
+    // Neither a time to live nor a quota removes parked messages, unless the topic's own policies
+    // say so.
     if (broker_name_holds_parked(&topic->name)) backlog_keep(settings);
     overrides_apply(topic, settings);
     if (broker_topic_is_queue(topic)) settings->replicates = space_replicates;
@@ -205,9 +206,10 @@ static void read_done(struct reading *reading) {
     done(topic, RT_OK);
 }
 
-// Releases a loaded topic while it waits for __change_events, which may be in the same bundle and
-// is opened elsewhere only after all topics of the bundle were closed here. The table of topics
-// stays in memory: the last request is answered before broker/node closes the loops.
+// Drops the reference to a loaded topic while its policies are read from __change_events. That
+// topic may be in the same bundle, and another broker opens it only after this one has closed all
+// topics of the bundle. `topics` stays valid: the last request is answered before broker/node
+// closes the loops.
 static void topic_detach(struct reading *reading) {
     struct broker_topic *topic = reading->topic;
     reading->topics = topic->topics;
@@ -215,8 +217,8 @@ static void topic_detach(struct reading *reading) {
     broker_topic_drop(topic);
 }
 
-// Holds the topic again. Returns false if it was closed meanwhile; loading it again reads its
-// policies.
+// Takes a reference to the topic again. Returns false if it was closed meanwhile; its next load
+// reads the policies.
 static bool topic_reattach(struct reading *reading) {
     struct broker_topic *topic = broker_topic_find(reading->topics, rt_bytes_of(reading->full));
     bool is_ready = topic && topic->state == BROKER_TOPIC_READY;

@@ -15,7 +15,8 @@
 #include "runtime/log.h"
 
 // TRIMMING: deletes ledgers that all durable cursors have acknowledged, as far as retention
-// permits: first at the front of the log, then behind entries that are still needed.
+// permits: first at the front of the log, then those after entries that are still needed
+// (thinning).
 
 struct trimming {
     struct broker_trimming front;
@@ -47,8 +48,8 @@ static void on_trimmed(struct managed_op *op, rt_err err) {
     managed_ledger_thin(topic->log, &trimming->thinning, on_thinned);
 }
 
-// Offsets, replicated subscriptions and the readers of the broker's own topics count on a log
-// without gaps.
+// Whether ledgers in the middle of the log may be deleted. Offsets, replicated subscriptions and
+// readers of system topics need a log without gaps.
 static bool may_thin(const struct broker_topic *topic) {
     for (const struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
         if (topic->cursors && broker_subscription_is_replicated(at)) return false;
@@ -144,8 +145,8 @@ void broker_topic_trim(struct broker_topic *topic) {
                            broker_topic_last_discarded(topic), on_trimmed);
 }
 
-// TRUNCATION removes what was stored when it began. First the topic's features store what its next
-// owner would find in the removed entries.
+// TRUNCATION removes the entries that exist when it begins. First the topic's features save any
+// state that the next owner would have rebuilt from those entries.
 
 struct truncation {
     struct managed_op op;

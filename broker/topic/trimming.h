@@ -15,14 +15,14 @@ struct broker_subscription;
 uint64_t broker_topic_slowest_durable(const struct broker_topic *topic);
 // Like broker_topic_slowest_durable, but includes readers.
 uint64_t broker_topic_slowest(const struct broker_topic *topic);
-// Returns the ordinal up to which all durable cursors have acknowledged all entries. A feature that
-// trims no further prevents thinning (broker/storage/log/thinning.h).
+// Returns the ordinal up to which all durable cursors have acknowledged all entries. If a feature's
+// `limit_trim` stays at or below it, there is no thinning (broker/storage/log/thinning.h).
 uint64_t broker_topic_trimmable(const struct broker_topic *topic);
-// Returns the ordinal up to which features let retention keep no entry; 0: none.
+// Returns the ordinal up to which features discard entries regardless of retention; 0: none.
 uint64_t broker_topic_last_discarded(const struct broker_topic *topic);
 
-// EXPIRY. Skips entries after the ordinal `from` up to `ordinal`, which were found to be old. A
-// subscription that still needs earlier ones stays where it is, because those were not looked at.
+// EXPIRY. Skips the expired entries with ordinals in (`from`, `ordinal`]. A subscription that still
+// needs earlier entries does not move, because their age was not checked.
 void broker_subscription_expire(struct broker_subscription *subscription, uint64_t from,
                                 uint64_t ordinal);
 // Like broker_subscription_expire, for all durable subscriptions and replicators. A reader gets

@@ -1,11 +1,12 @@
-// An entry is UNCLAIMED while no subscription has had it: it was stored while the topic had no
-// subscription, and none has begun in front of it or was reset there. Unless a retention is stated,
-// such entries are kept for seven days, or for the topic's time to live if that is shorter.
+// An entry is UNCLAIMED if it was stored while the topic had no subscription, and no subscription
+// has since begun before it or been reset to before it. Unless a retention is set, such entries are
+// kept for seven days, or for the topic's time to live if that is shorter.
 //
 // The topic's property `geminga.unclaimed` is "LEDGER:ENTRY,LEDGER:ENTRY,LEDGER:ENTRY". The first
-// two positions enclose what was unclaimed when a first subscription began. The third is the last
-// entry that the last deleted subscription had. Without the property all three lie in front of the
-// log. Only a write that widens the range is waited for: if another is lost, more is kept.
+// two positions enclose the entries that were unclaimed when a first subscription began. The third
+// is the last entry of the most recently deleted subscription. Without the property, all three lie
+// before the log. Only a write that widens the range is awaited: losing any other write just keeps
+// more entries.
 //
 // Loop: the topic's. Its log must be open.
 #ifndef GEMINGA_BROKER_TOPIC_UNCLAIMED_H

@@ -5,7 +5,7 @@
 #include "runtime/bytes.h"
 
 enum { BROKER_REFUSAL_SIZE = 4096 };  // limits the reason with which a REST call is refused
-// The reason with which the HTTP server answers 404 for a route that it lacks.
+// The reason text in the HTTP server's 404 for an unknown route.
 #define BROKER_NO_ROUTE "there is no such path"
 // Whether an answer of the admin API says that the topic or subscription does not exist. An older
 // broker, or Apache's, also answers 404 if it lacks the route.

@@ -1,5 +1,6 @@
-// A reader with this consumer property gets only the entries that the subscription in its value had
-// not acknowledged when the reader connected. A batch that is partly acknowledged comes whole.
+// A consumer property whose value names a subscription. A reader with it gets only the entries that
+// were in that subscription's backlog when the reader connected. A partly acknowledged batch comes
+// whole.
 #ifndef GEMINGA_BROKER_TYPES_BACKLOG_READER_H
 #define GEMINGA_BROKER_TYPES_BACKLOG_READER_H
 

@@ -1,7 +1,8 @@
 // Lists of roles, for MultiRolesTokenAuthorizationProvider. Pure.
 //
-// A client has one role, which names it in logs, limits and transactions. If its token lists roles,
-// then grants count for these in place of that role, and any of them all may be a superuser.
+// A client has one main role, which names it in logs, limits and transactions. If its token lists
+// roles, grants are looked up for those instead. The main role or any listed role may make it a
+// superuser.
 //
 // A list is one text in which a line feed ends each role. It may be empty. NULL stands for no list.
 #ifndef GEMINGA_BROKER_TYPES_ROLES_H
@@ -29,7 +30,7 @@ static inline bool broker_host_is_known(const struct rt_ip *host) {
 struct broker_role_lists {
     const char *client;
     const char *proxy;  // This list is that of a proxy which acts for the client.
-    // The client's address. Zeroed: unknown, so an ACL with a host matches only if it denies.
+    // The client's address, zeroed if unknown. Then ACLs that name a host match only if they deny.
     struct rt_ip host;
 };
 

@@ -10,9 +10,9 @@ unsigned broker_namespace_shard(struct rt_bytes space, unsigned shard_count) {
     return rt_hash(space.data, space.size) % shard_count;
 }
 
-// A hash alone gives one of eight loops about 12 of 64 topics. So each group of `shard_count`
-// consecutive numbers at the end of a name gets every loop once. Groups begin at a hashed loop,
-// because numbers in steps of 8 or 100 would otherwise share few loops.
+// Hashing alone is uneven: one of eight loops would get about 12 of 64 topics. So names that end in
+// a number go round-robin, in groups of `shard_count` consecutive numbers. Each group begins at a
+// hashed loop, or numbers in steps of 8 or 100 would land on few loops.
 static unsigned shard_of_name(struct rt_bytes name, unsigned shard_count) {
     enum { NUMBER_END = 1000000000 };
     uint32_t number = 0;
@@ -37,8 +37,8 @@ unsigned broker_topic_shard(const struct broker_name *name, unsigned shard_count
     return (shard_of_name(RT_BYTES(name->full.data, size), shard_count) + turn) % shard_count;
 }
 
-// Clients name coordinators by any 64-bit number, but partitions have 31 bits. Higher coordinators
-// do not exist, and any broker may say so.
+// Truncates the client's 64-bit coordinator id to the 31 bits of a partition number. A coordinator
+// with a higher id does not exist, which any broker can answer.
 void broker_coordinator_topic(uint64_t coordinator, char text[BROKER_COORDINATOR_NAME_SIZE],
                               struct broker_name *name) {
     snprintf(text, BROKER_COORDINATOR_NAME_SIZE,

@@ -38,8 +38,8 @@ enum broker_schema_strategy {
 };
 extern const char *const broker_schema_strategies[];  // Pulsar's names; ends with NULL
 
-// There may be very many topics: a byte more here may cost each of them 128 bytes, because
-// allocation sizes go in steps.
+// Keep this struct small: there may be very many topics, and one more byte may cost each of them
+// 128 bytes, since allocation sizes are rounded up.
 struct broker_settings {
     // Limits; 0: none.
     uint32_t producers_max, consumers_max, subscription_consumers_max, subscriptions_max;

@@ -1,19 +1,19 @@
-// Gaps: what the loss of this region would take along, besides the backlogs of replicators.
-// `geminga region status` lists them. A feature or listener that knows of gaps registers a source
-// on its loop, and the report asks every source on every loop of every broker. So a source reports
-// only what its own loop is responsible for.
+// Gaps: state that would be lost with this region, apart from the backlogs of replicators. `geminga
+// region status` lists them. A feature or listener that knows of gaps registers a source on its
+// loop. The report asks every source on every loop of every broker, so a source reports only its
+// own loop's gaps.
 //
-// The report finds these without a source: namespaces and topics without replication, backlogs of
+// The report needs no source for: namespaces and topics without replication, backlogs of
 // replicators, subscriptions that are not replicated, and the age of the backup.
 //
-// Loop: the one whose list has the source.
+// Loop: the one on which the source is registered.
 #ifndef GEMINGA_BROKER_TYPES_UNREPLICATED_STATE_H
 #define GEMINGA_BROKER_TYPES_UNREPLICATED_STATE_H
 
 #include "runtime/bytes.h"
 #include "runtime/list.h"
 
-// Constant, name in JSON and in metrics, and the text for people.
+// Columns: enum constant, name in JSON and metrics, human-readable text.
 #define BROKER_GAP_KINDS(X)                                                                 \
     X(BROKER_GAP_TOPIC, "topics", "topics without replication")                             \
     X(BROKER_GAP_SUBSCRIPTION, "subscriptions", "subscriptions that are not replicated")    \

@@ -29,7 +29,7 @@ static const struct table {
      {"name", "user", "state", "channels", "user_provided_name"}},
 };
 
-// Clients choose the names, so texts are escaped also in a pipe.
+// Escapes the text even if the output is a pipe, since clients choose the names.
 static const char *cell_text(const json_t *value, struct rt_buf *text) {
     struct rt_buf raw = {0};
     if (!value || json_is_null(value)) return "-";

@@ -1,4 +1,5 @@
-// The commands of the group `amqp`. A command that admin_amqp.c runs has its path as `body`.
+// The commands of the group `amqp`. For a command that admin_amqp.c runs, `body` holds the request
+// path.
 #include "cli/admin/admin_commands.h"
 
 #define ROOT "/admin/v3/amqp/"

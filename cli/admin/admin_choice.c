@@ -44,8 +44,8 @@ static const char *nearest_name(const char *group, const char *word) {
     return rt_suggested_name(word, names, count);
 }
 
-// Returns a group that has the command. The policies of topics come first, because pulsar-admin
-// also has them in the group `topics`.
+// Returns a group that has the command. Prefers groups named topic…, because pulsar-admin also has
+// the topic policies in the group `topics`.
 static const char *group_with_command(const char *name) {
     const struct admin_verb *verb;
     const char *found = NULL;
@@ -75,7 +75,8 @@ rt_err admin_command_check(const char *group, const char *name, struct rt_why *w
     if (!name) return RT_OK;
     admin_forms_find(group, name, &forms);
     if (forms.count) return RT_OK;
-    // An exact name in another group comes first: set-retention is not a mistyped get-retention.
+    // Prefers the exact name in another group to a similar name: set-retention is no typo of
+    // get-retention.
     const char *home = group_with_command(name), *nearest = nearest_name(group, name);
     if (home || nearest)
         return rt_why_set(why, RT_ENOTFOUND, "there is no command '%s %s'; did you mean '%s %s'?",
@@ -188,7 +189,7 @@ static unsigned count_missing_flags(const struct admin_verb *verb, const struct 
     return missing;
 }
 
-// Called when no form has all the given flags. Names two that no form has together.
+// Called when no form of the command accepts all the given flags. Names two that conflict.
 static rt_err flags_conflict_error(const struct admin_forms *forms, const struct given_flags *flags,
                                    struct rt_why *why) {
     struct admin_parameter parameter;

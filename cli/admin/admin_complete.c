@@ -25,7 +25,8 @@ static bool needs_escapes(const char *name) {
     return differs;
 }
 
-// Prints the names of a list that begin with the word. They have a domain only if the word has one.
+// Prints the names listed at `path` that begin with the word. Prints "persistent://" only if the
+// word has it.
 static void names_print(const struct completion *self, const char *path, const char *end) {
     const json_t *item;
     size_t i = 0, size = strlen(self->word);

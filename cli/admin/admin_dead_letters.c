@@ -1,5 +1,5 @@
-// `geminga admin queues dead-letters` and `send-back`. Both ask the topic where the dead letters of
-// the subscription are, and then ask that topic.
+// `geminga admin queues dead-letters` and `send-back`. Both ask the source topic for the
+// subscription's dead-letter topic, and then send their requests there.
 #include <stdio.h>
 #include <string.h>
 
@@ -18,7 +18,8 @@ static struct rt_bytes text_of(const json_t *object, const char *key) {
 
 // REQUESTS
 
-// Appends the path of a route of the dead-letter topic, with the origin in its query.
+// Appends the path of `route` on the dead-letter topic. The query names the source topic and
+// subscription.
 static bool holder_path_print(struct admin_session *session, struct admin_words *words,
                               const json_t *location, const char *route, struct rt_buf *path) {
     struct admin_word *topic = admin_words_find(words, "topic");
@@ -68,8 +69,7 @@ static void flag_append(struct admin_words *words, const char *name, struct rt_b
 }
 
 // Returns the response, or NULL after printing an error. The dead-letter topic is created with the
-// first dead letter, so if it or its subscription is missing, the result is that for no dead
-// letters.
+// first dead letter, so a missing topic or subscription yields an empty list of dead letters.
 static json_t *json_request_send(struct admin_session *session, const char *method,
                                  struct rt_buf *path) {
     struct rt_why why = {{0}};
@@ -145,8 +145,8 @@ int admin_dead_letters_list(struct admin_session *session, struct admin_words *w
 
 // SENDING BACK
 
-// Repeats the request until it is complete, since each works for a limited time. Returns false
-// after printing an error.
+// Repeats the request until the broker reports completion, since each request has a time limit.
+// Returns false after printing an error.
 static bool all_send_back(struct admin_session *session, struct rt_buf *path, json_int_t *sent) {
     size_t size = path->size;
     for (bool is_complete = false; !is_complete;) {

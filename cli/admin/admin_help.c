@@ -83,7 +83,7 @@ static size_t count_parameters(const struct admin_verb *verb, bool is_needed) {
     return count;
 }
 
-// The tables have the most special form first. Readers want the simplest one first.
+// Sorts the forms by their number of required parameters, since help shows the simplest first.
 static void forms_find_simplest_first(const char *group, const char *name,
                                       struct admin_forms *forms) {
     admin_forms_find(group, name, forms);

@@ -7,8 +7,8 @@
 
 struct admin_parameter_text {
     const char *name;  // "topic" or "--size"
-    // The row is for commands whose "GROUP NAME" contains this text or, if it is a flag, for
-    // commands that have this flag. NULL: it is for all commands.
+    // Selects the commands that this row applies to: a flag that they have, or else a substring of
+    // their "GROUP NAME". NULL: all commands.
     const char *scope;
     const char *placeholder;  // stands for the value in the help; NULL: the flag has no value
     // The value in examples, "" for a flag without one. NULL: examples show the flag only if it is

@@ -46,8 +46,8 @@ static void page_print(const char *command, json_t *answer) {
     }
 }
 
-// Reports partitions whose end is unknown, and returns the exit status: an incomplete lag must not
-// pass for a small one.
+// Reports partitions whose end is unknown. Returns CLI_FAILED if there are any, so that an
+// incomplete lag is not mistaken for a small one.
 static int gaps_report(const struct admin_session *session, const json_t *answer) {
     const json_t *rows = json_object_get(answer, "partitions");
     size_t failed = 0;

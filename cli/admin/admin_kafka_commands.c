@@ -1,4 +1,5 @@
-// The commands of the group `kafka`. A command that admin_kafka.c runs has its path as `body`.
+// The commands of the group `kafka`. For a command that admin_kafka.c runs, `body` holds the
+// request path.
 #include "cli/admin/admin_commands.h"
 
 #define AT "/admin/v3/kafka/{namespace}/"

@@ -21,7 +21,7 @@ static int64_t partitions_of(struct admin_session *session, const char *path) {
     return count;
 }
 
-// TOPICS OF A BUNDLE. The hash of its name says to which bundle a topic belongs.
+// TOPICS OF A BUNDLE. The hash of a topic's name determines its bundle.
 
 int admin_list_bundle(struct admin_session *session, struct admin_words *words) {
     struct rt_buf bundle = {0}, path = {0};

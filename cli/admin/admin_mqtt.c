@@ -10,7 +10,8 @@
 
 enum { PAGE_MAX = 1000, QUERY_CURSOR_MAX = 4096 };
 
-// TABLES. Devices choose their ids and topics, so texts are escaped also in a pipe.
+// TABLES. Texts are escaped even if the output is a pipe, since devices choose their ids and
+// topics.
 
 struct column {
     const char *heading, *key;  // NULL ends a list

@@ -1,4 +1,5 @@
-// The commands of the group `mqtt`. A command that admin_mqtt.c runs has its path as `body`.
+// The commands of the group `mqtt`. For a command that admin_mqtt.c runs, `body` holds the request
+// path.
 #include "cli/admin/admin_commands.h"
 
 #define AT "/admin/v3/mqtt/{namespace}/"

@@ -168,7 +168,7 @@ static void terminations_print(const json_t *ids, struct rt_bytes topic) {
     }
 }
 
-// Compaction and offloading: what became of the last one.
+// The status of the last compaction or offload.
 
 static void not_run_print(const char *what, struct rt_bytes topic) {
     printf("%s has not been run for ", what);
@@ -197,7 +197,7 @@ static bool process_show(const struct admin_session *session, const char *what,
     return is_known;
 }
 
-// Returns false if the command has no such answer.
+// Prints the result of `compact` or `partitioned-terminate`. Returns false for any other response.
 static bool topic_show(const struct admin_session *session, const char *name,
                        struct admin_words *words, int *status) {
     struct rt_why why;
@@ -249,7 +249,7 @@ bool admin_answer_show_as(const struct admin_session *session, const char *group
     if (i == count || session->status >= 300 ||
         rt_json_parse(rt_bytes_of(session->body), &value, &why) || !value)
         return false;
-    // `schemas get --all-version` has no schema of its own.
+    // `schemas get --all-version` answers with a list instead of one schema.
     bool is_list = json_object_get(value, "getSchemaResponses") != NULL;
     if (!is_list) forms[i].show(value);
     json_decref(value);

@@ -1,6 +1,6 @@
-// The commands of the group `queues` that show and change settings. The body of a row is an object
-// of the properties that it sets, with null for a flag that was not given, or a list of the
-// properties that it removes. admin_queue_settings.c makes the requests.
+// The commands of the group `queues` that show and change settings. A row's body is either an
+// object of the properties to set, with null for omitted flags, or a list of the properties to
+// remove. admin_queue_settings.c makes the requests.
 #include "cli/admin/admin_commands.h"
 
 #define OF_TOPIC "topic"
@@ -9,7 +9,7 @@
 #define DEAD_LETTERS "\"queue.deadLetterTopic\":{dead-letter-topic|text?}"
 #define EXPIRED "\"queue.expired\":{expired|text?}," DEAD_LETTERS
 
-// One form for a topic or its subscription, and one for a namespace.
+// Two rows for each command: one for a topic or its subscription, and one for a namespace.
 #define ROWS(name, special, body, place, flags, help)            \
     {"queues", name, 0, special, body, place " " flags, help}, { \
         "queues", name, 0, special, body, OF_SPACE " " flags,    \

@@ -148,8 +148,8 @@ static json_t *body_fill(struct admin_session *session, struct admin_words *word
     return body;
 }
 
-// Rejects values that are empty or not UTF-8. A row's body would have null for them, as for flags
-// that were left out.
+// Rejects values that are empty or not UTF-8. They would become null in the body, like omitted
+// flags.
 static bool values_are_texts(const struct admin_session *session, const struct admin_words *words) {
     for (const struct admin_word *word = words->items; word < words->items + words->count; word++) {
         json_t *text = json_stringn((const char *)word->value.data, word->value.size);
@@ -186,8 +186,8 @@ static json_t *changes_collect(struct admin_session *session, struct admin_words
     return NULL;
 }
 
-// Checks only the names, since brokers check the values but cannot tell a mistyped setting from
-// another property.
+// Checks only the names of the settings. Brokers check the values, but would take a mistyped name
+// for some other property.
 int admin_queue_set(struct admin_session *session, struct admin_words *words) {
     struct place place;
     json_t *changes = place_open(&place, session, words) ? changes_collect(session, words) : NULL;

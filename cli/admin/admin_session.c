@@ -14,8 +14,8 @@
 
 // ADDRESSES
 
-// Copies the URL with its scheme only in front of the first host, and counts the hosts. Returns
-// false if it is no URL of HTTP, or mixes http and https.
+// Copies the URL, keeping the scheme only before the first host, and counts the hosts. Returns
+// false if it is not an HTTP URL, or mixes http and https.
 static bool url_normalize(struct admin_session *session) {
     char address[RT_HTTP_ADDRESS_SIZE];
     const char *at = session->access->url,

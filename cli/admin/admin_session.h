@@ -84,9 +84,9 @@ json_t *admin_silent_hosts(struct admin_session *session);
 // Returns false if there was no response, after printing an error.
 bool admin_ask(struct admin_session *session, const char *method, const char *path,
                struct rt_bytes body);
-// The same for requests without a body that do not depend on each other. Several are under way at
-// once, so that they share the broker's syncs. `take` is called for each in order, with the result
-// of admin_ask, while its response is the session's last one.
+// Like admin_ask, for independent requests without a body. Several are in flight at once, so that
+// they share the broker's syncs. `take` is called for each request in order; during the call, the
+// session holds that request's response.
 typedef void admin_take_fn(void *owner, size_t index, bool is_answered);
 void admin_ask_each(struct admin_session *session, const char *method, const char *const *paths,
                     size_t count, admin_take_fn *take, void *owner);

@@ -65,7 +65,7 @@ struct taking {
 };
 
 // Finds a flag and its value, and marks both arguments as used. If the flag is repeated, the last
-// value counts, unless the flag is made for that. A command has one such flag at most.
+// value counts. A flag with `is_repeated` (at most one per command) joins its values instead.
 static rt_err flag_take(struct taking *taking, const struct admin_parameter *parameter,
                         struct admin_word *word, struct rt_why *why) {
     struct rt_buf *joined = parameter->is_repeated ? taking->joined : NULL;
@@ -441,7 +441,7 @@ static rt_err fill_path(const struct value *value, struct rt_buf *out) {
     struct rt_buf encoded = {0};
     if (!value->text.size) return wrong(value, "a name");
     broker_name_encode(value->text, &encoded);
-    // Only names of topics and subscriptions may have '+' for a space in a path.
+    // Replaces '+' by %20: in a path, '+' means a space only in topic and subscription names.
     for (size_t i = 0; i < encoded.size; i++)
         rt_buf_append(out, encoded.data[i] == '+' ? RT_BYTES_LITERAL("%20")
                                                   : RT_BYTES(encoded.data + i, 1));
@@ -464,8 +464,8 @@ static rt_err fill_subscription(const struct value *value, struct rt_buf *out) {
     return RT_OK;
 }
 
-// Values without a form are looked up by their own name, so that names such as "topic" can have
-// special rules.
+// The formats of template values. A plain {name} is looked up here by its name, so "topic" can have
+// its own rule.
 static const struct form {
     const char *name;
     rt_err (*fill)(const struct value *value, struct rt_buf *out);

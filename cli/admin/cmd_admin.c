@@ -25,9 +25,9 @@ static void names_join(const json_t *list, struct rt_buf *names) {
     }
 }
 
-// Fills in a list that the user did not give. A new tenant may use all clusters, so `path` returns
-// the list of clusters. An update must keep the tenant's current values, so `path` returns the
-// tenant and `member` is the list in it.
+// Fills in a list that the user did not give, from a GET of `path`. For a new tenant, the answer is
+// the list of all clusters. For an update, the answer is the tenant, and its list `member` keeps
+// the current values.
 static bool list_fill(struct admin_session *session, const char *path, const char *member,
                       struct admin_word *word, struct rt_buf *names) {
     if (!word || word->is_given) return true;
@@ -208,15 +208,15 @@ static int own_flag_width(const char *argument, const char *next) {
     char name[64];
     if (strncmp(argument, "--url", 5) == 0 && strchr("=", argument[5]))
         return argument[5] || !next ? 1 : 2;
-    // Probes for the name: every flag of the table, and no other, accepts a following "true" as its
-    // value.
+    // Tests whether the option table has this flag: exactly its flags accept a following "true" as
+    // their value.
     snprintf(name, sizeof(name), "%.*s", (int)strcspn(argument, "="), argument);
     if (strncmp(name, "--", 2) != 0 || rt_config_flag_width(&table, name, "true") != 2) return 0;
     return rt_config_flag_width(&table, argument, next);
 }
 
-// Sorts the arguments into flags and words. Flags of the option table may stand anywhere, but after
-// a command that has a flag of the same name, the command's flag is meant.
+// Splits the arguments into flags of the option table and words of the command. The table's flags
+// may stand anywhere. After a command with a flag of the same name, the command's flag wins.
 static void arguments_split(const struct cli_call *call, struct line *line) {
     *line = (struct line){.flags = rt_alloc_zero((size_t)call->argc + 1, sizeof(char *)),
                           .words = rt_alloc_zero((size_t)call->argc + 1, sizeof(char *))};

@@ -1,5 +1,5 @@
-// AMQP's definitions, with the members that RabbitMQ's files have. The changes of a namespace are
-// one import, which orders them safely. What is not durable belongs to its clients.
+// AMQP definitions, with the members of RabbitMQ's definition files. All changes of a namespace go
+// into one import, which orders them safely. Non-durable objects are left to their clients.
 #include <string.h>
 
 #include "broker/listeners/amqp/core/names.h"
@@ -71,8 +71,8 @@ bool apply_has_amqp(struct apply *run, const struct apply_item *space) {
 
 // VALUES
 
-// Drops the type of a classic queue for the comparison. The import always names the type, whatever
-// the vhost's default is.
+// Drops x-queue-type "classic" for the comparison. The import always names the type, regardless of
+// the vhost's default.
 static void queue_normalize(struct apply *run, struct apply_item *item) {
     json_t *arguments = json_object_get(item->value, "arguments");
     (void)run;

@@ -19,8 +19,7 @@ struct apply_kind {
     const struct apply_kind *parent;  // NULL: the section is at the top
     const struct broker_value_shape *shape;
     bool is_list;  // Its items have no names, and are told apart by their values.
-    // The value is an object whose members stay as they are if the file omits them, unless the run
-    // prunes.
+    // If set, members that the file omits keep their values in the cluster, unless the run prunes.
     bool keeps_members;
     bool holds_data;  // It is removed before its parent. All others end with their parent.
     bool is_topic;
@@ -29,8 +28,8 @@ struct apply_kind {
     // Used instead of `shape`. Returns NULL after a mistake.
     const struct broker_value_shape *(*shape_of)(const struct apply_node *node,
                                                  struct apply_mistake *mistake);
-    // Brings a value of the file or the cluster into the form in which they are compared. It has
-    // the defaults of its shape. May be NULL.
+    // Normalizes a value of the file or the cluster for comparison. The defaults of its shape are
+    // already filled in. May be NULL.
     void (*normalize)(struct apply *run, struct apply_item *item);
     // Checks an item of the file against the other items and the cluster. May be NULL.
     rt_err (*check)(struct apply *run, const struct apply_item *item, struct rt_why *why);
@@ -69,9 +68,9 @@ struct apply_items {
     json_t *sections;  // the keys of the sections that the file has, and their names
 };
 
-// REQUESTS. Those of a stage are sent concurrently, and only if all earlier ones have succeeded.
-// Topics get their own settings before those of their namespace change, and lose them afterwards.
-// So a topic's retention is never shorter in between than both before and after.
+// REQUESTS. The requests of a stage are sent concurrently, and only if all earlier stages have
+// succeeded. Topic settings are set before the namespace's settings change, and removed afterwards.
+// So a topic's retention never drops below both its old and its new value.
 enum apply_stage {
     APPLY_TENANTS,
     APPLY_SPACES,
@@ -145,7 +144,7 @@ struct apply_item *apply_item_add(struct apply *run, struct apply_items *items,
 // Gives the value the defaults of its shape, and the kind's normal form.
 rt_err apply_item_complete(struct apply *run, struct apply_item *item,
                            const struct broker_value_shape *shape, struct rt_why *why);
-// Adds an item of the cluster, with a completed copy of `value`; NULL: an empty object.
+// Adds an item of the cluster. Copies `value` (NULL: an empty object) and fills in its defaults.
 struct apply_item *apply_cluster_add(struct apply *run, const struct apply_kind *kind,
                                      const struct apply_item *parent, const char *name,
                                      const json_t *value);
@@ -153,7 +152,7 @@ struct apply_item *apply_cluster_add(struct apply *run, const struct apply_kind 
 json_t *apply_item_brief(struct apply *run, const struct apply_item *item);
 void apply_section_record(struct apply *run, const struct apply_kind *kind,
                           const struct apply_item *parent);
-// Whether the file has this section of `parent`, and whether it has one of the kind anywhere.
+// Whether the file has a section of this kind: below `parent`, or anywhere (apply_has_kind).
 bool apply_has_section(struct apply *run, const struct apply_kind *kind,
                        const struct apply_item *parent);
 bool apply_has_kind(const struct apply *run, const struct apply_kind *kind);
@@ -179,18 +178,19 @@ bool apply_has_amqp(struct apply *run, const struct apply_item *space);  // any 
 bool apply_binding_loses_end(struct apply *run, const struct apply_item *item);
 const char *apply_amqp_path(struct apply *run, const struct apply_item *space, const char *last);
 
-// file.c. Reading returns false after noting a mistake.
+// file.c. apply_file_read returns false after recording an error in the file.
 bool apply_file_read(struct apply *run, struct rt_bytes text);
 void apply_file_print(struct apply *run, struct rt_buf *out);  // the cluster's items
 
-// cluster.c. Reads all, or what the file concerns. Returns false after printing an error.
+// cluster.c. Reads the whole cluster, or only the parts that the file names. Returns false after
+// printing an error.
 bool apply_cluster_read(struct apply *run);
 
-// changes.c. Comparing returns false after noting a mistake.
+// changes.c. apply_compare returns false after recording an error in the file.
 bool apply_compare(struct apply *run);
 size_t apply_changes_print(struct apply *run);  // returns their number
 
-// guards.c. Returns false after noting a mistake or printing an error.
+// guards.c. Returns false after recording an error in the file, or printing another error.
 bool apply_guards_pass(struct apply *run);
 
 // requests.c

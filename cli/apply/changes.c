@@ -1,4 +1,4 @@
-// Compares the file with the cluster, and turns the differences into requests and into lines.
+// Compares the file with the cluster, and turns the differences into requests and output lines.
 #include <stdio.h>
 #include <string.h>
 
@@ -25,8 +25,8 @@ static bool is_never_pruned(const struct apply_item *item) {
     return false;
 }
 
-// Whether pruning removes this item of the cluster. Only namespaces of the file's tenants were
-// read, or of all tenants if the file has that section.
+// Whether pruning removes this item of the cluster. The items cover only the namespaces of the
+// file's tenants, or of all tenants if the file has a tenants section.
 static bool is_pruned(struct apply *run, const struct apply_item *item) {
     if (item->twin || item->is_hidden || is_never_pruned(item)) return false;
     if (item->parent && item->parent->is_removed) return true;

@@ -81,7 +81,7 @@ static void topic_add(struct apply *run, const struct apply_item *space, const c
                 json_object_get(json_object_get(auth, "destination_auth"), full));
 }
 
-// The first page also names the cluster, by which the rates of the namespace are stored.
+// The first page also gives the cluster's name, which is the key of the namespace's rate limits.
 static bool topics_take(struct reading *self, const struct apply_request *request) {
     struct apply *run = self->run;
     json_t *topics = json_object_get(request->answer, "topics");

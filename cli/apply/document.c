@@ -22,7 +22,7 @@ bool apply_mistake_record(struct apply_mistake *mistake, size_t line, const char
 
 // READING
 
-// What a node adds to the document each time that an alias repeats it.
+// How much the document grows each time that an alias repeats a node.
 struct extent {
     size_t nodes, bytes, depth;
 };
@@ -103,7 +103,7 @@ static bool scalar_read(struct reader *self, struct apply_node *node) {
 
 static struct apply_node *node_read(struct reader *self, size_t depth);
 
-// Reads a key and its value. `lines` has the keys before it.
+// Reads a key and its value. `lines` maps the earlier keys to their line numbers.
 static struct apply_node *pair_read(struct reader *self, size_t depth, json_t *lines) {
     const struct apply_node *key = node_read(self, depth);
     if (!key) return NULL;
@@ -299,7 +299,7 @@ static json_t *member_value(const struct apply_node *node,
     return NULL;
 }
 
-// Converts a list or a map. Here a list whose shape has `members` is a list of objects with these
+// Converts a list or a map. If a list's shape has `members`, each item is an object with these
 // members.
 static json_t *children_value(const struct apply_node *node, const struct broker_value_shape *shape,
                               struct apply_mistake *mistake) {

@@ -1,4 +1,4 @@
-// YAML, and so JSON: reads a document into a tree with lines, and prints values. Pure.
+// Reads a YAML or JSON document into a tree with line numbers, and prints values. Pure.
 #ifndef GEMINGA_CLI_APPLY_DOCUMENT_H
 #define GEMINGA_CLI_APPLY_DOCUMENT_H
 
@@ -35,8 +35,9 @@ struct apply_node {
 const struct apply_node *apply_document_read(struct rt_bytes text, struct rt_arena *arena,
                                              struct apply_mistake *mistake);
 bool apply_node_is_null(const struct apply_node *node);
-// Returns a new value without defaults, or NULL after a mistake. Unlike the admin API it converts
-// no quoted numbers, and drops no unknown members. An error never repeats a free text.
+// Returns a new value without defaults, or NULL after recording an error. Unlike the admin API, it
+// neither converts quoted numbers nor drops unknown members. Errors never quote free text from the
+// file.
 json_t *apply_node_value(const struct apply_node *node, const struct broker_value_shape *shape,
                          struct apply_mistake *mistake);
 // Notes that the node's key is none of `known`. Returns false.

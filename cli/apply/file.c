@@ -1,5 +1,5 @@
-// Converts between a document and its items. The sections of an item are keys beside its own
-// members.
+// Converts between a document and its items. In an item's map, some keys are its own members and
+// others are sections of child items.
 #include <string.h>
 
 #include "cli/apply/apply.h"
@@ -43,7 +43,7 @@ static bool keys_check(struct apply *run, const struct apply_node *node,
     return true;
 }
 
-// Returns the node without its sections. For such kinds `name:` alone is the same as `name: {}`.
+// Returns the node without its sections of child items. `name:` alone is the same as `name: {}`.
 static const struct apply_node *members_of(struct apply *run, const struct apply_node *node,
                                            const struct apply_kind *kind) {
     struct apply_node *own = rt_arena_alloc(&run->arena, sizeof(*own)), **end = &own->first;

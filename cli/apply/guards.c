@@ -1,5 +1,5 @@
-// What is checked before the first change, beyond single items: superusers, the brokers' verdict on
-// users and rules, and the messages that pruning would delete.
+// Checks of the whole run before its first change: that a superuser remains, that the brokers
+// accept the users and rules, and whether pruning would delete messages.
 #include <string.h>
 
 #include "broker/auth/rules/rules.h"
@@ -9,7 +9,8 @@
 
 // USERS
 
-// Checks that a superuser remains, and one with a password if one has a password now.
+// Checks that a superuser remains. If some superuser has a password now, one with a password must
+// remain.
 static bool superuser_remains_check(struct apply *run) {
     const struct apply_item *lost = NULL;
     unsigned before = 0, after = 0;  // 1: there is a superuser; 2: with a password
@@ -56,9 +57,9 @@ static bool rights_remain_check(struct apply *run) {
     return !run->mistake.text[0];
 }
 
-// Tries the edits of users and rules in a dry run. Whether a broker admits rules does not depend on
-// the namespace, so those of a new one are tried on public/default. If that is not possible, the
-// real request decides.
+// Tries the edits of users and rules in a dry run. Rules of a namespace that does not exist yet are
+// tried on public/default, since their validity does not depend on the namespace. If that request
+// fails, the real request decides.
 static bool edits_are_admitted(struct apply *run) {
     struct apply_requests trials = {0};
     bool are_admitted = true;

@@ -12,7 +12,7 @@ json_t *apply_keep(struct apply *run, json_t *value) {
 
 // SETS
 
-// The length of each name keeps the keys of different items apart.
+// The key includes the name's length, so that different items never get the same key.
 static const char *key_of(struct apply *run, const struct apply_kind *kind,
                           const struct apply_item *parent, const char *name) {
     return rt_arena_print(&run->arena, "%s/%s %zu %s", parent ? parent->key : "", kind->section,
@@ -52,7 +52,7 @@ static bool is_text_list(const json_t *value) {
     return json_is_string(json_array_get(value, 0));
 }
 
-// Here all lists of strings are treated as sets.
+// Sorts lists of strings and drops their duplicates, so that they compare as sets.
 rt_err apply_item_complete(struct apply *run, struct apply_item *item,
                            const struct broker_value_shape *shape, struct rt_why *why) {
     const char *name;
@@ -76,8 +76,8 @@ static const struct broker_value_shape *shape_of(const struct apply_item *item) 
     return item->kind->shape_of(&(struct apply_node){APPLY_SCALAR, .key = item->name}, &none);
 }
 
-// A value that the checks of this release refuse stays as it is, and so differs from every value of
-// a file.
+// A value that fails validation is kept unchanged, so it differs from any value that a file can
+// have.
 struct apply_item *apply_cluster_add(struct apply *run, const struct apply_kind *kind,
                                      const struct apply_item *parent, const char *name,
                                      const json_t *value) {

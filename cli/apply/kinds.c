@@ -32,7 +32,8 @@ static const char *path_below(struct apply *run, const struct apply_item *item,
                           users_encode(&run->arena, item->name));
 }
 
-// Returns the body of the stage's request, which is added if there is none.
+// Returns the body of the stage's request for this method and path. Adds the request if it is
+// missing.
 static json_t *shared_body(struct apply *run, enum apply_stage stage, const struct apply_item *item,
                            const char *method, const char *path) {
     struct apply_requests *requests = &run->stages[stage];
@@ -62,9 +63,8 @@ static rt_err user_check(struct apply *run, const struct apply_item *item, struc
     return fault ? rt_why_set(why, RT_EINVAL, "%s", fault) : RT_OK;
 }
 
-// Adds a user edit to a request of limited size, since the broker hashes a request's passwords one
-// after the other. The last stage has a single request, since none could follow the loss of the
-// caller's rights.
+// Adds a user edit. Edits per request are limited, since the broker hashes a request's passwords
+// serially. The last stage uses a single request, since the caller may lose its rights with it.
 static void user_edit_add(struct apply *run, enum apply_stage stage, json_t *edit) {
     enum { EDITS_MAX = 100, LAST_EDITS_MAX = 10000 };
     struct apply_requests *requests = &run->stages[stage];
@@ -271,7 +271,8 @@ static rt_err topic_check(struct apply *run, const struct apply_item *item, stru
     return RT_OK;
 }
 
-// The nonce gives the topic the defaults of its protocol, such as Kafka's retention.
+// Returns a new topic's first properties. The nonce's prefix selects the protocol's defaults, such
+// as Kafka's retention.
 static json_t *first_properties(struct apply *run, const struct apply_item *topic) {
     const char *protocol = rt_json_text_of(topic->value, "protocol");
     const bool is_of_kafka = strcmp(protocol, "kafka") == 0;
@@ -360,7 +361,7 @@ static void namespace_property_set(struct apply *run, const struct apply_item *i
                     item->name, item->value);
 }
 
-// Runs after the namespace has its new settings, and before topics lose theirs.
+// Runs after the namespace gets its new settings, and before settings of topics are removed.
 static void namespace_property_remove(struct apply *run, const struct apply_item *item) {
     apply_request_add(run, &run->stages[APPLY_TOPICS], item, "DELETE",
                       path_below(run, item, "property/"), NULL);
@@ -374,7 +375,7 @@ const struct apply_kind apply_space_property = {"property",
                                                 .set = namespace_property_set,
                                                 .remove = namespace_property_remove};
 
-// A new topic has its properties from its creation on.
+// For a new topic, the property goes into the request that creates the topic.
 static void topic_property_set(struct apply *run, const struct apply_item *item) {
     const struct apply_item *topic = item->parent;
     json_t *body =
@@ -452,7 +453,7 @@ static const struct broker_value_member rules_members[] = {
     {"kafka", &acls, NULL}, {"rabbitmq", &permissions, NULL}, {"mosquitto", &lines, NULL}, {0}};
 static const struct broker_value_shape rules_shape = OBJECT(rules_members);
 
-// Gives the value the spelling in which the broker stores it.
+// Parses the item's rules. Adds them to `stored`, if given, in the form that the broker stores.
 static rt_err rules_parse(struct apply *run, const struct apply_item *item, json_t *stored,
                           struct rt_why *why) {
     struct broker_rules *rules = NULL;

@@ -34,7 +34,7 @@ static size_t rows_fill(const struct apply_kind *kind, struct row rows[ROWS_MAX]
     for (size_t i = 0; (policy = broker_policy_at(i)) && count + 2 <= ROWS_MAX; i++) {
         const struct broker_policy_form *form =
             kind == &apply_space_policy ? &policy->namespace : &policy->topic;
-        // A namespace has routes of its own for quotas and replication, with the topics' names.
+        // A namespace's quotas and replication have separate routes, named like those of a topic.
         const bool is_apart = !form->path && form->member;
         const struct broker_policy_form *route = is_apart ? &policy->topic : form;
         const char *refusal = route->path ? refusal_of(policy, route->path) : NULL;
@@ -95,13 +95,14 @@ static const struct broker_value_shape *topic_shape(const struct apply_node *nod
 
 // VALUES
 
-// Returns the value that stands for no policy, or NULL.
+// Returns the value that means "policy not set", or NULL.
 static json_t *unset_value(struct apply *run, const struct apply_item *item) {
     const struct row row = row_find(item->kind, item->name);
     const char *text = row.policy->unset;
     if (item->kind == &apply_space_policy && row.policy->concerns == BROKER_POLICY_CLUSTERS)
         return apply_keep(run, json_pack("[s]", run->cluster_name));
-    // A topic's `false` overrides its namespace, unless the route can only switch the policy on.
+    // On a topic, `false` is an override and not "unset", unless the route can only switch the
+    // policy on.
     if (item->kind == &apply_topic_policy && strcmp(row.name, pause_policy) != 0 &&
         row.policy->value->kind != BROKER_VALUE_LIST)
         text = NULL;
@@ -154,7 +155,7 @@ void apply_policies_parse(struct apply *run, const struct apply_item *owner, con
 
 // CHECKS AND REQUESTS
 
-// Returns the value that a policy of the same owner has after the run, or NULL.
+// Returns the value that policy `name` of the item's namespace or topic has after the run, or NULL.
 static const json_t *final_value(struct apply *run, const struct apply_item *item,
                                  const char *name) {
     const struct apply_item *found =

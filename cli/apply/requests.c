@@ -156,8 +156,8 @@ static bool are_all_answered(const struct apply_requests *requests) {
     return true;
 }
 
-// Repeats refused requests as long as others succeed, since a value may be refused until another
-// one is set, as a quota is until retention has grown.
+// Repeats refused requests as long as others succeed, since one value may depend on another. For
+// example, a quota is refused until retention has grown.
 bool apply_stage_send(struct apply *run, struct apply_requests *stage) {
     size_t failures = stage->count, shown = 0;
     for (size_t round = 0, before = SIZE_MAX; failures && failures < before && round < ROUNDS_MAX;

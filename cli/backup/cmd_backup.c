@@ -99,7 +99,8 @@ static const json_t *result_find(const json_t *status, uint64_t number) {
     return NULL;
 }
 
-// Returns once the run has given up its pin, so that the next one can begin.
+// Polls the backup run. Returns only after the run has released its pin (broker/backup/pin.h), so
+// that the next one can begin.
 static int backup_follow(struct admin_session *session, const struct backup_flags *flags,
                          uint64_t number) {
     uint64_t seen_ms = now_ms(session), shown_ms = seen_ms, pause_ms = POLL_FIRST_MS;
@@ -124,8 +125,8 @@ static int backup_follow(struct admin_session *session, const struct backup_flag
     return CLI_FAILED;
 }
 
-// Stops sending the standby's token if the cluster is not a standby. The key may come from the
-// environment or a context, and the cluster may be the primary by now.
+// Stops sending the standby token if the cluster is not a standby. The key may be left in the
+// environment or a context after the cluster has become the primary.
 static bool key_drop_if_serving(struct admin_session *session) {
     json_t *status = NULL;
     if (!session->own_headers) return true;

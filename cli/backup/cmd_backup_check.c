@@ -1,5 +1,5 @@
-// `geminga backup list` and `geminga backup verify`. Both read the place, and with --from need no
-// cluster.
+// `geminga backup list` and `geminga backup verify`. Both read the backup location, and with --from
+// need no cluster.
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,7 +14,7 @@
 #include "runtime/config/option_rows.h"
 #include "runtime/text/time_text.h"
 
-// The listing has a short timeout, since it is what shows whether the location is right.
+// The listing has a short timeout, so that a wrong backup location shows quickly.
 enum { PROGRESS_S = 2, LISTING_TIMEOUT_MS = 2000 };
 
 struct check_flags {
@@ -177,8 +177,8 @@ static int number_compare(const void *one, const void *other) {
     return (a->number > b->number) - (a->number < b->number);
 }
 
-// Sorts the backups by number, which is their time. The original listing is by instance, which
-// `verify` relies on.
+// Sorts a copy of the listing by backup number, which is a time. `verify` needs the original, which
+// is sorted by instance.
 static void listing_sort(struct check *self) {
     const size_t count = self->listing.count;
     struct backup_object *objects = rt_arena_zero(&self->arena, count + 1, sizeof(*objects));

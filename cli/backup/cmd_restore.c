@@ -89,8 +89,8 @@ static rt_err member_check(struct run *run, const struct cli_call *call) {
     return err ? rt_why_set(&run->why, err, "correct %s", run->flags.meta_config) : RT_OK;
 }
 
-// Checks for an earlier import in the data directory. An import may replace one that no server has
-// used, but a restore replaces only an unfinished one.
+// Fails with RT_EEXIST if the data directory holds a finished import. A restore replaces only an
+// unfinished one, whereas an import may replace any that no server has used.
 static rt_err earlier_check(struct run *run) {
     const char *path = run->target.data_dir;
     bool is_imported = false;
@@ -135,8 +135,8 @@ static rt_err fetch_now(struct run *run) {
     return run->err;
 }
 
-// Marks the data directory before it fetches, so that a server does not start empty after the
-// command is killed.
+// Marks the data directory as importing, then fetches. If the command is killed, the mark keeps a
+// server from starting with no data.
 static rt_err marked_fetch_now(struct run *run) {
     const char *mark = rt_arena_print(&run->arena, "%s/" META_MARK_IMPORTING, run->target.data_dir);
     rt_err err = rt_dir_create_now(run->machine, mark, &run->why);

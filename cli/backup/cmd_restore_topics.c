@@ -87,7 +87,8 @@ struct restoring {
     size_t word_count;
     struct rt_arena arena;
     const char *from;  // encoded
-    // By installation, topic, partition ("-1": none) and key of the data object.
+    // The objects found, nested by installation, topic, partition ("-1": none) and data object's
+    // key.
     json_t *installations;
     const char *instance;
     unsigned restored, present, failed;
@@ -122,7 +123,8 @@ static bool is_wanted(const struct restoring *self, const struct broker_name *na
     return !self->word_count;
 }
 
-// Objects of Pulsar and of early releases name only their cluster.
+// Adds an object to `installations`. Objects of Pulsar and of early releases name no instance, so
+// their cluster's name is used.
 static void object_add(struct restoring *self, json_t *object, struct rt_arena *arena) {
     const char *key = rt_json_text_of(object, "key"), *index = strstr(key, "-index");
     const char *instance = rt_json_text_of(object, "instance");
@@ -189,7 +191,7 @@ static json_t *installation_choose(struct restoring *self) {
 
 // ONE TOPIC
 
-// Adds sizes and offsets to the attempts. Returns false if one of them could not be read.
+// Adds sizes and offsets to the offload attempts. Returns false if one of them could not be read.
 static bool attempts_inspect(struct restoring *self, json_t *attempts, struct rt_arena *arena) {
     struct admin_request requests[INSPECTIONS_AT_ONCE];
     bool is_complete = true;
@@ -254,7 +256,7 @@ static void log_print(const struct restoring *self, const char *full, const json
         line_print("  missing: ", json_string_value(json_array_get(gaps, i)));
 }
 
-// Returns the answer to the last part, or NULL after printing an error.
+// Sends the ledgers in batches. Returns the last answer, or NULL after printing an error.
 static json_t *ledger_batches_send(struct restoring *self, const char *path, json_t *request,
                                    const json_t *ledgers) {
     json_t *answer = NULL, *end_offset = NULL;
@@ -312,7 +314,7 @@ static int partitions_count(json_t *topic) {
     return (int)count;
 }
 
-// All partitions are read before the first is created, so a store that fails leaves no half topic.
+// Reads all partitions before creating any, so a failing object store leaves no partial topic.
 static void topic_restore(struct restoring *self, const char *whole, json_t *topic) {
     struct rt_arena arena = {0};
     int count = partitions_count(topic), first = count ? 0 : -1;

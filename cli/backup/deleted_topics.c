@@ -80,7 +80,7 @@ static const char *route_of(struct run *self, const char *full) {
                           users_encode(&self->arena, rt_arena_text(&self->arena, name.space)));
 }
 
-// Returns the number of chosen rows that have the same "id" or "topic".
+// Returns how many chosen rows share this row's value of `key`, which is "id" or "topic".
 static size_t count_of(const struct run *self, const json_t *row, const char *key) {
     return (size_t)json_integer_value(json_object_get(self->counts, rt_json_text_of(row, key)));
 }

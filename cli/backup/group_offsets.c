@@ -1,9 +1,9 @@
-// The committed offsets in a backup, from the logs of the coordinators. A mirror is moved and
-// stored after the commit, so its own offset may be behind the group's, or ahead of it after a
-// reset.
+// Reads the committed offsets of groups from the coordinators' logs in a backup. A mirror, the
+// subscription that shows a group's offset, is updated after the commit. So it may lag behind the
+// group, or be ahead after a reset.
 //
 // Topic ids are not compared. A mirror proves that its group has committed on this topic, so the
-// group's last record for the partition is not one of a former topic with the same name.
+// group's last record for the partition cannot be from a deleted topic of the same name.
 #include <string.h>
 
 #include "broker/backup/renumber.h"
@@ -109,8 +109,8 @@ static rt_err offsets_load_once(struct opened_backup *backup, enum broker_mirror
     return err;
 }
 
-// Sets a mirror's offset. A mirror that is itself from a backup proves no commit, so its offset may
-// only be lowered.
+// Sets a mirror's offset. If the mirror was itself restored from a backup, it does not prove a
+// commit, so its offset may only be lowered.
 static void offset_set(struct proto_ml_acks *state, int64_t offset, struct rt_arena *arena) {
     struct proto_ml_number *numbers = rt_arena_zero(arena, state->property_count, sizeof(*numbers));
     bool is_restored = false;

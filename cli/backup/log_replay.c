@@ -1,5 +1,5 @@
-// The entries of a compacted topic in a backup: first those of its compacted ledger, then those of
-// the log behind it.
+// Replays a compacted topic from a backup: first its compacted ledger, then the later entries of
+// its log.
 #include "broker/features/compaction/messages.h"
 #include "broker/names/internal_clients.h"
 #include "broker/topic/entry.h"

@@ -89,7 +89,8 @@ static void node_keep(struct opened_backup *self, const struct backup_record *re
     }
 }
 
-// A ledger whose metadata cannot be decoded is placed by the broker's defaults.
+// Remembers a ledger's quorums and isolation. If its metadata cannot be decoded, the broker's
+// defaults apply.
 static void placement_keep(struct opened_backup *self, const struct backup_record *record) {
     const struct backup_manifest *manifest = &self->restore.manifest;
     const struct backup_ledger *ledger = backup_manifest_find(manifest, record->ledger);
@@ -219,8 +220,8 @@ static rt_err damage_error(struct opened_backup *self, const char *path) {
     return rt_why_set(&self->why, RT_ECORRUPT, "%s is missing or damaged in the backup", path);
 }
 
-// Marks the row as followed by a gap. A gap after the last ledger of a page may be recorded only in
-// the directory.
+// Marks a ledger as followed by a gap. For the last ledger of a page, the gap may so far be
+// recorded only in the page directory.
 static void gap_mark(struct proto_ml_ledger *row, struct rt_arena *arena) {
     if (broker_page_summarize(row, 1, arena).before_gap >= 0) return;
     struct proto_ml_property *all = rt_arena_zero(arena, row->property_count + 1, sizeof(*all));

@@ -1,5 +1,5 @@
-// A backup of which single topics are read: its nodes in memory, and its entries on demand. It is
-// held against pruning while it is open. All calls block. Errors are explained in `why`.
+// A backup opened for reading single topics. Its metadata nodes are in memory, and entries are read
+// on demand. It cannot be pruned while it is open. All calls block. Errors are explained in `why`.
 #ifndef GEMINGA_CLI_BACKUP_OPENED_BACKUP_H
 #define GEMINGA_CLI_BACKUP_OPENED_BACKUP_H
 
@@ -59,13 +59,13 @@ rt_err opened_backup_topic(struct opened_backup *self, const struct opened_node 
 rt_err opened_backup_cursor(struct opened_backup *self, const struct opened_node *node,
                             struct rt_arena *arena, struct proto_ml_cursor *cursor,
                             struct proto_ml_acks *state);
-// Returns the ledger with the result of a compaction that this state of a cursor names; -1: none.
+// Returns the id of the compacted ledger that this cursor state names; -1: none.
 int64_t opened_backup_compacted(const struct proto_ml_acks *state);
-// Finds a ledger that is complete and has at least `entries_min` entries. With 0, a ledger that the
-// backup lacks counts as empty.
+// Finds a complete ledger with at least `entries_min` entries. If `entries_min` is 0, a ledger that
+// is missing from the backup counts as empty.
 rt_err opened_backup_ledger(struct opened_backup *self, int64_t id, int64_t entries_min,
                             struct backup_ledger *ledger);
-// Reads a piece into the arena.
+// Reads one piece (a run of entries) of the ledger into the arena.
 rt_err opened_backup_piece(struct opened_backup *self, const struct backup_ledger *ledger,
                            size_t index, struct rt_arena *arena,
                            struct backup_piece_reader *reader);
@@ -77,16 +77,18 @@ rt_err opened_backup_last_entry(struct opened_backup *self, int64_t id, struct r
 typedef rt_err opened_entry_fn(void *context, struct rt_bytes entry);
 rt_err opened_backup_replay(struct opened_backup *backup, const char *path, opened_entry_fn *take,
                             void *context);
-// group_offsets.c: if the cursor, named as in its path, is a group's mirror, gives its state the
-// offset that the group had committed. Sets `*is_deleted` if that offset had been deleted.
+// group_offsets.c: if the cursor mirrors a group's offset, sets the group's committed offset in
+// `state`, or `*is_deleted` if the offset was deleted. `cursor` is the name as in the cursor's
+// path.
 rt_err opened_backup_mirror_correct(struct opened_backup *backup, const struct broker_name *topic,
                                     int32_t partition, const char *cursor,
                                     struct proto_ml_acks *state, bool *is_deleted,
                                     struct rt_arena *arena);
 // topic_policies.c: adds the policies of a namespace's topics to `policies`, by their full names.
 rt_err opened_backup_policies(struct opened_backup *backup, const char *space, json_t *policies);
-// topic_commits.c: adds the transactions that were committing to the record of a topic that has
-// had transactions (broker/features/transactions/restored_commits.h). `info` has a ledger.
+// topic_commits.c: if the topic has used transactions, adds those that were committing during the
+// backup to its record `info` (broker/features/transactions/restored_commits.h). `info` must have a
+// ledger.
 rt_err opened_backup_commits_add(struct opened_backup *backup, struct proto_ml_info *info,
                                  struct rt_arena *arena);
 

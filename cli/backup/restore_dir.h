@@ -5,8 +5,8 @@
 #include "broker/storage/backup/restore.h"
 #include "meta/server/move/import.h"
 
-// `target` has the directory and the members. Blocks. After an error or a crash, no server starts
-// from the directory until this is repeated.
+// `target` names the directory and the cluster's members. Blocks. After an error or a crash, no
+// server starts from the directory until the call is repeated.
 rt_err restore_dir_write_now(struct rt_machine *machine, struct backup_restore *restore,
                              struct meta_import_options target, struct rt_why *why);
 

@@ -1,5 +1,6 @@
-// The transactions that were committing during a backup. A coordinator stores COMMITTING before the
-// first marker, and its cursor passes the records of a transaction only after the last one.
+// Finds the transactions that were committing during a backup. A coordinator stores COMMITTING
+// before it writes the first commit marker. Its cursor passes a transaction's records only after
+// the last marker.
 #include <string.h>
 
 #include "broker/backup/renumber.h"

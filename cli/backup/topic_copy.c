@@ -1,5 +1,6 @@
-// All partitions are checked and claimed before the partitioned topic is created, and copied before
-// the first one is served. So no client finds an empty partition where the backup has messages.
+// All partitions are checked and claimed (reserved for this restore) before the partitioned topic
+// is created. All are copied before any is served. So no client finds an empty partition where the
+// backup has messages.
 #include "cli/backup/topic_copy.h"
 
 #include <inttypes.h>
@@ -64,7 +65,8 @@ static int64_t claim_number(const struct part *part, const char *key) {
 
 // READING THE BACKUP
 
-// Replicators belong to other clusters, and holds to MQTT sessions, which are not restored.
+// Leaves out the cursors of replicators, which serve other clusters, and of MQTT sessions, which
+// are not restored.
 static bool cursor_is_left_out(const char *name) {
     return rt_bytes_starts_with(rt_bytes_of(name), RT_BYTES_LITERAL(REPLICATION_CURSOR_PREFIX)) ||
            broker_label_is_own(rt_bytes_of(name));
@@ -77,7 +79,7 @@ static rt_err cursors_read(struct run *run, struct part *part, const char *path)
     rt_err err = RT_OK;
     part->cursors = rt_arena_zero(&run->arena, count + 1, sizeof(*part->cursors));
     for (; !err && count--; node++) {
-        // The positions of MQTT's shards lie before the new ledger ids.
+        // MQTT's shards keep positions in this topic, which would lie before the new ledger ids.
         if (broker_label_is_own(rt_bytes_of(node->path + strlen(folder))) &&
             rt_bytes_equal(run->source.full, run->target.full))
             return refuse(run,
@@ -101,8 +103,8 @@ static rt_err cursors_read(struct run *run, struct part *part, const char *path)
     return err;
 }
 
-// A log without ledgers gets an empty one with the highest id, so that all its positions lie before
-// that ledger.
+// A log without ledgers gets an empty ledger with the highest id, so that all of the log's
+// positions lie before it.
 static rt_err ledgers_check(struct run *run, struct part *part) {
     struct proto_ml_info *info = &part->info;
     if (!info->ledger_count) {
@@ -255,8 +257,8 @@ static rt_err ledger_copy(struct run *run, const struct part *part, const char *
 
 // CLAIMS
 
-// Refuses to restore over an existing topic. Its mark begins with the id of its backup, which is a
-// time.
+// Refuses to restore over an existing topic. `mark` is that topic's restore mark. It begins with
+// the backup's id, which is a time.
 static rt_err existence_refuse(struct run *run, const char *mark) {
     char time[RT_TIME_TEXT_SIZE];
     const char *rest = strchr(mark, ' ');
@@ -282,8 +284,7 @@ static rt_err partitions_claim(struct run *run, bool is_dry_run) {
     return RT_OK;
 }
 
-// Releases the claims: without their partitioned topic they would only block another topic of that
-// name.
+// Releases the claimed partitions. Without their partitioned topic they would only block the name.
 static void claims_release(struct run *run) {
     const struct rt_why why = run->backup->why;
     for (struct part *part = run->parts; part < run->parts + run->count; part++) {
@@ -339,8 +340,8 @@ static rt_err schema_copy(struct run *run, const struct part *part) {
     return message_put(run, part, "schema", "", &proto_schema_locator_message, &locator);
 }
 
-// Copies the policies. They go before the messages, which a shorter retention would delete at the
-// first load.
+// Copies the policies before the messages. Otherwise a shorter retention could delete messages at
+// the first load.
 static rt_err policies_copy(struct run *run, const struct part *part) {
     if (!json_object_size(run->copy->policies)) return RT_OK;
     json_t *body = record_request(part, "policies", "", RT_BYTES(NULL, 0));
@@ -362,7 +363,7 @@ static rt_err cursor_copy(struct run *run, const struct part *part, struct copie
                        &cursor->record);
 }
 
-// Stores the pages, and makes the record.
+// Builds the topic's managed-ledger record, and stores the pages of its ledger list.
 static rt_err record_build(struct run *run, struct part *part) {
     const struct backup_renumbering ids = {part->ids, part->info.ledger_count};
     const uint64_t now_ms = rt_machine_wall_ns(run->copy->session->machine) / RT_NS_PER_MS;
@@ -451,7 +452,7 @@ static rt_err partitions_copy(struct run *run) {
         if (has_state(part, "claimed")) err = record_put(run, part, "log", "", part->record);
     }
     run->copy->is_unfinished = err != RT_OK;
-    // An earlier attempt has committed nothing either, since it has left claims.
+    // If an earlier attempt left claims, it did not get as far as committing offsets.
     for (struct part *part = run->parts; !err && part < run->parts + run->count; part++) {
         if (!run->copy->lacks_commits)
             run->copy->lacks_commits = offsets_commit(run, part) != RT_OK;

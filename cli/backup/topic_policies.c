@@ -1,5 +1,5 @@
-// The policies of single topics in a backup: the events of a namespace's __change_events, first
-// those of its compacted ledger, then those of the log behind it.
+// Reads the topic-level policies in a backup from a namespace's __change_events: first its
+// compacted ledger, then the later events of its log.
 #include <string.h>
 
 #include "broker/backup/renumber.h"

@@ -42,8 +42,8 @@ static bool member_read(struct bookie_tool *tool, struct cluster *cluster, const
     return true;
 }
 
-// `names` is the path that lists the ids, `parent` the path of the registrations; NULL: there are
-// none.
+// `names` is the path that lists the ids. `parent` is the path of the registrations, or NULL if
+// there are none.
 static int members_add(struct bookie_tool *tool, struct cluster *cluster, const char *names,
                        const char *parent, const char *state) {
     if (!bookie_metadata_children(tool, names))

@@ -75,7 +75,8 @@ static int cookie_generate(struct bookie_tool *tool, const char *bookie) {
     return status;
 }
 
-// Only the files of a bookie name its shards, not the cookie in the metadata.
+// Strips the shard rule from the cookie. Only a bookie's own files have it, not the cookie in the
+// metadata.
 static bool rule_remove(struct rt_buf *text) {
     struct bookie_shard_rule rule;
     struct rt_bytes cookie = rt_buf_bytes(text);

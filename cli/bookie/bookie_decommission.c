@@ -69,7 +69,7 @@ static int drain_remove(struct bookie_tool *tool, const char *bookie) {
     }
 }
 
-// Deletes the record of a bookie whose path below the root of the ledgers begins with `prefix`.
+// Deletes the node below the ledgers root whose path is `prefix` followed by the bookie's id.
 static int record_remove(struct bookie_tool *tool, const char *prefix, const char *bookie) {
     char path[1024];
     snprintf(path, sizeof(path), "%s/%s%.512s", tool->config.root, prefix, bookie);

@@ -5,8 +5,8 @@
 #include "cli/bookie/bookie_tool.h"
 #include "proto/bookkeeper/ledger_metadata.h"
 
-// Paths are below the root of the ledgers. The result is in tool->answer; false: it contains the
-// error.
+// Paths are relative to the ledgers root. tool->answer gets the result, or the error if the call
+// returns false.
 bool bookie_metadata_children(struct bookie_tool *tool, const char *path);
 bool bookie_metadata_get(struct bookie_tool *tool, const char *path);
 // The last call failed because the node does not exist.

@@ -27,7 +27,7 @@ struct rebuilding {
 
 // IDENTIFYING THE BOOKIE
 
-// With the metadata of another cluster, the ledgers to fence would not be found.
+// Checks the cluster's instance id. Another cluster's metadata would not list the ledgers to fence.
 static int instance_compare(struct bookie_tool *tool, const struct proto_cookie *cookie) {
     if (!bookie_metadata_get(tool, "/INSTANCEID"))
         return bookie_metadata_is_missing(tool) && !cookie->has_instance

@@ -37,8 +37,9 @@ static const struct bookie_store_watermark *watermark_of(const struct verificati
     return v->watermarks.has_store ? &v->watermarks.store : NULL;
 }
 
-// LEDGER FILES. A walk misses extents after a damaged header, and also meets extents that were
-// repaired. So a walk only finds suspect files, and the index says what is damaged in them.
+// LEDGER FILES. Scanning a file misses extents after a damaged header, and also meets extents that
+// were since repaired. So the scan only finds suspect files, and the index says what is damaged in
+// them.
 
 struct suspicion {
     rt_err err;  // of the first place that the walk could not read; RT_OK: the file is whole
@@ -72,8 +73,8 @@ static void file_walk(struct verification *v, const struct bookie_view_file *fil
         damage_show(v, file->path, file->record.size, why.text);
 }
 
-// Adds each extent in the index to the `suspicion` of its file. Returns false if a part of the
-// index cannot be read.
+// Collects, for each suspect file, the extents that the index has in it. Returns false if a part of
+// the index cannot be read.
 static bool locations_collect(const struct bookie_view *view, struct suspicion *suspicions) {
     struct rt_kv_iter *iter = rt_kv_iter_new(view->kv, NULL, BOOKIE_COLUMN_EXTENTS);
     rt_err err = RT_OK;
@@ -131,8 +132,8 @@ static void files_verify(struct verification *v) {
     rt_free(suspicions);
 }
 
-// WITHOUT AN INDEX. A damaged index may lack files and their ends, and name files that were
-// deleted. So the files in the directories are checked by their own checksums.
+// WITHOUT AN INDEX. A damaged index may omit files or their last extents, and name deleted files.
+// So the files in the directories are checked by their own checksums.
 
 static bool is_blank_from(struct bookie_extent_scan *walk, uint64_t at) {
     static const uint8_t zeroes[RT_FILE_ALIGN];
@@ -193,8 +194,8 @@ static void bare_directory_verify(struct verification *v, const char *directory)
 
 // JOURNALS
 
-// Checks one journal. Without a sound index it starts at the journal's beginning, since the mark of
-// a damaged index may name a segment that was deleted since.
+// Checks one journal. Without a sound index it starts at the journal's beginning, since a damaged
+// index's checkpoint may name a deleted segment.
 static void journal_verify(struct verification *v, unsigned index, bool has_index) {
     const struct bookie_state *state = &v->view.state;
     const char *directory = v->tool->shard.journal_dirs[index];

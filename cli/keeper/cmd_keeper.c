@@ -105,7 +105,8 @@ static enum keeper_progress tier_reconcile(struct keeper_view *view) {
     return progress;
 }
 
-// Counting the ledgers of a drain takes long in a large cluster, so the pause grows with the round.
+// Pauses at least as long as the last round took, since counting a drain's ledgers is slow in a
+// large cluster.
 static void reconcile_loop(struct process *p) {
     const uint64_t pauses_ms[] = {[KEEPER_IDLE] = p->options.interval_ms,
                                   [KEEPER_WAITING] = WAITING_MS,

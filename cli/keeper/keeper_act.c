@@ -7,7 +7,7 @@
 #include "k8s/keeper/volumes.h"
 #include "runtime/log.h"
 
-// Shows people what the keeper does: in the log, and at the StatefulSet.
+// Reports what the keeper is doing, in the log and in an annotation of the StatefulSet.
 static void status_report(struct keeper_view *view, const char *status) {
     struct rt_why why = {{0}};
     if (strcmp(status, view->set.status) == 0) return;
@@ -85,7 +85,8 @@ static rt_err leaving_cancel(struct keeper_view *view, int server, struct rt_why
     return err ? err : keeper_set_patch(view, KEEPER_LEAVING, "", 0, why);
 }
 
-// The annotation comes first: it says that this drain is the keeper's and may be ended by it.
+// Sets the annotation before it starts a drain. That marks the drain as one that the keeper may
+// end.
 static rt_err server_leave(struct keeper_view *view, int server, struct rt_why *why) {
     struct keeper_drain *drain = &view->drain;
     if (!view->has_bookies) return keeper_member_change(view, server, false, why);

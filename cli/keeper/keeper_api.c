@@ -107,7 +107,7 @@ rt_err keeper_api_call(struct keeper_api *api, const char *method, const char *p
     return err;
 }
 
-// The patch names the version that was read, so it never replaces data.
+// The patch names the resourceVersion that was read, so it cannot overwrite data written since.
 rt_err keeper_secret_fill(struct keeper_api *api, const char *space, const char *name, json_t *data,
                           json_t **kept, struct rt_why *why) {
     char path[2 * KEEPER_NAME_SIZE];

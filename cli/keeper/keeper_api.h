@@ -30,8 +30,8 @@ rt_err keeper_api_init(struct keeper_api *api, struct rt_machine *machine, const
 rt_err keeper_api_call(struct keeper_api *api, const char *method, const char *path, json_t *body,
                        json_t **answer, struct rt_why *why);
 
-// Gives a secret this `data`, which is released, unless it has data already. With RT_OK, *kept is
-// the data that the secret has now, and the caller releases it. Values are in Base64.
+// Stores `data` in the secret unless the secret has data already. Releases `data`. On RT_OK, *kept
+// is the secret's current data, which the caller releases. Values are in Base64.
 rt_err keeper_secret_fill(struct keeper_api *api, const char *space, const char *name, json_t *data,
                           json_t **kept, struct rt_why *why);
 

@@ -1,4 +1,4 @@
-// The number of bookies follows the use of their disks, if there are limits for it.
+// Scales the number of bookies by their disk usage, if limits for it are configured.
 #include <stdio.h>
 
 #include "cli/keeper/keeper_tier.h"

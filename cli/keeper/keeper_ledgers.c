@@ -104,7 +104,7 @@ static rt_err record_call(struct keeper_ledgers *ledgers, struct record_call *re
     return err ? rt_why_set(why, err, "%s: %s", record->path, rt_err_text(err)) : RT_OK;
 }
 
-// The first call syncs the server that is asked with everything committed so far.
+// The first read syncs the metadata server, so the list includes everything committed so far.
 rt_err keeper_cookies(struct keeper_ledgers *ledgers, struct rt_arena *arena,
                       const struct rt_bytes **names, size_t *count, struct rt_why *why) {
     char path[512];
@@ -154,7 +154,7 @@ rt_err keeper_drain(struct keeper_ledgers *ledgers, const char *bookie, enum dra
     return err;
 }
 
-// Deletes the record of a bookie whose path below the root of the ledgers begins with `prefix`.
+// Deletes the node below the ledgers root whose path is `prefix` followed by the bookie's id.
 static rt_err record_remove(struct keeper_ledgers *ledgers, const char *prefix, const char *bookie,
                             struct rt_why *why) {
     char path[1024];

@@ -1,5 +1,6 @@
 // Changes a StatefulSet. A patch names the version that was read, so it fails if the object has
-// changed since. Helm names the field manager if it changes the number of pods at the same moment.
+// changed since. Helm reports our field manager's name if it changes the number of pods at the same
+// moment.
 #include <stdio.h>
 
 #include "cli/keeper/keeper_tier.h"

@@ -1,5 +1,5 @@
-// What a chart cannot do without looking into the cluster: the first number of pods, and a token
-// that stays the same.
+// Sets up what a Helm chart cannot without reading the cluster: the initial number of pods, and a
+// stable token.
 #include <stdio.h>
 #include <string.h>
 
@@ -9,10 +9,10 @@
 
 enum { TOKEN_WORDS = 4 };
 
-// Finds how many metadata servers to start. A StatefulSet that is created without spec.replicas has
-// one pod, which is no majority. Its server reports how many servers have data; if it has none
-// itself, all wanted ones may start. Otherwise no more than those with data may start at once,
-// since they could found a second cluster.
+// Finds how many metadata servers to start. A StatefulSet created without spec.replicas has one
+// pod, which is no majority. That pod's server reports how many servers have data. If it has no
+// data itself, all wanted servers may start. Otherwise only those with data start now, since empty
+// servers could found a second cluster.
 static rt_err founders_count(struct keeper_view *view, int *count, struct rt_why *why) {
     char server[RT_HTTP_ADDRESS_SIZE];
     const char *line = view->options->metadata_address;
@@ -36,7 +36,8 @@ static rt_err founders_count(struct keeper_view *view, int *count, struct rt_why
     return err;
 }
 
-// New bookies do not wait for the metadata service, so that `helm install --wait` waits for all.
+// Starts all new bookies without waiting for the metadata service, so that `helm install --wait`
+// waits for all of them.
 static rt_err first_pods_start(struct keeper_view *view, struct rt_why *why) {
     int count = 1;
     rt_err err = RT_OK;

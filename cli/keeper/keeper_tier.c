@@ -58,7 +58,8 @@ static void cookie_record(struct keeper_view *view, struct rt_bytes cookie) {
     view->bookies[number] = id;
 }
 
-// The ledgers of a bookie that does not run are copied without a drain.
+// Reads the drain status of the leaving bookie. A stopped bookie's ledgers are copied without a
+// drain.
 static rt_err drain_read(struct keeper_view *view, struct rt_why *why) {
     struct keeper_tier *tier = &view->tier;
     int last = tier->replicas - 1;

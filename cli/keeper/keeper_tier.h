@@ -1,4 +1,5 @@
-// One tier as the keeper sees it: Kubernetes' objects, and what the metadata know of its servers.
+// One tier (bookies or metadata servers) as the keeper sees it: its Kubernetes objects, and its
+// servers' metadata.
 #ifndef GEMINGA_CLI_KEEPER_KEEPER_TIER_H
 #define GEMINGA_CLI_KEEPER_KEEPER_TIER_H
 
@@ -32,7 +33,8 @@ struct keeper_view {
     const char *set_name;
     bool has_bookies;
     bool is_read;  // in the last round
-    // The keeper may have yet to start the metadata servers, so it must not wait for their answer.
+    // The metadata servers may still need to be started by the keeper, so it must not block on
+    // them.
     bool awaits_metadata;
 
     struct keeper_set set;
@@ -57,8 +59,8 @@ rt_err keeper_volumes_grow(struct keeper_view *view, struct rt_why *why);
 // repeated; `why` then names the step under way.
 rt_err keeper_member_change(struct keeper_view *view, int server, bool joins, struct rt_why *why);
 
-// Patches the StatefulSet. An empty value removes the annotation, and with NULL no annotation
-// changes. With `replicas` 0 their number stays.
+// Patches the StatefulSet. An empty `value` removes the annotation; a NULL `annotation` changes
+// none. `replicas` 0 keeps the number of pods.
 rt_err keeper_set_patch(struct keeper_view *view, const char *annotation, const char *value,
                         int replicas, struct rt_why *why);
 // Makes the keeper an owner of spec.replicas. The number then stays if Helm leaves the field out.
@@ -76,8 +78,8 @@ rt_err keeper_number_patch(struct keeper_view *view, const char *annotation, int
 // Replaces the wanted number of bookies by the one derived from disk usage, if there are limits for
 // it.
 void keeper_disks_apply(struct keeper_view *view);
-// Changes the wanted number of bookies by the use of their disks. To be called when the tier is
-// complete.
+// Changes the wanted number of bookies according to disk usage. Call it when the tier has all its
+// wanted servers.
 rt_err keeper_disks_follow(struct keeper_view *view, struct rt_why *why);
 
 enum keeper_progress {

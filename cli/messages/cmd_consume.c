@@ -281,8 +281,8 @@ static void on_txn_ended(struct pulsar_txn *txn, bool has_ended) {
     client_consumer_close(consume->consumer, &consume->closed);
 }
 
-// Asks again after a pause, since the announced message may be delayed or held back. A message that
-// arrives ends the pause.
+// If the broker has more, asks again after a pause, since that message may be delayed or held back.
+// An arriving message ends the pause.
 static void on_has_more(struct client_more *more, client_result result, bool has_more) {
     // Polled because the broker does not report that a promised message will not come.
     enum { MORE_POLL_MS = 20 };
@@ -398,7 +398,8 @@ static void on_closed(struct rt_task *task) {
     pulsar_run_end(&consume->run, consume->status);
 }
 
-// A search shows all that the topic has, and ends, unless it starts at the latest message.
+// With search conditions, the reader shows all matches and stops at the topic's end, unless it
+// starts at "latest".
 static bool reader_prepare(struct consume *consume) {
     struct consume_config *config = consume->config;
     const uint64_t now_ms = rt_machine_wall_ns(consume->run.machine) / RT_NS_PER_MS;
@@ -436,7 +437,7 @@ static void on_start(struct pulsar_run *run) {
         if (config->backlog_of[0])
             properties[options.properties_count++] = (struct proto_pulsar_property){
                 RT_BYTES_LITERAL(BROKER_BACKLOG_OF_PROPERTY), rt_bytes_of(config->backlog_of)};
-        // A non-persistent topic exists only while it has clients.
+        // A non-persistent topic need not exist yet, since it exists only while it has clients.
         options.expects_topic =
             !rt_bytes_starts_with(rt_bytes_of(consume->topic), RT_BYTES_LITERAL("non-persistent:"));
         options.start = consume->start;

@@ -333,9 +333,9 @@ static void on_capacity(struct client_producer_owner *owner) {
     send_more(rt_container_of(owner, struct produce, owner));
 }
 
-// Chooses how messages are routed to partitions. Kafka's clients hash keys differently from
-// Pulsar's, so a key stays in its partition only if the partitions are kept. Returns false after
-// printing an error.
+// Chooses how messages are routed to partitions. Kafka's and Pulsar's clients hash keys
+// differently, so a key stays in its partition only if the files' partition numbers are reused.
+// Returns false after printing an error.
 static bool partitioning_choose(struct produce *produce) {
     uint32_t from = produce->json_files.partitions;
     uint32_t to = client_producer_partitions(produce->producer);
@@ -444,15 +444,16 @@ static bool schema_parse(struct produce *produce) {
     return false;
 }
 
-// An empty -m, as from an unset variable of a script, must not send the script's input instead.
+// Whether to read stdin. Not if -m or -f was given empty, as by a script's unset variable: that
+// must not send the script's input.
 static bool defaults_to_stdin(const struct cli_call *call, const struct produce_config *config) {
     if (config->messages[0] || config->files[0] || rt_host_input_is_terminal()) return false;
     return !cli_has_flag(call, "-m") && !cli_has_flag(call, "--messages") &&
            !cli_has_flag(call, "-f") && !cli_has_flag(call, "--files");
 }
 
-// Pulsar's tool lets some flags be repeated, whereas an option keeps only its `last` value. Returns
-// the number of values, which is 0 for an empty option.
+// Lists all values of a flag that pulsar-client allows to repeat. `last` is the only one that the
+// option table has kept. Returns the number of values; 0 for an empty option.
 static size_t values_list(const struct cli_call *call, struct cli_alias flag, const char *last,
                           struct rt_arena *arena, const char ***values) {
     size_t count = 0;

@@ -94,8 +94,8 @@ bool message_is_chosen(struct message_choice *choice, const struct client_messag
     const bool meets_others = has_content_and_time(choice, message);
     if (choice->offset <= 0) return meets_others;
     const int64_t offset = message_offset(message);
-    // Offsets ascend, so an offset up to the wanted one proves that all earlier messages are before
-    // the wanted offset.
+    // Counts matches without an offset as unjudged. Offsets ascend, so a later message at or below
+    // the wanted offset rules them out.
     if (offset < 0 ? meets_others : choice->unjudged && offset <= choice->offset)
         unjudged_set(choice, message->topic, offset < 0);
     return meets_others && offset >= choice->offset;

@@ -16,8 +16,8 @@ struct message_choice {
     uint64_t since_ms, until_ms;
     struct rt_bytes key, text;  // borrowed from the conditions
     int64_t offset;             // -1: any
-    // Counts of messages without a stored offset that may lie at or after `offset`: in total, and
-    // by topic.
+    // Counts of messages that have no stored offset, and so cannot be compared with `offset`: in
+    // total, and by topic.
     uint64_t unjudged;
     json_t *unjudged_by_topic;
 };

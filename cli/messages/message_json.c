@@ -60,7 +60,7 @@ static void field_print(const char *name, struct rt_bytes value, struct rt_buf *
     }
 }
 
-// The object shows what it can hold, and the list has everything.
+// Prints the properties that fit a JSON object, then all of them as the list propertiesBase64.
 static void unfit_properties_print(const struct client_message *message, struct rt_buf *out) {
     const struct proto_pulsar_property *properties = message->properties;
     json_t *object = json_object();
@@ -125,7 +125,7 @@ void message_json_encode(const struct client_message *message, int64_t offset, s
 
 // READING
 
-// A member in Base64 follows its plain form. The members behind TOPIC are accepted and ignored.
+// Each _BASE64 member must follow its plain form. The members after TOPIC are accepted and ignored.
 enum member {
     CONTENT,
     CONTENT_BASE64,
@@ -283,9 +283,8 @@ static rt_err object_decode(const struct decoding *decoding, struct client_paylo
     return err;
 }
 
-// Parses a line, and rejects duplicate members, since one of them would be lost. They pass only if
-// the line has propertiesBase64, since `properties` is then written with repeated names, and is not
-// read.
+// Parses a line. Rejects duplicate members, since one would be lost. A line with propertiesBase64
+// may have them: its `properties` can repeat names, and is not read.
 static json_t *line_parse(struct rt_bytes line, json_error_t *error) {
     enum { FLAGS = JSON_ALLOW_NUL | JSON_DECODE_ANY };
     json_t *value = rt_json_load(line, FLAGS | JSON_REJECT_DUPLICATES, error);

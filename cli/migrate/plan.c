@@ -47,7 +47,7 @@ void plan_add_finding(struct plan *plan, enum plan_level level, const char *subj
                                     rt_json_text(rt_bytes_of(text)), "remedy", remedy));
 }
 
-// Each line may begin with "geminga COMMAND: ", which the subject replaces.
+// Strips a leading "geminga COMMAND: " from each line, since the finding has its own subject.
 void plan_add_messages(struct plan *plan, const char *subject, struct rt_bytes messages,
                        bool are_fatal) {
     char *rest = rt_arena_text(&plan->arena, messages);

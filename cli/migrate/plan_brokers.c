@@ -59,8 +59,8 @@ static bool is_default_set(const char *key, const char *value) {
     return false;
 }
 
-// Options are left to the check of the file, since Java prints many values in other forms than it
-// reads them.
+// Skips supported options: the file check covers them, and Java prints many values in another form
+// than it reads.
 static void unsupported_key_check(struct plan *plan, const char *key) {
     if (rt_config_option(&broker_options, key) || !rt_config_knows(&broker_options, key)) return;
     const char *value = plan_setting(plan, key);

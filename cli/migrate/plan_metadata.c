@@ -222,8 +222,8 @@ static const char *address_flag(struct plan *plan, const char *key, const char *
     return rt_arena_print(&plan->arena, "--%s=%s", key, value ? value : "");
 }
 
-// The running broker names the addresses. TLS and logins are those of broker.conf,
-// or only those of the environment if the file is refused.
+// The metadata addresses come from the running broker. TLS and logins come from broker.conf, or
+// only from the environment if that file is invalid.
 static rt_err config_load(struct plan *plan, struct broker_config *config, struct rt_why *why) {
     const char *const flags[] = {
         address_flag(plan, "metadataStoreUrl", "zookeeperServers"),

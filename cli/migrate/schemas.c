@@ -225,8 +225,8 @@ static bool target_write(struct copy *self) {
     json_t *level, *unused;
     bool is_written = true;
     if (!mode_set(self, "IMPORT")) return false;
-    // Deletes what an earlier run may have set: modes, which would refuse the import, and levels
-    // that the source no longer has.
+    // Deletes what an earlier run may have set: subject modes, which would block the import, and
+    // compatibility levels that the source no longer has.
     json_object_foreach(self->subjects, path, unused) {
         const char *config = rt_arena_print(&self->arena, "config/%s", path);
         is_written =

@@ -174,7 +174,7 @@ void perf_amqp_client_open(struct perf_amqp_client *client) {
                                                  .on_frame = on_frame,
                                                  .on_drained = progress_record,
                                                  .on_closed = on_closed};
-    // The run has its own time limit.
+    // No stream timeouts, since the run has its own time limit.
     static const struct rt_stream_options options = {.framing = RT_FRAMES_MEASURED,
                                                      .measure = frame_measure,
                                                      .out_high_bytes = OUTPUT_HIGH_BYTES,

@@ -44,7 +44,8 @@ struct perf_amqp_scenario {
     bool (*method)(struct perf_amqp_client *client, const struct proto_amqp_method *method);
     void (*begin)(struct perf_amqp_client *client);  // all clients are ready
     void (*message)(struct perf_amqp_client *client);
-    // After the begin: sends what is due, in each turn in which anything happened. May be NULL.
+    // Sends what is due. Called after `begin`, in each turn in which anything happened. May be
+    // NULL.
     void (*advance)(struct perf_amqp_run *run);
     void (*close)(struct perf_amqp_run *run);  // may be NULL
 };

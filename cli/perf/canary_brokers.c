@@ -84,7 +84,8 @@ unsigned canary_broker_probes(const struct canary *canary, const struct canary_b
     return count;
 }
 
-// The silence of a broker without a probe counts from when it last had one.
+// Updates each broker's gauges. For a broker without a probe, silence counts from when it last had
+// one.
 void canary_brokers_measure(struct canary *canary) {
     uint64_t now_ns = rt_loop_now(canary->run.loop);
     rt_list_each (node, &canary->brokers) {

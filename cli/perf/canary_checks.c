@@ -132,8 +132,8 @@ static void check_over(struct canary_checks *self) {
     check_end(self, self->canary->config->check_ms);
 }
 
-// Limits the moves in a row, so that a cluster that moves the probes away again is asked only once
-// in each interval.
+// Limits consecutive moves. If the cluster keeps moving the probes away, it is asked only once in
+// each interval.
 static void on_moved(struct canary_checks *self, int status, const char *body) {
     if (is_success(self, status, body) && self->moves++ < self->broker_count)
         return check_end(self, AFTER_MOVE_MS);
@@ -162,8 +162,8 @@ static void on_spare_bundle(struct canary_checks *self, int status, const char *
     rt_buf_fini(&broker);
 }
 
-// Moves a probe to a broker that has none, chosen at random so that one that takes no bundle does
-// not keep the others waiting. The bundle is looked up again, since it may have been split.
+// Moves a probe to a broker that has none. The broker is chosen at random, so one that refuses
+// bundles does not block the others. The bundle is looked up again, since it may have been split.
 static void probe_move(struct canary_checks *self) {
     struct canary *canary = self->canary;
     unsigned uncovered = 0;

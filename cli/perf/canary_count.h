@@ -4,7 +4,7 @@
 
 #include "client/client.h"
 
-// Zero-initialised is new.
+// Starts zeroed.
 struct canary_count {
     uint64_t next;            // the number that has to come next
     struct client_id latest;  // the highest id that has come; valid if `next` is not 0
@@ -18,7 +18,7 @@ enum canary_arrival {
     CANARY_COPY          // a number that is not the newest was stored again, or out of order
 };
 
-// `missing`: the messages that were passed over, although their sends have not failed.
+// `missing` gets the number of skipped messages, not counting those whose sends failed.
 enum canary_arrival canary_count_arrival(struct canary_count *count, uint64_t number,
                                          const struct client_id *id, uint64_t *missing);
 void canary_count_failure(struct canary_count *count, uint64_t number);

@@ -206,7 +206,7 @@ static void dial(struct perf_mqtt_device *device) {
                                                  .on_frame = on_frame,
                                                  .on_drained = on_drained,
                                                  .on_closed = on_closed};
-    // The run has its own time limit.
+    // No stream timeouts, since the run has its own time limit.
     static const struct rt_stream_options options = {.framing = RT_FRAMES_MEASURED,
                                                      .measure = packet_measure,
                                                      .frame_size_max = PROTO_MQTT_PACKET_SIZE_MAX,

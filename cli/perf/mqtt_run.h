@@ -114,7 +114,8 @@ struct perf_mqtt_run {
 
 void perf_mqtt_start(struct perf_mqtt_run *run);
 void perf_mqtt_stop(struct perf_mqtt_run *run);  // waits for the messages that were sent
-// Prints the totals, and opens the latch when all devices have left. It may be called again.
+// Prints the totals, and lets the main thread go on once all devices have left. May be called
+// repeatedly.
 void perf_mqtt_close(struct perf_mqtt_run *run);
 
 // mqtt_device.c

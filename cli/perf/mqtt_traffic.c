@@ -6,7 +6,7 @@
 #include "cli/perf/perf_payloads.h"
 #include "runtime/mem.h"
 
-// A packet id.
+// The state of one packet id.
 struct flight {
     uint64_t sent_ns;  // 0: the id is free
     uint16_t next_free;

@@ -100,7 +100,7 @@ static void on_measure(struct rt_timer *timer) {
 
 // ENDING
 
-// A run in which no message came has shown nothing, and fails.
+// The run fails if no message arrived, since it has then proved nothing.
 static void totals_print(struct canary *canary) {
     uint64_t sums[CANARY_COUNTERS] = {0};
     rt_list_each (node, &canary->probes) {

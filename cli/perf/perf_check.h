@@ -6,7 +6,7 @@
 
 #include "client/consumer.h"
 
-// Zero-initialised is new.
+// Starts zeroed.
 struct perf_check {
     uint64_t next;         // Exclusive and Failover: the sequence id that must come next
     struct rt_buf seen;    // otherwise: a bit for each sequence id that has come

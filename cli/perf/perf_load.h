@@ -18,7 +18,7 @@ struct perf_load {
     struct rt_task task;
 };
 
-// Returns after the command has opened `over`.
+// Returns after the command has opened the latch `over`.
 rt_err perf_load_run(struct perf_load *load, struct rt_why *why);
 
 // The rate counts from `since_ns` to the last event.
@@ -38,7 +38,8 @@ struct perf_total {
     uint64_t count;
 };
 
-// Both print lines, or further members of a JSON object. The totals end the report.
+// Both print text lines, or with `json` further members of an open object. The totals end the
+// report.
 void perf_meter_print(const struct perf_meter *meter, const char *name, bool json);
 void perf_totals_print(const struct perf_total *totals, size_t count, bool json);
 

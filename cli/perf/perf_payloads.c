@@ -7,8 +7,8 @@
 
 enum {
     BLOCK_WORDS = 8,
-    // Events are reused, with a new id, after this many bytes, which is beyond the reach of any
-    // compression of a batch or an extent.
+    // Events are reused, with a new id, after this many bytes. That is too far apart for the
+    // compression of a batch or an extent to exploit.
     EVENTS_BYTES = 8 << 20,
     ID_OFFSET = 7,
     ID_DIGITS = 16,

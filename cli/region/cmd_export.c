@@ -1,5 +1,5 @@
-// `geminga region export`: saves what a fenced cluster stores beyond the fork. README.md has the
-// layout of the folder.
+// `geminga region export`: saves what a fenced cluster stores beyond the fork, the cut at which its
+// standby was promoted. README.md has the layout of the folder.
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -111,7 +111,7 @@ static const char *stem_of(struct rt_bytes name, struct rt_arena *arena) {
     return rt_arena_text(arena, rt_bytes_of(stem));
 }
 
-// Refuses a folder with other files than an export of this fork: the export of an earlier fork may
+// Refuses a folder unless it is empty or holds an export of this fork. An earlier fork's export may
 // be the only copy of its messages.
 static bool folder_claim(struct export *self, const json_t *plan) {
     struct rt_machine *machine = self->run->session.machine;

@@ -3,8 +3,8 @@
 #include "cli/region/pair_view.h"
 #include "cli/shared/pulsar_run.h"
 
-// Whether the cluster is simply the primary. A primary accepts the request too, but a command that
-// was meant for its standby must not look like a success.
+// Whether the cluster is a primary in normal service. It would accept the request, but a command
+// meant for its standby must not look successful.
 static bool is_ordinary_primary(const json_t *status) {
     return standby_status_has_role(status, "primary") && !pair_is(status, "isWaiting") &&
            (!rt_json_integer_of(status, "forkMs") ||
@@ -45,8 +45,8 @@ static void next_steps_print(struct region_run *run, const json_t *status) {
              (const char *)run->session.url.data, former);
 }
 
-// `accepted` is the status in the answer to the request. A handover may have overtaken the request;
-// then no fork is recorded.
+// `accepted` is the status that the request returned. If the former primary handed over first, no
+// fork is recorded.
 static int promotion_follow(struct region_run *run, struct pair_call *state, const json_t *accepted,
                             bool was_primary) {
     const json_int_t cut_ms = rt_json_integer_of(json_object_get(accepted, "cut"), "timeMs");

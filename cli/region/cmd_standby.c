@@ -99,7 +99,8 @@ static int pairing_begin(struct region_run *run, struct pair_call *call) {
         return usage_refuse(run,
                             "--active is the URL of the primary's admin API, such as "
                             "https://HOST:8443");
-    // With such URLs the primary would ask itself whether its standby was promoted.
+    // With such URLs the primary would reach itself when it checks whether its standby was
+    // promoted.
     if (strcmp(url, active) == 0 || is_loopback(url) != is_loopback(active))
         return usage_refuse(run,
                             "--active and --url are the URLs at which the primary and the "

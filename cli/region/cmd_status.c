@@ -10,7 +10,7 @@ static int pair_query_with_key(struct region_run *run, json_t **pair) {
     struct pair_call call = pair_status_call(NULL);
     int status = pair_key_load(run);
     if (status) return status;
-    // Not errors: 404 comes from a broker of release 0.4, and 412 from one without a key.
+    // Not errors: a broker of Geminga 0.4 answers 404, and one without a standby key 412.
     if (!pair_call_send_retrying(run, &call) && call.status != 404 && call.status != 412)
         status = pair_call_complain(run, &call);
     *pair = json_incref(call.value);
@@ -65,7 +65,7 @@ static void status_print(const struct region_run *run, json_t *pair, json_t *rep
     rt_buf_fini(&out);
 }
 
-// The standby key is not a login, so for a pair the section on geo-replication may be missing.
+// The standby key does not log in to the admin API, so a pair's status may lack geo-replication.
 static int status_show(struct region_run *run) {
     json_t *pair = NULL, *replication = NULL;
     int status = run->flags.key_file[0] ? pair_query_with_key(run, &pair)

@@ -6,7 +6,7 @@
 #include "cli/region/pair_view.h"
 #include "cli/shared/pulsar_run.h"
 
-// How long to wait after the primary's deadline, for it to give up or for the new primary to start.
+// Extra wait after the old primary's deadline, for it to give up or for the new primary to start.
 enum { GRACE_MS = 10000 };
 
 struct switching {
@@ -148,7 +148,7 @@ static int switch_perform(struct switching *self) {
     if (has_role(self->target, "stopping"))
         return FAIL(self, "%s is handing over to its standby; --abort ends that", to);
     if (!self->source->value) return pair_call_complain(self->run, self->source);
-    // The source may have handed over already, in response to an earlier command.
+    // The old primary may have handed over already, in response to an earlier command.
     const bool is_under_way = has_role(self->source, "standby") &&
                               (has_role(self->target, "promoting") ||
                                self->epoch > rt_json_integer_of(self->target->value, "epoch"));

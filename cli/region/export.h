@@ -36,9 +36,9 @@ void export_line(struct export *self, enum export_kind kind, struct rt_bytes lin
 // Returns the reason why the request has failed, or NULL with the answer in `call`.
 const char *export_request(struct export *self, const char *route, struct rt_bytes body);
 
-// export_topic.c. `topic` is the full name of a partition, or of a topic that has none; `managed`
-// and `ledgers` are its member of `logs` in broker/standby/export.h. Returns the number of entries
-// beyond the fork. Those of a system topic are only counted.
+// export_topic.c. `topic` is the full name of a partition or a non-partitioned topic. `managed` and
+// `ledgers` are its key and value in `logs` (broker/standby/export.h). Returns the number of
+// entries beyond the fork. A system topic's entries are counted but not written.
 uint64_t export_topic(struct export *export, const char *topic, const char *managed,
                       const json_t *ledgers);
 

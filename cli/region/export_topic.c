@@ -1,9 +1,9 @@
-// Turns the entries of one topic beyond the fork into lines of `read --json`.
+// Turns one topic's entries beyond the fork into lines of `read --json`.
 //
 // The first pass finds the outcomes of transactions, and the second writes. The promoted cluster
 // has aborted the transactions that were open at the fork, and cannot finish a chunked message. So
-// if one of them ends beyond the fork, the second pass also takes its earlier entries, and has to
-// read the topic from its start.
+// if such a transaction or message ends beyond the fork, the second pass reads the topic from its
+// start to export its earlier entries too.
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -33,8 +33,8 @@ struct topic {
     enum export_kind plain_kind;  // of messages outside transactions
     bool is_writing, needs_past, has_commit;
     uint64_t entries;  // beyond the fork
-    // Maps by id of what has entries beyond the fork. `outcomes`: whether a transaction has
-    // committed. `chunked`: whether a chunked message has begun before the fork.
+    // Both are keyed by the ids that have entries beyond the fork. `outcomes`: whether the
+    // transaction has committed. `chunked`: whether the chunked message began before the fork.
     json_t *outcomes, *chunked;
     struct client_id at;
     bool is_past;  // that entry is before the fork
@@ -45,8 +45,8 @@ struct topic {
     struct rt_buf converted, line;
 };
 
-// Reports an unreadable entry. Both passes do, since an entry that only the first one has missed
-// may be a marker.
+// Reports an unreadable entry. Both passes call it, since an entry that only the first pass missed
+// may be a transaction marker.
 static void entry_gap_report(struct topic *self, const char *reason) {
     export_gap(self->export, "%s, entry %" PRId64 ":%" PRId64 ": %s", self->name, self->at.ledger,
                self->at.entry, reason);
@@ -89,7 +89,7 @@ static void entry_prescan(struct topic *self, struct rt_bytes entry,
 
 // THE SECOND PASS
 
-// Returns whether the chunk completes a message, which is then open.
+// Returns whether the chunk completes a message, which is then ready in self->unpacking.
 static bool chunk_assemble(struct topic *self) {
     const struct proto_pulsar_metadata *metadata = &self->unpacking.metadata;
     enum proto_pulsar_validation_error fault;
@@ -159,7 +159,8 @@ static void entry_process(struct topic *self, struct rt_bytes entry) {
     }
 }
 
-// Takes the entries of one answer, from `at` on. Returns the reason why the ledger is given up.
+// Processes the entries of one answer, from `at` on. Returns why the ledger must be given up, or
+// NULL.
 static const char *reply_process(struct topic *self, struct span span, int64_t *end,
                                  unsigned *unreadable) {
     const struct rt_bytes body = rt_buf_bytes(&self->export->call.answer.response.body);
@@ -257,7 +258,7 @@ uint64_t export_topic(struct export *export, const char *topic, const char *mana
     for (size_t i = 0; i < count; i++) ledger_scan(&self, spans[i]);
     self.is_writing = self.entries && !broker_name_is_system(&name);
     for (size_t i = 0; self.is_writing && i < count; i++) ledger_scan(&self, spans[i]);
-    // No entry says where a transaction has begun.
+    // Entries do not say where their transaction began, so its start may have been trimmed.
     if (self.is_writing && self.has_commit && spans[0].lacks_front)
         export_gap(export,
                    "%s: a transaction that committed after the cut may have begun before ledger "

@@ -51,8 +51,8 @@ bool pair_call_send(struct region_run *run, struct pair_call *call) {
     const uint64_t limit_ms = run->flags.access.timeout_s * 1000;
     const char *url = call->url ? call->url : (const char *)run->session.url.data;
     struct rt_arena arena = {0};
-    // Starts at another host after each failed call. The next host of a URL is tried only if a
-    // connection cannot be opened, so a silent host must not come first again.
+    // Starts at another host after each failed call. The HTTP client moves on only if it cannot
+    // connect, so a host that accepts but stays silent must not come first again.
     const struct rt_http_client_request request = {
         .method = call->is_post ? "POST" : "GET",
         .url = url,

@@ -15,7 +15,7 @@ const char *pair_name(const json_t *status);
 // Returns "2026-12-18T17:11:10.123Z (UTC)".
 const char *pair_time_text(json_int_t time_ms, struct rt_arena *arena);
 
-// These two take a status with the verdict (verdict.h).
+// These two need a status to which the verdict was added (verdict.h).
 void pair_roles_print(const json_t *status, struct rt_buf *out);
 void pair_status_print(const json_t *status, struct rt_buf *out);
 

@@ -8,7 +8,8 @@ static const char former_usage[] =
     "standby, remove the second region from replication, save what only it has, empty it and "
     "follow docs/failover.md. For brokers of 0.4, use the command of 0.4";
 
-// `word_refusal` may be NULL. It is also printed after an error in the flags.
+// `word_refusal`, unless NULL, is the error for any positional argument. It is printed even if the
+// flags are wrong too.
 static int command_run(const struct cli_call *call, size_t words_min, size_t words_max,
                        const char *word_refusal, int (*action)(struct region_run *run)) {
     struct region_run run = {.word_count = 0};

@@ -39,8 +39,8 @@ struct region_run {
 // `action`.
 int region_run(const struct cli_call *call, size_t words_min, size_t words_max,
                int (*action)(struct region_run *run));
-// Like region_run, for a command that acts on a whole cluster, and so takes no word. In 0.4 it took
-// a namespace.
+// Like region_run, for a command on the whole cluster, which takes no positional argument. In
+// Geminga 0.4 it took a namespace.
 int region_run_on_cluster(const struct cli_call *call, int (*action)(struct region_run *run));
 
 extern const struct cli_command region_command_status;

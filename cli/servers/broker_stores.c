@@ -65,7 +65,8 @@ static rt_err shared_store_resolve(struct broker_config *config, struct rt_why *
     return RT_OK;
 }
 
-// Ledgers that the session with metadataStoreUrl cannot reach get a session of their own.
+// Ledger metadata that cannot be reached through metadataStoreUrl's session gets a session of its
+// own.
 static rt_err ledger_store_resolve(struct broker_config *config, struct rt_why *why) {
     static const char key[] = "bookkeeperMetadataServiceUri";
     const struct rt_bytes chroot = chroot_of(config->metadata);

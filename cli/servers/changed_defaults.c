@@ -8,7 +8,8 @@
 
 #define PREFIX "since 0.5, "
 
-// A change affects a server that states none of `keys`, and has all options of `needs` turned on.
+// A changed default affects a server that sets none of `keys` and has all options of `needs` turned
+// on.
 struct change {
     enum cli_default_scope scope;
     const char *keys[2];

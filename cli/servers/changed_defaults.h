@@ -1,5 +1,5 @@
-// What a server does differently from release 0.4 because its configuration leaves it to a default.
-// CHANGELOG.md has the upgrade steps.
+// Lists the defaults that have changed since Geminga 0.4 and that a server's configuration relies
+// on. CHANGELOG.md has the upgrade steps.
 #ifndef GEMINGA_CLI_SERVERS_CHANGED_DEFAULTS_H
 #define GEMINGA_CLI_SERVERS_CHANGED_DEFAULTS_H
 

@@ -257,7 +257,7 @@ static rt_err spread_fill(struct cli_recovery *self, struct rt_why *why) {
                       settings->placement_policy);
 }
 
-// BookKeeper's auto-recovery has the id of the bookie in the same configuration.
+// As in BookKeeper, auto-recovery uses the id of the bookie that the same configuration describes.
 static void id_find(struct cli_recovery *self) {
     const struct settings *settings = &self->settings;
     char host[RT_HOST_TEXT_SIZE];
@@ -325,8 +325,8 @@ static void security_set(struct cli_recovery *self, const struct bookie_config *
     self->options.access.bookie_tls = bookie_config_client_tls(bookie);
 }
 
-// A process of its own takes TLS and logins from the file and the environment, as a bookie does.
-// Warnings about the file were printed when the keys of auto-recovery were read.
+// A separate auto-recovery process takes TLS and logins from the file and the environment, as a
+// bookie does. The file's warnings were already printed when the auto-recovery keys were read.
 static rt_err security_load(struct process *p, const struct rt_config_source *source) {
     struct rt_config_extra extra = {.take = cli_accept_any_key};
     const struct rt_config_source keys = {

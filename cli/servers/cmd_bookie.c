@@ -146,7 +146,8 @@ static rt_err host_find(struct process *p, struct rt_why *why) {
         values->listening_interface = rt_strdup(address);
     }
     snprintf(p->host, sizeof(p->host), "%s", address);
-    // A loopback address must not be replaced by a name, so that the node can refuse it.
+    // A forbidden loopback address is not resolved to a name, so that the node can see and refuse
+    // it.
     bool is_loopback = rt_host_is_loopback(address);
     if (!values->use_host_name || (is_loopback && !values->allow_loopback)) return RT_OK;
     rt_host_canonical_name(address, p->host);

@@ -63,10 +63,10 @@ static void on_node_closed(struct rt_task *task) {
     broker_admin_close(p->admin, &p->admin_closed);
 }
 
-// Returns a reason to end the process although topics may still be open, or NULL. That loses no
-// message, but acknowledgements that are not stored yet, so a broker that can still close its
-// topics gets all of brokerShutdownTimeoutMs. It does not wait that long for a few that hang, since
-// their bundles are free only when its session ends.
+// Returns a reason to exit while topics may still be open, or NULL. Exiting loses no messages, but
+// does lose unstored acknowledgements. So a broker that is still closing topics gets all of
+// brokerShutdownTimeoutMs. If the last topics hang, it exits sooner, since their bundles are free
+// only when its session ends.
 static const char *reason_to_end(struct process *p, uint64_t now_ns, unsigned topics_left) {
     uint64_t took_ms = (now_ns - p->stopping_ns) / RT_NS_PER_MS;
     if (topics_left != p->topics_left) p->progress_ns = now_ns;

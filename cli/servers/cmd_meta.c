@@ -57,9 +57,9 @@ static void on_failed(struct meta_node *node, rt_err err, const char *what) {
     if (!p->starts_again) cli_failure_deadline_start();
 }
 
-// The port for other servers listens on the address of the own server line, like ZooKeeper's. A
-// name that means another address on this computer than elsewhere (127.0.1.1 in Debian's
-// /etc/hosts) would shut the other servers out.
+// As in ZooKeeper, the peer port listens on the address in this server's own server line. The
+// exception is a name that resolves to loopback here (127.0.1.1 in Debian's /etc/hosts), which
+// would shut the other servers out.
 static void peer_host_choose(struct meta_zoo_config *config) {
     struct meta_server_line line;
     char address[RT_HOST_TEXT_SIZE];

@@ -112,8 +112,8 @@ static bool is_secure_file(const char *path) {
     return is_secure;
 }
 
-// Uses the file of a secure standalone if --config was forgotten, so that its data is not served
-// without a login.
+// If --config was forgotten, looks for the configuration of a secure standalone, so that its data
+// is not served without a login.
 static void secure_file_find(struct standalone_config *config) {
     struct rt_buf beside_data = {0};
     rt_buf_print(&beside_data, "%s/../standalone.conf", config->data_dir);
@@ -257,7 +257,7 @@ static void start_log(struct rt_task *task) {
                 p->machine->loop_count, p->config.memory_bytes);
 }
 
-// Returns the plain port. It can be closed only if its TLS counterpart is open.
+// Returns the plain port, or `usual` if both it and the TLS port would be closed.
 static int64_t plain_port(int64_t port, int64_t port_tls, int64_t usual) {
     return port < 0 && port_tls < 0 ? usual : port;
 }

@@ -3,8 +3,8 @@
 #include "runtime/host.h"
 
 enum {
-    // Below this, the threads of disks and the kernel's network use the other core, and a second
-    // loop only adds switches between threads (docs/performance.md, "Bottlenecks").
+    // With fewer cores, disk threads and the kernel's networking use the second core, and a second
+    // loop only adds thread switches (docs/performance.md, "Bottlenecks").
     CORES_FOR_SEVERAL = 3,
     // Each loop of a broker has its own sessions, and a metadata server allows 60 connections from
     // one address.

@@ -11,8 +11,8 @@ unsigned cli_loops(int64_t configured);  // for this machine or pod
 // Returns the most worker threads of a process with a bookie. They start when they are needed.
 unsigned cli_bookie_workers(unsigned loop_count);
 
-// A standalone has one set of loops. The broker uses all of them, and every second one has a shard
-// of a bookie, too, since a bookie also keeps threads for its disks busy.
+// A standalone has one set of loops. The broker uses all of them. Only every second one also runs a
+// bookie shard, since a bookie keeps disk threads busy, too.
 struct cli_standalone_loops {
     unsigned machine, broker, bookie;
 };

@@ -181,8 +181,8 @@ static void address_add(struct move *move, struct addresses *addresses, const ch
         &move->arena, "%s%s%s:%d", is_v6 ? "[" : "", host, is_v6 ? "]" : "", (int)port);
 }
 
-// Every ZooKeeper server of an ensemble listens on its election port, and no server of Geminga
-// does.
+// Collects the ports that reveal a running ZooKeeper. Its servers listen on their election ports;
+// Geminga's do not.
 static void addresses_derive(struct move *move, const struct meta_zoo_config *config,
                              struct addresses *addresses) {
     const struct meta_zoo_values *values = &config->values;
@@ -304,7 +304,8 @@ static struct meta_import_options import_options(struct move *move,
                                             move->checks ? rehearsal_dir_name(move) : NULL};
 }
 
-// The ports are probed first, so that a process that follows goes on if ZooKeeper does.
+// Probes the ports before opening the import, so a running `--follow` is not interrupted while
+// ZooKeeper is up.
 static rt_err import_perform(struct move *move, const struct meta_zoo_config *config) {
     const struct meta_import_options options = import_options(move, config);
     struct meta_import *import = NULL;

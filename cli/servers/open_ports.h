@@ -20,14 +20,14 @@ void cli_open_ports_fini(struct cli_open_ports *ports);
 void cli_open_port_add(struct cli_open_ports *ports, const char *name, const char *address,
                        int64_t port);
 
-// Refuses to start a server whose port would expose stored data to every network without a login,
-// only because `address_key` is missing. Loopback is not the default, since it would cut a
-// cluster's servers off from each other.
+// Refuses a start because `address_key` is not set, so the port would expose stored data to every
+// network without a login. Loopback is not the default, since it would cut a cluster's servers off
+// from each other.
 rt_err cli_address_missing(const char *port_key, const char *address_key, struct rt_why *why);
 rt_err cli_meta_addresses_check(const struct meta_zoo_config *config, struct rt_why *why);
 bool cli_demands_certificates(const struct rt_tls *tls);
 
-// A port of a broker, proxy or gateway. It is added if clients need no login, or /metrics does not.
+// A port of a broker, proxy or gateway. It counts as open if clients or /metrics need no login.
 struct cli_client_port {
     const char *name;
     int64_t port;
@@ -35,7 +35,8 @@ struct cli_client_port {
 };
 void cli_client_port_add(struct cli_open_ports *ports, const struct broker_config *config,
                          struct cli_client_port port);
-// Adds the ports of listeners and of bindAddresses. `keys` describes `values`, which has `config`.
+// Adds the ports of listeners and of bindAddresses. `values` is the struct that contains `config`,
+// and `keys` is its option table.
 void cli_listener_ports_add(struct cli_open_ports *ports, const struct broker_config *config,
                             const struct rt_option_table *keys, const void *values);
 // Adds all ports of a broker. The caller passes the names and numbers of the `pulsar` and `http`

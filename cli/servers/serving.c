@@ -52,7 +52,8 @@ static void arguments_split(const struct cli_call *call, struct rt_config_source
     }
 }
 
-// The table of the server's keys cannot suggest --config and the log flags, which are not in it.
+// Refuses a misspelled --config or log flag. The server's option table lacks them, so it cannot
+// suggest them.
 static bool mistyped_flag_refuse(const struct cli_call *call, const struct rt_config_source *keys) {
     static const char *const names[] = {"--config", "--log-level", "--log-format", "--log-file"};
     enum { NAME_COUNT = sizeof(names) / sizeof(names[0]) };

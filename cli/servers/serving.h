@@ -7,14 +7,14 @@
 
 // Calls `serve` with the configuration source. The file is given by --config FILE, --config=FILE or
 // the first argument that is not a flag; the other arguments are keys. Returns the result of
-// `serve`, or ends the process immediately if that is the failure of a real start.
+// `serve`. If `serve` fails, the process exits at once, except under `geminga config check`.
 int cli_serve_from_file(const struct cli_call *call,
                         int (*serve)(const struct rt_config_source *source));
 // Opens the log according to --log-level, --log-format and --log-file. `source` is the argument of
 // `serve`.
 rt_err cli_log_open(const struct rt_config_source *source, struct rt_log **log, struct rt_why *why);
 
-// See cli_call.is_rehearsal. `source` is the argument of `serve`.
+// Whether `geminga config check` runs the server. `source` is the argument of `serve`.
 bool cli_is_rehearsal(const struct rt_config_source *source);
 bool cli_lists_ports(const struct rt_config_source *source);
 
@@ -37,9 +37,9 @@ struct cli_port {
 // Refuses two open ports with one number.
 rt_err cli_ports_check(const struct cli_port *ports, size_t count, struct rt_why *why);
 
-// Returns the table with all keys: `table` itself, or for the broker and the proxy one that
-// also has the keys of other tables. That one is kept in `storage`, which is zeroed before and
-// closed afterwards.
+// Returns a table with all of a server's keys. That is `table` itself, or for the broker and the
+// proxy a merged table in `storage`. Zero `storage` first, and pass it to cli_keys_close
+// afterwards.
 const struct rt_option_table *cli_keys_open(const struct rt_option_table *table,
                                             struct rt_option_table *storage);
 void cli_keys_close(struct rt_option_table *storage);

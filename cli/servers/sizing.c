@@ -29,8 +29,8 @@ static struct rt_memory_plan plan_begin(void) {
     return (struct rt_memory_plan){.limit_bytes = rt_host_memory_usable(&host)};
 }
 
-// Returns the extra memory for state that a server has if it lacks the caches of a bookie and a
-// metadata server.
+// Returns the extra memory for state in a process that has no caches of a bookie or a metadata
+// server.
 static uint64_t spare_bytes(uint64_t limit_bytes) {
     return rt_memory_share(limit_bytes, 128 << 20);
 }
@@ -43,8 +43,8 @@ void cli_size_state(struct rt_machine *machine, const struct broker_config *conf
         machine->state_budget.limit_bytes += spare_bytes(plan_begin().limit_bytes);
 }
 
-// The default size of entries fits into the shares. A larger one is held several times beyond them:
-// as it is received, as an entry, in the caches, and while it is written or converted.
+// Adds memory to the plan for an entry size above the default. An entry is held several times: as
+// it is received, as an entry, in the caches, and while it is written or converted.
 static void entry_size_add(struct rt_memory_plan *plan, const char *key, uint64_t size) {
     enum { COPIES = 8 };
     const uint64_t usual = rt_memory_share(plan->limit_bytes, PROTO_BK_FRAME_LIMIT);
@@ -53,8 +53,8 @@ static void entry_size_add(struct rt_memory_plan *plan, const char *key, uint64_
     rt_buf_print(&plan->given, "%s%s=%" PRIu64, plan->given.size ? ", " : "", key, size);
 }
 
-// Most of the broker's keys limit parts of the machine's two pools (runtime/account.h), and then
-// only the pools count towards the sum.
+// Most of the broker's keys limit a part of the machine's two memory pools (runtime/account.h). The
+// plan counts the pools, and not those keys.
 static void broker_memory_fit(struct broker_config *config, const struct rt_config_source *source,
                               uint64_t flight, uint64_t spare, struct rt_memory_plan *plan) {
     const uint64_t state = config->state_bytes ? (uint64_t)config->state_bytes

@@ -1,6 +1,6 @@
-// Sizes the keys of each server that depend on the memory limit of the process. Each function runs
-// after the configuration was loaded from `source`, and adds a warning to `report` if the sizes
-// cannot fit.
+// Sets the options of each server that depend on the memory limit of the process. Each function
+// runs after the configuration was loaded from `source`, and adds a warning to `report` if the
+// sizes cannot fit.
 #ifndef GEMINGA_CLI_SERVERS_SIZING_H
 #define GEMINGA_CLI_SERVERS_SIZING_H
 
@@ -23,8 +23,8 @@ void cli_size_standalone(struct standalone_config *config, struct broker_config 
                          struct bookie_values *bookie, const struct rt_config_source *source,
                          struct rt_config_report *report);
 
-// Sets the machine's budget of state, before it has an account. `has_storage`: the process runs a
-// bookie and a metadata server, too.
+// Sets the machine's memory budget for state. Call it before any account exists. `has_storage`: the
+// process also runs a bookie and a metadata server.
 void cli_size_state(struct rt_machine *machine, const struct broker_config *config,
                     bool has_storage);
 

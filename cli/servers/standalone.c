@@ -198,7 +198,8 @@ static void bookie_failed(struct standalone_bookie *bookie, rt_err err, const ch
 static void bookie_start(struct standalone *node) {
     unsigned place = node->started++;
     uint16_t port = node->bookie_port > 0 ? (uint16_t)(node->bookie_port + place) : 0;
-    // Bookies without ports differ by their hosts. No connection to port 0 leaves the process.
+    // Bookies without ports get distinct loopback hosts. Connections to port 0 stay within the
+    // process.
     char host[RT_HOST_TEXT_SIZE];
     if (node->bookie_port < 0)
         snprintf(host, sizeof(host), "127.0.0.%u", place + 1);
@@ -248,7 +249,7 @@ static void meta_config_fill(struct standalone *node, const struct standalone_op
     node->meta_config.node_id = 1;
 }
 
-// The metadata server removes the file when it has started.
+// Creates the file that permits a salvage. The metadata server removes it once started.
 static rt_err meta_salvage_allow(const struct standalone *node, struct rt_why *why) {
     const char *directory = node->meta_config.values.data_dir;
     struct rt_buf path = {0};
@@ -261,8 +262,8 @@ static rt_err meta_salvage_allow(const struct standalone *node, struct rt_why *w
     return err;
 }
 
-// Tenants may fill the machine's budget for as long as they like, and all of them need metadata. So
-// its connections have a budget of their own, which is larger than the server's waiting requests.
+// Metadata connections get their own memory budget, since tenants may fill the machine's budget
+// indefinitely and all of them need metadata. It holds more than the server's waiting requests.
 static rt_err meta_open(struct standalone *node, const struct standalone_options *options,
                         struct rt_why *why) {
     const struct meta_node_options meta = {.config = &node->meta_config,
@@ -305,7 +306,8 @@ static rt_err config_settle(const struct standalone_options *options,
     if (options->bookie_address[0] && !rt_host_is_wildcard(given) &&
         rt_host_listen_address(given, bookie_address, why))
         return rt_why_prefix(why, RT_EADDRESS, "listeningInterface");
-    // The advertised address may be unreachable from here, or want a certificate.
+    // The broker calls itself in-process: its advertised address may be unreachable or need a
+    // certificate.
     if (options->broker->authenticates || options->broker_port < 0)
         options->broker->process.own_address = "inproc://broker.own";
     if (options->bookie_port + options->bookies - 1 > UINT16_MAX)

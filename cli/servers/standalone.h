@@ -84,7 +84,8 @@ rt_err standalone_open_now(struct standalone *node, struct rt_machine *machine,
 // Makes the checks of a start that need no port and no data.
 rt_err standalone_rehearse_now(struct rt_machine *machine, const struct standalone_options *options,
                                struct rt_why *why);
-// Returns the address on which the metadata server or the bookies listen, for their key's value.
+// Returns the listen address of the metadata server or the bookies. `given` is the value of their
+// own key.
 const char *standalone_inner_address(const char *given, const char *bind_address);
 uint64_t standalone_uptime_ns(const struct standalone *node);
 

@@ -111,8 +111,8 @@ static rt_err client_open(struct standalone_bookie *bookie, struct rt_why *why) 
     return meta_client_open(bookie->loop, &client, &bookie->client, why);
 }
 
-// SALVAGE. Metadata that has lost its last changes would give the ids of ledgers on the bookie to
-// new ledgers. So ids are drawn, as clients do it, until they are above all of these.
+// SALVAGE. Metadata that has lost its last changes would reuse ids of ledgers that the bookie still
+// has. So ledger ids are allocated, as a client would, until they exceed all of the bookie's.
 
 static void id_allocate(struct standalone_bookie *bookie);
 

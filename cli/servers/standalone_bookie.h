@@ -53,8 +53,8 @@ uint16_t standalone_bookie_port(const struct standalone_bookie *bookie);  // 0: 
 void standalone_bookie_close(struct standalone_bookie *bookie, struct rt_loop *loop,
                              struct rt_task *closed);
 
-// Releases the reserve of the first bookie if the disk is full. The metadata server starts before
-// the bookie, and needs space too. Blocks.
+// Frees the first bookie's reserved disk space if the disk is full. The metadata server starts
+// before the bookie, and needs space too. Blocks.
 void standalone_bookie_release_reserve_now(struct rt_machine *machine,
                                            const struct bookie_values *values,
                                            const char *data_dir);

@@ -55,7 +55,8 @@ static rt_err usual_ports_load(const char *host, const struct rt_config_source *
     return err;
 }
 
-// Returns the flags that count for a key: --all-protocols changes no key that has a value.
+// Returns `usual` if the key has its default, else `given`: --all-protocols overrides no key that
+// is set.
 static const struct standalone_config *flags_for_key(const struct setup *setup, const char *key) {
     const struct rt_option *option = rt_config_option(&setup->keys, key);
     struct rt_buf value = {0};
@@ -76,7 +77,7 @@ static void key_override(struct setup *setup, const char *key, const char *flag,
     setup->report->errors++;
 }
 
-// Adds the URLs of a port. One that --all-protocols has chosen, and not a flag, gets a TLS
+// Adds the URLs of a port. A port opened by --all-protocols (`is_usual`) also gets a TLS
 // counterpart. `plain` is empty for a closed port.
 static void urls_add(const struct setup *setup, bool is_usual, const char *plain,
                      const char *secure, struct rt_buf *list) {
@@ -111,7 +112,8 @@ static void nng_override(struct setup *setup, const char *key, const char *flag,
 static void nng_configure(struct setup *setup) {
     const struct standalone_config *given = setup->given;
     const char *url = flags_for_key(setup, "geminga.nngUrl")->nng_url;
-    // A chosen URL may be a socket file or have TLS, so no plain TCP port is added to it.
+    // A URL given by the user may be a socket file or use TLS, so no plain TCP ports are added
+    // then.
     bool is_usual = url[0] && !given->nng_url[0];
     const struct standalone_config *push =
         is_usual ? flags_for_key(setup, "geminga.nngPushUrl") : given;
@@ -161,7 +163,7 @@ static void amqp_configure(struct setup *setup) {
         key_override(setup, key_tls, flag, "15671");
 }
 
-// --all-protocols does not open this port, or a name server at 9876 would prevent the start.
+// --all-protocols does not open this port: an existing name server at 9876 would prevent the start.
 static void rocketmq_configure(struct setup *setup) {
     const int64_t port = setup->given->rocketmq_port;
     struct rt_buf list = {0};

@@ -12,8 +12,8 @@
 #include "runtime/config/config_stated.h"
 #include "runtime/host.h"
 
-// Extra time for closing. Once the shutdown timeout has passed, only a name server or a file system
-// can keep a server open.
+// Extra time for closing. After the shutdown timeout, only a hanging DNS lookup or file system can
+// delay the close.
 enum { CLOSING_SPARE_MS = 5000 };
 
 struct process {
@@ -89,8 +89,8 @@ static bool has_credentials(const struct broker_config *config) {
            (config->client_tls && broker_config_client_tls(config, true).cert_file);
 }
 
-// Refuses a server with credentials but no authentication, unless that is set explicitly: brokers
-// give a client without a login the rights of the server that it comes through.
+// Refuses to start with credentials for the brokers but without authentication, unless that is set
+// explicitly. Brokers would give anonymous clients the rights of this server.
 static rt_err lending_check(struct process *p, const struct rt_config_source *source) {
     struct rt_option_table keys = {0};
     if (p->config->authenticates || !has_credentials(p->config)) return RT_OK;
@@ -104,7 +104,7 @@ static rt_err lending_check(struct process *p, const struct rt_config_source *so
                       "authenticationProviders, or state authenticationEnabled=false to allow it");
 }
 
-// The state of each server begins with its configuration.
+// `p->state` can be passed as the configuration, which is its first member.
 static void changed_defaults_log(const struct process *p, const struct rt_config_source *source) {
     struct rt_option_table keys = {0};
     cli_changed_defaults_log(CLI_DEFAULTS_OF_STATELESS, cli_keys_open(p->server->options, &keys),

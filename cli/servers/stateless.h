@@ -15,7 +15,7 @@ struct cli_stateless_server {
     size_t state_size;
     rt_err (*load)(void *state, const struct rt_config_source *source,
                    struct rt_config_report *report);
-    // `shared` gives the number of loops and the shutdown timeout.
+    // Sets `shared` to the configuration that has the number of loops and the shutdown timeout.
     rt_err (*settle)(void *state, const struct broker_config **shared, struct rt_why *why);
     rt_err (*open)(void *state, struct rt_machine *machine, struct rt_why *why);  // opens no port
     void (*list_open_ports)(const void *state, struct cli_open_ports *ports);

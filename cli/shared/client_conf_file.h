@@ -1,11 +1,13 @@
-// Reads the settings in a client.conf that the option table of a command cannot take unchanged.
+// Reads those settings of a client.conf that need converting before a command's option table can
+// take them.
 #ifndef GEMINGA_CLI_SHARED_CLIENT_CONF_FILE_H
 #define GEMINGA_CLI_SHARED_CLIENT_CONF_FILE_H
 
 #include "runtime/bytes.h"
 
 // Appends the value of authParams from a file, without surrounding quotes and a trailing comment.
-// The parser of configuration files keeps both in secrets, because passwords may contain them.
+// The configuration parser leaves both in secret values, because a password may contain such
+// characters.
 void client_conf_clean_params(const char *text, struct rt_buf *out);
 
 // Replaces the allocated text `*servers` by the metadata servers of the client.conf in use, as

@@ -106,8 +106,8 @@ rt_err pulsar_auth_read(struct pulsar_auth *auth, struct pulsar_auth_flags flags
     return err;
 }
 
-// broker_auth_identify ends its reason with the kinds of login that it accepts. Other servers do
-// not.
+// Geminga (broker_auth_identify) ends a refusal with the kinds of login that it accepts. Other
+// servers do not.
 const char *pulsar_auth_advice(const char *reason, bool is_anonymous) {
     const char *taken = strstr(reason, "; the server takes ");
     bool takes_passwords = !taken || strstr(taken, "password");

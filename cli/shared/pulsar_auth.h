@@ -35,8 +35,9 @@ struct pulsar_auth {
 // error there is nothing to free.
 rt_err pulsar_auth_read(struct pulsar_auth *auth, struct pulsar_auth_flags flags,
                         struct rt_why *why);
-// Returns advice on flags to append to the reason of a refused login, as far as the reason says
-// what the server accepts; otherwise "". `is_anonymous`: the command has no credentials.
+// Returns a hint about login flags, to be appended to the reason of a refused login; "": none. The
+// hint follows what the reason says the server accepts. `is_anonymous`: the command has no
+// credentials.
 const char *pulsar_auth_advice(const char *reason, bool is_anonymous);
 // Returns the settings of TLS, which borrow the texts. The certificate and key in the parameters of
 // the plugin tls replace those of the flags.

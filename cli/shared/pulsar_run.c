@@ -123,7 +123,7 @@ static rt_err conf_apply(const struct conf *conf, const struct cli_call *call,
     return option_set(call, config, "serviceUrl", (const char *)conf->service_url.data);
 }
 
-// Whether a flag or a variable contains the value, which is then not that of the file.
+// Whether the value occurs in a flag or an environment variable, and so did not come from the file.
 static bool is_given_outside_file(const struct cli_call *call, const char *value) {
     for (int i = 0; i < call->argc; i++) {
         if (strstr(call->argv[i], value)) return true;
@@ -171,7 +171,7 @@ int pulsar_config_load(const struct cli_call *call, const char *command, void *c
     rt_config_report_fini(&report);
     rt_buf_fini(&conf.path);
     rt_buf_fini(&conf.service_url);
-    // The words in `rest` outlive the arena.
+    // Points the words in `rest` back into argv, since they must outlive the arena.
     for (int i = 0; i < call->argc && !err && rest_count; i++) {
         for (size_t j = 0; j < *rest_count; j++) {
             if (rest[j] == arguments[i]) rest[j] = call->argv[i];

@@ -1,5 +1,5 @@
-// Collects the parts of the archive. Commands run as child processes and servers are asked all at
-// once, each with a time limit, so hung servers do not add up.
+// Collects the parts of the archive. Commands run as child processes. Servers are queried
+// concurrently, each with a time limit, so the waits for hung servers do not add up.
 #include "cli/status/bundle.h"
 
 #include <ctype.h>
@@ -78,7 +78,8 @@ static int command_run(const void *argument) {
     return call->command->run(call);
 }
 
-// The arguments exist only in memory, so other processes do not see the credentials.
+// Passes the arguments in memory and not on a command line, so other processes cannot see the
+// credentials.
 static void command_start(struct bundle *self, const struct cli_command *command,
                           struct rt_child *child) {
     static const char *const environment[] = {NULL};
@@ -190,7 +191,8 @@ static bool urls_add(struct bundle *self, json_t *urls, const char *list, bool i
 
 // THE CLUSTER
 
-// Adds the registered brokers that are not `known`. A login for TLS never goes to a plain port.
+// Adds the registered brokers that are not `known`. With an https --admin-url, credentials never go
+// to a plain port.
 static void brokers_add(struct bundle *self, const json_t *load, const json_t *known) {
     const bool is_secure = strncmp(self->access.url, "https:", strlen("https:")) == 0;
     const char *id;

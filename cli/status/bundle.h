@@ -1,7 +1,7 @@
-// `geminga doctor --bundle`: one archive of facts for a request for support.
+// `geminga doctor --bundle`: one archive of facts for a support request.
 //
-// No log line, variable of the environment, local file or body of an HTTP error enters it, and all
-// that servers answer passes bundle_mask_json() or bundle_mask_metrics().
+// It contains no log line, environment variable, local file or body of an HTTP error. All answers
+// of servers pass through bundle_mask_json() or bundle_mask_metrics().
 #ifndef GEMINGA_CLI_STATUS_BUNDLE_H
 #define GEMINGA_CLI_STATUS_BUNDLE_H
 
@@ -22,8 +22,8 @@ struct bundle_request {
 // must have no other thread.
 int bundle_write(const struct bundle_request *request);
 
-// Returns a copy without secrets. Servers of 0.4 show their secrets, and no server masks secrets in
-// URLs.
+// Returns a copy without secrets. Servers of Geminga 0.4 show their secrets, and no server masks
+// secrets in URLs.
 json_t *bundle_mask_json(json_t *value);
 void bundle_mask_metrics(struct rt_bytes text, struct rt_buf *out);
 

@@ -94,8 +94,8 @@ static int run_doctor(const struct cli_call *call) {
     if (status) return status;
     if (!cli_has_flag(call, "--request-timeout") && !cli_has_flag(call, "--requestTimeout"))
         config.access.timeout_s = config.bundle[0] ? BUNDLE_REQUEST_S : NODE_SILENCE_S;
-    // Only a flag names a node: the address of a context is that of the cluster, not of a node on
-    // this computer.
+    // Checks a node only if a flag names one. A context's address is that of the cluster, not of a
+    // node on this computer.
     const bool has_node = cli_has_flag(call, "--url") || cli_has_flag(call, "--admin-url") ||
                           cli_has_flag(call, "--adminUrl") ||
                           cli_has_flag(call, "--web-service-url") ||

@@ -11,8 +11,8 @@
 
 enum { SURVEY_S = 25 };  // a broker ends its survey sooner, also if other servers hang
 
-// A BROKER OF RELEASE 0.4, as during an upgrade, makes no health report. The command runs the same
-// fan-out query itself, relayed through that broker.
+// A BROKER OF RELEASE 0.4 of Geminga, as met during an upgrade, makes no health report. So the
+// command queries all servers itself, relayed through that broker.
 
 static const char *relayed_path(const struct health_request *request, struct rt_arena *arena) {
     struct rt_buf path = {0};
@@ -44,7 +44,7 @@ static void queries_relay(struct admin_session *session, struct health_survey *s
 }
 
 // Gets the health report. A short --request-timeout applies only to a first request, which detects
-// a hung broker; it must not cut off a broker that waits for others.
+// a hung broker. The report gets longer, since the broker waits for other servers.
 static json_t *health_report_get(struct admin_session *session) {
     const struct admin_access *given = session->access;
     struct admin_access patient = *given;
@@ -84,8 +84,8 @@ static const char *url_of(const struct admin_session *session, const json_t *loa
     return strncmp(secure, "https:", 6) == 0 ? secure : NULL;
 }
 
-// Returns the address of the broker with the best view, if that is better than the view of the
-// report's author.
+// Returns the URL of the broker that sees the fewest faults, if it sees fewer than the broker that
+// made the report.
 static const char *better_url(const struct admin_session *session, const json_t *report) {
     const json_t *facts = json_object_get(report, "facts");
     const json_t *loads = json_object_get(json_object_get(facts, "load"), "brokers");

@@ -24,7 +24,7 @@ static void holder_add(json_t *holders, const json_t *cursor) {
     view_add(json_object_get(holders, key), "bytes", rt_json_integer_of(cursor, "backlogSize"));
 }
 
-// Returns the subscriptions that keep bytes, the largest first, and then the rules that do.
+// Returns what keeps the topic's data: subscriptions, the largest first, and then retention rules.
 static json_t *holders_of(const json_t *topic, json_t *groups) {
     json_t *holders = json_object();
     const json_t *row, *retaining = NULL;

@@ -39,8 +39,8 @@ static bool is_wanted(const struct view *view, enum group_kind kind) {
     return kind != GROUP_ANY && (view->flags.kind == GROUP_ANY || view->flags.kind == (int)kind);
 }
 
-// COLLECTING. `groups` is an object, by kind, place and name. The place of a subscription is its
-// topic, and that of another group its namespace.
+// COLLECTING. `groups` is an object keyed by kind, place and name. A subscription's place is its
+// topic; any other group's is its namespace.
 
 static const char *key_of(struct view *view, enum group_kind kind, const char *place,
                           const char *name) {
@@ -72,8 +72,8 @@ static void kafka_groups_add(struct view *view, json_t *groups, const struct adm
     }
 }
 
-// Adds the queues with the counts from their listener. A queue's subscription counts batches, and
-// its only consumer is the broker's.
+// Adds the queues with the AMQP listener's counts. The subscription's own would mislead: it counts
+// batches, and its only consumer is the broker.
 static void queues_add(struct view *view, json_t *groups, const struct admin_request *list) {
     for (size_t i = 0; i < json_array_size(list->answer); i++) {
         const json_t *row = json_array_get(list->answer, i);
@@ -148,7 +148,7 @@ static void cursor_add(json_t *group, const json_t *topic, const char *part, jso
     json_object_set(cursor, "topic", full);
     json_object_set_new(cursor, "partition", json_string(part));
     json_array_append(json_object_get(group, "cursors"), cursor);
-    // The lack of a consumer may be intended, so it does not hide another reason.
+    // "noConsumers" may be intended, so any other reason replaces it.
     const char *before = rt_json_text_of(group, "blocked");
     if (reason && (!before[0] || strcmp(before, "noConsumers") == 0))
         json_object_set(group, "blocked", reason);
@@ -167,7 +167,8 @@ static void topic_groups_add(struct view *view, json_t *groups, const json_t *to
     }
 }
 
-// A sum of different units is an estimate. An empty backlog is exact in each of them.
+// Adds a cursor's lag to the group's. Mixed units make the sum an estimate; a lag of 0 fits any
+// unit.
 static void lag_add(json_t *group, const json_t *cursor) {
     const char *unit = rt_json_text_of(cursor, "lagUnit");
     if (!rt_json_integer_of(group, "lag"))
@@ -178,7 +179,7 @@ static void lag_add(json_t *group, const json_t *cursor) {
     view_add(group, "lag", rt_json_integer_of(cursor, "lag"));
 }
 
-// `doubts` has the topics that lack statistics, and their namespaces.
+// Sums up the group's cursors. `doubts` has the topics without statistics, and their namespaces.
 static void group_sum_up(json_t *group, const json_t *doubts) {
     const json_t *cursors = json_object_get(group, "cursors");
     const enum group_kind kind = group_kind_of(group);
@@ -194,7 +195,7 @@ static void group_sum_up(json_t *group, const json_t *doubts) {
         is_active |= json_is_true(json_object_get(cursor, "isActive"));
         is_doubtful |= json_object_get(doubts, rt_json_text_of(cursor, "topic")) != NULL;
     }
-    // The coordinator knows that a group has no members before its mirrors do.
+    // The coordinator reports a group as idle before its mirror subscriptions do.
     if (strcmp(rt_json_text_of(group, "state"), "idle") == 0 && rt_json_integer_of(group, "lag") &&
         !json_object_get(group, "blocked"))
         json_object_set_new(group, "blocked", json_string("noConsumers"));

@@ -42,8 +42,8 @@ json_t *groups_of(struct view *view, const struct survey *survey);
 json_t *groups_fetch(struct view *view, bool is_wide);
 // Returns the one group of this name, or NULL after printing an error.
 json_t *group_choose(struct view *view, const json_t *groups, const char *name);
-// Returns the path of the route `last` of the group's listener, with the group's name as the
-// parameter `key`.
+// Returns the admin API path of the group's listener that ends in `last`, with the group's name in
+// the query parameter `key`.
 const char *group_listener_path(struct view *view, const json_t *group, const char *last,
                                 const char *key);
 json_t *group_lag_cell(const json_t *row);  // of an object with `lag` and `lagUnit`

@@ -19,8 +19,8 @@ static json_t *topic_add(struct survey *survey, struct rt_bytes full, bool is_pa
     return topic;
 }
 
-// Stores the row of a partition. A name that only looks like a partition, of a partitioned topic
-// that does not exist, is a topic of its own.
+// Stores the row of a partition. A name like X-partition-N is a topic of its own if the partitioned
+// topic X does not exist.
 static void partition_set(struct survey *survey, const char *full, json_t *row) {
     struct broker_name name;
     if (broker_name_parse(rt_bytes_of(full), &name)) return;
@@ -102,7 +102,8 @@ bool survey_list(struct view *view, struct survey *survey) {
         const char *space = json_string_value(json_array_get(spaces, i / LISTS));
         lists_prepare(view, space ? space : "", &lists[i]);
     }
-    // The first request of a command shows why a cluster or a namespace cannot be asked at all.
+    // Sends one request alone first, so that a cluster or namespace that cannot be queried gets its
+    // error printed.
     const bool is_reached =
         spaces && (!survey->space || view_change(view, "GET", lists->path, NULL));
     if (is_reached) view_get_all(view, lists, count);
@@ -191,8 +192,8 @@ static const char *text_at(const json_t *texts, size_t index) {
     return json_string_value(json_array_get(texts, index));
 }
 
-// Loads the topics that lack statistics, by requesting these. No client has used such a topic since
-// it was created, or since its broker started.
+// Loads the topics that lack statistics, by requesting their stats. No client has used such a topic
+// since it was created, or since its broker started.
 static void partitions_load(struct view *view, const json_t *missing) {
     const uint64_t until_ms = view_now_ms(view) + LOADING_MS;
     for (size_t at = 0; at < json_array_size(missing) && view_now_ms(view) < until_ms;) {
@@ -207,8 +208,8 @@ static void partitions_load(struct view *view, const json_t *missing) {
     }
 }
 
-// Sets the partition counts. Each loaded partition reports its topic's count; for a topic without a
-// used partition it is requested.
+// Sets the partition counts. Loaded partitions report their topic's count. For a topic without any
+// used partition, the broker is asked.
 static void counts_set(struct view *view, struct survey *survey) {
     struct admin_request *unused =
         rt_arena_zero(&view->arena, json_object_size(survey->topics) + 1, sizeof(*unused));

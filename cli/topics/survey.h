@@ -8,9 +8,9 @@ struct survey {
     const char *space;  // NULL: all namespaces
     const char *topic;  // a full name; NULL: all topics
     json_t *spaces;     // the namespaces whose topics are known, as keys
-    // By full name: `topic`, `isPartitioned`, `partitions` (null: unknown) and `parts`. `parts` has
-    // a row of topic-summaries with details for the full name of each partition that was ever used,
-    // or null if that is unknown.
+    // Topics by full name, each with `topic`, `isPartitioned`, `partitions` (null: unknown) and
+    // `parts`. `parts` maps the full name of each partition ever used to its detailed row of
+    // topic-summaries, or to null if that is unknown.
     json_t *topics;
 };
 

@@ -91,8 +91,8 @@ static const char *path_of(struct view *view, const struct request *request, con
     return rt_arena_print(&view->arena, "%s/%s", request->path, last);
 }
 
-// Returns the limit to set. One that is not given keeps its current value, or becomes unlimited if
-// nothing is retained now.
+// Returns the retention limit to set. If it is not given, it is 0 if the `other` limit is 0. Else
+// it keeps its value `now`, or becomes unlimited if that is 0.
 static json_int_t limit_choose(int64_t wanted, int64_t unit, int64_t other, json_int_t now) {
     if (wanted == NOT_GIVEN) return !other ? 0 : now ? now : UNLIMITED;
     return wanted == UNLIMITED ? UNLIMITED : (wanted + unit - 1) / unit;
@@ -143,8 +143,8 @@ static int request_create(struct view *view, const struct request *request) {
     return CLI_FAILED;
 }
 
-// Returns the number of partitions, or -1 after printing an error. A single partition is refused,
-// since it has no settings of its own, and its topic would have a gap without it.
+// Returns the number of partitions, or -1 after printing an error. The name of a partition is
+// refused: a partition has no settings of its own, and deleting it would leave a gap in its topic.
 static json_int_t partitions_fetch(struct view *view, const char *full) {
     struct broker_name name;
     const char *whole = full;

@@ -8,8 +8,9 @@
 #include "runtime/json/members.h"
 #include "runtime/text/pattern.h"
 
-// A command has only the flags of its option table. Other texts are NULL. Each table ends with
-// ADMIN_ACCESS_OPTIONS, and the flags in front of these are those of cli/shared/own_flags.h.
+// The flags of all commands; texts are NULL unless the command's option table has them. Each table
+// ends with ADMIN_ACCESS_OPTIONS. The flags before those follow the rules of
+// cli/shared/own_flags.h.
 struct view_flags {
     struct admin_access access;
     char *space, *topic, *partitions, *retention, *retention_size, *ttl, *configs;
@@ -36,7 +37,7 @@ struct view {
 };
 
 // Loads the flags, checks the number of words, opens the session, and returns the exit status of
-// `action`. If anything is unknown, it prints that and returns a failure.
+// `action`. If view_note_unknown recorded anything, prints that and returns a failure.
 int view_run(const struct cli_call *call, const char *noun, size_t words_min, size_t words_max,
              int (*action)(struct view *view));
 #define view_note_unknown(view, ...)       \
@@ -58,10 +59,11 @@ const char *view_topic_space(struct view *view, const char *full);
 const char *view_topic_path(struct view *view, const char *full);
 const char *view_subscription_path(struct view *view, const char *full, const char *subscription);
 const char *view_space_path(struct view *view, const char *space);
-// The route `last` of a protocol's listener, relative to the root of the admin API.
+// Returns the path of a listener's route that ends in `last`, relative to the root of the admin
+// API.
 const char *view_listener_path(struct view *view, const char *protocol, const char *space,
                                const char *last);
-// Opens the only word as the pattern of --regex. Returns false after printing an error.
+// Compiles the single argument as the pattern of --regex. Returns false after printing an error.
 bool view_pattern_open(struct view *view, struct rt_pattern **pattern);
 
 // REQUESTS
@@ -90,7 +92,7 @@ void view_table_print(const char *const *headings, json_t *rows);
 #define VIEW_ROW(...) \
     view_row((json_t *[]){__VA_ARGS__}, sizeof((json_t *[]){__VA_ARGS__}) / sizeof(json_t *))
 json_t *view_row(json_t *const *cells, size_t count);
-// Adds `unknown`, prints the object, and releases it.
+// Adds the view's list `unknown` to the object, then prints and releases the object.
 void view_json_print(struct view *view, json_t *object);
 void view_report(const char *done, const char *name);  // prints the two in a line
 

@@ -193,7 +193,7 @@ static void item_withhold(json_t *item, const char *reason) {
     json_object_update_new(item, json_pack("{s:s,s:s}", "result", "invalid", "reason", reason));
 }
 
-// Whether the item adds a rule that denies, or else one that permits.
+// Whether the item adds a deny rule (if `denies`) or an allow rule (if not).
 static bool item_adds(const json_t *item, bool denies) {
     json_t *kinds = json_object_get(json_object_get(item, "edit"), "add"), *rules, *rule;
     const char *kind;
@@ -217,8 +217,8 @@ static const char *item_principal(struct users_import *import, const json_t *ite
                 : json_string_value(json_object_get(edit, "principal"));
 }
 
-// Withholds users and permissions for which a denial was left out, and returns the items that may
-// still be sent. Users are included, since they would get what "User:*" is permitted.
+// Withholds the users and permissions of principals whose deny rule was left out. Returns the items
+// that may still be sent. Users are withheld too, since they would get the rights of "User:*".
 static json_t *permissions_withhold(struct users_import *import, const json_t *items) {
     const bool is_for_all = json_object_get(import->undenied, BROKER_PRINCIPAL_EVERYBODY) != NULL;
     json_t *kept = json_array(), *item;

@@ -1,7 +1,7 @@
-// The frame of `geminga users import KIND SOURCE`. An importer reads its source and hands over
-// edits (broker/service/manage/table_edits.h). The frame tries them in a dry run, sends them in
-// batches, and prints the report. If anything is left out, it changes nothing without
-// --skip-invalid, since a lost denial would widen rights.
+// The common driver of `geminga users import KIND SOURCE`. An importer reads its source and hands
+// over edits (broker/service/manage/table_edits.h). The driver tries them in a dry run, sends them
+// in batches, and prints the report. If any item is left out, nothing is changed unless
+// --skip-invalid is given, since a lost denial would widen rights.
 //
 // All calls block. A new kind of source is a function `bool f(struct users_import *)` and a row in
 // cmd_import.c.
@@ -41,8 +41,8 @@ int users_import_run(const struct users_import_flags *flags, users_importer *imp
 bool users_import_read(struct users_import *import, const char *path, struct rt_bytes *text);
 
 // `what` is the item's name in the report, such as "passwd:3: user ann"; it is copied, may hold any
-// bytes, and has no secret. These two take ownership of `edit`. NULL, which json_pack returns for a
-// text that is not UTF-8, leaves the item out with this reason.
+// bytes, and has no secret. Both functions take ownership of `edit`. A NULL `edit`, which json_pack
+// returns for invalid UTF-8, is reported as such and left out.
 void users_import_user(struct users_import *import, const char *what, json_t *edit);
 void users_import_rules(struct users_import *import, const char *what, const char *space,
                         json_t *edit);

@@ -15,7 +15,7 @@ static bool is_word(struct rt_bytes word, const char *text) {
     return rt_bytes_equal(word, rt_bytes_of(text));
 }
 
-// Returns NULL, and reports it, if no principal can stand for the user.
+// Returns the user's rule list. Reports and returns NULL if the name cannot be a principal.
 static json_t *list_of_user(struct acls *acls, const struct mosquitto_lines *lines,
                             struct rt_bytes user) {
     struct users_import *import = acls->import;
@@ -80,7 +80,7 @@ static const char *line_add(struct acls *acls, json_t *list, struct rt_bytes res
     return NULL;
 }
 
-// An invalid line may be meant to deny, unless its first word permits.
+// Treats an invalid line as a lost denial, unless it begins with read, write or readwrite.
 static void invalid_line_record(struct acls *acls, const json_t *list, struct rt_bytes rest) {
     const struct rt_bytes access = mosquitto_word_next(&rest, ' ');
     const char *principal;

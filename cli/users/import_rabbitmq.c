@@ -5,7 +5,7 @@
 #include "cli/users/import.h"
 #include "cli/users/users.h"
 
-// With another --namespace than the default, the file's one vhost goes there.
+// Returns the import's path. With a non-default --namespace, the file's single vhost goes there.
 static const char *path_of(struct users_import *import) {
     const struct users_import_flags *flags = import->flags;
     const char *last =

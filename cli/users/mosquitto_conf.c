@@ -20,14 +20,15 @@ struct listener {
 
 struct conf {
     struct users_import *import;
-    // `common` has what stands in front of the first listener, and without per_listener_settings
-    // the security of all listeners. With a port it is a listener itself.
+    // `common` has the settings before the first `listener` line and, without
+    // per_listener_settings, the security settings of all listeners. If it has a port, it is a
+    // listener itself.
     struct listener common, *last;
     bool is_per_listener, has_global_plugin, is_in_bridge;
 };
 
-// Each row has keys, and what to do about them. A row that "restricts" stops the import, because
-// clients would get more than Mosquitto gives them. NULL: the key has no meaning here.
+// Keys, and the advice to print for them; NULL: the key has no meaning in Geminga. A row with
+// `restricts` stops the import, because clients would get more rights than in Mosquitto.
 static const struct advice {
     const char *keys, *text;
     bool restricts;
@@ -144,7 +145,8 @@ static void port_parse(struct conf *conf, struct listener *listener, const char 
     if (value.size) listener->host = rt_arena_text(&conf->import->arena, value);
 }
 
-// These three return false for a key that is not theirs, or that the report also has to name.
+// These three return false for a key that they do not handle, or that the report must still
+// mention.
 
 static bool listener_key_apply(struct conf *conf, const char *place, struct rt_bytes key,
                                struct rt_bytes value) {

@@ -33,7 +33,7 @@ const char *users_encode(struct rt_arena *arena, const char *text);
 // Returns "namespaces/TENANT/NAMESPACE/last", or NULL after printing an error.
 const char *users_space_path(struct admin_session *session, struct rt_arena *arena,
                              const char *space, const char *last);
-// Takes ownership of `body`; NULL stands for words that are not UTF-8. Returns the answer, or NULL
+// Takes ownership of `body`; NULL means that an argument was not UTF-8. Returns the answer, or NULL
 // after printing an error.
 json_t *users_send(struct admin_session *session, const char *method, const char *path,
                    json_t *body);

@@ -155,7 +155,8 @@ static int command_run(struct zk_shell *shell, const char *const *arguments, int
 
 // ARGUMENTS
 
-// Our own flags come before the command; the command's flags are not in the option table.
+// Returns the index of the first argument after the shell's own flags. The option table lacks the
+// command's flags.
 static int flags_end(const struct cli_call *call) {
     int at = 0;
     while (at < call->argc && strncmp(call->argv[at], "--", 2) == 0) {

@@ -47,7 +47,7 @@ static uint64_t open_limit_ms(const struct zk_session_options *given) {
     return given->timeout_ms < OPEN_MS_MAX ? given->timeout_ms : OPEN_MS_MAX;
 }
 
-// Divides the time among the servers of the list.
+// Returns the time limit for connecting to one server: a share of the total time.
 static uint64_t connect_limit_ms(const struct zk_session_options *given) {
     uint64_t servers = 1;
     for (const char *c = given->servers; *c; c++) servers += *c == ',';

@@ -10,8 +10,9 @@ enum { ID_MAX = 1024 };
 struct geminga_halves {
     geminga_client *client;
     struct rt_buf staging;  // ends with a 0
-    // Two producers: half messages wait when too many are open, and verdicts must not wait behind
-    // them. Also, only an unbatched verdict learns whether it has lost.
+    // Two producers, so that a verdict (commit or rollback) never queues behind half messages,
+    // which wait when too many are open. Also, only an unbatched verdict learns whether an opposite
+    // one came first.
     geminga_producer *messages, *verdicts;
 };
 

@@ -54,7 +54,8 @@ static bool is_watched(const struct meta_migration *migration) {
     return registrations->next && !rt_list_is_empty(registrations);
 }
 
-// Returns true if the guard is being closed. A session that is ending still calls its watches.
+// Returns true if the guard is being closed. Finishes the close once no request or watch is left,
+// since an ending session still calls its watches.
 static bool close_continue(struct meta_migration *migration) {
     if (!migration->closed) return false;
     if (migration->is_busy || is_watched(migration)) return true;

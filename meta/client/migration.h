@@ -15,10 +15,9 @@
 
 struct meta_migration {
     // Called with NULL once it is known that no migration is running: the server may start. Called
-    // with a message if the metadata is being migrated or has been migrated: the server must not
-    // start, or must stop; the same if it has no permission to read the state. The call with a
-    // message is the last one. After other errors the guard logs the error and tries again. A
-    // server that may read the state but not register starts with a warning.
+    // a last time, with a message, if the server must stop or not start: the metadata is being or
+    // has been migrated, or the state may not be read. After other errors the guard logs and
+    // retries. A server that may read the state but not register starts with a warning.
     void (*told)(struct meta_migration *migration, const char *problem);
 
     struct meta_records *records;  // private from here

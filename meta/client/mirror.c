@@ -1,4 +1,5 @@
-// Answers the operations on mirrored paths: reads from the copy, changes by the service.
+// Handles operations on mirrored paths: reads come from the copy, and changes go to the remote
+// service.
 #include "meta/client/mirror.h"
 
 #include <assert.h>
@@ -178,8 +179,8 @@ static void read_start(struct meta_mirror *mirror, struct meta_record_op *op,
 
 // CHANGES
 
-// Refetches the record even after a refused change: that shows that the copy is outdated, and the
-// caller is about to read it again.
+// Refetches the record even if the change was refused. A refusal shows that the copy is outdated,
+// and the caller will read again.
 static void on_changed(struct meta_record_op *change, rt_err err) {
     struct mirror_call *call = rt_container_of(change, struct mirror_call, change);
     struct meta_mirror *mirror = call->mirror;
@@ -197,8 +198,8 @@ static void change_send(struct mirror_call *call) {
     meta_record_change(call->mirror->copy.records, &call->change, &call->arguments, on_changed);
 }
 
-// Without the service, creating a record that the copy has fails at once with RT_EEXIST, since
-// callers create some records each time that they need them.
+// While the service is unreachable, creating a record that the copy has fails at once with
+// RT_EEXIST. Callers create some records each time that they need them, and should not wait.
 static void change_start(struct meta_mirror *mirror, struct meta_record_op *op,
                          const struct meta_record_arguments *arguments) {
     const struct mirror_node *node = mirror_copy_find(&mirror->copy, arguments->path);

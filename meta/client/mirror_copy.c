@@ -205,7 +205,8 @@ static void scan_continue(struct mirror_copy *copy) {
     copy->scanned(copy);
 }
 
-// Known records are fetched again, which finds the deleted ones. Their lists give the new ones.
+// Refetches all known records, which reveals the deleted ones. Their lists of children reveal the
+// new ones.
 static void scan_begin(struct mirror_copy *copy) {
     struct mirror_node *node, *next;
     copy->scan++;

@@ -26,7 +26,8 @@ struct mirror_fetch {
     bool is_of_scan;
 };
 
-// A record. A node without one is kept while it is fetched or has children.
+// A path in the copy. If its record does not exist, the node is kept only while it is being fetched
+// or has children.
 struct mirror_node {
     UT_hash_handle hh;
     struct mirror_node *parent;

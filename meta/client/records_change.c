@@ -45,8 +45,8 @@ static void on_sync_reply(struct meta_record_request *request, int32_t zk_err,
     meta_request_go(request, compare_send);
 }
 
-// Checks whether the change was made. Callers take RT_ETOOBIG to mean that it was not, but an
-// earlier attempt may have reached a server that accepted it.
+// Checks whether the change was made before reporting RT_ETOOBIG, which callers take to mean that
+// it was not. An earlier attempt may have reached a server that accepted it.
 static void sync_send(struct meta_record_request *request) {
     request->answered = on_sync_reply;
     if (!meta_retry_op_has_client(&request->retry)) return;
@@ -154,9 +154,9 @@ void meta_record_create_ephemeral(struct meta_records *records, struct meta_reco
     create_start(records, op, &arguments, true);
 }
 
-// WRITING AND DELETING. ZooKeeper compares only versions, which begin at 0 in each new record. So
-// a change that names its record asks for the record's creation first, and again after each lost
-// reply: every change that is sent follows a check on the same connection by one round trip.
+// WRITING AND DELETING. ZooKeeper compares only versions, which restart at 0 when a record is
+// recreated. So a change with `made_zxid` first checks the record's czxid, and does so again after
+// each lost reply. The change follows one round trip later, on the same connection.
 
 static void on_write_reply(struct meta_record_request *request, int32_t zk_err,
                            const struct proto_zk_reply *reply) {
@@ -205,7 +205,7 @@ static void version_check_send(struct meta_record_request *request) {
     meta_client_multi(request->retry.client, &request->retry.op, &check, 1, meta_retry_op_replied);
 }
 
-// Leaves `step` as it is, so that the check is repeated with the change.
+// Leaves `step` unchanged, so that a retry of the change repeats this check first.
 static void on_zxid_check_reply(struct meta_record_request *request, int32_t zk_err,
                                 const struct proto_zk_reply *reply) {
     if (zk_err && request->change == delete_send) return on_delete_reply(request, zk_err, reply);
@@ -293,8 +293,8 @@ void meta_records_commit(struct meta_records *records, struct meta_record_op *op
     meta_request_go(request, request->made_zxid ? zxid_check_send : commit_send);
 }
 
-// DELETING WHAT WAS READ: counts the nodes that the parent has ever had, then makes sure that the
-// record is still the same, and deletes it if no node was created since the count.
+// DELETING WHAT WAS READ: counts the children ever created below the parent, then checks that the
+// record is still the same one. Deletes it only if no child was created since the count.
 
 static void parent_stat_send(struct meta_record_request *request);
 
@@ -350,9 +350,9 @@ static void parent_stat_send(struct meta_record_request *request) {
                        meta_retry_op_replied);
 }
 
-// Deletes a record of this session without counting the parent's nodes, since it stays until the
-// session ends or this process deletes it. On a retry after a lost reply it may be another record,
-// so then they are counted.
+// Deletes a record that this session owns without counting the parent's children: it stays until
+// the session ends or this process deletes it. After a lost reply the path may hold another record,
+// so a retry does count them.
 static void own_delete_begin(struct meta_record_request *request) {
     if (!meta_retry_op_has_client(&request->retry)) return;
     bool is_own = request->session == meta_client_session_id(request->retry.client);

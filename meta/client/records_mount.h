@@ -25,13 +25,14 @@ struct meta_record_arguments {
     struct rt_arena *arena;
     struct meta_client_watch *watch;
     meta_record_done_fn *done;
-    // For write and delete: identifies the record, as a read or its creation has returned it; 0:
-    // any. The change fails with RT_EAGAIN if the record was deleted and created again, which its
-    // version does not show.
+    // For write and delete: the record's creation zxid, from a read or its creation; 0: any. The
+    // change fails with RT_EAGAIN if the record was deleted and recreated, which its version does
+    // not show.
     int64_t made_zxid;
     bool needs_parent;  // create: a missing parent gives RT_ENOTFOUND
-    // Create: the ancestor whose path has this size must have `version`, or neither the record nor
-    // a parent is created, with RT_EAGAIN. The result has no version or zxid. 0: no condition.
+    // For create: the first `guard_size` bytes of the path name an ancestor that must have
+    // `version`. Otherwise nothing is created, and the result is RT_EAGAIN. The result has no
+    // version or zxid. 0: no condition.
     size_t guard_size;
 };
 
@@ -41,19 +42,20 @@ struct meta_records_mount {
     void (*start)(struct meta_records_mount *mount, struct meta_record_op *op,
                   const struct meta_record_arguments *arguments);
     void (*unwatch)(struct meta_records_mount *mount, struct meta_client_watch *watch);
-    // Whether the answers include the changes of others so far.
+    // Whether the mount's answers include other clients' changes up to now.
     bool (*is_current)(const struct meta_records_mount *mount);
 };
 
-// The paths of a mount have no ephemeral records. The mount outlives every call of the records.
+// Mounted paths cannot have ephemeral records. The mount must outlive every operation on `records`.
 void meta_records_mount(struct meta_records *records, struct meta_records_mount *mount);
 // Sends the operations on `root` and below it to `other`. Borrows both.
 void meta_records_delegate(struct meta_records *records, const char *root,
                            struct meta_records *other);
-// Starts the create, write, delete or check that `change` describes, but completes with `done`.
+// Starts the create, write, delete or check that `change` describes. Calls `done` instead of
+// change->done.
 void meta_record_change(struct meta_records *records, struct meta_record_op *op,
                         const struct meta_record_arguments *change, meta_record_done_fn *done);
-// Like meta_record_read, but always from the service of `records` itself.
+// Like meta_record_read, but bypasses mounts and always asks the service of `records` itself.
 void meta_record_read_here(struct meta_records *records, struct meta_record_op *op,
                            struct rt_bytes path, struct rt_arena *arena, meta_record_done_fn *done);
 // Like meta_record_create, but a missing parent gives RT_ENOTFOUND. Not for the paths of a mount.

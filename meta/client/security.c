@@ -112,7 +112,7 @@ static rt_err security_build(const struct meta_security_values *values, const ch
 
 // LOADING
 
-// Copies only the first error of a report, which is enough to find the others.
+// Copies only the report's first error. The others show once it is fixed.
 static rt_err first_error_copy(const struct rt_config_report *report, struct rt_why *why) {
     struct rt_bytes rest = rt_buf_bytes(&report->text);
     while (rest.size) {
@@ -145,7 +145,7 @@ static const char *value_text(const struct rt_option *option,
     return *(char *const *)field;
 }
 
-// The values become the defaults of a table that is loaded from the file.
+// source->values serve as defaults, which the file overrides.
 rt_err meta_security_open_now(const struct meta_security_source *source,
                               struct meta_security **security, struct rt_why *why) {
     if (!source->file || !source->file[0])

@@ -7,10 +7,11 @@
 #include "meta/client/client.h"
 
 struct meta_session_chain {
-    // The owner sets the callbacks before meta_session_chain_open. Neither is called after
+    // The owner sets both callbacks before meta_session_chain_open. Neither is called after
     // meta_session_chain_close.
     //
-    // `client` has changed. It is NULL while `old` is closed, and then the client of a new session.
+    // `replaced` is called when `client` changes: first to NULL while `old` is closed, then to the
+    // client of a new session.
     void (*replaced)(struct meta_session_chain *session, struct meta_client *old);
     void (*on_state)(struct meta_session_chain *session,
                      enum meta_client_state state);  // may be NULL

@@ -26,13 +26,14 @@ size_t meta_client_request_size_max(const struct meta_client *client) {
     return is_inferred ? smaller(own, limit->inferred) : own;
 }
 
-// Other clients read the record, too, so a larger reply_size_max of this one does not count.
+// Capped at Pulsar's limit even if this client accepts larger replies, since other clients read the
+// record too.
 size_t meta_client_data_size_max(const struct meta_client *client) {
     return smaller(client->options.reply_size_max, PROTO_ZK_PULSAR_FRAME_SIZE_MAX) -
            PROTO_ZK_DATA_REPLY_OVERHEAD;
 }
 
-// Besides its data, a request has its path and less overhead than a reply.
+// A reply's overhead plus the path also covers a request, whose own overhead is smaller.
 size_t meta_client_record_size_max(const struct meta_client *client, struct rt_bytes path) {
     size_t frame = PROTO_ZK_PULSAR_FRAME_SIZE_MAX,
            overhead = PROTO_ZK_DATA_REPLY_OVERHEAD + path.size;

@@ -5,7 +5,8 @@
 #include "proto/amqp/frames.h"
 #include "proto/amqp/tables.h"
 
-// END follows the last field. Unused fields have no member: they are skipped, and written empty.
+// END follows the last field. UNUSED fields have no struct member: they are skipped on reading, and
+// written empty.
 enum type {
     END,
     U8,

@@ -4,7 +4,7 @@
 
 #include "proto/amqp/tables.h"
 
-// The lowest bit would announce more flags, and the next one has no property.
+// Bit 0 would announce another word of flags, and bit 1 is not assigned to a property.
 enum { UNKNOWN_FLAGS = 3 };
 
 static bool values_read(struct rt_bytes bytes, struct proto_amqp_properties *p) {

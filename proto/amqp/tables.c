@@ -151,8 +151,8 @@ const char *proto_amqp_value_type_name(const struct proto_amqp_value *value) {
     return types[letter_of(value)].name;
 }
 
-// Prints the digits that the type always preserves, or all digits if that shorter form would change
-// the value.
+// Prints FLT_DIG or DBL_DIG digits, or full precision if those would not parse back to the same
+// value.
 static void real_print(struct rt_buf *out, double real, bool is_single) {
     char text[32];
     snprintf(text, sizeof(text), "%.*g", is_single ? FLT_DIG : DBL_DIG, real);

@@ -4,7 +4,7 @@
 
 #include "proto/bookkeeper/bookkeeper_forms.h"
 
-// CODES. No number except OK is used in both versions.
+// CODES. The numbers of v2 and v3 do not overlap, except for OK.
 
 static const struct code_info {
     const char *name;

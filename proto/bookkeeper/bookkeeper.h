@@ -95,8 +95,8 @@ struct proto_bk_request {
 
 // Decodes a request, and recognises the version by the first byte: 0x0a in v3, the version number
 // in v2. Fails with RT_EPROTO if it is truncated, inconsistent, or an operation that v2 does not
-// have; the connection has to be closed then. Of a packet with a v2 version above 2 only the header
-// is decoded.
+// have; the connection has to be closed then. If a v2 packet's version number is above 2, only its
+// header is decoded.
 rt_err proto_bk_request_decode(struct rt_bytes packet, struct proto_bk_request *request);
 // Encodes a packet without its length word. An add is encoded without its body, which is last in
 // both versions: the caller sends *body_behind bytes after it. Fails with RT_EUNSUPPORTED if this
@@ -128,11 +128,12 @@ rt_err proto_bk_response_decode(struct rt_bytes packet, struct proto_bk_response
 void proto_bk_response_encode(const struct proto_bk_response *response, size_t body_size,
                               struct rt_writer *w);
 
-// THE LIST OF A LEDGER'S ENTRIES (availabilityOfEntriesOfLedger). A group stands for sequences of
-// consecutive entry ids that have the same size and the same distance.
+// THE LIST OF A LEDGER'S ENTRIES (availabilityOfEntriesOfLedger). A sequence is a run of
+// consecutive entry ids. A group stands for equally long, evenly spaced sequences.
 struct proto_bk_entry_group {
     int64_t first, last;  // first entries of the first and the last sequence
-    // Entries in a sequence; distance between two starts, 0 if there is one sequence.
+    // `size`: entries in each sequence. `period`: distance between their starts; 0 for a single
+    // sequence.
     int32_t size, period;
 };
 // Appends struct proto_bk_entry_group, which take no more memory than the encoded bytes. Fails with

@@ -70,7 +70,7 @@ static bool write_lac_take(const struct bk_request *packet, struct proto_bk_requ
     return packet->has_write_lac;
 }
 
-// False: the operation needs a message of its own, and it is missing.
+// Returns false if the operation needs its own nested message, and that is missing.
 static bool operation_take(const struct bk_request *packet, struct proto_bk_request *request) {
     switch (request->kind) {
     case PROTO_BK_READ: return read_take(packet, request);

@@ -4,9 +4,8 @@
 
 #include <stdint.h>
 
-// A plain read of this entry id, which no ledger reaches, is answered with EFENCED if the ledger is
-// fenced. Otherwise, and by bookies of Apache and of release 0.3, it is answered like any other
-// read.
+// No ledger reaches this entry id. A plain read of it gets EFENCED if the ledger is fenced, and the
+// usual answer otherwise. Apache's bookies and Geminga 0.3 always give the usual answer.
 #define PROTO_BK_FENCE_PROBE INT64_MAX
 
 #endif

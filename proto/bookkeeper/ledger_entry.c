@@ -143,8 +143,8 @@ size_t proto_entry_head_summed(const struct proto_entry *entry, size_t payload_s
     return PROTO_ENTRY_CRC32C_HEAD;
 }
 
-// The digest is the checksum of ids and payload. Joining is linear: exchanging the checksum of the
-// ids for that of the whole head gives the checksum of head and payload.
+// The stored digest is the CRC of the first 32 bytes and the payload. CRCs are linear, so the share
+// of those 32 bytes can be swapped for that of the whole head.
 uint32_t proto_entry_crc32c(struct rt_bytes head, size_t payload_size) {
     assert(head.size == PROTO_ENTRY_CRC32C_HEAD);
     struct rt_reader r = rt_reader_over(rt_bytes_skip(head, PROTO_ENTRY_HEAD));

@@ -46,7 +46,8 @@ struct proto_rack_check proto_rack_check_decode(struct rt_bytes bytes);
 // The pin of a backup, an ephemeral record. While it exists, bookies keep the entries of ledgers
 // that have been deleted since its creation. Only Geminga reads it.
 #define PROTO_PIN_PATH "/underreplication/pin"
-// The pin of a standby cluster. Unlike a backup's pin, each write of the record begins a new pin.
+// The pin of a standby cluster. Unlike with a backup's pin, each write of the record restarts the
+// pin.
 #define PROTO_STANDBY_PIN_PATH "/underreplication/standby-pin"
 
 // The record of the bookies that are being drained: their ids, one in each line. Its bookies stay
@@ -54,7 +55,7 @@ struct proto_rack_check proto_rack_check_decode(struct rt_bytes bytes);
 #define PROTO_DRAINS_PATH "/underreplication/drains"
 struct rt_bytes proto_drains_next(struct rt_bytes *rest);  // removes the first id; empty: none left
 bool proto_drains_have(struct rt_bytes record, struct rt_bytes bookie);
-// Prints the record with `bookie` (is_drained) or without it.
+// Prints the record with `bookie` added (if `is_drained`) or removed.
 void proto_drains_change(struct rt_bytes record, struct rt_bytes bookie, bool is_drained,
                          struct rt_buf *out);
 

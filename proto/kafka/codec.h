@@ -43,7 +43,7 @@ struct proto_kafka_records {
     void *outside;  // the caller's
 };
 
-// A place in an encoded frame where the caller has to insert the outside bytes of a field.
+// A place in an encoded frame where the caller inserts the `outside_size` bytes of a records field.
 struct proto_kafka_gap {
     size_t offset;  // in the buffer
     void *outside;

@@ -4,8 +4,8 @@
 #include "proto/kafka/codec_private.h"
 
 enum {
-    // Beyond the limit for a request, the structs of a response or a stored record may take this
-    // many bytes per encoded byte. An empty string grows most.
+    // Responses and stored records may exceed a request's memory limit by this many bytes per
+    // encoded byte. An empty string is the worst case.
     GROWTH_MAX = sizeof(struct rt_bytes),
 };
 

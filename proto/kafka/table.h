@@ -39,7 +39,7 @@ struct proto_kafka_field {
     enum proto_kafka_shape shape;
     uint16_t offset, item_size;
 
-    // The options.
+    // The options that PROTO_KAFKA_STRUCT accepts for a field.
     int16_t since;           // the first version that has the field
     int16_t before;          // the first version that lacks it again; 0: none
     int16_t nullable_since;  // in place of `nullable`, if earlier versions have no null

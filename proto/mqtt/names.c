@@ -41,7 +41,8 @@ static bool is_hidden_from(struct rt_bytes text, struct rt_bytes filter) {
     return text.size && text.data[0] == '$' && filter.size && filter.data[0] != '$';
 }
 
-// `a/#` also matches its parent `a`. The parent of `#` and `/#` would be empty, which no name is.
+// Whether a filter that ends in `#` also matches its parent, as `a/#` matches `a`. `#` and `/#`
+// have no valid parent.
 static bool matches_parent(struct rt_bytes filter) {
     return filter.size > strlen("/#");
 }

@@ -85,10 +85,10 @@ void proto_mqtt_put_filter(struct rt_writer *w, struct rt_bytes filter);
 
 // ENCODING
 
-// Leaves out what packet->version does not have. A failure code that the type does not have
-// becomes the unspecified error. Before MQTT 5 nothing at all is written, and the size is 0, for
-// a packet that means "close" there: AUTH, a DISCONNECT with a code, a failing PUBACK or PUBREC,
-// and a CONNACK without a return code. A SUBACK of 3.1 fails with 0x80, as that of 3.1.1 does.
+// Omits fields that packet->version lacks. A failure code that the packet type lacks becomes
+// "unspecified error". Before MQTT 5, some packets are expressed by closing the connection; for
+// them nothing is written and the size is 0: AUTH, a DISCONNECT with a code, a failing PUBACK or
+// PUBREC, and a CONNACK without a return code. A SUBACK of 3.1 fails with 0x80, as in 3.1.1.
 void proto_mqtt_encode(struct rt_writer *w, const struct proto_mqtt_packet *packet);
 size_t proto_mqtt_encoded_size(const struct proto_mqtt_packet *packet);
 
@@ -96,8 +96,8 @@ size_t proto_mqtt_encoded_size(const struct proto_mqtt_packet *packet);
 void proto_mqtt_encode_ack(struct rt_writer *w, enum proto_mqtt_version version,
                            enum proto_mqtt_type type, uint16_t id, uint8_t code);
 
-// A PUBLISH whose changing properties are fields, so that one message is sent to many receivers
-// without building a list of properties for each.
+// A PUBLISH whose per-receiver properties are struct members, so that one message can go to many
+// receivers without building a property list for each.
 struct proto_mqtt_delivery {
     struct rt_bytes topic, payload;
     struct rt_bytes properties;   // other than those below

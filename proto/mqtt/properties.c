@@ -108,7 +108,7 @@ struct rt_bytes proto_mqtt_property_bytes(struct rt_bytes properties, enum proto
     return property_find(properties, key, &property) ? property.value : RT_BYTES(NULL, 0);
 }
 
-// The next adjacent properties that are forwarded; empty if there are no more.
+// Returns the next run of adjacent properties that a server forwards; empty if there are no more.
 static struct rt_bytes next_forwarded_run(struct rt_reader *r) {
     struct rt_bytes run = {.data = r->at};
     for (struct proto_mqtt_property property; proto_mqtt_next_property(r, &property);) {

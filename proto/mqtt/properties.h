@@ -59,7 +59,7 @@ struct rt_bytes proto_mqtt_property_bytes(struct rt_bytes properties, enum proto
 // `properties` if they are adjacent there; otherwise it replaces the content of `scratch`.
 struct rt_bytes proto_mqtt_forwarded_properties(struct rt_bytes properties, struct rt_buf *scratch);
 
-// The place of a list is a packet type or one of these.
+// The `place` where a property list occurs is a packet type or one of these.
 enum { PROTO_MQTT_IN_WILL = PROTO_MQTT_TYPE_COUNT, PROTO_MQTT_IN_FORWARDED };
 
 // Returns the reason code for the first fault, and describes the fault in a static string.

@@ -7,8 +7,8 @@
 
 struct proto_pulsar_command;
 
-// As proto_pb_decode and proto_pulsar_command_decode, but they fail with RT_ETOOBIG once the arena
-// has grown beyond `arena_max` bytes, by at most as much again.
+// Like proto_pb_decode and proto_pulsar_command_decode, but fail with RT_ETOOBIG once the arena
+// exceeds `arena_max` bytes. It may reach twice that size.
 rt_err proto_pb_decode_within(const struct proto_pb_message *message, struct rt_bytes bytes,
                               struct rt_arena *arena, size_t arena_max, void *record);
 rt_err proto_pulsar_command_decode_within(struct rt_bytes bytes, struct rt_arena *arena,

@@ -5,9 +5,9 @@
 
 #include <stdint.h>
 
-// The key of the property of SUBSCRIBE, and the name of the schema in SUCCESS.
+// Marks a fetch: the key of a property in SUBSCRIBE, and the name of the schema in SUCCESS.
 #define PROTO_PULSAR_FETCH "geminga.fetch"
-// The ledger id of the MESSAGE that has the summary.
+// The ledger id that marks the MESSAGE with the fetch's summary.
 #define PROTO_PULSAR_FETCH_SUMMARY UINT64_MAX
 
 #endif

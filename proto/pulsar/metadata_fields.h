@@ -48,9 +48,9 @@ enum proto_single_field {
     PROTO_SINGLE_PARTITION_KEY_IS_NULL = 10
 };
 
-// highest_sequence_id of an entry that was published without deduplication, as over REST. Its
-// sequence id says nothing about a producer of the same name. Pulsar reads this value as -1, and
-// takes the entry for one without the field.
+// The highest_sequence_id of an entry that was published without deduplication, as over REST. Its
+// sequence id is unrelated to those of a producer with the same name. Pulsar reads this value as
+// -1, as if the field were absent.
 #define PROTO_METADATA_UNNUMBERED UINT64_MAX
 
 #endif

@@ -155,7 +155,8 @@ static rt_err type_read(struct rt_bytes bytes, uint64_t *type) {
     return found ? RT_OK : RT_EPROTO;
 }
 
-// The usual form: type and body without anything else. Tags of types below 16 have one byte.
+// Fast path for a command with only its type and its body. Handles types below 16, whose tags have
+// one byte.
 static bool usual_form_read(struct rt_bytes bytes, enum proto_pulsar_type *type,
                             struct rt_bytes *body) {
     struct rt_reader r = rt_reader_over(bytes);

@@ -173,10 +173,11 @@ struct proto_pulsar_producer_success {
     int64_t last_sequence_id;
     bool producer_ready;
     bool has_last_sequence_id, has_schema_version, has_topic_epoch, has_producer_ready;
-    // Geminga's, for a producer with the property PROTO_PULSAR_REPORT_UNRETAINED: the topic has
-    // neither a subscription nor a retention.
+    // Geminga's extension, for a producer with the property PROTO_PULSAR_REPORT_UNRETAINED: the
+    // topic has neither a subscription nor a retention.
     bool is_unretained, has_is_unretained;
-    // Geminga's, for a replicator: which additions to geo-replication the broker understands.
+    // Geminga's extension, for a replicator: which additions to geo-replication the broker
+    // understands.
     uint32_t replication_level;
     bool has_replication_level;
 };

@@ -3,8 +3,8 @@
 #include "proto/pulsar/pulsar.h"
 #include "runtime/digest/crc32c.h"
 
-// Without these magics an entry begins with the size of its metadata, whose upper half never has
-// these values.
+// An entry without these magics begins with its metadata's size, whose upper 16 bits never equal
+// them.
 enum { MAGIC_SUM = 0x0e01, MAGIC_BROKER = 0x0e02, MAGIC_SIZE = 2 };
 
 static bool magic_take(struct rt_reader *r, struct rt_bytes bytes, unsigned magic) {

@@ -17,7 +17,7 @@
 
 // Keys with this prefix are not paths.
 #define PROTO_STANDALONE_OWN_PREFIX "__metadata_"
-// The value (8 bytes) is the number of the next sequential node, below whichever parent.
+// The value (8 bytes) is the number of the next sequential node. All parents share it.
 #define PROTO_STANDALONE_COUNTER_KEY PROTO_STANDALONE_OWN_PREFIX "sequentialId_key"
 
 struct proto_standalone_record {

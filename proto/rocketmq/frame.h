@@ -37,7 +37,7 @@ bool proto_rocketmq_kind_decode(struct rt_bytes bytes, size_t frame_size, bool *
 // The result borrows only from the arena. Values that are numbers or booleans become texts.
 bool proto_rocketmq_header_decode(struct rt_bytes bytes, bool is_binary, struct rt_arena *arena,
                                   struct proto_rocketmq_header *header);
-// Appends a frame without its body. It has this server's version.
+// Appends a frame without its body. The header carries this server's version.
 void proto_rocketmq_header_encode(const struct proto_rocketmq_header *header, size_t body_size,
                                   struct rt_buf *out);
 

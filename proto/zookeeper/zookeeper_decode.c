@@ -107,7 +107,7 @@ struct multi_header {
     bool done;
 };
 
-// The third field is an error code, which the type and the record contain as well.
+// Skips the third field, an error code, since the type and the record repeat it.
 static struct multi_header read_multi_header(struct rt_reader *r) {
     struct multi_header header;
     header.type = read_int(r);

@@ -90,7 +90,7 @@ static rt_err section_read(struct words *words, struct proto_zk_jaas *jaas, stru
                               digest_module);
         next_word(words);  // required, sufficient ...
         while (*next_word(words) && !is_word(words, ";")) {
-            // The word here may belong to a password without quotation marks, so it is not named.
+            // The error does not quote the word, which may be part of an unquoted password.
             if (!option_read(words, jaas))
                 return rt_why_set(why, RT_EINVAL,
                                   "an option has no value; passwords with blanks or signs need "

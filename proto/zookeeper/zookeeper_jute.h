@@ -23,7 +23,7 @@ static inline struct rt_bytes read_bytes(struct rt_reader *r) {
     return size < 0 ? RT_BYTES(NULL, 0) : rt_read_bytes(r, (size_t)size);
 }
 
-// No item is encoded in fewer than item_size bytes. So a valid count cannot cause an allocation
+// Rejects a count whose items, of at least `item_size` bytes each, cannot fit. So no allocation is
 // much larger than the frame.
 static inline size_t read_count(struct rt_reader *r, size_t item_size, bool *is_null) {
     int32_t count = read_int(r);

@@ -26,7 +26,8 @@ struct zk_field {
 const struct zk_field *proto_zk_request_layout(int32_t opcode);
 const struct zk_field *proto_zk_reply_layout(int32_t opcode);
 
-// The use that an opcode must allow to be part of this kind of multi, whose own layout is empty.
+// Returns the use (enum proto_zk_use) that operations need to be allowed inside a multi of this
+// opcode.
 enum proto_zk_use proto_zk_multi_use(int32_t opcode);
 
 #endif

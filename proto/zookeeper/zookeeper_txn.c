@@ -57,7 +57,8 @@ static unsigned fields_of(int32_t type) {
 
 // DECODING
 
-// No flag says whether a closeSession has a vector, but only a digest may follow it.
+// No flag says whether a closeSession has a vector of paths. It is taken to have one if it parses,
+// and nothing but a digest follows.
 static struct proto_zk_strings closed_paths_read(struct rt_reader *r, struct rt_arena *arena) {
     struct rt_reader trial = *r;
     struct proto_zk_strings paths = read_strings(&trial, arena);

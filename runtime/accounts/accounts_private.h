@@ -29,8 +29,8 @@ struct rt_account {
     UT_hash_handle hh;
     struct rt_machine *machine;
     char *name;
-    // A share with charged bytes holds one reference. The count falls to 0 only under the table's
-    // lock.
+    // A budget share (`flight`, `state`) holds one reference while it has charged bytes. The count
+    // falls to 0 only under the table's lock.
     atomic_size_t refs;
     struct rt_budget flight, state;
     struct rt_account_quota {

@@ -10,7 +10,7 @@ struct rt_quota_key {
     char text[];
 };
 
-// The time is read first and written last, so the other members are at least as new as it says.
+// `measured_ns` is read first and written last, so the other members are at least that recent.
 struct rt_quota rt_quota_get(const struct rt_account *account, enum rt_quota_kind kind) {
     if (!account) return (struct rt_quota){.limit = RT_QUOTA_NONE};
     const struct rt_account_quota *own = &account->quotas[kind];

@@ -1,5 +1,6 @@
-// Quotas: limits of an account that hold for several processes together. One loop measures the use
-// of all processes now and then; what this process knows without a measurement is held here.
+// Quotas: limits of an account that apply to several processes together. One loop periodically
+// measures the use of all processes. Use that this process knows without measuring is counted in
+// `held`.
 //
 // All functions may be called on any loop. They take no lock unless they say so.
 #ifndef GEMINGA_RUNTIME_ACCOUNTS_QUOTA_H
@@ -19,12 +20,13 @@ struct rt_quota {
 struct rt_quota rt_quota_get(const struct rt_account *account, enum rt_quota_kind kind);
 // Cheap enough for each message.
 bool rt_quota_is_reached(const struct rt_account *account, enum rt_quota_kind kind);
-// Writes that free capacity elsewhere may go on beyond the limit, until this returns true.
+// Whether the use has reached twice the limit. Writes that free capacity elsewhere may go on until
+// then.
 bool rt_quota_is_reached_twice(const struct rt_account *account, enum rt_quota_kind kind);
 // Leaves `held` as it is.
 void rt_quota_set(struct rt_account *account, enum rt_quota_kind kind, struct rt_quota quota);
 
-// The caller has a reference to the account for as long as it holds something.
+// Adds `more` to `held`. The caller keeps a reference to the account while it holds any.
 void rt_quota_hold(struct rt_account *account, enum rt_quota_kind kind, int64_t more);
 // Returns false, and holds nothing, if the use would exceed the limit.
 bool rt_quota_try_hold(struct rt_account *account, enum rt_quota_kind kind, int64_t more);

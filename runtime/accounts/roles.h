@@ -7,7 +7,7 @@
 
 #define RT_ACCOUNT_ROLE_PREFIX "role/"
 
-// The account "login/", of the connections that have not logged in, counts as that of a role.
+// The account "login/", for connections that have not logged in, counts as a role's account.
 static inline bool rt_account_name_is_role(const char *name) {
     return strchr(name, '/') != NULL;
 }

@@ -1,8 +1,7 @@
 // The time of accounts, and their queues of waiting work.
 //
-// A request passes several turns of a loop until it is answered, so what one party adds to
-// another's latency is a multiple of its slice. Short slices make batches smaller, so a party that
-// is alone gets long ones.
+// Answering a request takes several turns of a loop, so one party delays another by a multiple of
+// its time slice. Short slices make batches smaller, so a party that is alone gets long ones.
 #include "runtime/accounts/turns.h"
 
 #include <assert.h>
@@ -12,8 +11,8 @@
 #include "runtime/log.h"
 
 static const uint64_t slice_ns = 250 * RT_NS_PER_US, lone_slice_ns = 10 * RT_NS_PER_MS;
-// A piece of work that could not yield is followed by a pause of the same length, once the credit
-// is used up. The credit covers a party that was only unlucky with the kernel's scheduler.
+// Long work that could not yield first uses up the account's credit. After that it is followed by
+// an equally long pause. The credit spares a party that the kernel merely descheduled.
 static const uint64_t long_work_ns = 2 * RT_NS_PER_MS, credit_ns = 8 * RT_NS_PER_MS;
 static const uint64_t use_check_ns = 20 * RT_NS_PER_MS, use_lasts_ns = 3 * RT_NS_PER_S;
 // Polled because room in a share depends on all other shares, so no release can announce it.
@@ -36,9 +35,9 @@ static void counter_add(atomic_uint_fast64_t *counter, uint64_t more) {
     atomic_store_explicit(counter, value + more, memory_order_relaxed);
 }
 
-// Whether a role's account has done too little work to count. Each connection uses one for its
-// first commands, and a monitor for its polls, and that must not shorten the time slices of a
-// tenant that is alone.
+// Whether a role's account has done too little work to count as a competitor. Connections use such
+// accounts for their first commands, and monitors for their polls. That must not shorten the time
+// slices of a lone tenant.
 static bool is_negligible(struct rt_account_loop *place, uint64_t now_ns) {
     if (!rt_account_name_is_role(place->account->name)) return false;
     uint64_t busy_ns = atomic_load_explicit(&place->busy_ns, memory_order_relaxed);
@@ -185,7 +184,7 @@ static void queues_fire(struct rt_timer *timer) {
     rt_account_drop(account);
 }
 
-// Waits of the process itself are kept by the account without a name.
+// The process's own waits (account NULL) go to the account with the empty name.
 static void wait_enqueue(struct rt_account *account, struct rt_loop *loop,
                          struct rt_account_wait *wait, enum rt_wait_reason reason) {
     if (account && wait->queue == &account_loop_of(account, loop)->queues[reason]) return;

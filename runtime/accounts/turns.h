@@ -1,4 +1,4 @@
-// For work that must not overtake the waits of its account (runtime/account.h).
+// Lets callers check for waiting work of an account (runtime/account.h), so as not to overtake it.
 #ifndef GEMINGA_RUNTIME_ACCOUNTS_TURNS_H
 #define GEMINGA_RUNTIME_ACCOUNTS_TURNS_H
 

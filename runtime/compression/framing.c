@@ -37,7 +37,7 @@ struct rt_expander *rt_expander_new(void) {
 
 void rt_expander_free(struct rt_expander *expander) {
     if (!expander) return;
-    // The results only say whether the last input was complete.
+    // The results are ignored: they only say whether the last input was complete.
     if (expander->has_gzip) (void)inflateEnd(&expander->gzip);
     (void)LZ4F_freeDecompressionContext(expander->lz4);
     (void)ZSTD_freeDCtx(expander->zstd);
@@ -46,8 +46,8 @@ void rt_expander_free(struct rt_expander *expander) {
 
 // EXPANDING
 
-// Returns how many bytes a codec may write at the end of `plain`. It is 0 at the limit, where the
-// codec can still read the end of its frame.
+// Returns how many bytes a codec may append to `plain`. At `size_max` that is 0, which still lets
+// the codec read the end of its frame.
 static size_t capacity_reserve(struct rt_buf *plain, size_t wanted, size_t size_max) {
     size_t left = size_max - plain->size;
     rt_buf_reserve(plain, wanted < left ? wanted : left);

@@ -91,8 +91,8 @@ struct rt_option_table {
     size_t foreign_count;
     // Another table whose foreign keys also belong to this one; may be NULL.
     const struct rt_option_table *more;
-    // Options that protect the server, ended by NULL; may be NULL. An unknown key that is nearly
-    // one of them, or nearly a REFUSED key, is an error: the server would start unprotected.
+    // Names of security options, ended by NULL; may be NULL. An unknown key that looks like a
+    // misspelling of one, or of a REFUSED key, is an error: the server would start unprotected.
     const char *const *protecting;
 };
 
@@ -143,7 +143,7 @@ rt_err rt_config_set(const struct rt_option *option, void *config, const char *v
 // Whether the table has an option or a foreign key of this name.
 bool rt_config_knows(const struct rt_option_table *table, const char *name);
 // For a key that no table knows. Returns true, with the error in `why`, if it is a misspelling of a
-// protecting key.
+// key in `protecting`.
 bool rt_config_is_near_miss(const struct rt_option_table *table, const char *name,
                             struct rt_why *why);
 void rt_config_get(const struct rt_option *option, const void *config, struct rt_buf *out);

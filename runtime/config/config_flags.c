@@ -57,7 +57,8 @@ static bool is_service_url(const char *value) {
            strncmp(value, "sctp://", 7) == 0;
 }
 
-// Whether the Service has this port. If not, the operator has set the variable.
+// Whether the Service has this port. If not, the variable comes from the operator and not from
+// Kubernetes.
 static bool is_service_port(const char *const *environment, struct rt_bytes service,
                             const char *port) {
     char url[CONFIG_NAME_SIZE];
@@ -97,8 +98,8 @@ static void unknown_variable_report(struct rt_config_loading *loading, const cha
                   env_prefix, name, suggestion.text);
 }
 
-// Reports that a Service's variable has no effect, since an operator may have set, say,
-// GEMINGA_BROKER_SERVICE_PORT to the same port that the Service has.
+// Notes that a variable is ignored as a Service's. An operator may have set, say,
+// GEMINGA_BROKER_SERVICE_PORT to the Service's own port and expect an effect.
 static void service_variable_warn(struct rt_config_loading *loading, const char *name,
                                   const char *value) {
     const char *known = env_spelling(loading->table, name);

@@ -88,7 +88,8 @@ void rt_config_kebab(const char *name, char out[CONFIG_NAME_SIZE]);
 // Handles a key from the file or from a PULSAR_PREFIX_ variable, whether it is known or not.
 void rt_config_apply_key(struct rt_config_loading *loading, const char *key, const char *value,
                          const char *where);
-// For an unknown key. Reports an error and returns true if it is nearly a protecting key.
+// For an unknown key. Reports an error and returns true if it is a misspelling of a key in
+// `protecting`.
 bool rt_config_refuse_near_miss(struct rt_config_loading *loading, const char *key,
                                 const char *value, const char *where);
 // Returns a copy of the value without surrounding quotes, which the caller frees. Quotes are
@@ -96,8 +97,8 @@ bool rt_config_refuse_near_miss(struct rt_config_loading *loading, const char *k
 char *rt_config_unquote(struct rt_config_loading *loading, const char *key, const char *value,
                         const char *where);
 
-// Reports errors and returns true if the text of a file is another broker's configuration, or has
-// lines of such a configuration that ask for protection.
+// Reports errors and returns true if the file is another message broker's configuration, or has
+// security settings of one.
 bool rt_config_refuse_other_server(struct rt_config_report *report, const char *path,
                                    struct rt_bytes text);
 

@@ -10,7 +10,7 @@ struct rt_memory_key {
     // How many times the process may hold this amount. 0: the amount is seldom used in full, or is
     // part of another, so it does not count towards the sum.
     unsigned times;
-    // The amount is a part of a pool of this size, so a higher value has no effect. 0: of none.
+    // The size of the pool that this amount is part of; a higher value has no effect. 0: no pool.
     uint64_t pool_bytes;
 };
 
@@ -22,7 +22,7 @@ struct rt_memory_plan {
     struct rt_buf beyond_pool;  // the same for values that are larger than their pool
 };
 
-// Gives each key that `source` does not set its share of the limit (rt_memory_share), and adds all
+// Scales each key that `source` does not set to the memory limit (rt_memory_share), and adds all
 // keys to the plan. `config` was loaded from `source`, which is NULL if it has only defaults.
 void rt_config_fit_memory(const struct rt_option_table *table, void *config,
                           const struct rt_config_source *source, const struct rt_memory_key *keys,

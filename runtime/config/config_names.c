@@ -172,8 +172,8 @@ void rt_config_suggest(const struct rt_option_table *table, const char *name, bo
         if (i < table->count * 2) option_names = count;
     }
     const char *nearest = rt_nearest_name(name, names, count);
-    // A flag may be a part of an option's name. Foreign keys are not suggested for that, since they
-    // would have no effect.
+    // For a flag, also suggests an option whose name contains it. Foreign keys are left out, since
+    // they have no effect.
     if (!nearest && kebab) nearest = rt_suggested_name(name, names, option_names);
     suggestion->text[0] = '\0';
     if (nearest) {

@@ -131,12 +131,12 @@ static struct rt_bytes without_trailing_blanks(struct rt_bytes line) {
     return line;
 }
 
-// Copies a key (without comment_at) up to its end, or a whole value, and returns the rest of the
-// text. Sets `comment_at` to the first unescaped # of a value that follows a blank.
+// Copies a key (if `comment_at` is NULL) or a whole value, and returns the rest of the text. Sets
+// `comment_at` to the value's first unescaped # after a blank.
 static struct rt_bytes take(struct rt_bytes text, size_t *comment_at, struct rt_buf *out,
                             const char **error) {
     bool is_key = !comment_at;
-    // The value follows the key directly.
+    // A value always has its key before it, so data[-1] is valid.
     bool behind_blank = !is_key && text.size > 0 && is_blank(text.data[-1]);
     if (comment_at) *comment_at = SIZE_MAX;
     while (text.size > 0 && !*error) {

@@ -6,8 +6,8 @@
 
 struct rt_config_subject {
     const char *title;  // NULL ends a list of subjects
-    // Parts of names, separated by |, in any case. An option belongs to the first subject that has
-    // a part of its name.
+    // Substrings of option names, separated by |, in any case. An option belongs to the first
+    // subject that matches.
     const char *words;
 };
 

@@ -1,4 +1,4 @@
-// Tells a default from the same value in a file, a variable or a flag.
+// Distinguishes an option's default from the same value set in a file, a variable or a flag.
 #ifndef GEMINGA_RUNTIME_CONFIG_CONFIG_STATED_H
 #define GEMINGA_RUNTIME_CONFIG_CONFIG_STATED_H
 

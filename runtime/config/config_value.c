@@ -273,7 +273,8 @@ static rt_err choice_parse(const struct rt_option *option, struct rt_bytes text,
     return err;
 }
 
-// A port whose range begins at -1 can be closed, which Pulsar's files say by an empty value.
+// Returns what an empty value stands for. For a port that can be closed that is -1, as in Pulsar's
+// files.
 static const char *empty_meaning(const struct rt_option *option) {
     bool is_port = option->type == RT_OPTION_INT && option->min == -1 && option->max == UINT16_MAX;
     return is_port ? "-1" : rt_option_follows(option, "") ? "false" : option->fallback;

@@ -113,7 +113,7 @@ void rt_damage_list_add(struct rt_damage_list *list, const struct rt_damage *rep
     list->reports[list->count++] = *report;
 }
 
-// Adds the run if it is new. A full table forgets its oldest run.
+// Finds or adds the entry of a run (one process lifetime). A full table forgets its oldest run.
 static struct rt_damage_seen *seen_of(struct rt_damage_list *list, int64_t run) {
     for (unsigned i = 0; i < list->seen_count; i++) {
         if (list->seen[i].run == run) return &list->seen[i];

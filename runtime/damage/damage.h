@@ -48,8 +48,8 @@ struct rt_damage_list {
     struct rt_damage reports[RT_DAMAGE_REPORTS_MAX];  // oldest first
     unsigned count;
     int64_t omitted;  // reports for which there was no room
-    // The last report of each run that was merged into the list. It outlasts the report, so that a
-    // server cannot bring back a report that was acknowledged.
+    // For each run, the number of the last report merged. It is kept after the report is removed,
+    // so that a server cannot bring back an acknowledged report.
     struct rt_damage_seen {
         int64_t run, number;
     } seen[RT_DAMAGE_RUNS_MAX];

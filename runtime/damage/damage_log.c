@@ -196,7 +196,7 @@ void rt_damage_log_close(struct rt_damage_log *log, struct rt_task *closed) {
 
 // REPORTING
 
-// A report of an earlier run does not count: after a restart the damage has been found anew.
+// Ignores reports from before a restart, so damage that is found again is reported again.
 static bool is_recent_repeat(const struct rt_damage_log *log, const struct rt_damage *report) {
     for (unsigned i = 0; i < log->list->count; i++) {
         const struct rt_damage *known = &log->list->reports[i];

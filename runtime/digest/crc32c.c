@@ -146,9 +146,9 @@ static bool have_folding(void) {
     return __builtin_cpu_supports("avx2") && __builtin_cpu_supports("vpclmulqdq");
 }
 
-// Nearly twice as fast as the CRC instruction. The input is reduced to FOLD_SIZE bytes with the
-// same checksum: in each step, each half of 16 bytes is multiplied by the power of x that moves it
-// FOLD_SIZE bytes on, and added to the input there.
+// Nearly twice as fast as the CRC instruction. Folds the input into FOLD_SIZE bytes with the same
+// checksum. Each step multiplies every 8-byte word by the power of x that moves it FOLD_SIZE bytes
+// on, and adds it to the input there.
 FOLD_TARGET static uint32_t crc32c_folding(uint32_t start, struct rt_bytes bytes) {
     // x^(8 * FOLD_SIZE - 33) and x^(8 * FOLD_SIZE + 31), modulo the polynomial.
     const __m256i factors = _mm256_set_epi64x(0x0d3b6092, 0x6992cea2, 0x0d3b6092, 0x6992cea2);

@@ -14,7 +14,7 @@ enum { CACHE_LINE = 64, UNCACHED_MIN = 4096, TAIL_LINES = 6 };
 static size_t lines_copy_uncached(uint8_t *to, struct rt_bytes from) {
     if (from.size < UNCACHED_MIN) return 0;
     size_t head = -(uintptr_t)to % CACHE_LINE, end = from.size - (from.size - head) % CACHE_LINE;
-    // The rest, and what the caller appends to it, is written with ordinary stores.
+    // Prefetches the tail, since it and the caller's next bytes are written with ordinary stores.
     __builtin_prefetch(to + end, 1);
     __builtin_prefetch(to + end + CACHE_LINE, 1);
     memcpy(to, from.data, head);

@@ -16,7 +16,7 @@ static const uint32_t powers[32] = {
     0x54cc62e5, 0x7b2102ee, 0x8a99adef, 0xa7568c8f, 0xd610d67e, 0x6b086b3f, 0xd94f3c0b, 0xbf818109,
 };
 
-// a * b * x^33: the product of 63 bits, reduced like eight bytes of a message.
+// Returns a * b * x^33: the 63-bit carry-less product, reduced by taking its CRC.
 static uint32_t multiply(uint32_t a, uint32_t b) {
     uint64_t product = 0;
     for (unsigned i = 0; i < 32; i++) product ^= (uint64_t)a << i & -(uint64_t)(b >> i & 1);

@@ -8,9 +8,9 @@ enum { RT_CRC32C_WIDE_MIN = 2048 };  // bytes from which the wide vectors are fa
 // The processor's own prefetching stops at each page, so loops ask for bytes this far ahead.
 enum { RT_CRC32C_AHEAD = 2048 };
 
-// Continues `*crc` over a prefix of at least RT_CRC32C_WIDE_MIN bytes, and returns its size. That
-// is 0 on other processors. Unless `copy` is NULL, it is the start of a cache line, and the same
-// pass stores the prefix there without the processor's caches.
+// Continues `*crc` over a prefix of at least RT_CRC32C_WIDE_MIN bytes, and returns the prefix's
+// size; 0 on other processors. If `copy` is not NULL, the same pass copies the prefix there,
+// bypassing the caches. `copy` must be aligned to a cache line.
 size_t rt_crc32c_wide_prefix(uint32_t *crc, struct rt_bytes bytes, uint8_t *copy);
 
 #endif

@@ -1,4 +1,5 @@
-// OpenSSL's older functions allocate nothing and cannot fail, whichever providers are configured.
+// Uses OpenSSL's deprecated functions: they allocate nothing and cannot fail, whichever providers
+// are configured.
 #define OPENSSL_SUPPRESS_DEPRECATED
 
 #include "runtime/digest/md5.h"

@@ -90,7 +90,7 @@ static const char *headers_print(const struct rt_fetch *fetch, const char *const
     return rt_arena_text(arena, rt_bytes_skip(rt_buf_bytes(out), begin));
 }
 
-// Each text is signed with the signature of the text before it, the first with the secret.
+// A chain of HMACs: each result is the key for the next text. The first key is the secret.
 static const char *signature_print(const struct rt_fetch_signature *signature, const char *day,
                                    const char *text, struct rt_arena *arena) {
     const char *const chain[] = {day, signature->region, signature->service, "aws4_request", text};

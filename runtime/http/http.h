@@ -36,7 +36,7 @@ struct rt_http_route {
 
 struct rt_http_server;
 
-// How load balancers and reverse proxies in front of the server name their clients.
+// How the server learns a client's address from load balancers and reverse proxies in front of it.
 struct rt_http_proxies {
     bool reads_header;             // connections may begin with a PROXY header
     bool reads_forwarded_for;      // rt_http_peer follows X-Forwarded-For
@@ -60,8 +60,8 @@ struct rt_http_options {
     // handler takes the body in pieces (http_body.h). May be NULL.
     bool (*streams_body)(const struct rt_http_request *request);
     // Called once for a large body that has not arrived yet. Returns whether the head has valid
-    // credentials, or needs none. Otherwise the body waits for memory with the others that lack a
-    // login. May be NULL.
+    // credentials, or needs none. If not, the body waits for memory in the budget for connections
+    // without a login. May be NULL.
     bool (*trusts_head)(struct rt_http_request *request);
 };
 
@@ -126,9 +126,9 @@ void rt_http_reply_header(struct rt_http_request *request, const char *name, con
 void rt_http_reply(struct rt_http_request *request, int status, const char *content_type,
                    struct rt_bytes body);
 void rt_http_reply_begin(struct rt_http_request *request, int status, const char *content_type);
-// Copies the bytes. Returns false once more than 1 MiB is queued for a slow peer: the handler
-// should then wait for `drained` before it sends more. Set `drained` before; it is called once for
-// every false, also when the peer has disconnected. After that, chunks are discarded and the call
+// Copies the bytes. Returns false once more than 1 MiB is queued for a slow peer; the handler
+// should then wait for `drained`, which must be set beforehand. `drained` is called once for every
+// false, even if the peer has disconnected. After a disconnect, chunks are discarded and the call
 // returns true.
 bool rt_http_reply_chunk(struct rt_http_request *request, struct rt_bytes bytes);
 struct rt_http_drain {
@@ -153,8 +153,8 @@ struct rt_http_upgrade {
     // (rt_http_peer_is_gone).
     void (*gone)(struct rt_http_upgrade *upgrade);
 };
-// For a handler that takes time before rt_http_upgrade: the connection stops counting towards
-// connections_max now, and is closed after any other reply.
+// For a handler that calls rt_http_upgrade only later. The connection stops counting towards
+// connections_max now, and is closed if the reply is not an upgrade.
 void rt_http_upgrade_expect(struct rt_http_request *request);
 // Sends 101 with the added headers. The request stays valid until rt_http_upgrade_end, which must
 // be called exactly once, also after `gone`. Callbacks run in later turns.

@@ -94,7 +94,8 @@ static void finish(struct rt_http_client *client, rt_err err) {
     client->done(client, err);
 }
 
-// A complete response counts however the connection ends: some servers end TLS without notice.
+// Accepts a complete response even if the connection ends in an error: some servers omit TLS's
+// close_notify.
 static void on_closed(struct rt_conn *conn, rt_err why) {
     struct rt_http_client *client = client_of(conn);
     rt_timer_cancel(&client->silence);

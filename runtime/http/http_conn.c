@@ -42,8 +42,8 @@ static void request_free(struct rt_http_request *request) {
     rt_free(request);
 }
 
-// A large body that was not trusted may wait for the check of a password, also after its peer has
-// gone and so has ended the reservation.
+// Charges an untrusted large body to the login budget. It may still await a password check after
+// its peer has left, which ends its reservation.
 static bool request_charge(struct rt_http_request *request) {
     size_t held = sizeof(*request) + request->parser.head.capacity + request->parser.body.capacity;
     const struct rt_conn *stream = &request->conn->stream;
@@ -136,7 +136,8 @@ static void on_body_room(struct rt_conn *stream) {
     http_conn_pump_later(conn);
 }
 
-// Charges an incomplete request to the budget before a login. Returns false if it is trusted.
+// Charges an incomplete request to the budget for connections without a login. Returns false if it
+// is trusted.
 static bool request_await_login(struct rt_http_request *request) {
     const struct rt_http_options *options = &request->conn->shard->server->options;
     const struct rt_http_parser *p = &request->parser;
@@ -328,7 +329,7 @@ static void on_timer(struct rt_timer *timer) {
     } else if (conn->phase == HTTP_READING) {
         request_refuse(conn->request, 408, "the request did not arrive in time");
     } else if (conn->phase == HTTP_ANSWERING) {
-        // The pump starts the time limit of a body that was resumed in this turn again.
+        // If the body was resumed in this turn, the queued pump restarts its time limit.
         if (body_needs_input(conn) && !conn->pump_queued) body_end(conn->request, RT_ETIMEDOUT);
     } else {
         if (conn->phase == HTTP_IDLE) conn_become(conn, HTTP_LEAVING);
@@ -408,7 +409,7 @@ static void on_pump(struct rt_task *task) {
     if (conn->gone) return conn_report_end(conn);
     struct rt_bytes in = pending_bytes(conn);
     if (conn_is_upgraded(conn)) {
-        // From here on the upgrade alone pauses and resumes the stream.
+        // From now on only the upgrade's handler pauses and resumes the stream.
         if (conn->paused) rt_conn_resume(&conn->stream);
         conn->paused = false;
         if (in.size) conn->request->upgrade->received(conn->request->upgrade, in);

@@ -58,7 +58,7 @@ static void replay_drop(struct rt_http_forward *forward) {
     forward->is_replay_lost = true;
 }
 
-// Replay buffers leave half of the machine's budget to the connections.
+// Drops the replay buffer if it gets too large, or half of the machine's budget is in use.
 static void replay_add(struct rt_http_forward *forward, struct rt_bytes bytes) {
     struct rt_budget *budget = budget_of(forward);
     if (forward->is_replay_lost) return;
@@ -299,7 +299,7 @@ static void forward_finish(struct rt_http_forward *forward, rt_err err) {
         rt_http_reply_end(request);
 }
 
-// A complete response counts however the connection ends.
+// Accepts a complete response even if the connection ends in an error.
 static void on_closed(struct rt_conn *conn, rt_err why) {
     struct rt_http_forward *forward = forward_of(conn);
     body_stop(forward);

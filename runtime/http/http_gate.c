@@ -2,10 +2,10 @@
 
 #include <string.h>
 
-// Whether a browser on this computer sent the request. Routes trust local requests, even on a port
+// Whether a browser on this computer sent the request. Routes trust local requests even on a port
 // that listens on all addresses, and a page whose name resolves to 127.0.0.1 must not get that
-// trust. Local proxies pass on foreign host names too, so on such a port only browsers are held to
-// the rule for Host.
+// trust. On such a port only browsers have their Host checked, since local proxies pass on foreign
+// host names too.
 static bool is_local_browser(const struct rt_http_request *request) {
     static const char browser[] = "Mozilla/";
     const char *agent = rt_http_header(request, "User-Agent");

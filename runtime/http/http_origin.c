@@ -95,9 +95,9 @@ static bool is_neighbor(const struct site *origin, const struct site *host) {
            rt_bytes_equal(origin->scheme, RT_BYTES_LITERAL("file"));
 }
 
-// Behind a proxy that rewrites Host, only Sec-Fetch-Site tells that a page is the server's own.
-// Pages cannot set that header. Images and scripts are fetched without Origin; a link that the user
-// follows has the destination "document" and is served.
+// Whether the request comes from the server's own page or the user. Behind a proxy that rewrites
+// Host, only Sec-Fetch-Site shows that; pages cannot set it. Images and scripts are fetched without
+// Origin. A link that the user follows has the destination "document" and is allowed.
 static bool is_own_page(const struct rt_http_page *page, const struct site *host,
                         const struct rt_http_sites *sites) {
     const struct site origin = site_parse(rt_bytes_of(page->origin ? page->origin : ""));

@@ -15,8 +15,8 @@ struct rt_http_sites {
     // Exceptions, separated by commas: origins ("https://app.example:8443"), host names, which
     // stand for all their origins, or "*". NULL: none.
     const char *allowed;
-    // The port serves no pages, so its own pages are those from another port of its host, or from
-    // the browser's computer.
+    // The port serves no pages, so pages from another port of its host, or from the browser's
+    // computer, count as its own.
     bool serves_no_pages;
 };
 

@@ -79,8 +79,8 @@ void rt_http_parser_fini(struct rt_http_parser *p);
 // Returns how many bytes belong to this request: all of them, unless the state is COMPLETE or
 // FAILED afterwards, or the parser has stopped in front of the body.
 size_t rt_http_parser_feed(struct rt_http_parser *p, struct rt_bytes bytes);
-// Sets the limit of the body, for which the parser has stopped. The limit is that of `body`, which
-// the caller may empty between two pieces of input.
+// Sets the body's limit after the parser has stopped in front of the body. It limits the buffer
+// `body`, which the caller may empty between two pieces of input.
 void rt_http_parser_limit(struct rt_http_parser *p, size_t body_size_max);
 
 bool rt_http_parser_keeps_alive(const struct rt_http_parser *p);

@@ -14,9 +14,9 @@ static struct rt_bytes last_item_cut(struct rt_bytes *list) {
     return item;
 }
 
-// Each proxy appends the address of its own peer, and the client may have sent any list before.
-// So the list is followed from its end, as long as the address reached is that of a trusted proxy.
-// Returns false where the walk ends within this list.
+// Each proxy appends its own peer's address, and the client may have forged the start of the list.
+// So the list is read from its end, as long as the address reached is a trusted proxy. Returns
+// false if the walk stops within this list.
 static bool list_follow(struct rt_bytes list, const char *trusted, char *peer) {
     while (list.size) {
         struct rt_endpoint named = {0};

@@ -172,7 +172,8 @@ static void search_node(struct search *search, const struct node *node, const ch
     if (!search->found && node->rest) search_end(search, node->rest);
 }
 
-// Returns the methods of all dead ends, each once, in the order of methods_known.
+// Returns the value of Allow: the methods of all routes whose path matched, in the order of
+// methods_known.
 static const char *search_allow(const struct search *search) {
     const char *allow = "";
     bool has[METHODS_KNOWN] = {false};

@@ -8,9 +8,9 @@ static struct http_shard *shard_of(struct rt_http_server *server, const struct r
     return &server->shards[server->options.spread ? rt_loop_index(loop) : 0];
 }
 
-// Closes the connection that has waited longest for a request, so that idle peers cannot keep
-// probes out. One with an unsent reply goes only if there is no other. False: all are being
-// answered.
+// Closes the connection that has waited longest for a request, so that idle peers cannot lock out
+// health probes. One with an unsent reply is closed only as a last resort. Returns false if all are
+// being answered.
 static bool oldest_close(struct http_shard *shard) {
     struct http_conn *chosen = NULL;
     rt_list_each (node, &shard->conns) {

@@ -1,5 +1,5 @@
-// A port that serves only /metrics, over TLS, to clients with a certificate. It has an authority of
-// its own, so that the certificate of Prometheus need not open any other port.
+// A port that serves only /metrics, over TLS, to clients with a certificate. It trusts a separate
+// certificate authority, so that Prometheus' certificate gives access to no other port.
 #ifndef GEMINGA_RUNTIME_HTTP_METRICS_PORT_H
 #define GEMINGA_RUNTIME_HTTP_METRICS_PORT_H
 

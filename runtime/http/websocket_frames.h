@@ -50,8 +50,8 @@ struct websocket_event {
 // Private; zero-initialise it and set message_size_max.
 struct websocket_parser {
     size_t message_size_max;
-    // May be set, too. Text then fails, and binary messages are reported in parts as they arrive.
-    // Such a parser may be fed again after websocket_parser_fini.
+    // Optional. If set, text messages fail, and binary messages are reported in parts as they
+    // arrive. Such a parser may be fed again after websocket_parser_fini.
     bool is_stream;
     uint8_t header[WEBSOCKET_HEADER_MAX];
     size_t header_size;

@@ -1,5 +1,5 @@
-// A limit for JSON from clients. The parser takes about 100 bytes and 200 ns for each value, which
-// may have two bytes of text.
+// A limit on the number of values in JSON from clients. A value may be only two bytes of text, but
+// costs the parser about 100 bytes and 200 ns.
 #ifndef GEMINGA_RUNTIME_JSON_SIZE_H
 #define GEMINGA_RUNTIME_JSON_SIZE_H
 
@@ -7,7 +7,7 @@
 
 enum { RT_JSON_VALUES_MAX = 100000 };
 
-// An empty array or object counts as two. The text is UTF-8, as the parser gets it.
+// An empty array or object counts as two values. `text` is the UTF-8 that the parser would get.
 size_t rt_json_count_values(struct rt_bytes text);
 // Whether the text has more than RT_JSON_VALUES_MAX values.
 bool rt_json_is_too_large(struct rt_bytes text);

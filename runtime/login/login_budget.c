@@ -1,8 +1,9 @@
-// Each connection that awaits a login is the holder of some bytes in one of four pools of its loop.
+// Each connection that awaits a login holds some bytes in one of four pools of its loop.
 //
 // Closing the oldest holder at once would let a storm of devices abort each other's TLS handshakes,
-// and large requests each other's upload. So these two pools have waiters. They are served from
-// both ends in turn: none starves, and a new client does not queue behind a thousand silent ones.
+// and large requests each other's uploads. So the pools for those two have a wait queue. It is
+// served from both ends in turn: nobody starves, and a new client does not queue behind a thousand
+// silent ones.
 #include "runtime/login/login_budget.h"
 
 #include <assert.h>
@@ -81,7 +82,7 @@ static size_t buffer_bytes(const struct rt_conn *conn) {
            (conn->out.staging ? conn->out.staging->capacity : 0);
 }
 
-// NULL: none.
+// Moves the holder to `pool`; NULL: to none.
 static void holder_move(struct holder *self, struct pool *pool, size_t bytes) {
     if (self->pool) self->pool->bytes -= self->bytes;
     if (pool) pool->bytes += bytes;
@@ -205,7 +206,8 @@ static struct rt_login_pools *pools_hold(struct rt_loop *loop) {
     if (!*slot) {
         struct rt_login_pools *all = *slot = RT_NEW(struct rt_login_pools);
         const struct rt_machine *machine = rt_loop_machine(loop);
-        // The first two grow with the machine, as the number of its clients does.
+        // The first two pools scale with the login budget, which grows with the machine like its
+        // number of clients.
         const size_t of_machine[POOLS] = {[POOL_LIGHT] = machine->login_budget.limit_bytes / 8 * 3,
                                           [POOL_HANDSHAKES] = machine->login_budget.limit_bytes / 4,
                                           [POOL_HEAVY] = machine->budget.limit_bytes / 64,

@@ -1,14 +1,14 @@
 // Connections whose peers have not logged in. Anybody can open them, so they take their memory from
-// a small budget of their own (`login_budget` of the machine), and never from that of clients.
+// a small separate budget (`login_budget` of the machine), never from that of clients.
 //
 // Each loop has a part of that budget. When it is used up, the connection that has held its memory
-// for the longest time is closed with RT_ECANCELED, so a new client always finds room. Connections
-// that hold much displace only each other. A frame above 1 MiB closes its connection.
+// longest is closed with RT_ECANCELED, so a new client always finds room. Connections that hold
+// much memory displace only each other. A frame above 1 MiB closes its connection.
 //
-// TLS handshakes, and messages too large for that, reserve their memory and wait for it instead.
-// Their holders are closed only if another connection waits and they have had a few seconds.
+// TLS handshakes and very large messages instead reserve their memory and wait for it. Such a
+// connection is closed only if another one waits and it has had a few seconds.
 //
-// All functions but the first do nothing to a connection that does not await a login.
+// All functions but rt_conn_await_login do nothing to a connection that does not await a login.
 #ifndef GEMINGA_RUNTIME_LOGIN_LOGIN_BUDGET_H
 #define GEMINGA_RUNTIME_LOGIN_LOGIN_BUDGET_H
 
@@ -19,14 +19,15 @@ enum { RT_LOGIN_SMALL_BYTES = 16 << 10 };  // A message up to this size needs no
 // Called directly after rt_conn_accept, or when a protocol needs new credentials. Does nothing to a
 // connection that is closing or has an account.
 void rt_conn_await_login(struct rt_conn *conn);
-// The connection returns to the budget of its options. rt_conn_set_account ends the wait, too.
+// Ends the wait: the connection uses the budget in its options again. rt_conn_set_account does so,
+// too.
 void rt_conn_logged_in(struct rt_conn *conn);
 static inline bool rt_conn_awaits_login(const struct rt_conn *conn) {
     return conn->login != NULL;
 }
 
-// Sets how many bytes the protocol keeps for the connection outside the stream. It closes only
-// other connections.
+// Sets how many bytes the protocol keeps for the connection outside the stream. Making room may
+// close other connections, never this one.
 void rt_conn_login_charge(struct rt_conn *conn, size_t bytes);
 
 // Reserves memory for a message of which the peer has announced the size; the protocol pauses the

@@ -40,7 +40,7 @@ uint64_t real_allocated_bytes(void) {
     return allocated + rt_huge_mapped_bytes();
 }
 
-// In jemalloc 5.3 the first arena keeps the default threshold of 8 MiB.
+// Applies oversize_threshold to the first arena, which in jemalloc 5.3 keeps the default of 8 MiB.
 void rt_real_allocator_configure(void) {
     size_t threshold = 0, size = sizeof(threshold);
     if (!mallctl || mallctl("opt.oversize_threshold", &threshold, &size, NULL, 0) || !threshold)
@@ -68,7 +68,7 @@ static size_t pages_size(size_t size) {
     return (size + page - 1) / page * page;
 }
 
-// A crash of a simulated node frees only the blocks of its heap.
+// Simulated nodes must allocate from their heap, since a crash frees only its blocks.
 static bool is_simulated(void) {
     struct rt_heap *heap = rt_heap_enter(NULL);
     rt_heap_enter(heap);

@@ -52,8 +52,8 @@ static void error_record(struct real_dial *dial, int code) {
     if (!dial->err) dial->err = real_tcp_err(code);
 }
 
-// A socket that connects to a free port of this computer may be given that port as its own, and is
-// then connected to itself.
+// Detects a TCP self-connection: a socket that dials an unused local port may get that port as its
+// own.
 static bool is_own_end(int fd, const union real_address *peer) {
     union real_address own;
     socklen_t size = sizeof(own);

@@ -22,8 +22,8 @@ enum {
 // CURLOPT_PROTOCOLS, for libcurl before 7.85. Later headers warn of its name.
 #define OLD_PROTOCOLS ((CURLoption)(CURLOPTTYPE_LONG + 181))
 
-// CURLOPT_CA_CACHE_TIMEOUT, which headers before 7.87 lack. Without a directory of authorities,
-// libcurl would keep the content of their file for a day.
+// CURLOPT_CA_CACHE_TIMEOUT, which headers before 7.87 lack. Without a CA directory, libcurl would
+// cache the CA file for a day.
 #define CA_CACHE_TIMEOUT ((CURLoption)(CURLOPTTYPE_LONG + 321))
 
 // All requests of a machine are sent by one thread.
@@ -133,7 +133,7 @@ static void transfer_end(struct transfer *transfer, rt_err err, const char *mess
 // Returns false for a line that would end the header early.
 static bool header_add(struct transfer *transfer, const char *line, struct rt_arena *arena) {
     if (strpbrk(line, "\r\n")) return false;
-    // libcurl drops "name:", and sends it for "name;".
+    // libcurl drops an empty header "name:"; "name;" sends it.
     const char *colon = strchr(line, ':');
     if (colon && !colon[1 + strspn(colon + 1, " \t")])
         line = rt_arena_print(arena, "%.*s;", (int)(colon - line), line);
@@ -261,8 +261,8 @@ static void canceled_end(struct client *client) {
     }
 }
 
-// A transfer has stalled when no byte at all has moved. libcurl can only demand a rate, which the
-// blanks that a store sends during a long operation do not reach.
+// A transfer has stalled when no byte at all has moved. libcurl offers only a minimum rate, which
+// an object store's keep-alive blanks during a long operation do not reach.
 static bool is_stalled(struct transfer *transfer, uint64_t now_ns) {
     const struct rt_fetch *fetch = transfer->fetch;
     curl_off_t sent = 0;

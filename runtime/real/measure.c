@@ -3,8 +3,8 @@
 
 #include "runtime/real/machine.h"
 
-// The kernel's clock is 0 at boot. Ours is a day ahead, so that "one period ago" exists: a
-// token bucket would not be full before the computer has run for its period.
+// The kernel's clock is 0 at boot. Ours is a day ahead, so that "one period ago" is never negative.
+// Otherwise a token bucket would not be full until one period after boot.
 #define START_NS (UINT64_C(86400) * RT_NS_PER_S)
 
 uint64_t real_mono_ns(void) {

@@ -1,13 +1,13 @@
-// Events travel from the loop's thread to a turn in batches, because an adopter (loop_thread.h) may
-// be running the loop's turns when they arrive. While one batch waits, the thread fetches the next
-// one. When all batches wait, it sleeps until the adopter gives the loop back.
+// The loop's thread passes events to a turn in batches, because another thread (an adopter,
+// loop_thread.h) may be running the loop's turns. While one batch waits, the thread fetches the
+// next one. When all batches wait, it sleeps until the adopter gives the loop back.
 //
-// An event names its source by the number of a slot and the slot's generation, so events of a
-// socket that was closed after they were fetched are recognised and dropped.
+// An event names its source by a slot number and the slot's generation, so events of a socket that
+// was closed after they were fetched are recognised and dropped.
 //
 // The kernel reports sockets in the order in which they became ready, so thousands of peers that
-// come or go at once would stand before all others. Their events therefore get a slice of each
-// turn, and the rest of them waits in a queue, in order.
+// connect or disconnect at once would delay all others. Their events therefore get only a time
+// slice of each turn, and the rest wait in a FIFO queue.
 #include "runtime/real/poller.h"
 
 #include <assert.h>
@@ -223,8 +223,8 @@ void real_poller_wait(struct real_poller *poller, uint64_t until_ns) {
     rt_loop_push(poller->loop, &batch->task);
 }
 
-// The eventfd is never read while the thread waits for events: each write triggers an event of its
-// own.
+// The eventfd is edge-triggered and need not be read while the thread waits for events: each write
+// triggers one.
 void real_poller_wake(struct real_poller *poller) {
     uint64_t one = 1;
     ssize_t written = write(poller->wake_fd, &one, sizeof(one));

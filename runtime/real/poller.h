@@ -27,8 +27,8 @@ struct real_source {
 // ON THE LOOP
 
 // The events are EPOLLIN, EPOLLOUT and EPOLLRDHUP; EPOLLET is implied. Fails with RT_ENOSPACE at
-// the limit of fs.epoll.max_user_watches. A file descriptor that a forgotten source had is taken
-// over.
+// the limit of fs.epoll.max_user_watches. `fd` may still be registered from before a
+// real_poller_forget.
 rt_err real_poller_add(struct real_poller *poller, struct real_source *source, int fd,
                        uint32_t events);
 void real_poller_change(struct real_poller *poller, const struct real_source *source, int fd,

@@ -92,8 +92,8 @@ static struct real_lookup *lookup_pop(void) {
     return lookup;
 }
 
-// Called under the lock, so that the loop exists: its connections cancel their lookups before it
-// ends.
+// Called under the lock. The loop then still exists, since its connections cancel their lookups
+// before it ends.
 static void lookup_finish(struct real_lookup *lookup) {
     if (lookup->state == LOOKUP_CANCELED) {
         rt_free(lookup);

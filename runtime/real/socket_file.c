@@ -11,8 +11,8 @@
 
 enum { GREETING_TIMEOUT_MS = 1000 };
 
-// Whether a server listens on the socket file. Waits for its greeting before hanging up, since it
-// may use nng 1.5, which stops accepting when a peer has gone before its greeting.
+// Whether a server listens on the socket file. Waits for its greeting before hanging up, since a
+// server with nng 1.5 stops accepting if a peer leaves before the greeting.
 static bool is_served(const struct sockaddr_un *address) {
     int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (fd < 0) return true;

@@ -27,8 +27,8 @@ enum { SPLICE_MIN = 8 << 10 };
 // The smallest buffer that a receiver thread fills. A smaller one is filled in about the time that
 // the thread needs to wake up.
 enum { ASIDE_MIN = 64 << 10 };
-// Larger receives count as work of the connection's account, and are cut to this size while it has
-// to take turns.
+// Larger receives are charged to the account's time, and are capped at this size while it competes
+// with others.
 enum { TURN_BYTES = 128 << 10 };
 
 // A receive on a receiver thread. The socket stays open and the link stays allocated until it ends.
@@ -73,9 +73,8 @@ rt_err real_tcp_err(int code) {
     return code == EPIPE ? RT_ERESET : rt_err_from_errno(code);
 }
 
-// Limits the unsent bytes of a socket, but not those in flight. The kernel would queue up to 4 MiB
-// for a peer that does not read, which counts for the server's control group, and no budget sees
-// it.
+// Limits a socket's unsent bytes, but not those in flight. Otherwise the kernel would queue up to 4
+// MiB for a peer that does not read. That memory counts for the server's cgroup, but for no budget.
 enum { UNSENT_BYTES_MAX = 256 << 10 };
 
 int real_tcp_socket(int family, bool keepalive) {
@@ -120,8 +119,8 @@ void rt_splice_start(struct rt_splice *splice, struct rt_conn *from) {
     if (rt_conn_is_open(from)) ((struct tcp_link *)from->transport_state)->splice = splice;
 }
 
-// Returns false if the socket has to be read in the usual way, which also finds its end. The
-// receive stays in flight. A short splice does not show that the socket is empty.
+// Tries a splice. Returns false if the socket must be read normally, which also detects its end.
+// The receive stays in flight. A short splice does not prove that the socket is empty.
 static bool splice_now(struct tcp_link *link) {
     struct rt_splice *splice = link->splice;
     if (!splice || link->last_size < SPLICE_MIN || !real_splice_is_possible(splice, link->conn))
@@ -136,7 +135,7 @@ static bool splice_now(struct tcp_link *link) {
     return true;
 }
 
-// A receive that does not fill its buffer has emptied the socket: more data will be an event.
+// A receive that does not fill its buffer has emptied the socket; more data will trigger an event.
 static void receive_end(struct tcp_link *link, ssize_t size, int code) {
     if (size < 0 && code == EINTR) {
         link->readable = true;
@@ -221,7 +220,7 @@ static bool link_await_input(struct rt_conn *conn) {
     return link->awaits_input;
 }
 
-// The memory is asked for first, so that link_receive does not defer a step for it.
+// Asks for the receive buffer before setting `readable`, so that link_receive defers no extra step.
 static void input_arrived(struct tcp_link *link) {
     if (link->awaits_input) rt_conn_readable(link->conn);
     link->awaits_input = false;
@@ -265,8 +264,8 @@ static void link_send(struct rt_conn *conn, const struct rt_slice *pieces, unsig
         rt_conn_sent(conn, 0, real_tcp_err(errno));
 }
 
-// The last time at which data was both sent and acknowledged. Each alone proves nothing: data is
-// sent again to a dead peer, and one that does not read acknowledges probes of its window.
+// The last time at which data was both sent and acknowledged. Either alone proves nothing: data is
+// retransmitted to a dead peer, and a peer that does not read still acknowledges window probes.
 static uint64_t exchanged_ns(const struct tcp_link *link) {
     struct tcp_info info = {0};
     socklen_t size = sizeof(info);

@@ -1,4 +1,5 @@
-// A guarded stream takes the place of stdout or stderr, so that no call of printf can forget it.
+// Streams that escape their output replace stdout and stderr, so that no printf can bypass the
+// escaping.
 #include "runtime/terminal.h"
 
 #include <assert.h>
@@ -124,7 +125,7 @@ rt_err rt_terminal_ask_secret(const char *prompt, struct rt_buf *line, struct rt
         if (terminal >= 0) close(terminal);
         return rt_why_set(why, RT_ENOTFOUND, "there is no terminal to ask for a password");
     }
-    // These signals act only after the echo is on again.
+    // Blocks these signals until the echo is on again.
     sigemptyset(&signals);
     for (size_t i = 0; i < sizeof(endings) / sizeof(endings[0]); i++)
         sigaddset(&signals, endings[i]);

@@ -29,7 +29,7 @@ struct matching {
     uint32_t facts;        // the bits AT_... of the present position
 };
 
-// For each step, `seen` has one item and `lists` has four.
+// `seen` needs one item for each step of the pattern, and `lists` four.
 static void matching_init(struct matching *m, const struct rt_pattern *pattern, uint64_t *seen,
                           uint16_t *lists) {
     size_t count = pattern->step_count;
@@ -90,7 +90,7 @@ static void matching_begin(struct matching *m, struct rt_bytes name) {
     place_add(m, &m->places[m->now], 0);
 }
 
-// `facts` are those of the position after the character.
+// `facts` are the AT_* bits of the position after the character.
 static void character_match(const struct rt_pattern *pattern, struct matching *m,
                             uint32_t character, uint32_t facts) {
     const struct places *now = &m->places[m->now];
@@ -170,8 +170,8 @@ static uint32_t facts_at(const struct rt_pattern *pattern, struct rt_bytes name,
     return facts;
 }
 
-// Sets `bit` in the facts of each position where a match ends. If `bit` is 0, returns true at the
-// first match.
+// Sets `bit` in `facts` (the AT_* bits of each position) wherever a match ends. If `bit` is 0,
+// returns true at the first match.
 static bool program_scan(const struct rt_pattern *pattern, struct rt_bytes name, uint32_t *facts,
                          uint32_t bit) {
     uint64_t seen[STEPS_MAX + 1];

@@ -18,14 +18,14 @@ struct rt_pattern;
 
 // Compiles a pattern. Fails with RT_EINVAL, and `why` then says what is wrong with it.
 rt_err rt_pattern_open(const char *text, struct rt_pattern **pattern, struct rt_why *why);
-// Opens a search. Returns NULL if the text is invalid or not supported.
+// Compiles a pattern that may match anywhere. Returns NULL if it is invalid or unsupported.
 enum { RT_SEARCH_SIZE_MAX = 1024 };
 struct rt_pattern *rt_search_new(struct rt_bytes text, struct rt_why *why);
 // Like rt_search_new, with the meaning that PCRE gives the text outside of its UTF mode: a
 // character is a byte, and $ also matches before a final LF. Refuses \Q, possessive and repeated
 // quantifiers.
 struct rt_pattern *rt_search_new_pcre(struct rt_bytes text, struct rt_why *why);
-// Any number of threads may use a pattern for this.
+// Several threads may call this with the same pattern.
 bool rt_pattern_matches(const struct rt_pattern *pattern, struct rt_bytes name);
 // Like rt_pattern_matches, but incremental, for patterns of clients: one name may take millions of
 // steps. The name is borrowed until the result is known. Each call takes about `*work` steps, and
@@ -35,7 +35,7 @@ enum rt_pattern_result { RT_PATTERN_UNDECIDED, RT_PATTERN_MATCHES, RT_PATTERN_DI
 void rt_pattern_begin(const struct rt_pattern *pattern, struct rt_bytes name);
 enum rt_pattern_result rt_pattern_continue(const struct rt_pattern *pattern, int64_t *work);
 size_t rt_pattern_size(const struct rt_pattern *pattern);  // of its memory
-// The bytes that were parsed again for repetitions: what opening took beyond the text's size.
+// Returns how many bytes were parsed again for repetitions: the extra work of compiling.
 size_t rt_pattern_repeated_bytes(const struct rt_pattern *pattern);
 void rt_pattern_free(struct rt_pattern *pattern);  // accepts NULL
 

@@ -84,7 +84,8 @@ static void range_add(struct parser *p, uint32_t first, uint32_t last) {
     pattern->ranges[pattern->range_count++] = (struct range){first, last};
 }
 
-// Adds the other case of the range's letters in the alphabet that begins with `a`.
+// Adds the opposite case of the range's letters. `a` is 'a' or 'A', and selects the case to look
+// for.
 static void other_case_add(struct parser *p, struct range range, uint32_t a) {
     const uint32_t z = a + 'z' - 'a', bit = 'a' ^ 'A';
     if (range.first > z || range.last < a) return;

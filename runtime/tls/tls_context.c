@@ -122,7 +122,7 @@ static X509 *issuer_find(STACK_OF(X509) * chain, const X509 *cert) {
     return found;
 }
 
-// A key store may hold certificates that have nothing to do with the own one.
+// Returns the earliest expiry in our own chain. Skips unrelated certificates of a key store.
 static int64_t own_end_find(SSL_CTX *ssl) {
     STACK_OF(X509) *chain = NULL;
     const X509 *cert = SSL_CTX_get0_certificate(ssl);
@@ -229,7 +229,7 @@ void rt_tls_context_free(struct rt_tls_context *context) {
     rt_free(context);
 }
 
-// This is no error: a peer may not look at the certificate, and a renewed file is used at once.
+// Only warns, since a peer may not check the certificate, and a renewed file is used at once.
 static void validity_log(const struct rt_tls_context *context, const char *key) {
     const X509 *cert = SSL_CTX_get0_certificate(atomic_load(&context->made)->ssl);
     if (!cert) return;

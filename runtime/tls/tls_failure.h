@@ -1,4 +1,5 @@
-// The reason of RT_ETLS, for messages to users. Ask in on_closed: each failure replaces the last.
+// The reason for RT_ETLS, for messages to users. Read it in on_closed, since each failure
+// overwrites the last.
 #ifndef GEMINGA_RUNTIME_TLS_TLS_FAILURE_H
 #define GEMINGA_RUNTIME_TLS_TLS_FAILURE_H
 

@@ -12,7 +12,7 @@ struct rt_certificate_order {
     struct rt_bytes key;  // the private key of the subject
     const char *subject;  // its common name, of up to 64 characters
     unsigned days;
-    // Empty: the result is the self-signed certificate of an authority, and the rest is not used.
+    // Empty: makes a self-signed authority certificate, and the members below are ignored.
     struct rt_bytes issuer, issuer_key;
     const char *names;       // host names and IP addresses, with commas
     struct rt_bytes former;  // a certificate whose names are kept; may be empty

@@ -119,7 +119,8 @@ static void chain_read(struct jks *jks, bool is_first_key) {
     }
 }
 
-// The certificate of the key has to be the first one of the store, and follows its key in the file.
+// The first key's certificate becomes store->cert, even if a trusted certificate came earlier in
+// the file.
 static rt_err key_entry_read(struct jks *jks, const char *path, struct rt_why *why) {
     X509 *earlier = jks->store->cert;
     EVP_PKEY *key = key_read(jks);

@@ -66,8 +66,8 @@ struct rt_tls_store {
     EVP_PKEY *key;
     X509 *cert;              // the certificate of the key, or the first one
     STACK_OF(X509) * chain;  // all others
-    // The issuers of a key in a JKS file: sent with its certificate instead of the others, and not
-    // trusted.
+    // The issuers of a key in a JKS file. They are sent with its certificate in place of `chain`,
+    // and are not trusted.
     STACK_OF(X509) * issuers;
 };
 rt_err rt_tls_store_read(const char *path, const char *password, struct rt_tls_store *store,

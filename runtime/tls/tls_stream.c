@@ -191,7 +191,7 @@ static void on_handshake_room(struct rt_conn *conn) {
     step_later(link);
 }
 
-// The room is asked for when the peer has spoken, so a silent one takes none.
+// Reserves the handshake's memory only once the peer has sent data, so a silent peer takes none.
 static bool may_shake_hands(struct tls_link *link) {
     if (link->has_room || !rt_conn_awaits_login(link->conn)) return true;
     if (link->in.size && !link->has_asked_for_room) {

@@ -1,5 +1,5 @@
 // What servers that trust each other by certificates need beside tls.h and stream.h: a check of a
-// client's files at the start, and requests about the verified certificate of a peer.
+// client's files at the start, and queries about a peer's verified certificate.
 #ifndef GEMINGA_RUNTIME_TLS_TLS_TRUST_H
 #define GEMINGA_RUNTIME_TLS_TLS_TRUST_H
 
@@ -20,7 +20,7 @@ bool rt_conn_certifies_host(const struct rt_conn *conn, const char *host);
 
 // A port that serves peers with and without TLS tells them apart by their first byte.
 enum { RT_TLS_FIRST_BYTE = 0x16 };
-// Like rt_conn_start_tls, for an accepted connection whose current frame is this byte alone.
+// Like rt_conn_start_tls, for an accepted connection whose current frame is just RT_TLS_FIRST_BYTE.
 void rt_conn_continue_as_tls(struct rt_conn *conn, struct rt_tls_context *context);
 
 #endif

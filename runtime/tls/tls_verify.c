@@ -52,7 +52,7 @@ static bool digest_verify(EVP_PKEY *key, bool is_pss, unsigned hash_bits, struct
     return is_valid;
 }
 
-// A token has the two numbers side by side, each as long as the curve's; OpenSSL needs DER.
+// A token's signature is r and s side by side, each of the curve's size; OpenSSL needs DER.
 static bool ecdsa_verify(EVP_PKEY *key, unsigned hash_bits, struct rt_bytes message,
                          struct rt_bytes signature) {
     int bits = EVP_PKEY_get_bits(key), half = (bits + 7) / 8;

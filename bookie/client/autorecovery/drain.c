@@ -79,8 +79,8 @@ static bool shape_fits(struct drain *drain, const struct ledger_shape *shape,
     return false;
 }
 
-// Ledgers in use that may only be on the bookies of some isolation groups. The next ledgers of
-// their namespace will need as many.
+// A group of ledgers in use that are restricted to certain isolation groups. Future ledgers of
+// their namespace will need the same number of bookies.
 struct drain_isolation {
     struct drain_isolation *next;
     uint32_t ensemble_size;
@@ -108,8 +108,8 @@ static void isolation_record(struct drain *drain, const struct proto_ledger_meta
     }
 }
 
-// Returns whether the isolation groups leave enough of `bookies` usable, by the rule with which
-// ledger_place.c excludes bookies.
+// Returns whether the isolation groups allow enough of `bookies` for an ensemble. Uses the same
+// rule as ledger_place.c.
 static bool isolation_has_capacity(const struct drain *drain,
                                    const struct drain_isolation *isolation,
                                    const struct placement_bookie *bookies, size_t count) {
@@ -160,8 +160,8 @@ static bool can_leave(struct drain *drain) {
     return fits;
 }
 
-// CHANGING THE RECORD. Its version ensures that of two drains that begin at the same time the
-// second one is checked against the first.
+// CHANGING THE RECORD. Writes check its version, so if two drains begin at the same time, the
+// second is checked against the first.
 
 static void record_written(struct meta_record_op *op, rt_err err) {
     struct drain *drain = rt_container_of(op, struct drain, op);

@@ -5,8 +5,8 @@
 #include "proto/bookkeeper/underreplication.h"
 #include "runtime/log.h"
 
-// After the last search that found ledgers, a second one follows for ledgers that were created
-// while the bookie became read-only. Then only rare searches follow.
+// Once the searches find no more ledgers, another one catches ledgers that were created while the
+// bookie became read-only. After that, searches are rare.
 enum {
     TICK_MS = 1000,
     INTERVAL_MIN_MS = 5000,

@@ -33,8 +33,8 @@ struct mark_pool {
 void mark_pool_open(struct mark_pool *pool, struct ledger_access *access);
 void mark_pool_fini(struct mark_pool *pool);  // no mark is being written
 
-// Begins to mark the ledger, as mark_add does. With an empty name, a ledger that is marked already
-// stays as it is, because a replicator that works on it would have to begin anew. `next` is called
+// Begins to mark the ledger as under-replicated, like mark_add. If `bookie` is empty, an existing
+// mark is left unchanged, because a change would make its replicator start over. `next` is called
 // in a later turn, when another ledger can be added.
 void mark_pool_add(struct mark_pool *pool, int64_t ledger, struct rt_bytes bookie,
                    mark_pool_fn *next);

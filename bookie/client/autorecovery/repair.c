@@ -6,8 +6,8 @@
 #include "bookie/client/ledger_internal.h"
 #include "runtime/log.h"
 
-// No segment is divided if the metadata of the ledger might outgrow half of the smallest record
-// that a metadata service must take.
+// A segment is not split if the ledger's metadata might then exceed METADATA_BYTES_MAX: half of the
+// record size that every metadata service must accept.
 enum { METADATA_BYTES_MAX = 256 << 10, SEGMENT_BYTES = 16, BOOKIE_BYTES = 4 };
 
 struct skipped {
@@ -30,7 +30,7 @@ static void repair_fail(struct ledger_repair *repair, rt_err err, const char *wh
     repair_end(repair, REPAIR_FAILED);
 }
 
-// SKIPPED REPLICAS: the other segments and slots of their ledger are still repaired.
+// SKIPPED REPLICAS. The repair continues with the ledger's other segments and slots.
 
 static void skipped_add(struct ledger_repair *repair, int64_t first, int64_t last) {
     const struct skipped skipped = {first, last, repair->copy.slot};
@@ -53,8 +53,8 @@ static void on_recovered(struct ledger_open *open, rt_err err) {
     struct ledger_repair *repair = rt_container_of(open, struct ledger_repair, open);
     if (err) return repair_fail(repair, err, open->why.text);
     ledger_free(open->ledger);
-    // The recovery ended at the ack quorum, so check the entries: a bookie that stopped at that
-    // moment lacks the last ones.
+    // Checks the entries next: the recovery waited only for an ack quorum, so a bookie that stopped
+    // at that moment lacks the last ones.
     repair->checks = true;
     metadata_read(repair);
 }
@@ -65,7 +65,7 @@ static bool may_recover(const struct ledger_repair *repair) {
     return repair->recovers && !ledger_copy_token(repair->metadata);
 }
 
-// The last segment lacks copies: recovers the ledger if the writer's grace period is over.
+// Recovers an open ledger whose last segment lacks copies, once the writer's grace period is over.
 // `lacking`: slots whose bookies lack entries.
 static void open_ledger_recover(struct ledger_repair *repair, uint64_t lacking) {
     const struct proto_ledger_metadata *metadata = repair->metadata;
@@ -104,9 +104,9 @@ static void copy_log(const struct ledger_repair *repair) {
                 (const char *)from.data, (int)copy->target.size, (const char *)copy->target.data);
 }
 
-// Writes metadata that name the target bookie for the copied segment, except in its gaps. Each gap
-// gets its own segment even if the target is the old bookie, so that later attempts leave the other
-// entries alone.
+// Writes metadata that name the target bookie for the copied segment, except for the gaps (entries
+// that could not be read). Each gap gets its own segment, even if the target is the old bookie, so
+// that later attempts copy only the gaps.
 static void metadata_write(struct ledger_repair *repair) {
     const struct segment_copy *copy = &repair->copy;
     const struct proto_ledger_metadata *old = repair->metadata;
@@ -227,8 +227,8 @@ static void copy_begin(struct ledger_repair *repair, size_t segment, unsigned sl
     if (repair->copies++ > 2 * metadata->segment_count * metadata->ensemble_size)
         return repair_fail(repair, RT_EFAILED,
                            "entries that were copied to bookies are missing again");
-    // Copies past gaps only if the metadata can hold their segments. Otherwise each attempt would
-    // copy the entries after a gap in vain.
+    // Continues past unreadable entries (gaps) only if the metadata have room for a segment per
+    // gap. Otherwise each attempt would copy the later entries in vain.
     bool may_divide = gaps_fit_metadata(metadata, target);
     repair->segment = segment;
     *copy =
@@ -378,7 +378,7 @@ static void metadata_was_read(struct ledger_store_op *op, rt_err err) {
         bool is_open = metadata->state != PROTO_LEDGER_CLOSED && i + 1 == metadata->segment_count;
         if (!is_open) return copy_start(repair, i, lost);
         if (!may_recover(repair)) return repair_end(repair, REPAIR_OPEN);
-        // The other bookies are checked, because a recovery must not believe "no such entry" from a
+        // Checks the other bookies first, because a recovery must not trust "no such entry" from a
         // bookie that has lost its entries.
         repair->lost = lost;
         return segment_check_next(repair, i);

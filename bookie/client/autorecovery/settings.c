@@ -22,7 +22,7 @@ static void round_end(struct recovery_settings *settings) {
 
 // THE DELAY AFTER LOSING A BOOKIE
 
-// Decimal seconds.
+// Parses whole seconds.
 static bool delay_parse(struct rt_bytes text, uint64_t *delay_ms) {
     uint64_t seconds = 0;
     if (text.size == 0 || text.size > DIGITS_MAX) return false;

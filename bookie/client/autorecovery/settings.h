@@ -12,8 +12,8 @@
 enum { RECOVERY_DELAY_DEFAULT_MS = 30000 };
 
 struct recovery_settings {
-    // Set by the owner: true if this metadata service is in use by the cluster, so that the
-    // metadata have not been moved to another one. While it is false, nothing is read or written.
+    // Set by the owner: true while the cluster uses this metadata service, and has not migrated to
+    // another one. While it is false, nothing is read or written.
     bool is_allowed;
     bool is_enabled;         // also false until the setting has been read
     uint64_t lost_delay_ms;  // lostBookieRecoveryDelay

@@ -102,8 +102,8 @@ void bookie_core_run_later(struct bookie_core *core) {
     rt_defer(core->loop, &core->task);
 }
 
-// Updates whether the bookie is congested. A read-only bookie does not count calls that wait for a
-// journal, or a journal on a full disk would block reads too. Adds are refused in that state, so
+// Updates whether the bookie is congested. A read-only bookie ignores calls that wait for a
+// journal; otherwise a journal on a full disk would block reads too. Such a bookie refuses adds, so
 // few calls wait.
 void bookie_core_update_congestion(struct bookie_core *core) {
     bool is_congested = !rt_list_is_empty(&core->parked);

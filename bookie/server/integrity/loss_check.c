@@ -62,7 +62,7 @@ static void maybe_ended(struct bookie_loss_check *loss_check) {
         rt_log_info("bookie",
                     "loss check ended ledgers_of_this_bookie=%" PRIu64 " in_limbo=%" PRIu64,
                     loss_check->ledgers, loss_check->doubted);
-    // The loss cannot be ruled out, because damage can look like padding (store/rebuild.h).
+    // Reports a possible loss, because a rebuild can mistake damage for padding (store/rebuild.h).
     if (!err && loss_check->logged_ends)
         rt_damage_report(loss_check->options.damage, RT_DAMAGE_FOUND,
                          "the index of shard %u was rebuilt or salvaged, so a loss of the latest "

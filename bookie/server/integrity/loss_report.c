@@ -23,7 +23,7 @@ static void custom_print(const struct proto_ledger_metadata *metadata, const cha
     if (text[0]) rt_buf_print(out, " %s=%s", label, text);
 }
 
-// Appends what the ledger belongs to, and a NUL.
+// Appends the ledger's labels (topic etc.) and a NUL.
 static void ledger_labels_end(const struct proto_ledger_metadata *metadata, struct rt_buf *text) {
     custom_print(metadata, "pulsar/managed-ledger", "topic", text);
     custom_print(metadata, "pulsar/compactedTopic", "compacted_topic", text);

@@ -1,9 +1,9 @@
 // The part of the loss check for a ledger with a write quorum of 1: compares the entries that the
 // bookie has with the ledger's metadata, and reports missing entries as lost, with the topic.
 //
-// An open ledger is shortened to its last remaining entry, so that it can be recovered. Unless the
-// store has BOOKIE_STORE_ENDS_KNOWN, it is not known whether it had further entries, and the report
-// says that. With this flag its end is logged, and the caller makes one report for all ledgers.
+// An open ledger is shortened to its last remaining entry, so that it can be recovered. Without the
+// store flag BOOKIE_STORE_ENDS_KNOWN, the report says that the ledger may have had further entries.
+// With the flag, the ledger's end is only logged, and the caller makes one report for all ledgers.
 //
 // Loop: the store's.
 #ifndef GEMINGA_BOOKIE_SERVER_INTEGRITY_LOSS_REPORT_H

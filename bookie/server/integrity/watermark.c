@@ -78,7 +78,7 @@ static void slots_read_now(struct rt_file *file, struct slots *slots) {
     }
 }
 
-// Returns a reader of the numbers, which are zero if the file is lost.
+// Returns a reader of the watermark's values, which are zero if the file is lost.
 static struct rt_reader watermark_read_now(struct rt_machine *machine, const char *directory,
                                            const char *name, struct slots *slots,
                                            struct bookie_watermarks *watermarks) {
@@ -200,7 +200,7 @@ static void write_schedule(struct bookie_watermark_writer *writer) {
         writer_free(writer);
 }
 
-// The caller appends the numbers, and calls value_end().
+// The caller appends the values, then calls value_end().
 static struct rt_writer value_begin(struct bookie_watermark_writer *writer) {
     struct rt_writer w = rt_writer_over(writer->latest + CRC_SIZE, SEQUENCE_AT - CRC_SIZE);
     rt_write_be32(&w, VERSION);

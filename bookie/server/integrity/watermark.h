@@ -23,8 +23,7 @@
 
 #include "bookie/server/store/store.h"
 
-// The watermarks that an earlier run has left. Here and below, the directories are those of the
-// shard.
+// The watermarks that an earlier run has left. All directories in this header are the shard's.
 struct bookie_watermarks {
     struct bookie_mark journals[BOOKIE_JOURNALS_MAX];
     struct bookie_store_watermark store;
@@ -35,8 +34,8 @@ struct bookie_watermarks {
 
 void bookie_watermarks_read_now(struct rt_machine *machine, const char *index_dir,
                                 const char *journal_dir, struct bookie_watermarks *watermarks);
-// Removes the store's watermark. Used after the index was rebuilt, because it then counts its
-// commits anew.
+// Removes the store's watermark. Used after the index was rebuilt, because the new index restarts
+// its commit numbers.
 rt_err bookie_watermark_remove_store_now(struct rt_machine *machine, const char *journal_dir,
                                          struct rt_why *why);
 

@@ -7,8 +7,8 @@
 #include "runtime/mem.h"
 
 static const uint64_t surplus_ns = RT_NS_PER_S;
-// Under load, areas are free after each flush and needed again before the next one. So they are
-// then surplus only after this many periods.
+// Under load, areas are free after each flush and needed again before the next one. So under load,
+// an area is released only after this many periods of surplus_ns.
 enum { BUSY_PERIODS = 10 };
 
 static uint8_t *aligned_start_of(struct rt_slab *area) {
@@ -47,7 +47,7 @@ static void surplus_free(struct rt_timer *timer) {
     if (areas->count) unused_min_track(areas);
 }
 
-// Makes an unreferenced or a new area the first one. Returns false if there is neither.
+// Moves a free area, or a new one, to the front. Returns false if there is neither.
 static bool area_open(struct journal_areas *areas) {
     size_t at = 0;
     while (at < areas->count && rt_slab_is_shared(areas->slabs[at])) at++;
@@ -56,7 +56,7 @@ static bool area_open(struct journal_areas *areas) {
         areas->slabs = rt_realloc(areas->slabs, ++areas->count * sizeof(struct rt_slab *));
         struct rt_slab_pool *pool = rt_loop_slabs(areas->loop);
         size_t size = areas->area_bytes + RT_FILE_ALIGN;
-        // Under a light load most of the only area is never touched.
+        // The first area avoids huge pages: a light load leaves most of it untouched.
         areas->slabs[at] = at ? rt_slab_get_huge(pool, size, NULL) : rt_slab_get(pool, size, NULL);
     }
     struct rt_slab *area = areas->slabs[at];

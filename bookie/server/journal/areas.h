@@ -28,8 +28,7 @@ struct journal_place {
     size_t room;
 };
 
-// The areas may exceed `bytes_max` by two areas, which are partly filled. With 0 there are no
-// areas.
+// The total size may exceed `bytes_max` by two partly filled areas. If it is 0, there are no areas.
 void bookie_journal_areas_init(struct journal_areas *areas, struct rt_loop *loop, size_t area_bytes,
                                size_t bytes_max);
 void bookie_journal_areas_fini(struct journal_areas *areas);

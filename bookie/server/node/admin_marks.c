@@ -75,7 +75,7 @@ static void mark_process(struct marks *marks, int64_t ledger, struct rt_bytes da
     rt_arena_fini(&arena);
 }
 
-// Puts the children in front of the nodes that are left, in the order of their names.
+// Prepends the children, sorted by name, to the nodes that are still to be read.
 static void children_add(struct marks *marks, const char *below,
                          const struct proto_zk_strings *found) {
     struct rt_arena *arena = rt_http_arena(marks->request);

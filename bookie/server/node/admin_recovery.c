@@ -186,9 +186,9 @@ void bookie_admin_who_is_auditor(struct rt_http_request *request) {
     node_read(call_new(request, AUDITOR_PATH), on_auditor_read);
 }
 
-// An audit is requested by writing the delay again, so the steps are: is auto-recovery enabled, is
-// there an auditor, which delay is set, and the write. If none is set, the auditor has just
-// started: it is about to write the delay of its configuration, and audits anyway.
+// An audit is requested by writing the delay again. The steps: check that auto-recovery is enabled,
+// check that there is an auditor, read the delay, write it. If no delay is set, the auditor has
+// just started: it is about to write its configured delay, and audits anyway.
 
 static void audit_requested(struct recovery_call *call) {
     text_reply(call, 200, "Success trigger audit.");

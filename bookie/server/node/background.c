@@ -1,6 +1,7 @@
-// Starts the background work (bookie/server/upkeep) of a shard. A shard on the bookie's loop uses
-// the session of the registration. Any other shard has a session of its own while its upkeep works,
-// because the metadata service limits the connections from one address.
+// Starts the background work (bookie/server/upkeep) of a shard. A shard on the bookie's loop shares
+// the metadata session that holds the bookie's registration. Any other shard opens its own session,
+// but only while its upkeep works, because the metadata service limits the connections from one
+// address.
 #include "bookie/server/node/shard.h"
 
 enum { CLIENT_IDLE_S = 30 };

@@ -218,9 +218,9 @@ static void on_cookie_read(struct meta_client_op *op, rt_err err,
     cookies_verify(cookie_check);
 }
 
-// Programs that start a BookKeeper of their own, such as BookKeeper's LocalBookKeeper, create only
-// the nodes for registrations. While a cluster is being initialised the instance id may follow a
-// moment later, so it is asked for once more.
+// Handles the check for the node `available`. Programs that embed BookKeeper, such as
+// LocalBookKeeper, create it but no instance id. A cluster that is being initialised may get its id
+// a moment later, so the id is read once more.
 static void on_available_checked(struct meta_client_op *op, rt_err err,
                                  const struct proto_zk_reply *reply) {
     struct bookie_cookie_check *cookie_check = rt_container_of(op, struct bookie_cookie_check, op);

@@ -25,7 +25,7 @@ struct bookie_disk_reserve *bookie_disk_reserve_new(struct rt_machine *machine,
                                                     const struct bookie_config *config,
                                                     unsigned shard_count,
                                                     struct bookie_disk_reserve_events *events);
-// Must run before anything else is opened; blocks. Releases the reserve of full disks.
+// Releases the reserve on disks that are full. Blocks; must run before anything else is opened.
 void bookie_disk_reserve_use_now(struct bookie_disk_reserve *reserve);
 // Like bookie_disk_reserve_use_now, for a process that opens other stores on these disks before its
 // bookie.

@@ -32,7 +32,7 @@ bool bookie_epoch_open_now(struct bookie_node *node, uint64_t recorded) {
     uint64_t stored = err ? 0 : bookie_epoch_parse(rt_buf_bytes(&text));
     rt_buf_fini(&text);
     node->epoch.value = stored > recorded ? stored : recorded;
-    // Empty directories do not count as behind, because they get the full loss check.
+    // Empty directories do not count as rolled back, because they get the full loss check.
     if (stored >= recorded || bookie_cookies_are_empty(&node->cookies)) return false;
     rt_log_error("bookie",
                  "the data is older than the metadata says, so entries may be missing path=%s "

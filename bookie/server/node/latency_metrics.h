@@ -10,7 +10,7 @@ struct bookie_latency_metrics;
 // `labels` are those of all metrics of the bookie.
 struct bookie_latency_metrics *bookie_latency_metrics_new(struct rt_loop *loop,
                                                           unsigned shard_count, const char *labels);
-// Lets the shard record its latencies. Called on its loop, once or more often.
+// Makes the shard record its latencies. Called on the shard's loop; may be repeated.
 void bookie_latency_metrics_measure(struct bookie_latency_metrics *metrics,
                                     struct bookie_shard *shard);
 // Called after the shards have closed.

@@ -42,9 +42,9 @@ static void mode_apply(struct bookie_visit *visit, struct bookie_shard *shard) {
     if (shard->upkeep) bookie_upkeep_on_filling(shard->upkeep, mode->is_any_filling);
     if (shard->upkeep)
         bookie_upkeep_on_disks(shard->upkeep, mode->is_any_warned, mode->is_any_full);
-    // A recovery may still write while a flush waits for space: its few entries fit into the
-    // journal and the other half of the write cache. A topic cannot be read or deleted before its
-    // recovery.
+    // Allows recovery adds even while a flush waits for space: they are few, and fit into the
+    // journal and the other half of the write cache. A topic cannot be read or deleted until it is
+    // recovered.
     if (shard->core)
         bookie_core_set_read_only(shard->core, mode->is_read_only,
                                   mode->has_room_for_recovery && !shard->journals_starved);
@@ -68,8 +68,9 @@ static void mode_send(struct bookie_node *node, bool is_of_disk_check) {
     mode->is_read_only = bookie_node_is_read_only(node);
     mode->has_room_for_recovery =
         mode->space.free_bytes >= node->options.config->values.usable_for_recovery;
-    // A bookie in doubt about its data reports no disk space to clients until it has registered,
-    // because an earlier process's registration, which does not show the doubt, may still exist.
+    // A bookie that may have lost data reports no disk space to clients until it has registered.
+    // Until then, clients may see an earlier process's registration, which does not show the
+    // possible loss.
     if (node->is_in_doubt && !node->served) mode->space = (struct rt_disk_space){0};
     mode->is_of_disk_check = is_of_disk_check;
     mode->is_any_full = bookie_node_is_full(node) || bookie_disk_reserve_is_used(node->reserve);

@@ -72,8 +72,8 @@ rt_err bookie_salvage_store_open_now(struct bookie_shard *shard,
     if (err == RT_EREFUSED) return refuse(shard, damage.text, why);
     if (err) return rt_why_prefix(why, err, "saving the damaged store");
     if (refuses_loss(shard)) damage_report(shard, damage.text);
-    // Opens the store without these checks: whatever is outside the new index fails verification,
-    // regardless of the state of the journals.
+    // Opens the store without the watermark and journal checks: data outside the new index fails
+    // verification anyway, whatever the state of the journals.
     options->watermark = NULL;
     options->events->journal_check = NULL;
     return bookie_store_open_now(shard->machine, shard->loop, options, &shard->store, why);
@@ -125,8 +125,8 @@ static bool journal_verifies(const struct bookie_shard *shard,
     return !err;
 }
 
-// Opens the journal, and salvages it if it is damaged. The index keeps its old mark until a flush
-// of the new journal, so a restart before that salvages again.
+// Opens the journal, and salvages it if it is damaged. The index keeps its old journal mark until
+// the first flush from the new journal, so an earlier restart repeats the salvage.
 rt_err bookie_salvage_journal_open_now(struct bookie_shard *shard, unsigned index,
                                        struct bookie_journal_options *options, struct rt_why *why) {
     struct bookie_journal **journal = &shard->journals[index];

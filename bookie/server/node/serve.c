@@ -23,8 +23,8 @@ static void disk_space_report(struct bookie_server_events *events, uint64_t *tot
     *free_bytes = space.free_bytes;
 }
 
-// Listens on an address for clients in this process. If that fails, for example because the host
-// name is too long, they use the network too.
+// Listens on an in-process address for clients in this process. If that fails, for example because
+// the host name is too long, they connect over TCP.
 static void local_listen(struct bookie_node *node) {
     struct rt_why why = {{0}};
     char address[BOOKIE_NODE_ADDRESS_SIZE];
@@ -71,8 +71,8 @@ static void on_registered(struct bookie_registrar_events *events, bool read_only
     if (node->served) return;
     node->served = true;
     if (node->is_in_doubt) bookie_node_apply_read_only(node);  // publishes the disk space
-    // A reserve that was released is created again now. A missing one waits for the next disk
-    // check, to reduce load while a cluster starts.
+    // Recreates a released disk reserve now. A reserve that does not exist yet is left to the next
+    // disk check, to reduce load while a cluster starts.
     if (!bookie_node_is_full(node) && bookie_disk_reserve_is_used(node->reserve))
         bookie_disk_reserve_fill(node->reserve);
     if (node->options.serving) node->options.serving(node);
@@ -190,8 +190,8 @@ static struct meta_client *damage_meta_client(struct meta_damage_sender *sender)
     return bookie_registrar_client(node->registrar);
 }
 
-// DOUBT about the data arises only at start-up. The registration shows it until no shard is in
-// doubt any more.
+// DOUBT: a possible loss of data, found only at start-up. The registration shows it until no shard
+// is in doubt.
 
 // Polled because the doubt is a flag in the store of each shard, on other loops.
 enum { DOUBT_POLL_MS = 250 };
@@ -230,7 +230,7 @@ static void upkeep_open(struct bookie_visit *visit, struct bookie_shard *shard) 
     bookie_shard_upkeep_open(shard);
 }
 
-// The shards have heard by now whether the bookie is read-only.
+// Starts serving. All shards know by now whether the bookie is read-only.
 static void upkeep_opened(struct bookie_visit *visit) {
     struct bookie_node *node = visit->node;
     struct rt_why why = {{0}};
@@ -249,7 +249,7 @@ static void upkeep_opened(struct bookie_visit *visit) {
     bookie_node_apply_read_only(node);
 }
 
-// Does nothing. It is set as `at_loop` because such a visit ends only after all earlier visits.
+// Does nothing. A visit that has an `at_loop` function ends only after all earlier visits.
 static void loop_visit_noop(struct bookie_visit *visit, struct rt_loop *loop) {
     (void)visit, (void)loop;
 }

@@ -23,8 +23,9 @@
 
 // Callbacks that run on the bookie's loop, in the order in which the events happened.
 struct bookie_shard_events {
-    // Called when the shard can serve. With finds_last_ledger, `last_ledger` is the highest id that
-    // it knows, or -1. Otherwise, and on a full disk, it is INT64_MAX.
+    // Called when the shard can serve. With the option finds_last_ledger, `last_ledger` is the
+    // highest ledger id that the shard knows, or -1. Without it, or on a full disk, it is
+    // INT64_MAX.
     void (*ready)(struct bookie_shard_events *events, int64_t last_ledger);
     // Called when the shard's store or a journal begins or ceases to wait for disk space.
     void (*starved)(struct bookie_shard_events *events, bool is_starved);

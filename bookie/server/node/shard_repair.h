@@ -25,7 +25,7 @@ struct bookie_repair_relay {
     struct rt_loop *loop;         // private, as are the members below
     struct bookie_repair_queue *queue;
     struct bookie_repair_request *request;  // the shard's loop; NULL: none, or cancelled
-    // These members belong to the loop to which `trip` was posted last.
+    // The members below are owned by the loop that the task `trip` was last posted to.
     struct bookie_repair_request copy;
     struct rt_list link;
     struct rt_task trip, settled;

@@ -1,5 +1,5 @@
-// A visit returns to the bookie's loop after each stop. So everything that the bookie posts to a
-// shard arrives in order.
+// A visit returns to the bookie's loop after each shard. So all posts to a shard come from that
+// loop, and arrive in order.
 #include "bookie/server/node/shard_visit.h"
 
 #include <assert.h>

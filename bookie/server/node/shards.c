@@ -1,10 +1,10 @@
 // Opens the shards of a bookie, adds shards if it should have more, and closes them.
 //
-// ADDING SHARDS happens at a start, before any request is served. The existing shards replay their
-// journals and check for lost entries, so they know every ledger that this bookie has made a
-// promise about. Only higher ledger ids are given to the new shards. The new rule is durable in all
-// directories before a new shard creates a file. After a crash in between, the next start finds the
-// rule in some directories and writes it to the others.
+// ADDING SHARDS happens at a start, before any request is served. The existing shards first replay
+// their journals and check for lost entries, so they know every ledger that this bookie is
+// responsible for. Only higher ledger ids are given to the new shards. The new rule is durable in
+// all directories before a new shard creates a file. If a crash leaves the rule in only some
+// directories, the next start writes it to the others.
 #include <assert.h>
 #include <inttypes.h>
 

@@ -1,13 +1,13 @@
-// The core of a shard as the server sees it, and the way of a call from the loop of its connection
+// A backend is the server's view of a shard's core. Carries calls from the loop of their connection
 // to that core and back.
 //
 // A call for a core on the connection's own loop is made directly. Any other call is posted, with
 // references to its packet. The calls of a connection for one ledger keep their order.
 //
-// BACK-PRESSURE. Each loop has a link to each backend. A link sends a receipt behind each megabyte
-// of adds, and the backend returns it at once, or when its core is no longer congested. A link that
-// misses too many receipts is blocked. So the adds on their way to a core are limited, and a call
-// that arrives alone costs one post in each direction.
+// BACK-PRESSURE. Each loop has a link to each backend. After each megabyte of adds, the link sends
+// a marker, called a receipt. The backend returns it as soon as its core is not congested. A link
+// with too many outstanding receipts is blocked. This limits the adds in flight to a core, while a
+// single call still costs only one post in each direction.
 #ifndef GEMINGA_BOOKIE_SERVER_PROTOCOL_BACKEND_H
 #define GEMINGA_BOOKIE_SERVER_PROTOCOL_BACKEND_H
 
@@ -37,7 +37,7 @@ struct bookie_link {
     unsigned receipts;  // sent and not returned
     void (*receipt_returned)(struct bookie_link *link);
 };
-// Whether connections that have used the link must not be read until `receipt_returned`.
+// If true, connections that have used the link must not be read until `receipt_returned` is called.
 bool bookie_link_is_blocked(const struct bookie_link *link);
 
 // Owned by the caller; zero-initialised before the first use.

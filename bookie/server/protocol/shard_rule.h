@@ -15,8 +15,7 @@
 
 enum { BOOKIE_SHARDS_MAX = 64 };
 
-// Zero-initialised is the rule of a bookie with one shard. Shard 0 has the ledgers before the first
-// step.
+// A zeroed rule means a single shard. Ledger ids below the first step belong to shard 0.
 struct bookie_shard_rule {
     unsigned step_count;
     struct bookie_shard_step {

@@ -11,8 +11,8 @@ static size_t half_bytes(const struct bookie_cache_half *half) {
     return half->used_bytes + bookie_cache_spare_bytes(half);
 }
 
-// Returns whether slices hold more than a quarter of the budget. A journal's memory has no budget,
-// because the journal limits it.
+// Returns whether slices outside the caches hold more than a quarter of the budget. `budget` is
+// NULL for a journal's memory, which the journal limits itself.
 static bool is_budget_tight(const struct bookie_store *store, const struct rt_budget *budget) {
     if (!budget) return false;
     size_t used = rt_budget_used(budget);

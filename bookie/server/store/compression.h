@@ -1,9 +1,8 @@
-// Avoids compression that saves nothing. After an extent that LZ4 did not shrink, the following
-// extents of its ledger are stored uncompressed before LZ4 is tried again; their number doubles
-// with each failed attempt. Ledgers with the same hash share a place, which costs a few attempts or
-// bytes.
+// Avoids compression that saves nothing. After LZ4 fails to shrink an extent, the ledger's next
+// extents are stored uncompressed before LZ4 is tried again. Their number doubles with each
+// failure. Ledgers with the same hash share this state, which costs a few attempts or bytes.
 //
-// Thousands of ledgers would still cost an attempt for most extents. So after a series of failures
+// With thousands of ledgers, most extents would still get an attempt. So after a series of failures
 // only a sample of the due attempts is made, until one succeeds. A ledger whose last extent has
 // shrunk is always tried.
 #ifndef GEMINGA_BOOKIE_SERVER_STORE_COMPRESSION_H

@@ -97,8 +97,9 @@ static void run_flushed(struct bookie_flush_op *op, rt_err err) {
     run_complete(rt_container_of(op, struct bookie_direct_run, flush), err);
 }
 
-// Leaves a run that cannot be written to the flush of its half of the write cache, which writes all
-// entries not marked as placed. If that flush has begun, it is still waiting for this run.
+// Hands a run that cannot be written directly to the flush of its half of the write cache. That
+// flush writes all entries not marked as placed. If it has already begun, it is still waiting for
+// this run.
 static void run_defer_to_flush(struct bookie_store *store, struct bookie_direct_run *run) {
     store->direct.run_count[run->half]--;
     if (store->failure) return run_complete(run, store->failure);
@@ -151,8 +152,8 @@ static void batch_piece_write(struct bookie_store *store, size_t offset) {
                   !rt_planted(store->planted_no_sync), batch_written);
 }
 
-// Returns the most bytes to write at once. Only a large entry makes a batch large enough to be
-// split, and few simulations have one, so they also split at random.
+// Returns the most bytes to write at once. Only a batch with a large entry is big enough to be
+// split. Few simulations have one, so the simulator also splits at random.
 static size_t write_size_max(const struct bookie_store *store) {
     if (rt_machine_chance(store->machine, "direct.pieces", PAGE_PIECES_PER_MILLION))
         return RT_FILE_ALIGN;
@@ -175,9 +176,9 @@ static void write_begin(struct bookie_store *store) {
     batch_piece_write(store, 0);
 }
 
-// Called when a write of the batch ends. The next batch is already being written when this batch's
-// operations complete. The one after it begins no earlier than the end of the turn, so `batch` is
-// not reused meanwhile.
+// Called when a write of the batch ends. Starts writing the next batch, then completes this batch's
+// operations. A third batch begins no earlier than the end of the turn, so `batch` is not reused
+// meanwhile.
 static void batch_written(struct rt_file_op *op, rt_err err) {
     struct bookie_direct *direct = rt_container_of(op, struct bookie_direct, file_op);
     struct bookie_store *store = store_of(direct);
@@ -290,9 +291,9 @@ static bool may_begin(const struct bookie_direct *direct) {
     return !direct->writing || direct->queue_bytes >= AHEAD_BYTES;
 }
 
-// Returns whether the frozen half's runs are written and the next batch does not go to a file with
-// a failed batch. Such a file must leave the list with the flush of the failed batch, or a replay
-// could put its entries over newer versions.
+// Returns whether all runs of the half being flushed are written, and the next batch does not
+// target a file in which a write has failed. The flush of the failed batch must remove that file
+// from the list of direct files; otherwise a replay could overwrite newer versions of its entries.
 static bool is_frozen_written(const struct bookie_store *store) {
     const struct bookie_direct *direct = &store->direct;
     return direct->run_count[store->active ^ 1] == 0 &&

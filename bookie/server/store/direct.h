@@ -71,8 +71,8 @@ struct bookie_direct_file {
     uint64_t durable_end[2];
     bool is_retired;  // gets no further entries; waiting runs may still be written to it
     bool is_ended;    // gets no further batches
-    // The file has leftover bytes at its end, from a failed write or an earlier process. They are
-    // cut off when the file leaves the list.
+    // The file ends with leftover bytes from a failed write or an earlier process. They are cut off
+    // when it is removed from the list of direct files.
     bool has_rest;
     unsigned failed_half;  // of the batch that could not be written
 };
@@ -129,7 +129,7 @@ void bookie_direct_memory_free(struct bookie_store *store);  // of the batches, 
 
 // ENCODING (direct_batch.c)
 
-// The generation of the next flush that has direct entries, after the flush `generation`.
+// Returns the generation for the next flush with direct entries, given that of the previous flush.
 uint64_t bookie_direct_generation_after(uint64_t generation);
 uint64_t bookie_direct_generation(uint64_t flush_generation, uint64_t owner, uint64_t file,
                                   uint64_t offset);
@@ -149,7 +149,8 @@ struct bookie_direct_file *bookie_direct_file_add(struct bookie_store *store,
 // Whether a file has room for the queue and `size` more bytes. Starts the creation of the next file
 // when it will be needed.
 bool bookie_direct_has_capacity(struct bookie_store *store, size_t size);
-// Ends the files that should not get a batch of this size. Returns the file for it, or NULL.
+// Returns the file for a batch of `size` bytes, or NULL. Files that are skipped get no further
+// batches.
 struct bookie_direct_file *bookie_direct_file_choose(struct bookie_store *store, size_t size);
 void bookie_direct_file_fail(struct bookie_store *store, const struct bookie_direct_batch *batch,
                              rt_err err);

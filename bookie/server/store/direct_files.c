@@ -148,7 +148,7 @@ static bool file_accepts(const struct bookie_store *store, const struct bookie_d
     return file->end == BOOKIE_FILE_HEADER || file->end + size <= store->file_bytes_max;
 }
 
-// Entries that were accepted are written to the last file even if it should get no more.
+// If no file accepts the batch, the last one takes it anyway, as its entries were already accepted.
 struct bookie_direct_file *bookie_direct_file_choose(struct bookie_store *store, size_t size) {
     struct bookie_direct_file *file = file_after(store, &store->direct.files), *next;
     while (file && !file_accepts(store, file, size) && (next = file_after(store, &file->link))) {
@@ -200,7 +200,7 @@ bool bookie_direct_needs_flush(const struct bookie_store *store) {
     return store->direct.has_entries[store->active];
 }
 
-// The batches of the frozen half lie before those of the active half.
+// Relies on the batches of the half being flushed preceding those of the active half.
 struct bookie_flush_file bookie_direct_file_commit(const struct bookie_store *store,
                                                    const struct bookie_direct_file *file) {
     uint64_t size = bookie_files_find(&store->files, file->id)->record.size;

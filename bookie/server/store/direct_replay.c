@@ -33,8 +33,8 @@ static rt_err extent_replay(struct bookie_direct_tail *tail, const struct bookie
                             struct rt_why *why) {
     struct bookie_store *store = rt_container_of(tail, struct replay, tail)->store;
     struct bookie_ledger *ledger;
-    // Raises the generation, so that an index that is rebuilt before the tail is cut off prefers
-    // the new extents.
+    // Raises the store's generation above this extent's. If the index is rebuilt before the tail is
+    // cut off, it then prefers the rewritten extents.
     if (store->state.generation < extent->head.generation)
         store->state.generation = bookie_direct_generation_after(extent->head.generation);
     rt_err err = bookie_ledger_acquire_now(store, extent->head.ledger, &ledger, why);
@@ -75,8 +75,8 @@ rt_err bookie_direct_check_now(struct bookie_store *store, struct rt_why *why) {
     return tails_read(store, &tail, why);
 }
 
-// Replays the tails of the direct files. The files are ended only after the last one has been read,
-// so a flush before that leaves them all listed.
+// Replays the tails of the direct files. The files are marked as ended only after all have been
+// read, so an earlier flush leaves them all listed in the index.
 rt_err bookie_direct_replay_now(struct bookie_store *store, struct rt_why *why) {
     struct replay replay = {{.machine = store->machine,
                              .kv = store->kv,

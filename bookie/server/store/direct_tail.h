@@ -24,8 +24,8 @@ rt_err bookie_direct_tail_read_now(struct bookie_direct_tail *tail, const char *
                                    const struct bookie_file_record *record, uint64_t durable_end,
                                    struct rt_why *why);
 // Checks whether a file unknown to the index has direct writes newer than `generation`, the index's
-// generation. If so, the index has lost data, because it lists such a file before the first write
-// to it.
+// generation. If so, the index has lost data, because a direct file is always indexed before its
+// first write.
 rt_err bookie_direct_tail_is_newer_now(const struct bookie_direct_tail *tail, const char *path,
                                        uint64_t file, uint64_t generation, bool *is_newer);
 

@@ -1,5 +1,5 @@
-// Removes single extents from the index, which knows their current location even after a
-// compaction.
+// Removes single extents from the index. Their location is looked up there, as a compaction may
+// have moved them.
 #include <assert.h>
 
 #include "bookie/server/store/compaction.h"

@@ -28,8 +28,8 @@ static uint64_t page_up(uint64_t offset) {
     return (offset + RT_FILE_ALIGN - 1) / RT_FILE_ALIGN * RT_FILE_ALIGN;
 }
 
-// Reads from the file. A search retries after RT_EIO, because it gives up what it cannot read: only
-// a lasting error counts as damage.
+// Reads from the file. A search retries after RT_EIO: it discards data that it cannot read, so only
+// a persistent error may count as damage.
 static rt_err file_read(struct bookie_extent_scan *scan, uint64_t at, void *bytes, size_t size,
                         size_t *got) {
     rt_err err = rt_file_read_now(scan->file, at, bytes, size, got);
@@ -52,8 +52,8 @@ static rt_err bytes_read(struct bookie_extent_scan *scan, size_t size) {
     return got == size ? RT_OK : RT_ECORRUPT;
 }
 
-// Skips the zeroes with which a flush fills its last page. A search checks every byte of them,
-// because it has no index that would reveal a skipped extent with a zeroed header.
+// Skips the zeroes that pad a flush's last page. A search checks all of them, because without an
+// index it would not notice skipping an extent with a zeroed header.
 static rt_err padding_skip(struct bookie_extent_scan *scan) {
     uint64_t next = page_up(scan->at);
     uint64_t left = next - scan->at;
@@ -98,7 +98,7 @@ static rt_err extent_read(struct bookie_extent_scan *scan) {
     rt_err err = bytes_read(scan, BOOKIE_EXTENT_HEADER);
     if (!err) err = bookie_extent_head_decode(rt_buf_bytes(&scan->stored), &scan->head);
     if (err) {
-        // The next extent can only be found at a page boundary.
+        // Without a valid header, resumes at the next page boundary.
         scan->head = (struct bookie_extent_head){0};
         scan->at = page_up(scan->at + 1);
         return err;
@@ -153,9 +153,10 @@ static uint64_t next_header_offset(struct bookie_extent_scan *scan, uint32_t siz
     return header_find(scan, scan->at) == scan->at ? scan->at : 0;
 }
 
-// Moves past the damaged extent that was read last, if a size in its header leads to the next
-// header. For a compressed extent only the smaller size counts. If the header does not tell whether
-// it is compressed, and both sizes lead to a header, the extents between these two are unproven.
+// Skips the damaged extent that was read last, if one of the two sizes in its header leads to the
+// next header. For a compressed extent only the smaller size counts. If it is unknown whether the
+// extent is compressed, and both sizes lead to a header, the extents between the two headers are
+// unproven (see unproven_end).
 static bool extent_end_find(struct bookie_extent_scan *scan) {
     uint32_t sizes[2];
     bookie_extent_head_sizes(rt_buf_bytes(&scan->stored), sizes);
@@ -174,8 +175,8 @@ static bool begins_batch(const struct bookie_extent_scan *scan) {
                                      scan->offset);
 }
 
-// Whether the damage that was read last begins like padding, and a header follows its page. Then it
-// is wrong padding, or a zeroed extent that ends in this page.
+// Returns whether the damaged data begin with zeroes and the next page begins with a header. The
+// damage is then corrupt padding, or a zeroed extent that ends in this page.
 static bool ends_with_page(struct bookie_extent_scan *scan) {
     static const uint8_t zeroes[PADDING_PROBE];
     const uint64_t next = page_up(scan->offset);
@@ -184,8 +185,8 @@ static bool ends_with_page(struct bookie_extent_scan *scan) {
            header_find(scan, next) == next;
 }
 
-// An entry may contain what looks like an extent. So if the end of a damaged extent is unknown, all
-// extents found within the largest extent size after it are unproven.
+// An entry's payload may look like an extent. So if a damaged extent's end is unknown, any extent
+// found up to one maximum extent size after it is unproven: it may be part of an entry.
 rt_err bookie_extent_scan_search_now(struct bookie_extent_scan *scan, bool *has_skipped) {
     scan->is_searching = true;
     for (*has_skipped = false;; *has_skipped = true) {

@@ -18,12 +18,12 @@ struct bookie_extent_scan {
     bool is_live;                        // the index contains this extent
     bool has_unread;                     // a search has passed over bytes that it could not read
     bool is_searching, has_read_failed;  // private
-    // An extent that a search finds before this offset may only be bytes inside an entry.
+    // An extent that a search finds before this offset is unproven: it might be part of an entry's
+    // payload.
     uint64_t unproven_end;
     uint64_t seen_bytes;
-    // The bytes of the live extents that bookie_extent_scan_next_now() has read. An extent that
-    // begins with zeroes is taken for padding without an error, so compare this with the record of
-    // the file.
+    // The bytes of the live extents that bookie_extent_scan_next_now() has read. Compare this with
+    // the file's index record: an extent that begins with zeroes is silently skipped as padding.
     uint64_t live_bytes;
 };
 

@@ -67,7 +67,7 @@ void bookie_flush_spares_watch(struct bookie_store *store) {
     rt_timer_after(&store->spares_timer, RT_NS_PER_S);
 }
 
-// The spare segments stay as long as adds take at least one of them each second.
+// Frees the write cache's spare segments, unless adds have taken one in the last second.
 static void on_spares_timer(struct rt_timer *timer) {
     struct bookie_store *store = rt_container_of(timer, struct bookie_store, spares_timer);
     if (bookie_flush_is_under_way(store)) return;

@@ -5,8 +5,8 @@
 #include "bookie/server/store/store_internal.h"
 #include "runtime/mem.h"
 
-// A file that is not in the index is removed if compaction has emptied it, or if it is small enough
-// to be left by an unfinished flush: the size of the write cache plus this slack. Other files are
+// A file that is not in the index is removed if compaction has emptied it, or if an unfinished
+// flush could have left it: it is at most this much larger than the write cache. Other files are
 // set aside.
 #define REST_SLACK_BYTES ((size_t)64 << 20)
 

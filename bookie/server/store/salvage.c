@@ -47,8 +47,8 @@ static rt_err rebuild_open(struct rt_machine *machine, const struct bookie_store
                 options->index_dir);
     err = bookie_rebuild_open_now(machine, options->ledger_dirs, options->ledger_dir_count, path,
                                   rebuild, why);
-    // Takes the owner id from the watermark, because file headers that were unreadable now may be
-    // readable later, and then name that owner.
+    // If no file header was readable, takes the owner id from the watermark. The headers may become
+    // readable later, and their owner id must then match.
     if (!rebuild->has_owner && rebuild->file_count > 0 && options->watermark)
         rebuild->state.owner = options->watermark->owner;
     memcpy(rebuild->state.marks, salvage->journal_begins, sizeof(rebuild->state.marks));

@@ -15,8 +15,8 @@
 struct bookie_salvage {
     // Where the replay of each journal begins if the index is rebuilt.
     struct bookie_mark journal_begins[BOOKIE_JOURNALS_MAX];
-    // Set for an operator's salvage: it also reads the extents that an intact index names, and
-    // keeps unproven ones (rebuild.h).
+    // Set when an operator runs the salvage. It then also verifies the extents that an intact index
+    // lists, and keeps unproven extents (rebuild.h).
     bool verifies;
     bool refuses_loss;  // changes nothing if entries are lost
     bool was_at_risk;   // for a rebuilt index: the bookie acknowledges adds that are only in memory

@@ -7,7 +7,7 @@
 #include "runtime/mem.h"
 
 enum { NEIGHBOURS = 4, ENTRIES_MIN = 4, EXTENT_BYTES_MIN = 16 << 10 };
-// The beginning of an LZ4 block is compressed less than the rest.
+// Extra bytes to read, as the start of an LZ4 block compresses worse than the rest.
 enum { FRONT_SLACK = 2 << 10 };
 
 static bool place_note(struct bookie_neighbourhoods *recent, int64_t ledger, uint64_t number) {

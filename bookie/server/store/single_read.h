@@ -25,7 +25,7 @@ struct bookie_neighbourhoods {
 // Notes a read, and returns whether it is the first recent one near this entry.
 bool bookie_neighbourhoods_record(struct bookie_neighbourhoods *recent, int64_t ledger,
                                   int64_t entry);
-// The same for a read anywhere in a compressed extent.
+// Like the function above, for a read anywhere in a compressed extent.
 bool bookie_neighbourhoods_note_extent(struct bookie_neighbourhoods *recent,
                                        const struct bookie_location *location);
 

@@ -12,7 +12,7 @@
 
 #include "runtime/err.h"
 
-// A repair request is a request to restore a range of entries.
+// A request to restore a range of entries.
 struct bookie_repair_request {
     const char *bookie;           // id of the bookie that lacks the entries; borrowed during `run`
     int64_t ledger, first, last;  // range of entries; last INT64_MAX: to the end of the ledger
@@ -24,9 +24,9 @@ struct bookie_repair_request {
     // calls `settled`. From then on the bookie may answer "no such entry" again.
     bool in_limbo;
     void (*settled)(struct bookie_repair_request *repair_request);
-    // The ledger is unsure (integrity/loss_check.h), and only its open segment is copied. The
-    // result is RT_OK if this bookie is in no open segment of it, or has all its entries before one
-    // that all other replicas lack.
+    // The bookie may lack the ledger's latest entries (UNSURE in integrity/loss_check.h), so only
+    // the open segment is copied. The result is RT_OK if this bookie is not in an open segment, or
+    // has all its entries up to one that every other replica lacks.
     bool catches_up;
     // Called with RT_OK if the bookie has all its entries of the range, or the ledger no longer
     // exists; RT_EAGAIN if other replicas may still get missing entries; RT_ENOTFOUND if some
@@ -34,7 +34,7 @@ struct bookie_repair_request {
     void (*done)(struct bookie_repair_request *repair_request, rt_err err);
     uint64_t entries, bytes;  // copied
     // With RT_ENOTFOUND: the first and the last entry that is on no bookie, and whether the ledger
-    // has a write quorum of 1. The loss check has reported the entries of such a ledger.
+    // has a write quorum of 1. If it has, the loss check has already reported the loss.
     int64_t lost_first, lost_last;
     bool is_only_replica;
 };

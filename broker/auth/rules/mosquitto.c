@@ -54,7 +54,8 @@ static bool line_matches(const struct broker_mosquitto_line *line, bool is_patte
     return pattern_matches(line->topic, subject->role, query);
 }
 
-// A client with any line may connect, and subscribe to any filter: each message is checked later.
+// Any line lets the client connect and subscribe to any filter, because each message is checked
+// later.
 static bool line_applies(const struct broker_mosquitto_line *line, bool is_pattern,
                          const struct broker_subject *subject, const struct broker_request *query,
                          enum broker_verdict *verdict) {
@@ -69,8 +70,8 @@ static bool line_applies(const struct broker_mosquitto_line *line, bool is_patte
            line_matches(line, is_pattern, subject, query);
 }
 
-// Applies the lines to `ruling`. A denial always replaces it; a permission does so only if it has
-// no rule yet.
+// Applies the lines to `ruling`. A denial always replaces it; a permission only if `ruling` has no
+// rule yet.
 static void lines_evaluate(const struct broker_rules *rules, const struct broker_subject *subject,
                            const struct broker_request *query, struct broker_ruling *ruling) {
     if (!rules) return;

@@ -8,7 +8,8 @@
 #define USER_VARIABLE "{username}"
 #define VHOST_VARIABLE "{vhost}"
 
-// Matching takes time in proportion to this memory: at most a few milliseconds for a name.
+// Limits a compiled pattern's size. Matching time grows with it: at most a few milliseconds per
+// name.
 enum { SEARCH_BYTES_MAX = 64 << 10 };
 // An expression that is compiled for each routing key has to compile quickly.
 enum { REPEATED_BYTES_MAX = 2000 };

@@ -27,8 +27,9 @@ enum broker_resource {
 
 // Up to BROKER_OP_TWO_PHASE_COMMIT the numbers are those of Kafka's protocol.
 enum broker_operation {
-    // Follows from the action of the access: Describe for lookup, Write for produce, Read for
-    // consume. No rule allows the other actions, and only a Deny of All denies them.
+    // Derives the operation from the access request's action: Describe for lookup, Write for
+    // produce, Read for consume. No rule allows the other actions, and only a Deny of All denies
+    // them.
     BROKER_OP_DEFAULT = 0,
     BROKER_OP_ALL = 2,  // only in ACLs
     BROKER_OP_READ,
@@ -51,9 +52,9 @@ enum broker_operation {
     BROKER_OPERATIONS
 };
 
-// When zeroed, it stands for the action and the topic of its access request. A request about a
-// topic also takes the topic from there; without a topic it is about all topics of the namespace,
-// or about any one (`accepts_any_topic`).
+// A zeroed request means the action and topic of the enclosing access request. A request about a
+// topic also takes its topic from the access request. If that has none, it is about all topics of
+// the namespace, or about any one (`accepts_any_topic`).
 struct broker_request {
     enum broker_resource resource;
     enum broker_operation operation;

@@ -315,7 +315,7 @@ json_t *broker_rule_json(const struct broker_rule *rule) {
     return item;
 }
 
-// Whether a principal can have only one of the two rules, which are of one kind.
+// Returns whether two rules of one kind count as the same, so that a principal can have only one.
 static bool is_same_rule(const struct broker_rule *a, const struct broker_rule *b) {
     if (a->kind == BROKER_RULE_RABBITMQ)
         return a->permission.is_of_topics == b->permission.is_of_topics &&

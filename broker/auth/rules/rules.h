@@ -108,8 +108,8 @@ bool broker_rules_remove(json_t *value, const struct broker_rule *rule);
 //   Kafka ACL: Deny User:bob Read on Topic PREFIXED "orders." from "10.0.0.7"
 void broker_rule_print(const char *principal, const struct broker_rule *rule, struct rt_buf *out);
 
-// Finds an ACL that allows to use a group or a transactional id that it names, other than by "*".
-// `request` names the one to look for; NULL: any.
+// Finds an ACL that allows the use of a group or transactional id by name, not by "*". `request`
+// gives the name to look for; NULL: any.
 const struct broker_rule *broker_rules_claim(const struct broker_rules *rules,
                                              const struct broker_request *request);
 

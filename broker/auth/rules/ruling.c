@@ -92,9 +92,9 @@ static struct broker_ruling acls_evaluate(const struct query *query) {
 
 // TOPICS
 
-// Clients and the broker name the topics of dead letters and retries TOPIC-SUBSCRIPTION-DLQ and
-// TOPIC-SUBSCRIPTION-RETRY. Both parts may have hyphens, so each possible origin counts. Release
-// 0.4 may have left a TOPIC-unsent of any of these topics.
+// Topics for dead letters and retries are named TOPIC-SUBSCRIPTION-DLQ and
+// TOPIC-SUBSCRIPTION-RETRY. TOPIC and SUBSCRIPTION may contain hyphens, so every possible split
+// counts. Geminga 0.4 may have left a topic with the suffix -unsent for any of these topics.
 bool broker_rules_name_copy(struct rt_bytes name, struct rt_bytes source) {
     if (!broker_spelling_starts_with(name, source)) return false;
     struct rt_bytes rest = rt_bytes_skip(name, source.size);
@@ -141,8 +141,9 @@ bool broker_rules_name_reader(const struct broker_subject *subject,
     return topic_allowance(query).rule != NULL;
 }
 
-// Evaluates the ACLs for a topic, by the name of its partitioned topic. Half messages belong to the
-// producers of their target, as with grants, and are denied to a role that may not read the target.
+// Evaluates the ACLs for a topic; a partition uses its partitioned topic's name. As with grants,
+// access to half messages needs the right to produce to their target topic. It is denied to a role
+// that is denied reading the target.
 static struct broker_ruling topic_evaluate(struct query query, const struct broker_name *topic) {
     query.name = broker_name_base_local(topic);
     struct broker_ruling ruling = topic_denial(query, query.name);
@@ -159,7 +160,7 @@ static bool covers_name(const struct broker_acl *denial, const struct query *que
     return denial->is_prefixed && acl_names(denial, query->name);
 }
 
-// Returns whether an Allow covers some name that no Deny covers, as in Kafka's
+// Returns whether this Allow covers a name that is not denied, as in Kafka's
 // authorizeByResourceType.
 static bool names_undenied(const struct broker_acl *acl, const struct query *query) {
     struct query denials = *query;

@@ -35,9 +35,8 @@ struct broker_subject {
 // Mosquitto requests.
 struct broker_ruling broker_rules_ask(const struct broker_subject *subject,
                                       const struct broker_access_request *request);
-// Returns whether a Deny of Read on the topic `source` applies to `name` by that name alone: it is
-// the same topic, or the topic of its dead letters, retries or unsent messages. Both are local
-// names.
+// Returns whether `name` is the topic `source`, or by its name holds that topic's dead letters,
+// retries or unsent messages. A Deny of Read on `source` then applies to it. Both are local names.
 bool broker_rules_name_copy(struct rt_bytes name, struct rt_bytes source);
 
 #endif

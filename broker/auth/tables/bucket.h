@@ -51,7 +51,7 @@ void bucket_path(enum broker_table_kind kind, struct rt_bytes space, const char 
 bool bucket_name_parse(struct rt_bytes name, const char *id, enum broker_table_kind *kind,
                        unsigned *number);
 
-// `formers` is NULL, or an object with the users that count unless the record has them.
+// `formers` is NULL, or an object with legacy users. Users in the record override them.
 uint64_t bucket_digest(struct rt_bytes record, const json_t *formers);
 // May take some milliseconds. An empty record gives a damaged bucket.
 struct bucket *bucket_parse(enum broker_table_kind kind, unsigned number,

@@ -1,5 +1,5 @@
-// Collects changes in a draft of the next copy of the tables, and hands it from loop to loop. The
-// first loop gets it last, and then frees what no loop uses any more.
+// Collects changes in a draft of the next copy of the tables, and passes the draft from loop to
+// loop. The first loop gets it last, and then frees the outdated parts.
 #include <assert.h>
 #include <stdio.h>
 #include <string.h>

@@ -17,7 +17,8 @@ enum {
     CHECK_S = 5,
     SILENT_CHECKS_MAX = 6,  // without progress, while the metadata service is connected
     TENANT_MIB_MAX = 128,
-    // A bucket is merged in one turn, and each item parses and prints the whole value of its key.
+    // Limits the work of merging a bucket in one turn: each item parses and prints its key's whole
+    // value.
     MERGED_BYTES_MAX = 2 << 20
 };
 
@@ -31,7 +32,7 @@ struct place {
     bool deletes_former;  // the record below TABLES_FORMER_USERS_PATH is outdated
 };
 
-// The places of one bucket.
+// The sorted items of one bucket.
 struct batch {
     struct place *places;
     size_t count;
@@ -167,8 +168,8 @@ static rt_err size_admit(struct merging *merging, struct rt_bytes key, size_t te
     if (new > old &&
         (text_size > BROKER_TABLE_VALUE_BYTES_MAX || merging->size + new - old > BUCKET_BYTES_MAX))
         return rt_why_set(why, RT_ETOOBIG, "The entry or its record would be too large");
-    // Small origin entries are exempt from the memory limit: dead letters and replicators wait for
-    // them, and a topic has only one.
+    // Small origin entries are exempt from the memory limit: dead letters and replicators block
+    // until they are stored, and a topic has only one.
     if (self->edit->kind == BROKER_TABLE_ORIGINS && text_size <= FREE_ORIGINS_BYTES) growth = 0;
     if (growth > self->room)
         return rt_why_set(why, RT_ETOOBIG, "%s",
@@ -221,8 +222,9 @@ static void item_apply(struct merging *merging, const struct place *place) {
     merging->text = text;
 }
 
-// Applies the items of one key. A write whose reply was lost looks like a conflict if another write
-// has followed it. If the key already has the written value, the items keep their results.
+// Applies the items of one key. A successful write looks like a conflict if its reply was lost and
+// another write followed. So if the key already has the value written earlier, the items keep their
+// earlier results.
 static void key_apply(struct merging *merging, struct place *places, size_t count) {
     struct table_editor *self = merging->editor;
     const struct bucket_entry *known = bucket_find(merging->bucket, places->key);
@@ -288,8 +290,8 @@ static void worker_end(struct worker *worker, rt_err err) {
     rt_timer_after(&self->step, 0);
 }
 
-// Deletes the next user record of release 0.3. This comes last, so that the user exists at every
-// moment.
+// Deletes the next legacy user record (Geminga 0.3). This comes after the bucket's write, so that
+// the user is never missing.
 static void former_delete_next(struct meta_record_op *op, rt_err err) {
     struct worker *worker = rt_container_of(op, struct worker, op);
     struct table_editor *self = worker->editor;
@@ -313,7 +315,8 @@ static void on_written(struct meta_record_op *op, rt_err err) {
     worker_end(rt_container_of(op, struct worker, op), is_conflict ? RT_EAGAIN : err);
 }
 
-// Returns false if the write needs no check of another bucket. Users of 0.3 may have no bucket.
+// Adds a version check for the bucket of `relied_on`. Returns false if none is needed; a legacy
+// user may have no bucket.
 static bool condition_build(struct worker *worker, const struct broker_table *table) {
     struct table_editor *self = worker->editor;
     const struct broker_table_edit *edit = self->edit;
@@ -408,8 +411,8 @@ static void attempt_start(struct table_editor *self) {
     broker_tables_sync(self->tables, &self->sync);
 }
 
-// THE NAMESPACE gets its id as a member of its record. If that fails, the id stays the same as long
-// as the record is not copied.
+// THE NAMESPACE'S ID is stored in its record. If that write fails, the id still stays the same
+// unless the record is copied.
 
 static bool reply_accept(struct table_editor *self) {
     self->is_asking = false;
@@ -471,9 +474,9 @@ static void editor_begin(struct table_editor *self) {
     if (!bucket_kind_has_namespaces(self->edit->kind)) return attempt_start(self);
     self->space_path = rt_arena_print(&self->arena, "/admin/policies/%.*s", (int)space.size,
                                       (const char *)space.data);
-    // Skips the check for frozen policies if the edit has no items, and so only waits for the copy
-    // of the tables, or if it stores owners or origins: frozen policies do not forbid new groups or
-    // dead letters.
+    // Skips the check for frozen policies in two cases. An edit without items only waits for the
+    // copy of the tables. And an edit of owners or origins must work, as frozen policies do not
+    // forbid new groups or dead letters.
     if (!self->batch_count || self->edit->kind == BROKER_TABLE_OWNERS ||
         self->edit->kind == BROKER_TABLE_ORIGINS)
         return on_read_only_flag(&self->op, RT_ENOTFOUND);

@@ -43,8 +43,8 @@ struct broker_table_edit {
     // policies are frozen, RT_ECORRUPT if a record is damaged, RT_EAGAIN after too many conflicts,
     // RT_ETIMEDOUT if the metadata service is unreachable, or RT_ECANCELED.
     void (*done)(struct broker_table_edit *edit, rt_err err);
-    // `merge` may set this to the key of an entry that its decision relies on, at most one for each
-    // bucket. The bucket is then written only if that entry's bucket is unchanged, too.
+    // `merge` may set this to the key of another entry that its decision relies on, at most one per
+    // bucket. The edited bucket is then written only if that entry's bucket is unchanged, too.
     struct rt_bytes relied_on;
     struct table_editor *editor;  // private; NULL: the edit is not under way
 };

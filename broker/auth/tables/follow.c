@@ -1,12 +1,12 @@
-// Keeps the copy current. Each record that it depends on is a node, and is due when it is new or
-// its watch has fired. A round reads the nodes that are due, level by level, and publishes the
-// result. The watches fire once and are set by each read, so they miss no change, also across a
-// reconnect. After the end of a session all nodes are due.
+// Keeps the broker's copy of the tables current. Each metadata record behind the copy is a node. A
+// node is due for a read when it is new or its watch has fired. A round reads the due nodes, level
+// by level, and publishes the result. Each read sets a one-shot watch, so no change is missed, even
+// across a reconnect. When a session ends, all nodes become due.
 //
-// A copy that has a user also has the earlier removal of its name. Events precede the replies that
-// reflect later changes, so the removal's bucket, or the root that lists it, is due once the user
-// has been read. A round therefore ends with the root and the buckets of ends, as far as they are
-// due, and publishes nothing while one of them is behind.
+// A copy that contains a user must also contain any earlier removal of that name (removals.h).
+// Watch events arrive before replies that reflect later changes. So once the user has been read,
+// the removal's bucket, or the root that lists it, is due. A round therefore reads the root and the
+// due buckets of BROKER_TABLE_ENDS last, and publishes nothing while one of them is out of date.
 #include <assert.h>
 
 #include "broker/auth/tables/edit.h"
@@ -131,8 +131,8 @@ static void on_sweep(struct rt_timer *timer) {
     }
 }
 
-// Rereads the two top nodes. Such a read syncs with the leader, and the events of earlier changes
-// arrive before its reply.
+// Rereads the root and the parent of the legacy users. These reads sync with the leader, so the
+// events of earlier changes arrive before their replies.
 void broker_tables_sync(struct broker_tables *tables, struct broker_tables_sync *sync) {
     rt_list_push_back(&tables->follower->syncs, &sync->link);
     follower_mark_due(tables->follower, tables->follower->root);

@@ -85,7 +85,7 @@ void follower_mark_due(struct tables_follower *self, struct node *node);  // as 
 void follower_forget(struct tables_follower *self, struct node *node);
 void follower_schedule_round(struct tables_follower *self);
 // Reads the node into the draft, and calls `reading_ended` in a later turn. Returns false and does
-// nothing if the node is a bucket of a namespace that has ended.
+// nothing if the node is a bucket of a deleted namespace.
 bool follower_read(struct reading *reading);
 
 #endif

@@ -1,5 +1,5 @@
-// The nodes of follow.c, and what a read of each type does. A list only adds nodes. A node ends
-// when its own read finds no record.
+// Reads each type of node for follow.c. Listing children only adds nodes. A node is removed when
+// its own read finds no record.
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,8 +13,8 @@
 #include "runtime/backoff.h"
 
 enum {
-    // Buckets of an ended namespace are deleted after they have been seen for this long, because a
-    // copy of a shared configuration store may lack a new namespace for a moment.
+    // Buckets of a deleted namespace are removed only after they have been seen for this long,
+    // because a copy of a shared configuration store may briefly lack a new namespace.
     SWEEP_AFTER_S = 600
 };
 
@@ -199,7 +199,8 @@ static void on_bucket(struct meta_record_op *op, rt_err err) {
     rt_work_submit(&reading->work, self->loop, bucket_parse_run, on_bucket_parsed, "tables.parse");
 }
 
-// A known bucket is read again if the table has been reset, or if it had no record to watch.
+// Adds the listed buckets. A known one is reread if the table was reset, or if it had no record to
+// watch.
 static void buckets_add(struct reading *reading) {
     struct node *folder = reading->node;
     for (size_t i = 0; i < reading->op.name_count; i++) {
@@ -230,8 +231,8 @@ static void legacy_user_set(struct tables_follower *self, struct rt_bytes name, 
     rt_buf_fini(&path);
 }
 
-// Parses a user record of release 0.3. Returns JSON null, which is a damaged entry, if the record
-// is invalid, and NULL if it has no user.
+// Parses a legacy user record (Geminga 0.3). Returns JSON null, meaning a damaged entry, if the
+// record is invalid, and NULL if it has no user.
 static json_t *legacy_user_parse(struct rt_bytes data) {
     struct rt_why why = {{0}};
     json_t *record = NULL;
@@ -263,10 +264,10 @@ bool tables_has_legacy_user(const struct broker_tables *tables, struct rt_bytes 
     return json_object_getn(users, (const char *)name.data, name.size) != NULL;
 }
 
-// DELETING THE BUCKETS OF ENDED NAMESPACES. A failure is repeated with the next sweep.
+// REMOVING THE BUCKETS OF DELETED NAMESPACES. The next sweep retries after a failure.
 
-// Returns whether the record lacks the id of the current namespace. A record of an unknown kind
-// with that id is not stale: it belongs to a later release.
+// Returns whether the record's name lacks the namespace's current id. A record of an unknown kind
+// with that id is not stale: a later release wrote it.
 static bool is_stale(const struct node *folder, struct rt_bytes name) {
     struct rt_bytes id = rt_bytes_of(folder->id);
     return !id.size || name.size <= id.size || name.data[name.size - id.size - 1] != '.' ||
@@ -288,9 +289,9 @@ static uint64_t end_ms_of(const struct reading *reading) {
     return ms > 0 ? (uint64_t)ms : 0;
 }
 
-// Returns whether the bucket's namespace was deleted after the creation time with which the
-// bucket's id begins. Only then is the bucket deleted, because a namespace record that is missing
-// or has another id may yet be restored.
+// Returns whether the bucket's namespace was deleted. The bucket's id begins with the namespace's
+// creation time, and `end_ms` must not precede it. Only then is the bucket deleted: a namespace
+// record that is merely missing or has another id may yet be restored.
 static bool has_ended(const struct node *folder, struct rt_bytes name, uint64_t end_ms) {
     const uint8_t *dot = memrchr(name.data, '.', name.size);
     char id[BROKER_NAMESPACE_ID_SIZE];
@@ -401,7 +402,7 @@ static void folders_add(struct reading *reading) {
     }
 }
 
-// THE TWO TOPS: the root and the parent of the users of 0.3. These nodes need not exist.
+// THE TWO TOP NODES: the root, and the parent of the legacy user records. They need not exist.
 
 static void top_end(struct reading *reading, rt_err err) {
     failure_record(reading, err);

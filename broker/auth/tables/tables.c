@@ -134,9 +134,9 @@ void broker_tables_unwatch(struct broker_tables_watch *watch) {
     if (watch->link.next) rt_list_remove(&watch->link);
 }
 
-// NAMESPACES. The id is a member of the record, which survives a copy to another metadata service,
-// or else the creation time, which survives Apache's brokers dropping members that they do not
-// know.
+// NAMESPACE IDS. The id is a member of the record, so it survives a copy to another metadata
+// service. Without the member it is the record's creation time, so it survives when Apache's
+// brokers drop unknown members.
 
 void broker_namespace_id(const struct meta_record_op *read, const json_t *record,
                          char id[BROKER_NAMESPACE_ID_SIZE]) {

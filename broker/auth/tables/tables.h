@@ -24,7 +24,7 @@ enum broker_table_kind {
     BROKER_TABLE_USERS,   // one for the cluster, by name; values are struct broker_user (user.h)
     BROKER_TABLE_RULES,   // one for each namespace, by principal
     BROKER_TABLE_QUOTAS,  // one for each namespace: Kafka's client quotas, which are not parsed
-    // One for the cluster, by namespace: {"ms": when it was last deleted}, which is not parsed.
+    // One for the cluster, by namespace: {"ms": time of its last deletion}. Values are not parsed.
     BROKER_TABLE_ENDS,
     BROKER_TABLE_ORIGINS,  // one for each namespace, by topic (broker/auth/origins.h)
     BROKER_TABLE_OWNERS,   // one for each namespace, by group or id (broker/auth/owners.h)
@@ -34,8 +34,9 @@ enum { BROKER_TABLE_KEY_BYTES_MAX = 1024, BROKER_TABLE_VALUE_BYTES_MAX = 512 << 
 
 // How the values of a kind are parsed. Both functions are pure and run on any thread.
 struct broker_table_form {
-    // `key` lives as long as `arena`, `json` only for the call. All loops read the value at once,
-    // so it never changes. After an error an edit is refused, and a stored entry is damaged.
+    // `key` lives as long as `arena`, `json` only for the call. All loops read the value
+    // concurrently, so it must not change. On an error, an edit is refused, and a stored entry
+    // counts as damaged.
     rt_err (*parse)(struct rt_bytes key, const json_t *json, struct rt_arena *arena, void **value,
                     struct rt_why *why);
     void (*release)(void *value);                // frees what is not in the arena; may be NULL

@@ -40,7 +40,8 @@ struct broker_tables {
     struct tables_loop *loops;
     unsigned loop_count;
 
-    // Only the first loop uses the other members, except for the task that hands out a copy.
+    // Only the first loop uses the members below, except for the task that passes a copy to the
+    // loops.
     struct tables_copy *published, *draft;  // `draft` NULL: nothing has changed
     struct broker_table *outdated_tables;   // are freed when all loops have the draft
     struct bucket *outdated_buckets;
@@ -60,12 +61,12 @@ size_t tables_search(const struct tables_copy *copy, enum broker_table_kind kind
                      struct rt_bytes space);
 struct tables_loop *tables_own_loop(const struct broker_tables *tables);
 
-// draft.c, on the first loop. Nothing is changed between tables_publish and `published`.
+// draft.c, on the first loop. No changes are allowed from tables_publish until `published` runs.
 const struct tables_copy *tables_latest(const struct broker_tables *tables);  // may be NULL
 // Takes over `bucket`, which may be NULL. `id` is that of the namespace, or "".
 void tables_put(struct broker_tables *tables, enum broker_table_kind kind, struct rt_bytes space,
                 const char *id, unsigned number, struct bucket *bucket);
-// Removes all tables of a namespace. With `is_damaged` nothing is known of them afterwards.
+// Removes all tables of a namespace. With `is_damaged` they then count as unknown, not as empty.
 void tables_reset(struct broker_tables *tables, struct rt_bytes space, bool is_damaged);
 void tables_set_secret(struct broker_tables *tables, const uint8_t secret[TABLES_SECRET_SIZE]);
 // Hands the draft to all loops, and defers `published`. The first call completes the first copy.

@@ -34,7 +34,7 @@ struct broker_user_mirror {
     unsigned failures;
     bool is_asking;
 };
-// Takes the place of broker_tables_start.
+// Call this instead of broker_tables_start.
 void broker_user_mirror_start(struct broker_user_mirror *self, struct broker_tables *tables);
 // Delivers the response. RT_EACCESS means that the brokers are Apache's or refuse this server;
 // without an earlier copy there are then no users. `why` explains an error.

@@ -75,7 +75,7 @@ static void type_rename(struct broker_avro_schema *writer, const struct broker_a
     rt_buf_fini(&full);
 }
 
-// `record` is still sorted by its own names.
+// `record->by_name` is still sorted by the original names.
 static void fields_rename(struct broker_avro_type *record, const struct broker_avro_type *as) {
     for (size_t i = 0; as && as->kind == BROKER_AVRO_RECORD && i < as->count; i++) {
         const struct broker_avro_field *field = &as->fields[i];

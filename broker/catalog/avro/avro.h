@@ -68,8 +68,9 @@ struct broker_avro_type {
 
 struct broker_avro_schema {
     struct broker_avro_type *root;
-    // May be set for a reader. As in Confluent's registry, a record then needs the writer's name or
-    // an alias for it, and an enum all the writer's symbols or a default.
+    // May be set for a reader's schema. As in Confluent's registry, a record must then have the
+    // writer's name or an alias for it, and an enum must have all the writer's symbols or a
+    // default.
     bool is_strict;
     struct broker_avro_type *all, *named;  // private from here
     struct broker_avro_type **last;

@@ -9,8 +9,8 @@
 #include "runtime/text/short_float.h"
 
 // Limits on the number of decoded values. One byte encodes at most two: a union and its item.
-// Values without bytes, such as null and empty records, are rare, but a short schema can ask for
-// billions of them.
+// Values that take no bytes, such as null and empty records, are normally rare, but a short schema
+// can produce billions of them.
 enum { VALUES_MIN = 1000, VALUES_PER_BYTE = 4 };
 // A larger decimal is shown in Base64.
 enum { DECIMAL_BYTES_MAX = 32, DECIMAL_DIGITS_MAX = 80 };
@@ -134,7 +134,8 @@ static json_t *record_decode(struct decoder *d, const struct broker_avro_type *t
     json_t *record = json_object();
     for (size_t i = 0; i < type->count && !rt_reader_failed(&d->r); i++) {
         const struct broker_avro_field *field = &type->fields[i];
-        // Charges long names to the limit of values, because each member has a copy of its name.
+        // Counts long field names against the limit of values, because each JSON member copies its
+        // name.
         const uint64_t name_values = d->shows_all ? field->name.size / BROKER_AVRO_STEP_BYTES : 0;
         d->values_left -= name_values < d->values_left ? name_values : d->values_left;
         json_t *value = decode(d, field->type);

@@ -76,7 +76,7 @@ static bool fields_equal(const struct broker_avro_field *a, const struct broker_
            order_of(a->json) == order_of(b->json) && properties_equal(a->json, b->json, reserved);
 }
 
-// TREES. Each pair of types is compared once, because one difference decides.
+// TREES. Each pair of types is compared only once, because any difference ends the comparison.
 
 static bool equal(struct broker_avro_pairs *pairs, const struct broker_avro_type *a,
                   const struct broker_avro_type *b) {

@@ -13,8 +13,8 @@ struct action {
     struct action **parts;                  // a part may be NULL: not determined
     size_t count;
     struct action *next;  // in the list of actions to search
-    // is_broken: an error was found after other actions had begun to refer to this one, so they
-    // have an error, too.
+    // is_broken: an error was found after other actions had begun to refer to this action. They
+    // then fail, too.
     bool is_broken, is_seen;
 };
 
@@ -40,7 +40,7 @@ static bool step(struct resolver *self) {
     return false;
 }
 
-// A step that also looks at this many bytes of names.
+// Counts a step, plus the cost of comparing `bytes` of names.
 static bool step_over(struct resolver *self, size_t bytes) {
     self->steps += (unsigned)(bytes / BROKER_AVRO_STEP_BYTES);
     return step(self);

@@ -130,7 +130,7 @@ void broker_apply_persistence(const json_t *persistence, struct broker_settings 
 
 // SCHEMAS
 
-// The older policy has its own names for strategies.
+// The older update-strategy policy has its own names for strategies.
 void broker_apply_schema_update_strategy(const json_t *name, struct broker_settings *settings) {
     static const struct {
         const char *name;
@@ -199,7 +199,8 @@ void broker_apply_delayed_delivery(const json_t *delays, struct broker_settings 
                          &settings->delay_max_ms);
 }
 
-// The policy can only be switched on; removing it may leave `false` in the record.
+// Ignores `false`: the policy can only be switched on, and removing it may leave `false` in the
+// record.
 void broker_apply_ack_state_pause(const json_t *value, struct broker_settings *settings) {
     settings->pauses_on_ack_state |= json_is_true(value);
 }

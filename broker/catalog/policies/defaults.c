@@ -32,8 +32,8 @@ static json_t *quota_json(int64_t bytes, int64_t seconds, enum broker_quota_poli
                      (json_int_t)bytes, "limitTime", (json_int_t)seconds, "policy", names[policy]);
 }
 
-// Reports deleteWhileInactive only with deletes_any_idle, because as a policy it also deletes
-// topics with messages, which the default does not.
+// Reports deleteWhileInactive only if deletes_any_idle is set. As a policy it also deletes topics
+// that have messages, which the broker's default does not.
 static json_t *inactive_json(const struct broker_settings *settings) {
     return json_pack("{s:s, s:I, s:b}", "inactiveTopicDeleteMode",
                      settings->idle_rule == BROKER_IDLE_CAUGHT_UP

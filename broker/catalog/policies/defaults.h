@@ -1,5 +1,5 @@
-// The broker's defaults in the form of policies, for requests that ask which policy applies to a
-// topic that has none and whose namespace has none.
+// The broker's defaults in the form of policies. They answer requests for the applied policy when
+// neither the topic nor its namespace sets one.
 #ifndef GEMINGA_BROKER_CATALOG_POLICIES_DEFAULTS_H
 #define GEMINGA_BROKER_CATALOG_POLICIES_DEFAULTS_H
 

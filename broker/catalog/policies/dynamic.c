@@ -10,8 +10,8 @@
 
 static void read_again(struct broker_dynamic *dynamic);
 
-// Sets one option and returns whether its value has changed. Invalid values are logged; they occur
-// because Pulsar's brokers store any value, and this broker any text for a boolean option.
+// Sets one option and returns whether its value has changed. Invalid values are logged. They occur
+// because Pulsar's brokers store any value, and this broker stores any text for a boolean option.
 static bool value_apply(struct broker_config *config, const char *name, const json_t *value) {
     const struct rt_option *option = rt_config_option(&broker_options, name);
     const char *text = json_string_value(value);

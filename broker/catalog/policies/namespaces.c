@@ -23,9 +23,9 @@ static void namespace_free(struct broker_namespace *namespace) {
 
 // APPLYING A RECORD
 
-// Refuses damaged records. Counting one as empty would switch off the quotas of the namespace.
-// Sets `fresh` to the record without its permissions, which may be very many and which no topic
-// needs.
+// Parses the record into `fresh`, without its permissions, which may be numerous and which no topic
+// needs. Refuses a damaged record, because treating it as empty would switch off the namespace's
+// quotas.
 static rt_err record_parse(struct broker_namespace *namespace, struct rt_bytes data) {
     struct rt_why why = {{0}};
     rt_err err = rt_json_parse(data, &namespace->fresh, &why);
@@ -38,8 +38,8 @@ static rt_err record_parse(struct broker_namespace *namespace, struct rt_bytes d
     return RT_ECORRUPT;
 }
 
-// Returns whether the namespace lists only other clusters. One without a list has its cluster in
-// its name, and pulsar/system is used by every cluster.
+// Returns whether the namespace lists only other clusters. False without a list, as its name then
+// contains its cluster, and for pulsar/system, which every cluster uses.
 static bool is_of_other_clusters(const struct broker_namespace *namespace, const json_t *record) {
     const struct broker_namespaces *namespaces = namespace->namespaces;
     const json_t *listed = json_object_get(record, "replication_clusters");
@@ -145,8 +145,8 @@ static const char *isolation_intern(struct broker_namespaces *namespaces, struct
     return json_string_value(known);
 }
 
-// The text has the form in which Pulsar's brokers store the group with a ledger, so that Apache's
-// auto-recovery keeps to it, too. Local policies that are invalid count as empty.
+// Returns the bookie affinity group in the form that Pulsar's brokers store with a ledger, so that
+// Apache's auto-recovery honours it, too. Invalid local policies count as empty.
 static const char *isolation_of(struct broker_namespaces *namespaces, struct rt_bytes local) {
     json_t *record = NULL;
     struct rt_buf text = {0};
@@ -187,7 +187,7 @@ static void waiters_answer_run(struct rt_task *task) {
     struct broker_namespace *namespace = rt_container_of(task, struct broker_namespace, answer);
     namespace->is_answering = false;
     if (namespace->is_known) waiters_answer(namespace, RT_OK);
-    // If the record is not known, it is being read again, and records_apply answers.
+    // An unknown record is being read again; records_apply then answers the waiters.
     reading_end(namespace->namespaces);
 }
 
@@ -218,8 +218,8 @@ static void records_apply(struct broker_namespace *namespace, struct rt_bytes lo
     namespace->is_known = !err && !is_missing;
     struct rt_bytes record = kept.size ? rt_buf_bytes(&kept) : RT_BYTES_LITERAL("{}");
     const char *isolation = err ? namespace->isolation : isolation_of(namespaces, local);
-    // Reports only a real change. Topics may ask for the namespace again after a report, and one
-    // without a record is read each time, so reporting every read would loop for ever.
+    // Reports only a real change, to avoid an endless loop: topics may ask for the namespace again
+    // after a report, and a namespace without a record is read on every request.
     if (!err && (isolation != namespace->isolation ||
                  !rt_bytes_equal(record, rt_buf_bytes(&namespace->record)))) {
         namespace->isolation = isolation;
@@ -235,7 +235,7 @@ static void records_apply(struct broker_namespace *namespace, struct rt_bytes lo
     // exist.
     bool is_kept = err && err != RT_ENOTFOUND && !is_first && !namespaces->closed;
     if (is_kept && !namespace->is_reading) rt_timer_retry(&namespace->retry, RT_RETRY_LONG);
-    // A missing record has no watch: the next request reads again.
+    // A missing record has no watch, so it is not cached: the next request rereads it.
     bool is_over =
         err && !is_kept && rt_list_is_empty(&namespace->waiting) && !namespace->is_reading;
     if (is_over && !namespace->is_answering) namespace_free(namespace);
@@ -344,8 +344,8 @@ static void maybe_closed(struct broker_namespaces *namespaces) {
     rt_defer(namespaces->loop, namespaces->closed);
 }
 
-// A read, also from memory, counts until its callbacks have returned. One may end the last topic
-// of a stopping broker and thereby close the namespaces.
+// A read, even from memory, stays counted until its callbacks have returned, because a callback may
+// end a stopping broker's last topic and thereby close the namespaces.
 static void reading_end(struct broker_namespaces *namespaces) {
     namespaces->reading--;
     maybe_closed(namespaces);

@@ -1,5 +1,5 @@
-// Policies of the namespaces whose topics are loaded. They are read when they are first needed and
-// again when its record or its local policies change; then `changed` is called.
+// Policies of the namespaces whose topics are loaded. They are read on first use, and again when
+// the namespace's record or local policies change; then `changed` is called.
 //
 // Loop: the broker's.
 #ifndef GEMINGA_BROKER_CATALOG_POLICIES_NAMESPACES_H

@@ -30,7 +30,8 @@ struct broker_policy {
         // it set.
         BROKER_POLICY_RESERVED_ONCE_SET
     } reserved;
-    // What its value is checked against, besides its shape (broker/service/manage/policy_check.h).
+    // What the policy's value is checked against, besides its JSON shape
+    // (broker/service/manage/policy_check.h).
     enum {
         BROKER_POLICY_NOTHING,
         BROKER_POLICY_CLUSTERS,
@@ -69,7 +70,7 @@ void broker_policies_apply(const json_t *record, const char *cluster,
 
 // POLICIES OF A SINGLE TOPIC take precedence over those of its namespace.
 
-// Appends the path of a topic's record. All partitions have one record.
+// Appends the path of a topic's policy record, which all partitions share.
 void broker_topic_policies_path(const struct broker_name *topic, struct rt_buf *path);
 // Changes `settings`, which are those of the namespace, to what the topic's record says.
 void broker_topic_policies_apply(const json_t *record, struct broker_settings *settings);

@@ -32,9 +32,9 @@ static void claim_end(struct claim *claim, rt_err err, const char *why) {
     rt_free(claim);
 }
 
-// Admits the claim if the measured topics plus recent claims leave capacity. That sum cannot refuse
-// a claim, because recent claims may be measured already, and measured topics may be deleted by
-// now.
+// Admits the claim if the measured topics plus recent claims leave room. That sum may be too high,
+// so it cannot justify a refusal: recent claims may be measured already, and measured topics may be
+// deleted by now.
 static void claim_decide(struct rt_timer *timer) {
     struct claim *claim = rt_container_of(timer, struct claim, timer);
     const struct rt_quota quota = rt_quota_get(claim->account, RT_QUOTA_TOPICS);

@@ -1,13 +1,13 @@
-// Selects the stored versions that a given schema is compared with, and compares them. First a
-// version with the same hash is looked for. If there is none, versions are read: all of them if the
-// definition may be an Avro schema that is written differently, or if the strategy counts all
-// versions; otherwise only the latest.
+// Selects the stored versions to compare a given schema with, and compares them. First looks for a
+// version with the same hash. If there is none, reads the latest version. Reads all versions
+// instead if the strategy covers them all, or if the definition may be a differently written form
+// of a stored Avro schema.
 #include "broker/catalog/schemas/compatibility.h"
 #include "broker/catalog/schemas/schemas_internal.h"
 
-// For the schema of a consumer: with these strategies only the latest version is checked, as with
-// BACKWARD, because a consumer has to read existing messages. With all others, every version is
-// checked by the strategy itself. Pulsar does the same.
+// Returns whether a consumer's schema is checked only against the latest version, as with BACKWARD,
+// since a consumer has to read existing messages. With all other strategies, every version is
+// checked by the strategy's own rule. Pulsar does the same.
 static bool checks_latest(enum broker_schema_strategy strategy) {
     return strategy == BROKER_SCHEMA_BACKWARD || strategy == BROKER_SCHEMA_FORWARD ||
            strategy == BROKER_SCHEMA_FORWARD_ALL || strategy == BROKER_SCHEMA_FULL;

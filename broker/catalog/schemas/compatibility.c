@@ -137,8 +137,7 @@ static rt_err avro_fits(const struct broker_schema *older, const struct broker_s
     broker_avro_fini(&was);
     broker_avro_fini(&is);
     if (!err) return RT_OK;
-    // The name of the Java class is in the text because the tests of clients and people look for
-    // it.
+    // The text names the Java class because client tests and users search for it.
     return rt_why_prefix(why, err,
                          "Error during schema compatibility check with strategy %s: "
                          "org.apache.avro.SchemaValidationException",
@@ -207,7 +206,7 @@ static rt_err halves_fit(const struct broker_schema *older, const struct broker_
             "schema is %s",
             broker_schema_type_name(was.key.type), broker_schema_type_name(is.key.type),
             broker_schema_type_name(was.value.type), broker_schema_type_name(is.value.type));
-    // As in Pulsar, both schemas of the pair are compared by the rules for all versions.
+    // As in Pulsar, the key and value schemas are compared with only_latest=false.
     if (!err) err = broker_schema_fits(&was.key, &is.key, strategy, false, why);
     if (!err) err = broker_schema_fits(&was.value, &is.value, strategy, false, why);
     return err ? RT_EUNSUPPORTED : RT_OK;

@@ -15,8 +15,8 @@ static void erase_end(struct broker_schema_erasing *op, rt_err err) {
 }
 
 static void on_locator_deleted(struct meta_record_op *record, rt_err err) {
-    // RT_EAGAIN counts as not found: another broker has erased the locator, and a later topic has a
-    // new one.
+    // RT_EAGAIN counts as not found: another broker has erased the locator, and a recreated topic
+    // has a new one.
     erase_end(erasing_of(record), err == RT_EAGAIN ? RT_ENOTFOUND : err);
 }
 
@@ -37,8 +37,8 @@ static void erase_next(struct broker_schema_erasing *op) {
     meta_record_change(op->context->records, &op->record, &deletion, on_locator_deleted);
 }
 
-// STAGING TOPICS. Their producers and open messages name versions of the target's schemas, also
-// while the target is deleted for being unused.
+// STAGING TOPICS. Their producers and undecided messages refer to the target's schema versions,
+// even after the target was deleted as unused.
 
 static void staging_find(struct broker_schema_erasing *op);
 

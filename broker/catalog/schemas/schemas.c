@@ -93,7 +93,7 @@ static rt_err entry_take(struct broker_schema_op *op, struct rt_bytes bytes, str
     return RT_OK;
 }
 
-// Only the answer that the ledger or entry does not exist proves that it is lost. Other errors may
+// A version is lost only if its ledger or entry does not exist, or with `forces`. Other errors may
 // be temporary.
 static bool version_is_lost(const struct broker_schema_op *op, rt_err err) {
     return err == RT_ENOTFOUND || (op->rule.forces && err != RT_ECANCELED && err != RT_ECLOSED);

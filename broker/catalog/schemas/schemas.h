@@ -59,7 +59,7 @@ struct broker_schema_op {
     struct broker_schema *found;
     struct rt_arena kept;  // memory of the members above
 
-    // The locator. Its versions before `alive` are deleted.
+    // The locator (list of versions). Versions before `alive` are deleted.
     struct rt_arena arena;
     struct proto_schema_locator locator;
     int32_t node_version;

@@ -86,7 +86,7 @@ static void entry_encode(struct broker_schema_op *op) {
         .is_deleted = deletes,
         .properties = schema->properties,
         .property_count = schema->property_count};
-    // Pulsar's first version lists itself, although its position is not known yet.
+    // As in Pulsar, the first version lists itself, although its position is not known yet.
     const struct proto_schema_version itself = {
         .version = 0, .position = {-1, -1}, .hash = op->next.hash};
     struct rt_buf encoded = {0};

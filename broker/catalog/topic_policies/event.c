@@ -14,7 +14,8 @@ void topic_event_key(const struct broker_name *topic, bool is_global, struct rt_
 
 // ENCODING
 
-// Members that are never null in Pulsar's brokers. Here they are absent while they are empty.
+// Members that are never null in Pulsar's brokers. This broker's JSON omits them while they are
+// empty.
 static const char *const collections[] = {"backLogQuotaMap", "subscriptionPolicies",
                                           "subscriptionTypesEnabled"};
 enum { MAPS = 2, COLLECTIONS = 3 };  // the first ones are maps
@@ -51,7 +52,7 @@ static json_t *policies_of(const json_t *event) {
     return json_object_get(json_object_get(event, "topicPoliciesEvent"), "policies");
 }
 
-// Collects the members that the schema has not taken.
+// Collects the policies that the Avro schema has no field for.
 static void extra_fields_collect(const struct broker_avro_schema *schema, struct rt_bytes value,
                                  const json_t *policies, struct rt_buf *more) {
     json_t *event = NULL, *left = json_object(), *member;

@@ -39,9 +39,8 @@ struct policy_space {
     UT_hash_handle hh;
     struct topic_policies *all;
     struct policy_table table;
-    // Whether `table` is current: it has all that was in the topic at the last read, and later
-    // changes arrive by themselves. While readers fail, this stays true for the timeout of a
-    // request.
+    // Whether `table` is current: it has everything up to the last read, and later changes are
+    // pushed to it. If the reader fails, this stays true for one request timeout.
     bool is_known;
     bool was_read;           // once; later changes are reported
     struct rt_list asks;     // struct topic_policies_ask, waiting

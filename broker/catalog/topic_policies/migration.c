@@ -211,9 +211,9 @@ static void on_changed(struct topic_policies_change *change, rt_err err) {
     rt_buf_fini(&text);
 }
 
-// Merges the record's policies, which were in force until now, into the event. A policy that only
-// the event has is kept if it was never in the record. Otherwise it was removed from the record
-// after being moved, perhaps by an attempt that crashed.
+// Merges the record's policies, which were in force until now, into the event. A policy found only
+// in the event is kept if it was never in the record. Otherwise it is dropped: an earlier attempt,
+// perhaps one that crashed, moved it, and it was later removed from the record.
 static void policies_edit(struct topic_policies_change *change, json_t *policies) {
     const struct topic_policies_migration *self =
         rt_container_of(change, const struct topic_policies_migration, change);

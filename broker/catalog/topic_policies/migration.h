@@ -21,7 +21,7 @@
 
 #include "broker/catalog/topic_policies/topic_policies.h"
 
-// Whether a record of /admin/topic-policies with this version was moved.
+// Returns whether the policies in this version of a /admin/topic-policies record were moved.
 bool topic_policies_were_moved(struct rt_bytes record, int32_t version);
 // Marks a record that is about to be written over this version.
 void topic_policies_mark_moved(json_t *record, int32_t version);
@@ -29,8 +29,9 @@ void topic_policies_mark_moved(json_t *record, int32_t version);
 // Removes all policies from a record that was not moved.
 void topic_policies_clear(json_t *record);
 
-// For a broker without a shared login, which moves no records: a topic without policies in
-// __change_events gets a record. Policies that are in __change_events apply, and are changed there.
+// Call this on a broker without a shared login, which does not migrate records. A topic without
+// policies in __change_events then gets a record. Policies already in __change_events apply, and
+// are changed there.
 void topic_policies_keep_records(struct topic_policies *policies);
 bool topic_policies_keeps_records(const struct topic_policies *policies);  // any loop
 
@@ -38,7 +39,7 @@ struct topic_policies_migration;
 // Starts the migration now, and repeats it every hour. Loop: that of the policies, which must have
 // been started.
 struct topic_policies_migration *topic_policies_migrate(struct topic_policies *policies);
-// Frees the migration, then runs `closed`. The policies must be closed too, or this may take long.
+// Frees the migration, then runs `closed`. Close the policies too, or this may take long.
 void topic_policies_migration_close(struct topic_policies_migration *self, struct rt_task *closed);
 
 #endif

@@ -222,8 +222,8 @@ static void on_has_more(struct client_more *more, client_result result, bool has
     if (result) return reader_fail(reader, client_result_text(result));
     reader->awaits_message = has_more;
     reader->awaits_ns = rt_loop_now(space->all->loop);
-    // Also asks again during a schema fetch, because the client already counts the event that waits
-    // for it as read.
+    // Also asks again during a schema fetch: the client already counts the event as read, but it is
+    // not applied yet.
     reader->asks_again |= has_more || reader->is_fetching;
     if (reader->asks_again) return reader_continue(reader);
     if (!reader->is_whole) {

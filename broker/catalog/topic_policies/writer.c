@@ -1,5 +1,5 @@
-// Changes policies: one event after the other. As in Pulsar an event has all policies of a topic,
-// so a change begins with the newest ones, and ends when the reader has passed the event.
+// Writes policy changes, one event at a time. As in Pulsar, an event has all policies of a topic.
+// So a change starts from the newest policies, and ends when the reader has read its event.
 
 #include "broker/catalog/topic_policies/internal.h"
 
@@ -60,8 +60,8 @@ static void on_idle(struct rt_timer *timer) {
     if (rt_list_is_empty(&writer->space->changes)) writer_drop(writer->space);
 }
 
-// Ends the current change. A new producer makes the next one, after the policies were read again:
-// the event may have been stored although sending it has failed.
+// Fails the current change. The next change rereads the policies and uses a new producer, because
+// the event may have been stored although the send failed.
 static void writer_fail(struct policy_space *space, client_result result, const char *why) {
     struct topic_policies_change *change = change_of(space);
     rt_err err = rt_why_set(&change->why, result == CLIENT_TIMED_OUT ? RT_ETIMEDOUT : RT_EIO,
@@ -190,8 +190,8 @@ static void change_apply(struct policy_space *space) {
     json_decref(after);
 }
 
-// The policies could not be read. All changes fail, because an event that begins with old policies
-// would undo newer ones. The writer is dropped, so that no late answer reaches a later change.
+// Fails all changes because the policies could not be read: an event based on old policies would
+// undo newer ones. Drops the writer, so that a late reply cannot reach a later change.
 static void changes_fail(struct policy_space *space, rt_err err) {
     writer_drop(space);
     while (!rt_list_is_empty(&space->changes)) {

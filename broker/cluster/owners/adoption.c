@@ -40,7 +40,7 @@ static void namespace_next(struct broker_adoption *self);
 static void orphan_next(struct broker_adoption *self);
 
 // Returns whether this broker should take the current bundle. All brokers search, and each takes
-// the bundles for which it would choose itself.
+// the bundles that its own placement logic assigns to itself.
 static bool is_our_turn(struct broker_adoption *self) {
     struct broker_peers *peers = &self->owners->peers;
     char range[BROKER_RANGE_TEXT_SIZE];
@@ -107,8 +107,9 @@ static void on_topics(struct meta_record_op *op, rt_err err) {
     orphan_next(self);
 }
 
-// Keeps only bundles without an ownership record. In the first round a record may belong to this
-// broker's former process, whose session lives on for a while; a lookup then takes the bundle back.
+// Keeps only bundles without an ownership record. The first round keeps all, because a record may
+// belong to this broker's former process, whose session lives on for a while; a lookup then takes
+// the bundle back.
 static void on_owned(struct meta_record_op *op, rt_err err) {
     struct broker_adoption *self = listing_end(op, err);
     size_t count = 0;

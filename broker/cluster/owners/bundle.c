@@ -276,8 +276,8 @@ void owned_check_liveness(struct owned *owned, int64_t session,
     broker_liveness_ask(&owned->owners->peers.liveness, session, &owned->life);
 }
 
-// Called with the liveness of the chosen broker, and chooses again: another broker if it is dead,
-// otherwise the same one.
+// Called with the liveness of the chosen broker. Repeats the choice, which changes only if that
+// broker is dead.
 static void on_chosen_liveness(struct broker_life_wait *wait, bool is_dead) {
     struct owned *owned = rt_container_of(wait, struct owned, life);
     owned->asks_life = false;
@@ -294,8 +294,8 @@ static void redirect(struct owned *owned, const struct broker_peer *peer, bool i
 
 static void stale_delete(struct owned *owned);
 
-// Returns whether this broker deletes a dead owner's record. The leader does that or, if no leader
-// can, the broker that was asked.
+// Returns whether this broker should delete a dead owner's record. That is the leader's job; if no
+// leader can do it, the broker that got the lookup does.
 static bool deletes_stale(const struct broker_peers *peers, bool is_given) {
     return is_given || broker_peers_lead(peers) ||
            !broker_peer_takes_bundles(broker_peers_leader(peers));
@@ -395,7 +395,7 @@ struct owned *owned_new(struct broker_owners *owners, struct rt_bytes space,
     rt_timer_init(&owned->moving, owners->loop, moving_fire, "broker.bundle_moving");
     if (owners->ways)
         rt_timer_init(&owned->timeout, owners->loop, owners->ways->timeout,
-                      "broker.bundle_patience");
+                      "broker.bundle_timeout");
     HASH_ADD_STR(owners->items, name, owned);
     return owned;
 }

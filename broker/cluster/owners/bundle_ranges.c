@@ -68,7 +68,7 @@ static void read_complete(struct broker_bundle_ranges_space *space, rt_err err) 
         json_decref(space->bundles);
         space->bundles = NULL;
     }
-    // Only success and RT_ENOTFOUND say something about the bundles.
+    // Only success and RT_ENOTFOUND are reported as a change of the bundles.
     bool is_news = (!err || err == RT_ENOTFOUND) && (space->is_told || bounds->tells_first);
     space->is_told |= !err;
     if (is_news && !bounds->closed) bounds->changed(bounds, space);
@@ -148,7 +148,8 @@ static void on_local_withdrawn(struct meta_record_op *op, rt_err err) {
     read_complete(space, RT_OK);
 }
 
-// Only this broker's own, unchanged record is deleted: the namespace may exist again by now.
+// Deletes the record that this broker created, unless it has changed: the namespace may have been
+// recreated.
 static void local_withdraw(struct broker_bundle_ranges_space *space) {
     space->op = (struct meta_record_op){.made_zxid = space->made_zxid};
     space->made_zxid = 0;

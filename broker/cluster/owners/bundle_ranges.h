@@ -1,7 +1,7 @@
-// The bundle ranges of namespaces. They are read when they are first needed, and again when their
-// record changes. If a namespace has no bundle ranges in its local policies yet, they are written
-// there, as Pulsar's brokers do. A broker that learns late of the namespace's deletion may do that
-// after it, and then deletes its record again.
+// The bundle ranges of namespaces. They are read on first use, and again when their record changes.
+// If a namespace's local policies have no bundle ranges yet, they are written there, as Pulsar's
+// brokers do. If the broker then learns that the namespace was already deleted, it deletes that
+// record again.
 //
 // Loop: the one given.
 #ifndef GEMINGA_BROKER_CLUSTER_OWNERS_BUNDLE_RANGES_H

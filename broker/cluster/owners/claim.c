@@ -32,7 +32,8 @@ static bool step_end(struct broker_claim *claim) {
     return true;
 }
 
-// Whether an error may last. The excluded errors only mean that the record has changed meanwhile.
+// Returns whether an error may persist. The excluded errors only mean that the record has changed
+// meanwhile.
 static bool is_trouble(rt_err err) {
     return err && err != RT_EEXIST && err != RT_ENOTFOUND && err != RT_EAGAIN;
 }

@@ -1,6 +1,6 @@
-// Anti-affinity groups of the namespaces that have bundles. They are in the same record as the
-// bundle ranges, so reading these is enough. They are read only by the leader, and by a broker that
-// has to place a bundle of a group itself.
+// Reads the anti-affinity groups of the namespaces that have bundles. A group is in the same record
+// as the bundle ranges, so it is loaded with them. Only the leader needs the groups, and a broker
+// that has to place a group's bundle itself.
 #include "broker/cluster/owners/groups.h"
 
 #include <string.h>

@@ -1,5 +1,6 @@
-// A broker without the MQTT listener cannot run the shards in pulsar/system. It may have got such a
-// bundle while no other broker could either, and gives it up once the leader would choose better.
+// A broker without the MQTT listener cannot run MQTT's shards in pulsar/system. It may have got
+// their bundle while no broker had that listener. It gives the bundle up once the leader would
+// choose a broker that has it.
 #include "broker/cluster/owners/owners_internal.h"
 
 bool owners_may_hand_over(const struct broker_owners *owners) {

@@ -38,8 +38,8 @@ struct broker_life {
     bool was_deleted;   // its registration, in the current test
 };
 
-// Returns whether `session` stands for a registration without a session: its creation time,
-// negated. ZooKeeper's session ids are much larger numbers, of either sign.
+// Returns whether `session` is the placeholder for a registration without a session: the negated
+// creation time. Real ZooKeeper session ids are much larger in magnitude.
 static bool has_no_session(int64_t session) {
     return session < 0 && session > -(INT64_C(1) << 48);
 }
@@ -103,7 +103,8 @@ static void probe_complete(struct broker_life *life, uint64_t trusted_ms) {
     maybe_closed(liveness);
 }
 
-// THE REGISTRATION of a broker that refuses connections is deleted. If it returns, the broker runs.
+// THE REGISTRATION of a broker that refuses connections is deleted. If it reappears, the broker is
+// alive.
 
 static void registration_read(struct broker_life *life);
 
@@ -123,8 +124,9 @@ static void on_deleted(struct meta_record_op *op, rt_err err) {
     rt_timer_after(&life->timer, grace_period_ns(life));
 }
 
-// Returns how much longer the registration has to stay missing. It must be missing without a break,
-// because other brokers may run the same test and delete it again after it has returned.
+// Returns how much longer the registration has to stay missing. The absence must be continuous,
+// because other brokers may run the same test and delete the registration again after it has
+// reappeared.
 static uint64_t grace_ns_left(struct broker_life *life) {
     uint64_t now_ns = after_ms(life, 0);
     if (!life->missing_ns) life->missing_ns = now_ns;
@@ -132,8 +134,8 @@ static uint64_t grace_ns_left(struct broker_life *life) {
     return missing_ns < grace_period_ns(life) ? grace_period_ns(life) - missing_ns : 0;
 }
 
-// Returns whether the registration that was read belongs to the tested broker. Without a session,
-// one that was created again after the deletion cannot be told from the first one.
+// Returns whether the registration that was read belongs to the tested broker. Without a session, a
+// registration recreated after the deletion is taken for the original.
 static bool is_registered(const struct broker_life *life, const struct meta_record_op *read) {
     if (life->was_deleted && has_no_session(life->session)) return !read->session;
     return broker_liveness_session(read) == life->session;

@@ -279,8 +279,8 @@ void broker_owners_release(struct broker_owners *owners, struct rt_bytes space,
             continue;
         }
         if (owned->state == OWNED_CLAIMING) owned->is_unwanted = true;
-        // Marks the move only on a bundle with exactly this range, because a move ends only for its
-        // own range, not for the bundle that it was split from.
+        // Marks the move only on a bundle with exactly this range. The end of the move names that
+        // range, so it would not match the bundle that the range was split from.
         if (own->range.low == range->low && own->range.high == range->high)
             owned->eviction.moves |= release->moves;
         if (owned->state == OWNED_HELD) owned_leave(owned);

@@ -46,8 +46,8 @@ struct broker_owners_options {
     // be NULL.
     void (*gained)(struct broker_owners *owners, struct rt_bytes space,
                    const struct broker_range *range);
-    // Another broker uses the other load manager (`manager`), so this one has to end. Called
-    // once. May be NULL.
+    // Called once if another broker uses the other load manager (`manager`); this broker must then
+    // stop. May be NULL.
     void (*conflicts)(struct broker_owners *owners, const char *id, const char *manager);
     // Called when either of these changes: whether a broker of another release or of Apache Pulsar
     // is registered, and whether one of them is Apache's (`has_apache`). May be NULL.
@@ -83,9 +83,9 @@ void broker_owners_start(struct broker_owners *owners,
 // Called when the broker is shutting down: it is assigned no more bundles, and requests fail with
 // RT_ECANCELED. Gives up each bundle as soon as its topics are closed.
 void broker_owners_stop(struct broker_owners *owners);
-// Call it before broker_owners_stop. With Pulsar's extensible load manager all bundles move to
-// other brokers, and this broker serves until then. `left` runs afterwards, with other load
-// managers at once.
+// Call it before broker_owners_stop. With Pulsar's extensible load manager, moves all bundles to
+// other brokers while this broker still serves, then runs `left`. With other load managers, runs
+// `left` at once.
 void broker_owners_leave(struct broker_owners *owners, struct rt_task *left);
 // Call it after all topics were closed. Bundles that this broker still has become free when its
 // session ends. Until broker_owners_free only lookup requests are allowed; they fail with
@@ -117,7 +117,7 @@ const struct broker_load_usage *broker_owners_usage(const struct broker_owners *
 enum broker_owner {
     BROKER_OWNER_SELF,
     BROKER_OWNER_OTHER,  // another broker owns the bundle and serves the topic
-    // Ask this broker next: it is the leader, or the leader has assigned the bundle to it.
+    // Ask the returned broker next: it is the leader, or the leader has assigned the bundle to it.
     BROKER_OWNER_CHOSEN,
     BROKER_OWNER_NOBODY,  // no broker owns the bundle; only with only_looks
 };
@@ -128,7 +128,8 @@ struct broker_ask {
     // The client was redirected by the leader: take the bundle if it is free.
     bool is_authoritative;
     bool only_looks;
-    // The owner has just given the bundle up, which this broker's metadata server may not know yet.
+    // Set if the owner has just given the bundle up, which this broker's metadata server may not
+    // know yet.
     bool needs_sync;
     bool only_finds_bundle;  // `range` is the only result
     bool is_of_leader;       // the topic is one that the leader serves (broker/names/topic.h)
@@ -183,8 +184,8 @@ struct broker_release {
 };
 void broker_owners_release(struct broker_owners *owners, struct rt_bytes space,
                            const struct broker_range *range, struct broker_release *release);
-// After a release that `moves`, lookups of the bundle wait until this call, or at most 2 s.
-// Otherwise its own consumers would bring it back before the other broker can take it.
+// After a release with `moves`, lookups of the bundle wait for this call, or at most 2 s. Otherwise
+// reconnecting consumers would bring the bundle back before the other broker can take it.
 void broker_owners_move_end(struct broker_owners *owners, struct rt_bytes space,
                             const struct broker_range *range);
 

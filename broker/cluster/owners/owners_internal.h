@@ -33,7 +33,7 @@ struct owned {
     bool is_over;              // removed from the table, being closed
     struct rt_timer timeout;   // with an ownership table: until waiting requests fail
     struct rt_timer moving;    // armed while it is free for a given broker to take
-    // With an ownership table: version of the row that assigns it, which is on its way.
+    // With an ownership table: the version of the assigning row that is being written.
     int64_t asked_version;
     char name[];  // "tenant/namespace/0x00000000_0x40000000"
 };
@@ -151,7 +151,7 @@ struct owned_ways {
     void (*timeout)(struct rt_timer *timer);               // requests have waited too long
     // Called when the namespace's bundles have changed, or it has none any more.
     void (*rebound)(struct owned *owned, bool has_bundles);
-    // Whether this broker serves the topics of the leader, and which broker does.
+    // `lead`: whether this broker serves the leader's topics. `ask_leader` finds the one that does.
     bool (*lead)(const struct broker_owners *owners);
     void (*ask_leader)(struct broker_ask *ask);
     void (*peers_changed)(struct broker_owners *owners);

@@ -32,8 +32,8 @@ static json_int_t start_of(const struct broker_peer *peer) {
     return json_integer_value(json_object_get(peer->record, "startTimestamp"));
 }
 
-// Brokers look for the other load manager before they register, but two that start at once do not
-// see each other then. Both come to the same result about which one ends.
+// Checks whether the peer uses the other load manager. Two brokers that start at once miss each
+// other in the check before registration. Both then agree that the younger one stops.
 static void manager_compare(const struct broker_peer *peer) {
     struct broker_peers *peers = peer->peers;
     const char *manager = json_string_value(json_object_get(peer->record, "loadManagerClassName"));
@@ -58,7 +58,7 @@ static void peer_take(struct broker_peer *peer, struct rt_bytes record, int64_t 
         !is_self(peers, peer) && broker_registration_has_left(registration, &urls, made_ms);
     if (peer->is_former) return;
     if (!is_self(peers, peer)) manager_compare(peer);
-    // A broker can restart between two listings.
+    // Detects a restart between two listings.
     if (former_start && former_start != start_of(peer))
         broker_load_cluster_leave(&peers->cluster, peer->id, rt_loop_now(peers->loop));
     if (peers->is_extensible)
@@ -84,7 +84,8 @@ static void on_peer(struct meta_record_op *op, rt_err err) {
         peer_take(peer, op->data, op->made_ms);
     }
     peer->is_read = true;
-    // It may have been deleted and created again since it was listed, which no watch will tell.
+    // After an error the record is unknown: it may have been recreated since the listing, and no
+    // watch reports that.
     peer->is_unknown = err != RT_OK;
     if (err && peer->is_listed && !peers->closed) rt_timer_retry(&peers->retry, RT_RETRY_NORMAL);
     if (!peer->is_listed) peer_free(peer);

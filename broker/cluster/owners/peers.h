@@ -38,8 +38,8 @@ struct broker_peers {
     // Pulsar's extensible load manager: registrations have no load reports, which arrive by
     // another way, and the leader has another record.
     bool is_extensible;
-    // Another broker uses the other load manager and has run for longer, so this one has to end.
-    // May be NULL.
+    // Called if an older broker uses the other load manager; this broker must then stop. May be
+    // NULL.
     void (*conflicts)(struct broker_peers *peers, const char *id, const char *manager);
     int64_t began_ms;  // start of this broker, as in its registration
     bool avoids_self;  // this broker stops, and is not chosen any more
@@ -74,8 +74,8 @@ bool broker_peers_lead(const struct broker_peers *peers);  // whether this broke
 // Return NULL if the broker is not registered.
 const struct broker_peer *broker_peers_find(const struct broker_peers *peers, const char *id);
 const struct broker_peer *broker_peers_leader(const struct broker_peers *peers);
-// Whether a broker can be chosen now: the other brokers, the leader and all rules are known. If
-// not, `changed` is called when this is so.
+// Returns whether a broker can be chosen now: the other brokers, the leader and all rules are
+// known. If not, `changed` is called once they are.
 bool broker_peers_can_choose(const struct broker_peers *peers);
 // Chooses the broker for a bundle without an owner; `name` is "tenant/namespace/RANGE". Returns the
 // same broker until its report shows whether it has the bundle, or NULL if isolation policies leave
@@ -89,8 +89,8 @@ bool broker_peer_takes_bundles(const struct broker_peer *peer);
 // Returns whether the peer has the listener for the topics of broker/names/state_topics.h; false
 // for NULL.
 bool broker_peer_runs_own_logs(const struct broker_peer *peer);
-// Remembers the broker that the next lookup of a bundle without an owner has to choose. Only the
-// leader is asked.
+// Reserves an unowned bundle for `peer`, so that the next lookup chooses it. Only the leader gets
+// such requests.
 void broker_peers_promise(struct broker_peers *peers, const char *name,
                           const struct broker_peer *peer);
 // Deletes the registration, so that other brokers assign no more bundles to this one, and gives up

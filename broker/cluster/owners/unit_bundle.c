@@ -66,7 +66,7 @@ static void on_liveness(struct broker_life_wait *wait, bool is_dead) {
     if (!is_dead) unit_decide(owned);
 }
 
-// Clients are sent to a broker that is about to have the bundle, and wait there.
+// If a broker is about to get the bundle, clients are sent to it and wait there.
 void unit_decide(struct owned *owned) {
     const struct broker_owners *owners = owned->owners;
     const struct broker_units *units = owners->table.units;
@@ -117,7 +117,7 @@ static void release_complete(struct owned *owned, const char *to) {
     owners->given_up(owners);
 }
 
-// Writes the next row, once the bundle's topics are closed as a releasing row demanded.
+// Writes the row that follows Releasing, once the bundle's topics are closed.
 static void release_end(struct broker_owners *owners, const char *name,
                         const struct broker_unit *unit) {
     unit_put(owners, name,
@@ -246,8 +246,8 @@ static bool has_all_children(const struct owned *whole) {
     return width == 0;
 }
 
-// Called when a split bundle is deleted, and the new bundles have its topics. Lookups wait until
-// these were read, or they would find that the former bundle has no owner.
+// Called when a split ends with the Deleted row of the old bundle. Lookups wait until the new
+// ranges are read; otherwise they would find the old bundle without an owner.
 static void on_deleted(struct broker_owners *owners, const char *name, struct owned *owned,
                        const struct broker_unit *unit) {
     struct rt_bytes space;
@@ -268,8 +268,8 @@ static void on_free(struct owned *owned) {
     unit_decide(owned);
 }
 
-// Gives up a bundle that no longer exists. Its topics stay open if this broker has their real
-// bundle. The row may get lost, so unit_timeout checks again.
+// Gives up a bundle that no longer exists. Its topics stay open if this broker owns the bundle that
+// now contains them. The row may get lost, so unit_timeout checks again.
 static void abandon_if_obsolete(struct owned *owned) {
     if (!is_obsolete(owned)) return;
     if (!is_split_child(owned)) return unit_release(owned, NULL);
@@ -277,8 +277,8 @@ static void abandon_if_obsolete(struct owned *owned) {
     broker_units_remove(owned->owners->table.units, owned->name);
 }
 
-// Gives up the sub-ranges of `name` that are not bundles. A forced row may have ended a split
-// without removing their rows: these removals were lost, or the leader has written the row.
+// Gives up the sub-ranges of `name` that are not bundles. Their rows can remain when a forced row
+// ends a split: either their removals were lost, or the leader wrote the forced row.
 static void children_abandon(struct broker_owners *owners, const char *name) {
     struct rt_bytes space;
     struct broker_range whole;
@@ -334,8 +334,8 @@ void unit_changed(struct broker_owners *owners, const char *name, const struct b
     if (unit && unit->is_forced) children_abandon(owners, name);
 }
 
-// Releases the rows that still name this broker rather than load their topics, since they may be
-// outdated. The releasing row is ignored if the leader has written another one.
+// Releases the bundles whose rows still name this broker, instead of loading their topics, since
+// the rows may be outdated. The Releasing row is ignored if the leader has written a newer row.
 void unit_rejoin(struct broker_owners *owners) {
     for (const struct broker_unit_row *row = owners->table.units->rows; row; row = row->hh.next) {
         const struct broker_unit *unit = &row->unit;
@@ -347,9 +347,9 @@ void unit_rejoin(struct broker_owners *owners) {
     }
 }
 
-// Called when the namespace's bundles have changed and no longer include this one. It is released,
-// as split by a broker that did not own it, unless a split in progress concerns it: then it is
-// missing only for a moment.
+// Called when the namespace's bundles no longer include this one. Releases it, assuming that a
+// broker other than its owner has split it. But during a split that involves it, it is only briefly
+// missing and is kept.
 void unit_ranges_changed(struct owned *owned, bool has_bundles) {
     if (owned->state == OWNED_LOOKING) return owned_finish(owned);
     if (owned->state != OWNED_HELD) return;

@@ -264,7 +264,7 @@ static struct unit_split *split_new(struct broker_owners *owners, const char *na
     split->wait.done = on_bundle_ranges;
     rt_list_init(&split->wait.link);
     rt_timer_init(&split->timer, owners->loop, split_fire, "broker.split");
-    rt_timer_init(&split->timeout, owners->loop, timeout_fire, "broker.split_patience");
+    rt_timer_init(&split->timeout, owners->loop, timeout_fire, "broker.split_timeout");
     (void)unit_name_read(split->name, &split->space, &split->range);  // checked by the caller
     rt_list_push_back(&owners->splits, &split->link);
     return split;

@@ -6,9 +6,10 @@
 #include "broker/cluster/owners/owners_internal.h"
 #include "runtime/log.h"
 
-// STRIKES: how often a broker must be found missing, since a live one registers again soon after
-// its session ends. TRUST_MS: the wait after an outage of the metadata service, in which other
-// brokers may have lost their sessions too. STRIKE_INTERVAL_MS: between two strikes.
+// STRIKES: how often a broker must be found missing to count as dead, since a live one registers
+// again soon after its session ends. STRIKE_INTERVAL_MS: the time between two such checks.
+// TRUST_MS: the wait after an outage of the metadata service, in which other brokers may have lost
+// their sessions too.
 enum {
     TICK_MS = 300,
     STRIKE_INTERVAL_MS = 100,

@@ -6,8 +6,8 @@
 #include "broker/cluster/placement/weights.h"
 #include "broker/cluster/placement/work.h"
 
-// A bundle's promise to a broker is forgotten after this time, because the broker may have refused
-// the bundle.
+// A bundle's pending assignment (promise) expires after this time, because the broker may have
+// refused the bundle.
 #define PROMISE_NS (UINT64_C(30) * 1000000000)
 
 const char *const broker_load_resources[BROKER_LOAD_RESOURCES] = {"cpu", "memory", "directMemory",
@@ -209,8 +209,8 @@ static void bundle_seen(struct broker_load_bundle *bundle, struct broker_load_me
     bool is_elsewhere = bundle->is_promised && bundle->at != at;
     bundle->seen_by = at;
     if (is_elsewhere && now_ns - bundle->promised_ns < PROMISE_NS) return;
-    // Records the move, which another broker may have made as the leader, so that the bundle stays
-    // for a while then too.
+    // Records the move even if another broker made it as the leader, so that the bundle is not
+    // moved again too soon.
     if (bundle->at != at && (bundle->at || bundle->was_given_up)) {
         bundle->moved_ns = now_ns;
         bundle->holder = at;

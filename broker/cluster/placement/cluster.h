@@ -19,7 +19,7 @@ void broker_load_traffic_read(const json_t *object, struct broker_load_traffic *
 double broker_load_messages(const struct broker_load_traffic *traffic);
 double broker_load_bytes(const struct broker_load_traffic *traffic);
 
-// A running mean: the weight of a new value is at least 1 / (most samples).
+// A running mean. A new value has a weight of at least 1 / samples_max.
 struct broker_load_mean {
     struct broker_load_traffic traffic;
     unsigned samples;
@@ -62,7 +62,7 @@ struct broker_load_weight {
 struct broker_load_member;
 struct broker_isolation_policy;
 
-// A namespace that has bundles here.
+// A namespace with bundles in this cluster.
 struct broker_load_space {
     char *group;             // anti-affinity group; NULL: none
     bool is_group_read;      // `group` was read from the metadata

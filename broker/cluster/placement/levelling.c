@@ -2,7 +2,7 @@
 
 #include "runtime/backoff.h"
 
-// Shares are counted so that the mean of the brokers is 1.
+// Shares are scaled so that the mean share of a broker is 1.
 #define UNEVEN 0.4   // gap between two brokers for which a plan is made
 #define EVEN 0.2     // gap that a plan leaves
 #define STARVED 0.5  // share of a new broker that is helped at once
@@ -19,8 +19,8 @@
 #define TOPIC_WORK 0.1
 #define BUSY 10.0  // mean of the brokers from which bundles are split
 
-// Values of the trend's `uneven`: a plan is made from ROUNDS on or, for calm shares, from
-// CALM_ROUNDS on. UNFINISHED is set after a plan that could not hold all moves.
+// Thresholds for the trend's `uneven` counter: a plan needs ROUNDS, or CALM_ROUNDS if the shares
+// are calm (levelling.h). UNFINISHED is set after a plan that could not hold all moves.
 enum { ROUNDS = 3, CALM_ROUNDS = 60, UNFINISHED = CALM_ROUNDS + 1, SPLITS_MAX = 10 };
 
 struct levelling {
@@ -162,7 +162,7 @@ static void moves_plan(struct levelling *self) {
 
 // SPLITS narrow the gaps that the planned moves would leave.
 
-// Returns the bundle's broker after `moves`, which are no longer part of the plan.
+// Returns the broker that would have the bundle after `moves`, which were dropped from the plan.
 static struct broker_load_member *owner_after_moves(const struct broker_load_bundle *bundle,
                                                     const struct broker_load_move *moves,
                                                     size_t count) {
@@ -245,7 +245,7 @@ static bool has_changed(const struct broker_load_member *member) {
     return change > most || change < -most;
 }
 
-// Returns whether the shares are calm. Call it before a plan changes them.
+// Returns whether the shares are calm (levelling.h). Call it before a plan changes them.
 static bool stability_update(const struct levelling *self, struct broker_load_trend *trend) {
     struct broker_load_member *member = self->plan->cluster->members;
     bool is_changed = false;

@@ -89,9 +89,9 @@ bool broker_load_may_move(const struct broker_load_plan *plan,
     return !is_held(plan, bundle) && is_movable(plan, bundle);
 }
 
-// Returns whether a recently moved bundle may move again, to a new or empty broker: only if a
-// broker has joined since the move, or once its effect was measured. A broker that is empty because
-// moves to it fail does not count.
+// Returns whether a recently moved bundle may move again, to a new or empty broker. It may if a
+// broker has joined since the last move, or that move's effect has been measured. A broker that is
+// empty because moves to it fail does not count.
 static bool may_override_hold(const struct broker_load_plan *plan,
                               const struct broker_load_bundle *bundle,
                               const struct broker_load_member *to) {

@@ -33,8 +33,8 @@ struct broker_load_plan {
 
 // Returns when the newest broker has joined; 0: there is none.
 uint64_t broker_load_last_join(const struct broker_load_cluster *cluster);
-// For a minute after a broker has joined, the load is spread: rounds follow each other quickly, go
-// by the present load, and may move bundles that are held.
+// For a minute after a broker has joined, the load is spread: rounds run in quick succession, use
+// the current load, and may move bundles within their grace period.
 static inline bool broker_load_is_spreading(uint64_t joined_ns, uint64_t now_ns) {
     return joined_ns && now_ns < joined_ns + UINT64_C(60) * 1000000000;
 }

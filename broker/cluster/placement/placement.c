@@ -30,8 +30,8 @@ static int compare(double a, double b) {
     return (a > b) - (a < b);
 }
 
-// If all brokers are about equally busy, for example on one computer, none counts as overloaded:
-// otherwise all bundles would gather at the one that was measured in a better moment.
+// If all brokers are about equally busy, for example on one computer, none counts as overloaded.
+// Otherwise all bundles would gather at the broker that happened to measure the least.
 static bool is_overloaded(const struct order *order, const struct broker_load_member *member) {
     double usage = broker_load_usage(member, order->settings);
     return usage > order->settings->overloaded &&

@@ -5,7 +5,7 @@
 
 #include "broker/cluster/placement/rules.h"
 
-// Sets `has` of each broker: what it has without the bundle `placed`, which may be NULL.
+// Sets the sums `has` of each broker, leaving out the bundle `placed`, which may be NULL.
 void broker_load_members_count(struct broker_load_cluster *cluster,
                                const struct broker_load_bundle *placed);
 // Returns the broker that the bundle was promised to, or the best one. Returns NULL if no broker

@@ -4,7 +4,8 @@
 
 #define MINUTE_NS (UINT64_C(60) * 1000000000)
 #define KEPT_NS (10 * MINUTE_NS)  // twice the longest back-off of Kubernetes
-// Numbers of short lives in a row: LOOP_LIVES cause the first wait, and LIVES_MAX the longest.
+// Counts of short runs in a row: after LOOP_LIVES a broker first has to wait, after LIVES_MAX it
+// waits longest.
 enum { LOOP_LIVES = 2, LIVES_MAX = 4 };
 
 struct broker_load_absent {

@@ -1,7 +1,8 @@
-// Brokers in a crash loop. A broker that has twice in a row left within a minute of being able to
-// take bundles waits after its next start: for a minute, and twice as long after more such lives.
-// Meanwhile it gets only bundles that no other broker may have. Each broker counts the restarts
-// that it has seen itself, so that a new leader knows them. Pure.
+// Detects brokers in a crash loop. A run is short if the broker leaves within a minute of being
+// able to take bundles. After two short runs in a row it must wait a minute after its next start,
+// and twice as long after each further one. While it waits, it gets only bundles that no other
+// broker may have. Each broker counts the restarts that it sees, so that a new leader knows them.
+// Pure.
 #ifndef GEMINGA_BROKER_CLUSTER_PLACEMENT_RESTARTS_H
 #define GEMINGA_BROKER_CLUSTER_PLACEMENT_RESTARTS_H
 
@@ -13,7 +14,7 @@ void broker_load_restarts_recall(struct broker_load_cluster *cluster,
 // Records a member's departure. Call it before the member is freed.
 void broker_load_restarts_record(struct broker_load_cluster *cluster,
                                  const struct broker_load_member *member, uint64_t now_ns);
-// Lets brokers join that have reported and waited long enough, and forgets long absent ones.
+// Admits brokers that have reported and have waited long enough, and forgets those absent for long.
 void broker_load_restarts_tick(struct broker_load_cluster *cluster, uint64_t now_ns);
 void broker_load_restarts_fini(struct broker_load_cluster *cluster);
 

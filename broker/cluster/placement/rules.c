@@ -71,7 +71,7 @@ void broker_load_rules_fini(struct broker_load_rules *rules) {
 
 // ANTI-AFFINITY
 
-// Brokers without a failure domain form one together.
+// All brokers without a failure domain share one domain.
 static const char *domain_of(const struct broker_load_rules *rules,
                              const struct broker_load_member *member) {
     return rt_json_text_of(rules->domains, member->id);

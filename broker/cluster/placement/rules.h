@@ -11,8 +11,8 @@ struct broker_load_rules {
     // Whether a broker may have a bundle, before policies are considered. NULL: all may.
     bool (*permits)(const struct broker_load_rules *rules, const struct broker_load_bundle *bundle,
                     const struct broker_load_member *member);
-    // Whether a broker can serve all that the bundle has. One that cannot gets it only if no other
-    // broker may. NULL: all can.
+    // Whether a broker can serve all topics of the bundle. If not, it gets the bundle only if no
+    // other broker may. NULL: all can.
     bool (*suits)(const struct broker_load_rules *rules, const struct broker_load_bundle *bundle,
                   const struct broker_load_member *member);
     struct broker_isolation *isolation;  // NULL: no policies

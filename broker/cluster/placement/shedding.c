@@ -103,8 +103,8 @@ void broker_load_moved(struct broker_load_move *move, uint64_t now_ns) {
 }
 
 // Undoes a failed move. A new broker may not be reachable yet, for example before its name
-// resolves. It then counts as joining a little later, so that the bundles can move to it again
-// within their grace period.
+// resolves. Its join time is then postponed a little, so that the bundles may move to it again
+// despite their grace period.
 void broker_load_move_failed(struct broker_load_bundle *bundle, struct broker_load_member *from,
                              struct broker_load_member *to, uint64_t now_ns) {
     bundle->is_promised = false;

@@ -87,7 +87,7 @@ bool broker_load_cuts_choose(struct broker_load_split *split, struct broker_load
 // SPLITS UNDER WAY
 
 // Adds one of the new bundles of a split. The topics stay open, so its weight counts as settled
-// with its first measurement, or when that of the whole bundle would have.
+// from its first measurement, but not before the parent bundle's would have.
 static void child_bundle_expect(struct broker_load_cluster *cluster,
                                 const struct broker_load_bundle *whole, const uint32_t range[2],
                                 double width, double fraction, uint64_t now_ns) {

@@ -14,9 +14,9 @@ struct broker_load_split {
     unsigned cut_count;  // 0: in the middle of its range
 };
 
-// Returns at most `count_max` bundles, one for each namespace, since a split changes the bundles of
-// the namespace. A bundle that was split within the last ten minutes and is still reported is left
-// out.
+// Returns at most `count_max` bundles to split, and at most one per namespace, since a split
+// changes the namespace's bundles. Skips a bundle that was split within the last ten minutes and is
+// still reported.
 size_t broker_load_find_splits(const struct broker_load_cluster *cluster,
                                const struct broker_load_settings *settings, uint64_t now_ns,
                                struct rt_arena *arena, struct broker_load_split *splits,

@@ -12,7 +12,7 @@ static inline double broker_load_work(double messages, double bytes) {
 struct broker_load_meter {
     double before[2];  // the sum at the last two readings, the older one first
 };
-// Returns the work since the reading before the last one.
+// Returns the work done in the last two measuring intervals.
 double broker_load_meter_read(struct broker_load_meter *meter, double sum);
 
 struct broker_load_spot {  // a topic or a coordinator that has work
@@ -20,9 +20,9 @@ struct broker_load_spot {  // a topic or a coordinator that has work
     uint32_t hash;
     double work;  // per second
 };
-// Sets the work and the cuts of the bundles of one broker, whose `stats` have neither yet. Reorders
-// `spots`. A topic with much work gets a cut on both sides. Bundles with a small part of the
-// broker's work get few cuts or none, so all together have fewer than 64.
+// Sets the work and the cuts (split points) of one broker's bundles, whose `stats` have neither
+// yet. Reorders `spots`. A busy topic gets a cut on both sides. Bundles with a small part of the
+// broker's work get few cuts or none, so there are fewer than 64 in total.
 void broker_load_spots_sum(struct broker_load_spot *spots, size_t count,
                            struct broker_load_stats *stats);
 

@@ -58,7 +58,7 @@ static bool is_same(const char *a, const char *b) {
     return a == b || (a && b && strcmp(a, b) == 0);
 }
 
-// Whether the brokers of a legal transition fit to those of the row before.
+// For a legal change of state, returns whether the row's brokers match those of the previous row.
 static bool brokers_fit(const struct broker_unit *from, const struct broker_unit *to) {
     if (from->state == BROKER_UNIT_INIT || from->state == BROKER_UNIT_DELETED) return true;
     if (from->state == BROKER_UNIT_FREE)

@@ -14,8 +14,8 @@ struct broker_units;
 
 // Where rows are written; channel.h has the topic that all brokers share.
 struct broker_unit_log {
-    // Writes a row; an empty `value` removes it. Borrows both for the call. A row that is lost is
-    // written again when a broker misses it.
+    // Writes a row; an empty `value` removes it. Borrows both for the call. A lost row is written
+    // again when a broker notices that it is missing.
     void (*append)(struct broker_unit_log *log, const char *name, struct rt_bytes value);
 };
 

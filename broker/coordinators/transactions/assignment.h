@@ -6,7 +6,7 @@
 
 #include "broker/types/topic_loop.h"
 
-// The record that says how many coordinators there are, and that of a new cluster.
+// The path of the record with the number of coordinators, and its content in a new cluster.
 #define TXN_ASSIGNMENT_PATH \
     "/admin/partitioned-topics/pulsar/system/persistent/transaction_coordinator_assign"
 #define TXN_ASSIGNMENT_RECORD "{\"partitions\":16}"

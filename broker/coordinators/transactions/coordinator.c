@@ -5,7 +5,7 @@
 
 #include "runtime/backoff.h"
 
-// A client is still waiting for its reply within ANSWERED_MS, and by default has given up after
+// A client is assumed to still wait for its reply up to ANSWERED_MS. By default it gives up after
 // GIVEN_UP_MS.
 enum { TRIM_MS = 300000, ANSWERED_MS = 4000, GIVEN_UP_MS = 30000 };
 static const uint64_t timeout_max_ms = UINT64_C(1) << 40;  // 35 years
@@ -24,7 +24,7 @@ struct txn_run {
     struct run_notice *notices;
     size_t notice_count, left;
     struct txn_role *role;  // NULL: it has no owner
-    // Participants and their memory, also of records that are being stored.
+    // The count and memory of participants, including those still being stored.
     uint64_t joined, bytes;
 };
 
@@ -71,8 +71,8 @@ static void requests_end(struct txn_coordinator *self, struct rt_list *requests,
         request_end(self, rt_container_of(node, struct txn_request, link), result);
 }
 
-// Stores a record. A request that it completes gets its answer in `done`, or TXN_NO_COORDINATOR if
-// the log is lost.
+// Stores a record. `request`, if any, is answered in `done`, or with TXN_NO_COORDINATOR if the log
+// is lost.
 static bool change_store(struct txn_coordinator *self, struct txn_record *record,
                          struct txn_request *request, void (*done)(struct txn_append *append)) {
     struct change *change = RT_NEW(struct change);
@@ -105,8 +105,8 @@ static void run_free(struct txn_run *run) {
 
 static void held_begin(struct txn_coordinator *self);
 
-// Called when the record COMMITTED or ABORTED is stored. Acknowledges the transaction's records,
-// that one last: without it, the transaction would seem to be open again.
+// Called when the COMMITTED or ABORTED record is stored. Acknowledges the transaction's records,
+// the final one last: without it, a replay would see the transaction as open.
 static void txn_finish(struct txn_coordinator *self, struct txn *txn) {
     uint64_t now_ms = wall_ms(self);
     unsigned bucket = 0;
@@ -376,9 +376,9 @@ static bool is_late(const struct txn_coordinator *self, const struct txn_request
            (request->is_wanted && !request->is_wanted(request));
 }
 
-// Returns the first held request whose client still waits, and fails the earlier ones. A client
-// that has given up would not end its transaction, which would keep other clients from beginning
-// one until the timeout.
+// Returns the first queued request whose client still waits, and fails the earlier ones. A client
+// that has given up would never end its transaction, which would then block other clients until it
+// times out.
 static struct txn_request *held_first_timely(struct txn_coordinator *self) {
     while (!rt_list_is_empty(&self->held)) {
         struct txn_request *request = rt_container_of(self->held.next, struct txn_request, link);
@@ -442,9 +442,9 @@ static void end_handle(struct txn_coordinator *self, struct txn_run *run,
     rt_list_push_back(&run->waiters, &request->link);
 }
 
-// Returns the reply to END_TXN for a transaction that has ended. A client retries if the first
-// reply was lost. If it still has the same connection, that reply was not lost: then this is a
-// second attempt to end the transaction, which gets Pulsar's reply.
+// Returns the reply to END_TXN for a transaction that has already ended. A retry after a lost reply
+// succeeds. But if the client still has the same connection, the reply was not lost: the client is
+// ending the transaction twice, and gets the error that Pulsar gives.
 static enum txn_result repeated_end_result(const struct txn_coordinator *self,
                                            const struct txn_request *request) {
     const struct txn_outcome *outcome = txn_table_outcome(&self->table, request->sequence);
@@ -458,9 +458,9 @@ static void on_absence_proven(struct txn_append *append) {
     change_answer(rt_container_of(append, const struct change, append), TXN_UNKNOWN);
 }
 
-// Stores a record without effect, which a fenced log refuses, before replying that the transaction
-// is unknown. A topic aborts an unknown transaction, but another broker may have taken the log over
-// and begun it.
+// Before replying that the transaction is unknown, stores a no-op record to prove that the log is
+// not fenced. Another broker may have taken the log over and begun the transaction, and the reply
+// would make a topic abort it.
 static void absence_prove(struct txn_coordinator *self, struct txn_request *request) {
     struct txn_record record = {.kind = TXN_RECORD_ADD_PARTITION, .sequence = request->sequence};
     if (!change_store(self, &record, request, on_absence_proven))

@@ -86,8 +86,8 @@ static struct txn_log *log_of(struct managed_scan *scan) {
     return rt_container_of(scan, struct txn_log, scan);
 }
 
-// Returns whether to go on behind entries that are lost or damaged. Each of them may have given out
-// numbers, and none may be given out twice.
+// Returns whether to skip entries that are lost or damaged. Also skips the sequence numbers that
+// they may have given out, so that none is used twice.
 static bool entries_skip(struct txn_log *log, uint64_t count) {
     enum { NUMBERS_PER_ENTRY = 1 << 20 };
     if (!log->options.skips_lost) return false;
@@ -116,7 +116,8 @@ static unsigned before_read(struct managed_scan *scan) {
     return READ_COUNT;
 }
 
-// A closed coordinator has forgotten its transactions, and would acknowledge their records.
+// Stops the replay: a closed coordinator has forgotten its transactions, and would acknowledge
+// their records.
 static bool is_closed(struct managed_scan *scan) {
     return log_of(scan)->closed != NULL;
 }
@@ -141,9 +142,9 @@ static uint64_t stored_sequence(const struct txn_log *log) {
     return value + 1;
 }
 
-// THE HIGHEST NUMBER is stored as a property when the log may have no entry that tells it: before
-// ledgers are deleted, and after the log got a new ledger, since Pulsar's brokers read the last
-// entry of the last ledger only.
+// THE HIGHEST SEQUENCE NUMBER is stored as a property whenever the log's entries may not show it:
+// before ledgers are deleted, and after a rollover, since Pulsar's brokers read only the last entry
+// of the last ledger.
 
 static void op_end(struct txn_log *log);
 

@@ -122,8 +122,9 @@ static void command_fill(void *owner, uint64_t request_id, struct proto_pulsar_c
     notice_fill(((const struct sending *)owner)->base.notice, request_id, command);
 }
 
-// Clients name the topics of a transaction before they use them. A topic that cannot exist has
-// nothing to end. A name that is too long gets NotAllowedError (broker/listeners/pulsar/conn.c).
+// Returns whether the topic cannot exist, and so has no transaction to end. Clients register topics
+// before they use them, so a name may be invalid. One that is too long gets NotAllowedError
+// (broker/listeners/pulsar/conn.c).
 static bool is_topic_invalid(const char *topic, client_result result) {
     struct rt_buf full = {0};
     if (result == CLIENT_REFUSED + (int)PROTO_PULSAR_ERR_INVALID_TOPIC_NAME) return true;
@@ -224,8 +225,8 @@ void txn_remote_wake(struct txn_remote *self, uint64_t coordinator) {
     waking->request = command_send(self, waking->assigned.text, &waking_events, waking);
 }
 
-// INQUIRIES. A role that is not a superuser gets TransactionNotFound for all transactions of
-// others. Its abort is then refused too, because it goes through the same client.
+// INQUIRIES. A role that is not a superuser gets TransactionNotFound for all transactions of other
+// roles. The abort that follows is harmless: it uses the same role, and is refused.
 
 struct inquiry {
     struct rt_list link;
@@ -274,9 +275,9 @@ static void inquiry_fill(void *owner, uint64_t request_id, struct proto_pulsar_c
                                  .has_txnid_most_bits = true}};
 }
 
-// Aborts the transaction if its coordinator does not know it. TransactionNotFound for a role that
-// is "neither the owner of the transaction nor a super user", as Apache's coordinators answer,
-// counts as open: without authorization they would accept the abort.
+// Aborts the transaction if its coordinator does not know it. Apache's coordinators also answer
+// TransactionNotFound if the role is "neither the owner of the transaction nor a super user". That
+// counts as open, because without authorization they would accept the abort.
 static void on_inquired(void *owner, client_result result, const char *why,
                         const struct proto_pulsar_command *answer) {
     static const struct client_topic_request_events events = {abort_fill, on_aborted};

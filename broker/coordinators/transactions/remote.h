@@ -2,9 +2,9 @@
 // this broker: END_TXN_ON_PARTITION and END_TXN_ON_SUBSCRIPTION. The credentials are those of the
 // brokerClient... keys. With authorization their role must be a superuser.
 //
-// It also wakes coordinators: a coordinator with a log has to run even if no client connects to it,
-// because its transactions time out. So each broker connects to it from time to time, which lets a
-// broker take its bundle if none has it.
+// It also wakes coordinators. A coordinator with a log must run even without clients, to time out
+// its transactions. So each broker connects to it periodically, which makes some broker take its
+// bundle if it has no owner.
 //
 // Loop: the one given.
 #ifndef GEMINGA_BROKER_COORDINATORS_TRANSACTIONS_REMOTE_H
@@ -16,7 +16,7 @@
 
 struct txn_remote;
 
-// Takes commands to the broker of a topic, with the rules of client/topic_request.h.
+// Sends commands to the broker that owns a topic, as client/topic_request.h does.
 struct txn_carrier {
     void *(*send)(void *context, const char *topic,
                   const struct client_topic_request_events *events, void *owner);

@@ -12,8 +12,9 @@
 #include "runtime/bytes.h"
 
 enum { BROKER_CHUNKS_BYTES_MAX = 32 << 20 };
-// For a message that does not fit into memory only its beginning is noted, until its last chunk
-// comes or this many later messages wait for theirs. No reader joins chunks that lie so far apart.
+// When memory is full, only the start of a new message is noted. The note is dropped when its last
+// chunk comes, or when this many later messages are incomplete: no reader joins chunks so far
+// apart.
 enum { BROKER_CHUNKS_BEGUN_MAX = 1 << 17 };
 
 struct broker_chunked;
@@ -25,8 +26,8 @@ struct broker_chunks {
     struct broker_ordinal_set headless;
     size_t bytes;  // memory that the messages take
 };
-// Returns false if the memory is used up. The chunk must then be kept, except for a last chunk: its
-// key decides, unless it is headless.
+// Returns false if the memory is used up. The caller must then keep the chunk. A last chunk is
+// still judged by its key, unless it is headless (below).
 [[nodiscard]]
 bool broker_chunks_add(struct broker_chunks *chunks, struct rt_bytes id, uint64_t number,
                        bool is_first, bool is_last);

@@ -21,7 +21,7 @@ static bool records_open(struct broker_cleanup *self, const struct broker_entry_
 
 // FINDING THE SURVIVORS
 
-// Returns whether the last chunk of its message decides about the entry.
+// Returns whether the entry is a chunk whose fate depends on its message's last chunk.
 static bool chunk_record(struct broker_cleanup *self, struct rt_bytes entry, uint64_t number,
                          struct broker_chunks *chunks) {
     struct broker_entry_messages *messages = &self->messages;

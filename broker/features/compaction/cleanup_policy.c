@@ -30,7 +30,8 @@ struct dirty_log {
     int64_t first_closed_ms;
 };
 
-// A compaction by Pulsar's rules has dropped tombstones, and leaves the log dirty.
+// Returns the last cleaned ordinal. A compaction by Pulsar's rules does not count, as it drops
+// tombstones.
 static uint64_t last_cleaned(const struct broker_compaction *compaction) {
     const struct broker_ledger_list *spans = managed_ledger_spans(compaction->feature.topic->log);
     const struct broker_compacted *compacted = compaction->compacted;

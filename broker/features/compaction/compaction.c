@@ -51,7 +51,7 @@ static void on_open(struct broker_compacted_open *open, rt_err err) {
     struct broker_compaction *self = rt_container_of(open, struct broker_compaction, open);
     struct broker_topic *topic = self->feature.topic;
     self->is_opening = false;
-    // The log has no copy of these messages, so only the operator may give them up.
+    // Keeps retrying: the log has no copy of these messages, so only the operator may give them up.
     if (err == RT_ENOTFOUND && self->replaces_log && broker_cleanup_is_on(topic) &&
         !topic->topics->skips_lost)
         err = RT_EUNREACHABLE;
@@ -150,7 +150,7 @@ static void on_deleted(struct ledger_op *op, rt_err err) {
     broker_topic_drop(topic);
 }
 
-// A ledger of another topic counts as deleted, so it leaves the list.
+// Another topic's ledger is not deleted, but only removed from the list.
 static void on_former_checked(struct broker_ownership_check *check, rt_err err) {
     struct deletion *deletion = rt_container_of(check, struct deletion, check);
     if (err) return on_deleted(&deletion->op, err == RT_EREFUSED ? RT_OK : err);
@@ -225,7 +225,8 @@ static void on_stored(struct managed_op *op, rt_err err) {
     self->is_storing = false;
     if (self->is_deleted) ledger_discard(self, run->output.id);
     if (err) return broker_compaction_run_end(self, err, "The cursor could not be stored");
-    // The topic's property does not list a ledger that a client has written, so it is deleted here.
+    // After a client's compaction, deletes the former ledger directly, since the topic's property
+    // does not list it.
     if (self->is_external && self->named != run->output.id) ledger_discard(self, self->named);
     if (self->cursor) self->named = run->output.id;
     self->kept = run->stream.end;
@@ -312,7 +313,8 @@ static rt_err run_plan(const struct broker_compaction *self, struct broker_compa
     uint64_t last = broker_topic_last_readable(topic);
     uint64_t done = broker_subscription_acks(self->cursor)->done;
     const struct broker_ledger_list *spans = managed_ledger_spans(topic->log);
-    // The former compacted ledger may have been deleted. The log may still have some of its keys.
+    // Without a compacted ledger, starts at the log's beginning, which may still have keys of a
+    // deleted one.
     if (!self->compacted) done = broker_ledger_list_first(spans);
     if (self->compacted && self->compacted->count) {  // an operator may have moved the cursor back
         uint64_t compacted = broker_ordinal_upto(spans, self->compacted->last);
@@ -327,10 +329,10 @@ static rt_err run_plan(const struct broker_compaction *self, struct broker_compa
     return done < last ? RT_OK : RT_ENOTFOUND;
 }
 
-// No run reads across a gap: a ledger that thinning has dropped may have had the newer value, or
-// the tombstone, of a key before the gap. The cursor skips the entries before the gap instead. A
-// run begins after them once all subscriptions have passed them, or with cleanup.policy once they
-// are trimmed.
+// Handles a gap in the log, where thinning has dropped a ledger. A run must not read across it,
+// because that ledger may have had a newer value or a tombstone for an earlier key. So the cursor
+// skips the entries before the gap. A run begins after them once all subscriptions have passed
+// them, or with cleanup.policy once they are trimmed.
 static void gap_await(struct broker_compaction *self) {
     uint64_t last_before = managed_ledger_last_before_gap(self->feature.topic->log);
     (void)broker_subscription_pass(self->cursor, last_before);  // may be unchanged
@@ -457,7 +459,8 @@ static void on_subscription_open(struct broker_subscription *subscription) {
     }
     broker_compaction_follow_policy(self);
     if (self->named < 0) return;
-    // After a crash of 0.4 or of Apache's broker the record may name an earlier ledger.
+    // After a crash of Geminga 0.4 or of Apache's broker, the cursor's record may name an outdated
+    // ledger.
     managed_cursor_pin_numbers(subscription->cursor);
     current_ledger_open(self);
 }
@@ -527,10 +530,10 @@ static void destroy(struct broker_feature *feature) {
     rt_free(self);
 }
 
-// A run needs what it reads until its end, also entries before the cursor. Until the cursor is
-// stored, the next owner of the topic would need the entries behind its former position.
-// Nothing is trimmed while the cursor of a topic with a threshold is missing, because it could not
-// be created: the policies in __change_events have no other cursor.
+// Keeps the entries that a run reads until the run ends, even those before the cursor. Until the
+// moved cursor is stored, also keeps those after its former position, which the topic's next owner
+// would need. If a topic with a threshold has no cursor because its creation failed, nothing is
+// trimmed: the policies in __change_events have no other cursor.
 static bool limit_trim(struct broker_feature *feature, uint64_t *consumed) {
     struct broker_compaction *self = rt_container_of(feature, struct broker_compaction, feature);
     if (!self->cursor && is_on(feature->topic)) {

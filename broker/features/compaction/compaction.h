@@ -50,7 +50,7 @@ struct broker_compaction {
     bool is_scheduled;                      // cleanup.policy has started the run
     struct rt_timer cleanup_check;
     bool is_due;  // a run begins when nothing else is under way
-    // The replies of the other clusters: one that no run could use yet, and the latest one.
+    // Replies from the other clusters: the oldest that no run could use yet, and the latest.
     struct replication_settled settled[2];
     struct replication_settling *settling;  // they are being asked; NULL: not now
     bool has_asked;                         // for the run that is due
@@ -82,9 +82,9 @@ struct broker_compaction_stats broker_compaction_stats(const struct broker_topic
 rt_err broker_compaction_adopt(struct broker_subscription *subscription, int64_t ledger,
                                struct proto_ml_position upto, struct broker_ending *ending);
 
-// Finds the last message up to the ordinal `last` that a consumer with readCompacted gets, if that
-// is a compacted one. Returns false if the log decides. `position` is -1:-1 if there is no message.
-// `index` is its index within its batch, or -1.
+// Finds the last message up to the ordinal `last` for a consumer with readCompacted, if it is in
+// the compacted ledger. Returns false if the caller must look in the log. `position` is -1:-1 if
+// there is no message. `index` is its index within its batch, or -1.
 bool broker_compaction_last(const struct broker_topic *topic, uint64_t last,
                             struct proto_ml_position *position, int32_t *index);
 
@@ -104,7 +104,7 @@ bool broker_compaction_lacks_ledger(const struct broker_topic *topic);
 // Whether the compacted ledger could not be opened yet, and has the topic's last message.
 bool broker_compaction_is_unreadable(const struct broker_topic *topic);
 
-// Whether the backlog of the last compaction exceeds the threshold.
+// Returns whether the backlog since the last compaction exceeds the threshold.
 bool broker_compaction_is_due(const struct broker_topic *topic);
 
 // monitor.c. Sets how often thresholds are checked

@@ -21,7 +21,8 @@ rt_err broker_compaction_adopt(struct broker_subscription *subscription, int64_t
     struct broker_compaction *self = rt_container_of(feature, struct broker_compaction, feature);
     if (self->cursor != subscription || topic->state != BROKER_TOPIC_READY) return RT_EINVAL;
     if (self->replaces_log) return RT_EINVAL;  // the client's ledger would lack the offsets
-    // The client may have read replaced values from before a gap (compaction.c).
+    // Refuses if the log has a gap: the client may have read outdated values before it
+    // (compaction.c).
     if (!self->compacted && managed_ledger_last_before_gap(topic->log)) return RT_EINVAL;
     if (self->stats.status == BROKER_COMPACTION_RUNNING || self->is_opening) return RT_EBUSY;
     struct broker_compaction_run *run = self->run = RT_NEW(struct broker_compaction_run);

@@ -148,7 +148,7 @@ bool broker_compaction_output_is_full(struct broker_compaction_output *self) {
     return self->is_full;
 }
 
-// Retries an entry that had to wait, since the bookies store what producers send first.
+// Retries an entry that had to wait because producers' entries go to the bookies first.
 static void busy_fire(struct rt_timer *timer) {
     struct broker_compaction_output *self =
         rt_container_of(timer, struct broker_compaction_output, retry);

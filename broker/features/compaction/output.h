@@ -1,6 +1,6 @@
-// The ledger that a compaction writes. It is named in the topic's property
-// BROKER_COMPACTION_LEDGERS before it is created, so that the next owner of the topic deletes
-// it if the broker dies before the cursor `__compaction` names it.
+// The ledger that a compaction writes. It is listed in the topic's property
+// BROKER_COMPACTION_LEDGERS before it is created. So if the broker dies before the cursor
+// `__compaction` names the ledger, the topic's next owner deletes it.
 //
 // Loop: the topic's, which is not freed while an operation is under way.
 #ifndef GEMINGA_BROKER_FEATURES_COMPACTION_OUTPUT_H

@@ -39,8 +39,8 @@ static void version_record(struct broker_compaction_run *self, const struct mana
     self->has_met_version |= is_copy;
 }
 
-// Starts over with versions. Only the first pass shows that a topic which is not replicated has
-// values of other clusters.
+// Restarts the run, now comparing versions. A topic that is not replicated may still hold values
+// from other clusters, which only the first pass reveals.
 static void versions_begin(struct broker_compaction_run *self) {
     struct broker_survivors *former = self->survivors;
     self->survivors = broker_survivors_new(former->seed, former->bytes_max);
@@ -273,7 +273,7 @@ static bool on_entry(struct broker_compaction_stream *stream, const struct manag
 
 static void on_stream_ended(struct broker_compaction_stream *stream, rt_err err) {
     struct broker_compaction_run *self = run_of(stream);
-    // The numbers of messages are wrong if entries were deleted since the first pass.
+    // The messages' numbering is invalid if entries were deleted since the first pass.
     if (!err && self->total && self->number != self->total) err = RT_EAGAIN;
     self->total = self->number;
     self->cleanup.summary.end_offset = stream->next_offset;

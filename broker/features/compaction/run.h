@@ -30,7 +30,7 @@ struct broker_compaction_run {
     bool is_by_event_time;                   // the newest event of a key survives
     bool is_cleanup;  // `cleanup` decides what survives, in place of Pulsar's rules
     struct broker_cleanup cleanup;
-    // The topic is replicated. Then a tombstone stays until one of `settled` covers it.
+    // Set if the topic is replicated. A tombstone then stays until a reply in `settled` covers it.
     bool has_partners;
     struct replication_settled settled[2];
     broker_compaction_done_fn *done;
@@ -44,8 +44,8 @@ struct broker_compaction_run {
     struct proto_ml_position last_read;
     struct broker_survivors *survivors;
     struct rt_charge key_charge;
-    // Only for the topic with the ownership table of bundles, where rows that all brokers drop must
-    // not replace others.
+    // Only for the topic with the ownership table of bundles: a row that brokers reject must not
+    // replace an accepted one.
     struct broker_unit_row *units;
     struct broker_snapshot_owners owners;
     struct broker_chunks chunks;
@@ -55,7 +55,7 @@ struct broker_compaction_run {
     rt_err err;
 };
 
-// The caller has set the stream's first members up to `end`, and those up to `done`.
+// The caller has set the stream's members up to `end`, and the run's up to `done`.
 void broker_compaction_run_begin(struct broker_compaction_run *self);
 // `done` follows with RT_ECANCELED, unless the new ledger is complete.
 void broker_compaction_run_cancel(struct broker_compaction_run *self);

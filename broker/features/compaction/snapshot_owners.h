@@ -1,7 +1,8 @@
-// The topics whose snapshots of transactions a compaction keeps. The deletion of a topic removes
-// its snapshots, unless it is interrupted or Apache's broker makes it. So a compaction of a topic
-// with snapshots lists the namespace's topics, and drops the keys of all others. The list is read
-// after the end of the run is fixed, so it has every topic that has written a snapshot and exists.
+// Finds the topics whose transaction snapshots a compaction must keep. Deleting a topic removes its
+// snapshots, unless the deletion is interrupted or done by Apache's broker. So the compaction of a
+// topic that holds snapshots lists the namespace's topics, and drops the keys of unlisted ones. The
+// list is read after the run's end position is fixed, so it includes every existing topic that has
+// written a snapshot.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_FEATURES_COMPACTION_SNAPSHOT_OWNERS_H

@@ -89,9 +89,9 @@ void broker_compaction_stream_continue(struct broker_compaction_stream *self) {
     read_next(self);
 }
 
-// Whether to continue after entries that are gone for good. That is allowed if they were trimmed
-// while no compaction was expected, or if the operator permits their loss. A gap that thinning has
-// made after the stream's first entry is not passed (compaction.c).
+// Returns whether to skip entries that are gone for good. That is allowed if they were trimmed
+// while no compaction was expected, or if the operator permits their loss. It is not allowed if
+// thinning has made a gap after the stream's first entry (compaction.c).
 static bool on_gap(struct managed_scan *scan, struct managed_gap gap) {
     const struct broker_compaction_stream *self =
         rt_container_of(scan, struct broker_compaction_stream, scan);

@@ -121,7 +121,8 @@ static void ranges_shed(struct broker_survivors *self) {
 
 // THE STREAM
 
-// Whether the slot's message is newer than the next one. A removed key has no event time.
+// Returns whether the slot's message is newer than the one being added. A removed key has no event
+// time.
 static bool is_newer(const struct broker_survivors *self, const struct broker_key_table *table,
                      const struct broker_key_slot *slot) {
     size_t at = (size_t)(slot - table->slots);

@@ -51,13 +51,14 @@ void broker_survivors_free(struct broker_survivors *self);
 void broker_survivors_add(struct broker_survivors *survivors, struct rt_bytes key, uint64_t number);
 // Removes the key: its earlier messages do not survive.
 void broker_survivors_remove(struct broker_survivors *survivors, struct rt_bytes key);
-// Sets the event time of the next message. It replaces only older ones, and with `replaces_equal`
-// also those of the same time. Without a call the order of the numbers decides.
+// Sets the event time of the next message. That message replaces only older messages, and with
+// `replaces_equal` also those of the same time. Without this call, the higher number wins.
 void broker_survivors_set_event_time(struct broker_survivors *survivors, uint64_t time_ms,
                                      bool replaces_equal);
 
 // With `has_versions` the caller sets `version` before each message, and removes no key. Between
-// clusters the later event time wins, if there are any, and then the newer version.
+// messages of different clusters, the later event time wins if there are event times, and then the
+// newer version.
 
 // After each pass: moves some of its messages to `kept`. Returns true if it has to be called again,
 // in a later turn, because there may be many.

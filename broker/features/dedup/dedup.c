@@ -10,7 +10,7 @@
 
 static const char cursor_name[] = "pulsar.dedup";
 
-// Kept with each producer and each publish. sender NULL: not counted.
+// State of each producer and each publish. `sender` is NULL if it is not deduplicated.
 struct producer_note {
     struct broker_dedup_producer *sender;
 };
@@ -73,8 +73,8 @@ static bool is_always_deduped_local(struct rt_bytes name) {
     return broker_dedup_is_always_on(name) && !broker_dedup_is_replicator(name);
 }
 
-// Entries of replicators are always deduplicated, or a restart in either cluster would make copies.
-// So are those of the broker's own producers, and of movers.
+// Replicators are always deduplicated, or a restart in either cluster would cause duplicates. So
+// are the broker's own producers and movers, which forward dead letters.
 static bool is_always_deduped(const struct broker_producer *producer) {
     return producer->is_replicator || is_always_deduped_local(producer->name);
 }
@@ -92,7 +92,7 @@ static void retry_fire(struct rt_timer *timer) {
     broker_topic_admit(self->feature.topic);
 }
 
-// Clients of the topic go on. New producers that need deduplication wait.
+// Existing clients continue meanwhile. New producers that need deduplication wait.
 static void retry_later(struct broker_dedup *self) {
     struct rt_timer *again = &work_of(self)->again;
     self->state = BROKER_DEDUP_FAILED;
@@ -201,7 +201,7 @@ static bool limit_trim(struct broker_feature *feature, uint64_t *consumed) {
     struct broker_dedup *self = dedup_of(feature);
     // A snapshot that could not be read yet may need the entries.
     if (self->state == BROKER_DEDUP_FAILED || self->state == BROKER_DEDUP_OPENING) return false;
-    // A tenant at its limit cannot wait minutes for the next snapshot.
+    // Takes a snapshot now: a tenant at its storage quota cannot wait minutes for one.
     if (self->state == BROKER_DEDUP_ON && self->saved < *consumed &&
         rt_quota_is_reached(feature->topic->account, RT_QUOTA_STORED_BYTES))
         snapshot_if_new(self);
@@ -279,8 +279,8 @@ static void sender_drop(struct broker_dedup *self, struct broker_producer *produ
     note->sender = NULL;
 }
 
-// Ends deduplication for all but lasting producers. Their sequence ids are forgotten, because
-// they may begin again with lower ones before it is switched on again.
+// Ends deduplication, except for producers that always have it. Forgets the others' sequence ids,
+// because they may restart with lower ones before it is switched on again.
 static void senders_drop(struct broker_dedup *self) {
     rt_list_each (node, &self->feature.topic->producers) {
         struct broker_producer *producer = rt_container_of(node, struct broker_producer, link);
@@ -431,7 +431,7 @@ static bool is_producer_ready(struct broker_feature *feature,
     const struct broker_dedup_producer *sender =
         broker_dedup_producer_find(&self->sequences, producer->name);
     if (self->state != BROKER_DEDUP_ON || (sender && sender->pending)) return false;
-    // Entries of an old replicator count for the producers that made them.
+    // Entries of an old replicator (without positions) count for their original producers.
     if (!producer->is_replicator) return true;
     if (has_orphans(self)) return false;
     if (!sender || !sender->source || sender->stored < 0) return true;
@@ -456,8 +456,8 @@ static void on_producer_removed(struct broker_feature *feature, struct broker_pr
 // PUBLISHING. Publishes complete in order, so if the write of the original fails, the client learns
 // that before it gets a receipt for the duplicate.
 
-// Returns the mark that this topic has given the entry. A mark that an entry brings along, as a
-// copy from another topic does, has no meaning here.
+// Returns the mark that this topic gave the entry when splitting its batch. A mark that the entry
+// arrived with, as in a copy from another topic, is ignored.
 static struct broker_piece_mark split_mark_of(const struct broker_publish *publish) {
     if (!publish->pieces) return (struct broker_piece_mark){0};
     struct broker_piece_mark mark = publish->pieces->mark;
@@ -507,8 +507,8 @@ static enum broker_publish_decision check_publish(struct broker_feature *feature
     if (self->state == BROKER_DEDUP_ON && !sender) return BROKER_PUBLISH_CONTINUE;
     struct broker_sequence_ids ids;
     if (broker_sequence_ids_of(entry, &ids)) return BROKER_PUBLISH_CONTINUE;
-    // The entry is not counted if its move mark is another producer's, as when a client passes on a
-    // dead letter unchanged.
+    // The entry is not deduplicated if its move mark names another producer, as when a client
+    // forwards a dead letter unchanged.
     if (ids.is_moved && !rt_bytes_equal(ids.producer, publish->producer->name))
         ids.is_counted = false;
     *note = publish_state_of(&ids);
@@ -520,9 +520,9 @@ static enum broker_publish_decision check_publish(struct broker_feature *feature
     return BROKER_PUBLISH_CONTINUE;
 }
 
-// Takes an entry back when another feature has refused it, or the log had no capacity for it.
-// Earlier entries still count. It may come again, even before those are stored if it is waiting,
-// and is then no duplicate.
+// Undoes the admission of an entry that another feature has refused, or for which the log had no
+// capacity. Earlier entries still count. The entry is then no duplicate when it comes again; a
+// waiting one may do so before the earlier ones are stored.
 static void send_undo(struct broker_topic *topic, struct publish_note *note) {
     struct broker_dedup_producer *sender = note->sender;
     note->sender = NULL;
@@ -531,7 +531,8 @@ static void send_undo(struct broker_topic *topic, struct publish_note *note) {
     if (!sender->pending && !sender->users) broker_topic_admit(topic);
 }
 
-// Returns whether the entry has changed what a replay after a crash would not find out.
+// Logs a replicator's changes. Returns whether there is a new gap, which a replay after a crash
+// would miss.
 static bool source_changes_report(const struct broker_dedup *self,
                                   struct broker_dedup_producer *sender) {
     struct broker_dedup_source *source = sender ? sender->source : NULL;
@@ -551,7 +552,7 @@ static bool source_changes_report(const struct broker_dedup *self,
     return has_new_gap;
 }
 
-// Returns whether the last missing message has come.
+// Logs lost messages. Returns whether the last one has now arrived.
 static bool loss_check(const struct broker_dedup *self, struct broker_dedup_producer *sender,
                        bool is_marker) {
     if (!sender || !sender->source) return false;
@@ -585,7 +586,7 @@ static void on_append_done(struct broker_feature *feature, struct broker_publish
         broker_dedup_producer_complete(sender, &ids, !err);
         if (!sender->pending && !sender->users) broker_topic_admit(feature->topic);
     } else if (!err && !is_old && producer_state_of(self, publish->producer)->sender) {
-        // It was sent before deduplication was switched on.
+        // The entry was sent before deduplication was switched on.
         broker_dedup_producer_restore(producer_state_of(self, publish->producer)->sender, &ids);
     }
     if (err || self->state != BROKER_DEDUP_ON) return;

@@ -118,7 +118,7 @@ static void dates_raise(struct broker_source_dates *latest,
     if (dates->publish_ms > latest->publish_ms) latest->publish_ms = dates->publish_ms;
 }
 
-// Publish times do not decide here: those in a gap were never seen.
+// Ignores publish times, because those of the entries in a gap were never seen.
 static bool is_in_gap(const struct broker_dedup_source *source,
                       const struct broker_sequence_ids *ids) {
     return ids->dates.ledger_ms <= source->stored.ledger_ms &&
@@ -143,7 +143,7 @@ static bool resume_point_update(struct broker_dedup_source *source,
     return true;
 }
 
-// Notes what lies between the last stored entry and the first one of a connection.
+// Records the gaps between the last stored entry and a connection's first entry.
 static bool gaps_record(struct broker_dedup_source *source, struct broker_source_gap passed,
                         const struct broker_source_history *history) {
     if (!history->is_known) return broker_source_gaps_add(&source->gaps, passed);
@@ -172,7 +172,7 @@ bool broker_dedup_producer_lacks_messages(const struct broker_dedup_producer *se
             broker_source_is_before(history->gone, history->confirmed));
 }
 
-// Returns whether the replicated entry is the last one of its source from now on.
+// Returns whether the replicated entry becomes the latest stored one of its source.
 static bool source_record_stored(struct broker_dedup_producer *sender,
                                  const struct broker_sequence_ids *ids) {
     struct broker_dedup_source *source = source_of(sender);
@@ -196,7 +196,7 @@ static bool source_record_stored(struct broker_dedup_producer *sender,
     return true;
 }
 
-// Returns false if the entry is not the last one that counts.
+// Returns false if the entry does not advance `stored`.
 static bool stored_raise(struct broker_dedup_producer *sender,
                          const struct broker_sequence_ids *ids) {
     if (ids->is_replicated
@@ -216,8 +216,7 @@ static void history_record(struct broker_dedup_source *source,
     gone_gaps_clear(source, &ids->history);
 }
 
-// Clears the gaps that the replicator has gone through without sending a message, since they have
-// none.
+// Clears the gaps that the replicator has passed without sending a message: they are empty.
 static void duplicate_record(struct broker_dedup_producer *sender,
                              const struct broker_sequence_ids *ids) {
     struct broker_dedup_source *source = sender->source;
@@ -227,7 +226,7 @@ static void duplicate_record(struct broker_dedup_producer *sender,
                              (struct proto_ml_position){ids->ledger, ids->last});
 }
 
-// A stand-in is published long after its message, so its time shows no new log.
+// A stand-in is published long after the message it replaces, so its publish time is ignored.
 static bool is_new(const struct broker_dedup_producer *sender,
                    const struct broker_sequence_ids *ids) {
     const struct broker_dedup_source *source = ids->is_replicated ? sender->source : NULL;
@@ -353,7 +352,7 @@ bool broker_dedup_is_replicator(struct rt_bytes name) {
     return rt_bytes_starts_with(name, RT_BYTES_LITERAL("pulsar.repl"));
 }
 
-// A mover takes new names from time to time, so its names expire.
+// Movers' names still expire, since a mover takes new names from time to time.
 bool broker_dedup_is_always_on(struct rt_bytes name) {
     return broker_dedup_is_replicator(name) || broker_label_is_own(name) ||
            rt_bytes_starts_with(name, RT_BYTES_LITERAL("geminga.mover."));

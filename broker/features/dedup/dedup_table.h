@@ -9,17 +9,17 @@
 // A batch is identified by its last message. If only some messages of a batch are stored already,
 // the whole batch is stored, since no message may be lost.
 //
-// Pieces of a split batch (broker/topic/pieces.h) that are tied are duplicates if their batch is
-// one. For the batch that was stored in part, the number of its stored pieces is kept.
+// Tied pieces of a split batch (broker/topic/pieces.h) are duplicates if their batch is a
+// duplicate. For a partly stored batch, the number of stored pieces is kept.
 //
 // All chunks of a message have the same id. Only the last chunk counts.
 //
 // Replicators (pulsar.repl.A-->B) send entries of many producers, but in the order of the source
-// topic. For them positions take the place of sequence ids; they are stored as two numbers.
-// A source that was restored or installed anew uses positions again. So an entry is a copy only if
-// it is also no newer than all that was stored: neither the date of its ledger, which only Geminga
-// names, nor its publish time. A newer entry begins the count again at its position. Entries in
-// gaps (source_gaps.h) are no copies either.
+// topic. For them, source positions replace sequence ids, and are stored as two numbers. A restored
+// or reinstalled source reuses positions. So an entry is a duplicate only if, in addition, neither
+// its publish time nor its ledger's creation time (which only Geminga sends) is newer than those of
+// all stored entries. A newer entry restarts the count at its position. Entries in gaps
+// (source_gaps.h) are not duplicates either.
 //
 // Producer names use memory for as long as they are known. Above the limits, names without
 // connected producers are forgotten, the least recently used first.
@@ -47,7 +47,8 @@ struct broker_dedup_source {
     bool tells_history;      // so entries without one are not the first of a connection
     bool has_reported_loss;  // for the caller
     bool is_undated;         // loaded from a snapshot without dates
-    // Set if the replicator's next entry follows one that this topic has. Cleared when it connects.
+    // Set if the replicator's next entry directly follows one that this topic has. Cleared when the
+    // replicator connects.
     bool is_continuous;
     bool has_new_gap;  // which no snapshot has; reset by the caller
     bool has_new_log;  // it has begun again at a lower position; reset by the caller
@@ -57,7 +58,7 @@ struct broker_dedup_source {
 struct broker_dedup_producer {
     UT_hash_handle hh;
     int64_t sent, stored;  // highest sequence ids; -1: none
-    // Of a replicator: the ledgers of these entries in the source topic. Otherwise 0.
+    // For a replicator: the source topic's ledger ids for `sent` and `stored`. Otherwise 0.
     int64_t sent_ledger, stored_ledger;
     int64_t former, former_ledger;       // `sent` and `sent_ledger` before the last entry
     struct broker_dedup_source *source;  // NULL: it has sent no positions
@@ -114,19 +115,20 @@ void broker_dedup_producer_drop(struct broker_dedup_table *sequences,
 // broker_dedup_producer_complete.
 bool broker_dedup_producer_admit(struct broker_dedup_producer *sender,
                                  const struct broker_sequence_ids *sequence_ids);
-// Like broker_dedup_producer_admit, for a tied piece that is not the last one. `whole` are the ids
-// of the last one.
+// Like broker_dedup_producer_admit, for a tied piece of a split batch other than the last. `whole`
+// has the last piece's ids.
 bool broker_dedup_producer_admit_split(struct broker_dedup_producer *sender,
                                        const struct broker_sequence_ids *sequence_ids,
                                        const struct broker_sequence_ids *whole);
 void broker_dedup_producer_complete(struct broker_dedup_producer *sender,
                                     const struct broker_sequence_ids *sequence_ids, bool is_stored);
-// Whether the replicator still has messages that this topic had once confirmed and has lost.
+// Returns whether this topic has lost messages that it had confirmed, and that the replicator can
+// still resend.
 bool broker_dedup_producer_lacks_messages(const struct broker_dedup_producer *sender);
 // Takes back the entry of the last call of broker_dedup_producer_admit, which will not be stored
 // now.
 void broker_dedup_producer_undo_admit(struct broker_dedup_producer *sender);
-// Takes the sequence id of an entry that is stored and was never pending.
+// Records the sequence id of a stored entry that was never pending.
 void broker_dedup_producer_restore(struct broker_dedup_producer *sender,
                                    const struct broker_sequence_ids *sequence_ids);
 // Like broker_dedup_producer_restore, for the producer name in the entry.
@@ -148,7 +150,7 @@ const struct proto_ml_number *broker_dedup_table_save(const struct broker_dedup_
 void broker_dedup_table_load(struct broker_dedup_table *sequences,
                              const struct proto_ml_number *numbers, size_t count, uint64_t now_ms);
 // Call this after loading. Snapshots of Apache's brokers and of earlier releases have no dates, so
-// what they count is dated as stored before `wall_ms`.
+// their entries are assumed to be stored before `wall_ms`.
 void broker_dedup_table_fill_dates(struct broker_dedup_table *sequences, uint64_t wall_ms);
 
 #endif

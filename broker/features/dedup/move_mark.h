@@ -1,6 +1,6 @@
-// The field of MessageMetadata by which a topic recognizes a dead letter, or a letter that is sent
-// back, when it comes again. The entry keeps the producer and sequence id of its original, and is
-// unnumbered for brokers that do not know the field. Pure.
+// A move mark is a field of MessageMetadata that lets a topic deduplicate a dead letter, or a dead
+// letter that is sent back. The entry keeps the producer and sequence id of its original. Brokers
+// that do not know the field treat it as unnumbered. Pure.
 #ifndef GEMINGA_BROKER_FEATURES_DEDUP_MOVE_MARK_H
 #define GEMINGA_BROKER_FEATURES_DEDUP_MOVE_MARK_H
 

@@ -95,8 +95,8 @@ static bool source_ids_read(struct rt_bytes metadata, struct rt_bytes cluster,
     return true;
 }
 
-// The low bits count the pieces of a batch that this topic splits. An entry that is stored whole
-// stands for all of them.
+// The low bits of the sequence id number the pieces of a batch that this topic splits. An unsplit
+// entry gets the highest piece number.
 static bool move_mark_apply(struct broker_move_mark mark, struct broker_sequence_ids *ids) {
     if (!mark.producer.size || mark.sequence >= INT64_MAX / BROKER_PIECES_MAX) return false;
     uint32_t index = ids->piece.count ? ids->piece.index : BROKER_PIECES_MAX - 1;

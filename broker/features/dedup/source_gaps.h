@@ -1,7 +1,7 @@
-// Ranges of positions in a source topic that a replicator has passed and this topic has not stored.
-// A gap arises when this cluster is restored from a backup, or this topic is recreated, and the
-// replicator goes on. If its cursor is reset, the entries in the range are not duplicates, although
-// later ones are stored. Pure.
+// Gaps: ranges of positions in a source topic that a replicator has passed but this topic has not
+// stored. A gap arises when this cluster is restored from a backup, or this topic is recreated, and
+// the replicator continues. If the replicator's cursor is reset, the entries in a gap are not
+// duplicates, although later ones are stored. Pure.
 #ifndef GEMINGA_BROKER_FEATURES_DEDUP_SOURCE_GAPS_H
 #define GEMINGA_BROKER_FEATURES_DEDUP_SOURCE_GAPS_H
 

@@ -43,9 +43,10 @@ static void due_announce(struct broker_topic *topic, const uint64_t *ordinals, s
     }
 }
 
-// Whether the subscription has delivered all entries that were due. It delivers them in the order
-// of ordinals. If more were added before that, entries that were due first might wait for ever. A
-// subscription that ranks its entries needs all due ones to choose from, and a queue counts them.
+// Returns whether the subscription can take more due entries. Normally it must have delivered all
+// earlier ones: it delivers in log order, so adding more could starve those that were due first.
+// But a subscription that ranks its entries needs all due ones to choose from, and a queue counts
+// them.
 static bool has_none_left(const struct broker_subscription *subscription) {
     bool ranks = subscription->is_ranked && subscription->type == BROKER_SUB_SHARED;
     return broker_subscription_is_shared(subscription) && subscription->consumer_count &&
@@ -200,8 +201,8 @@ static enum broker_dispatch_decision filter_entry(struct broker_subscription *su
                                                   const struct broker_entry_facts *facts) {
     struct broker_topic *topic = subscription->topic;
     if (facts->deliver_at_ms <= 0 || !topic->settings.delays) return BROKER_DISPATCH_SEND;
-    // An entry in `again` may be new, if a feature has chosen it (`before_shared_read` in
-    // feature.h).
+    // Even an entry in `again`, the redelivery set, may be new: a feature may have added it
+    // (`before_shared_read` in feature.h).
     if (subscription->reads == BROKER_READS_WAITING || !broker_subscription_is_shared(subscription))
         return BROKER_DISPATCH_SEND;
     uint64_t at_ms = (uint64_t)facts->deliver_at_ms + 1;  // clients cut off fractions

@@ -76,7 +76,7 @@ struct broker_delaying {
     bool deletes;  // the topic is being deleted
 };
 
-// FOR A RECIPIENT, which waits for the end of `is_loading`; the topic is woken then.
+// FOR A RECIPIENT. It must wait until `is_loading` is false; the topic is then woken.
 
 // Call this in `on_settings_change` of a feature that comes later in the table. The result lasts as
 // long as the topic.

@@ -229,7 +229,8 @@ uint64_t broker_delays_next_ms(const struct broker_delays *delays) {
     return earliest_ms(delays, false);
 }
 
-// The entries move to a run of their own, so that the other runs can go on to their next pieces.
+// Moves the returned entries to a separate run, so that the other runs can advance to their next
+// pieces.
 bool broker_delays_foresee(struct broker_delays *delays, uint64_t until_ms, size_t max,
                            struct broker_ordinal_set *ordinals) {
     struct broker_delay_run *near = broker_delay_run_new(delays), *run = NULL;

@@ -82,7 +82,7 @@ bool broker_delays_foresee(struct broker_delays *delays, uint64_t until_ms, size
                            struct broker_ordinal_set *ordinals);
 // The number of entries that broker_delays_foresee has returned and that are still in the index.
 size_t broker_delays_foreseen(const struct broker_delays *delays);
-// How many of these do not directly follow, in the log, the entry that is due before them.
+// Counts the foreseen entries that are not adjacent in the log to the entry due before them.
 size_t broker_delays_foreseen_jumps(const struct broker_delays *delays);
 size_t broker_delays_bytes(const struct broker_delays *delays);  // memory, approximately
 // The next delivery time; UINT64_MAX: none.

@@ -94,8 +94,8 @@ void broker_delay_prefetch(struct broker_delaying *self, uint64_t now_ms) {
     struct broker_ordinal_set *ordinals = &prefetch->ordinals;
     struct managed_ledger *log = self->feature.topic->log;
     if (prefetch->is_reading || now_ms < prefetch->next_ms) return;
-    // The next round is planned when the last one has begun to be due, so that the cache may drop
-    // the one before. Planning may take several calls.
+    // Plans the next round only once the last round's entries begin to be due, so that the cache
+    // can drop the round before it. Planning may take several calls.
     const size_t left_max = prefetch->round_count - prefetch->round_count / 8;
     if (!ordinals->count && (self->index.later.count < ROUND_COUNT_MIN ||
                              broker_delays_foreseen(&self->index) > left_max))

@@ -1,5 +1,5 @@
-// The feature that converts a topic of a former standby namespace before its cursors and features
-// load.
+// The feature that converts a topic of a former standby namespace, before the topic's cursors and
+// other features load.
 #include <inttypes.h>
 
 #include "broker/names/former_standby.h"
@@ -100,8 +100,8 @@ static int64_t number_of(struct rt_bytes text) {
     return proto_decimal_read(text, &number) && number > 0 && number < INT64_MAX / 4 ? number : 0;
 }
 
-// A promotion has marked each topic that it found. An interrupted one has missed some topics, which
-// matter only if they have offsets.
+// A promotion marked each topic that it found. An interrupted promotion missed some topics, which
+// matters only if they have offsets.
 static struct former_standby_offsets offsets_of(const struct managed_ledger *log,
                                                 const struct former_standby_rule *rule) {
     const struct broker_ledger_list *spans = managed_ledger_spans(log);
@@ -120,8 +120,8 @@ static struct former_standby_offsets offsets_of(const struct managed_ledger *log
     return offsets;
 }
 
-// Returns the first ledger whose entries count from the floor if they have no stamp. In a topic
-// without offsets, that includes the entries since the promotion.
+// Returns the first ledger in which entries without an offset stamp are numbered from the floor. In
+// a topic without offsets, that covers the entries since the promotion.
 static int64_t first_ledger_of(const struct managed_ledger *log) {
     struct rt_bytes note = managed_ledger_property(log, PROMOTED_KEY);  // EPOCH LEDGER:ENTRY
     if (!note.size || managed_ledger_property(log, FRONTIER_KEY).size)
@@ -130,7 +130,7 @@ static int64_t first_ledger_of(const struct managed_ledger *log) {
     return number_of(proto_text_take(&note, ':'));
 }
 
-// The epoch stays as the mark that the offset jump is no longer due, also for brokers of 0.4.
+// Keeps the epoch property, which tells that the offset jump is done, also to Geminga 0.4 brokers.
 static void offsets_plan(struct conversion *self, const struct former_standby_rule *rule) {
     const struct managed_ledger *log = self->topic->log;
     const struct former_standby_offsets offsets = offsets_of(log, rule);
@@ -189,8 +189,9 @@ static void changes_write(struct conversion *self) {
                                   on_converted);
 }
 
-// UNSENT TAILS that TOPIC-unsent lacks. Subscriptions and the replicator have skipped them, so a
-// new subscription keeps them. It exists before the property is dropped.
+// UNSENT TAILS: log ranges that were not copied to TOPIC-unsent. Subscriptions and the replicator
+// have skipped them, so a new subscription keeps them. It is created before the property is
+// dropped.
 
 struct tail {
     uint64_t before, last;  // ordinals
@@ -284,8 +285,8 @@ static bool topic_convert(struct broker_topic *topic) {
     return true;
 }
 
-// Unsent messages exist nowhere else, and wait for an operator. Only the topic's own policies limit
-// them.
+// Unsent messages exist nowhere else and wait for an operator, so only the topic's own policies may
+// limit them.
 static void on_settings_change(struct broker_topic *topic) {
     struct broker_settings *settings = &topic->settings;
     if (!namespace_of(topic) || !holds_unsent(topic)) return;
@@ -295,9 +296,9 @@ static void on_settings_change(struct broker_topic *topic) {
     broker_topic_override(topic, settings);
 }
 
-// Standby mode replicated ordinary subscriptions as share groups. This removes that mark if the
-// other cluster's subscription of the same name is a different one, whose backlog would be
-// acknowledged.
+// Standby mode marked ordinary subscriptions to be replicated as share groups. Removes that mark if
+// the other cluster has an unrelated subscription of the same name, whose backlog would otherwise
+// be acknowledged.
 static void separate_unmark(struct broker_subscription *subscription) {
     if (!subscription->is_mirror && !broker_label_is_of_leases(rt_bytes_of(subscription->name)) &&
         (replication_group_load(subscription).flags & REPLICATION_GROUP_IS_SEPARATE))

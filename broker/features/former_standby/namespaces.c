@@ -72,7 +72,7 @@ static void on_read(struct meta_record_op *op, rt_err err) {
     rt_buf_fini(&changed);
 }
 
-// The read syncs, since a broker of 0.4 may just have stored a promotion.
+// The read syncs, since a Geminga 0.4 broker may just have stored a promotion.
 static void record_read(struct former_standby *self) {
     meta_record_follow(self->records, &self->op, rt_bytes_of(self->tree.path), &self->arena, NULL,
                        on_read);

@@ -57,8 +57,8 @@ static void members_reset(json_t *record) {
     json_object_set_new(record, "isPeerAway", json_true());  // brokers of 0.4 tell the partner
 }
 
-// A cluster whose history went back would have waited for a promotion, so it gets a promotion's
-// offset jump. Release 0.4 takes the epoch from the clock, and may add 2.
+// A restored cluster would have waited for a promotion, so it gets a promotion's offset jump.
+// Geminga 0.4 takes the epoch from the clock and may add 2, so 3 is added here.
 bool former_standby_end(json_t *record, int64_t now_ms, bool is_recovered) {
     const bool is_on = rt_json_text_of(record, "active")[0] != '\0';
     if (!is_on && !is_set(record, "isDraining")) return false;
@@ -89,8 +89,8 @@ struct former_standby_rule former_standby_rule_of(const json_t *record) {
                                         .was_promoted = is_set(record, "wasPromoted")};
 }
 
-// A promotion or a switch since the restore has passed the lost offsets without the floor. Before
-// the first promotion, only a standby stores an epoch.
+// A restore's floor is ignored if a later promotion or switch has already skipped the lost offsets.
+// Before the first promotion, only a standby stores an epoch.
 static bool floor_is_ignored(const struct former_standby_rule *rule,
                              const struct former_standby_offsets *offsets) {
     return rule->ignored_floor && offsets->floor >= rule->ignored_floor &&
@@ -101,13 +101,13 @@ static int64_t end_behind_leap(const struct former_standby_rule *rule,
                                const struct former_standby_offsets *offsets) {
     const int64_t first = first_offset_of(rule->leap_epoch);
     if (offsets->end < first + UNSAVED_OFFSETS) return higher_of(offsets->end, first);
-    // A wide gap has put the topic ahead of the epochs. The other cluster may have jumped from the
-    // same offset, at an earlier promotion.
+    // A wide gap has put the topic's offsets beyond the epoch's first one. The other cluster may
+    // have jumped from the same offset at an earlier promotion.
     return offsets->end + TAIL_LEAP + (rule->leap_epoch - offsets->epoch) * OFFSETS_PER_TICK;
 }
 
-// The history that a restore has lost may have made the same jump, so the restore's margin is added
-// after it.
+// Adds the restore's margin on top of the jump, because the history lost in the restore may have
+// made the same jump.
 int64_t former_standby_floor(const struct former_standby_rule *rule,
                              const struct former_standby_offsets *offsets) {
     const int64_t floor = floor_is_ignored(rule, offsets) ? 0 : offsets->floor;

@@ -1,4 +1,4 @@
-// The record that release 0.4 keeps for a standby namespace. README.md has its members. Pure.
+// The record that Geminga 0.4 keeps for a standby namespace. README.md lists its members. Pure.
 #ifndef GEMINGA_BROKER_FEATURES_FORMER_STANDBY_RECORD_H
 #define GEMINGA_BROKER_FEATURES_FORMER_STANDBY_RECORD_H
 

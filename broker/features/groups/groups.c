@@ -83,8 +83,8 @@ static uint64_t wait_of(const struct group *group, enum broker_flow flow) {
                             rt_loop_now(group->all->common.topics->loop));
 }
 
-// Adapts the wait to the new share. An idle loop has a small share, under which the first second of
-// traffic might have to wait for very long.
+// Recomputes the wait for the new share. An idle loop has a small share, which could otherwise
+// delay its first second of traffic for very long.
 void broker_group_share(struct broker_group *base, enum broker_flow flow,
                         const struct broker_rate_limit *share) {
     struct group *group = group_of(base);
@@ -215,7 +215,8 @@ static void on_settings_change(struct broker_topic *topic) {
     const struct broker_name *name = &topic->name;
     struct rt_bytes space = broker_name_namespace(name);
     json_t *group = NULL;
-    // A connection of the broker writes to system topics of all tenants, and must not be slowed.
+    // Skips system topics: one connection of the broker writes to those of all tenants, and must
+    // not be throttled.
     if (!groups_of(topic->topics) || broker_topic_is_internal(name)) return;
     if (topic->overrides) group = name_read(rt_buf_bytes(topic->overrides), "resourceGroupName");
     if (!group)

@@ -17,8 +17,8 @@ struct broker_group_side {
     struct broker_rate_limit limit;  // of the whole broker
     struct broker_rate_limit share;  // of this loop
     struct broker_rate rate;
-    // The usage since the group was first used. `reported` is what the last division of the limits
-    // knew.
+    // The usage since the group was first used. `reported` is the usage when the limits were last
+    // divided among loops.
     struct broker_group_usage {
         uint64_t messages, bytes;
     } used, reported;

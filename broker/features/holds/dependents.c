@@ -1,11 +1,11 @@
-// The dependents of holds, which are MQTT's shared subscriptions. A dependent skips the single
-// messages of the broker's own producers whose keys do not match its pattern. Its consumers judge
-// all other entries themselves.
+// Filters entries for MQTT's shared subscriptions, the dependents of holds (broker/service/holds).
+// A dependent skips unbatched messages of the broker's own producers whose keys do not match its
+// pattern. Its consumers filter all other entries themselves.
 //
-// Dispatch would read and skip each entry once for each dependent. So the key of a stored entry is
-// looked up once in a trie of all patterns, and each dependent notes the last entry that may be for
-// it. A dependent that has acknowledged this entry is IDLE: it reads nothing, and acknowledges the
-// later entries in one step. Any other dependent is dispatched entry by entry.
+// Dispatch would read and skip each entry once for each dependent. To avoid that, the key of a
+// stored entry is looked up once in a trie of all patterns, and each dependent notes the last entry
+// that may match. A dependent that has acknowledged that entry is IDLE: it reads nothing, and
+// acknowledges the later entries in one step. Any other dependent is dispatched entry by entry.
 #include "broker/features/features.h"
 #include "broker/names/internal_clients.h"
 #include "broker/names/mqtt_filters.h"
@@ -37,7 +37,7 @@ static struct dependents *dependents_of(struct broker_feature *feature) {
     return rt_container_of(feature, struct dependents, feature);
 }
 
-// Returns NULL if the subscription has no note.
+// Returns NULL if the subscription has no dependent's state.
 static struct dependent *dependent_of(const struct broker_subscription *subscription) {
     struct broker_note *note = broker_note_of(subscription->notes, &broker_feature_dependents);
     return note ? rt_container_of(note, struct dependent, note) : NULL;
@@ -135,7 +135,7 @@ static uint64_t next_deliverable(struct broker_feature *feature,
 
 // JUDGING STORED ENTRIES
 
-// The note of a publish is a copy of its key, or NULL if any dependent may get the entry.
+// Attaches a copy of the key to the publish, or NULL if any dependent may get the entry.
 static enum broker_publish_decision check_publish(struct broker_feature *feature,
                                                   struct broker_publish *publish,
                                                   struct rt_bytes entry) {
@@ -164,7 +164,7 @@ static void on_match(struct mqtt_filter_member *member, void *context) {
         candidate_add(self, rt_container_of(member, struct dependent, member), self->judged + 1);
 }
 
-// An entry that was stored without these hooks leaves a gap in front of `ordinal`.
+// Entries that were stored without these hooks become candidates for all dependents.
 static void entry_judge(struct dependents *self, uint64_t ordinal, const char *key) {
     if (ordinal <= self->judged) return;
     if (key && ordinal == self->judged + 1) {

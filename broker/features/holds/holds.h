@@ -23,7 +23,8 @@ struct broker_hold {
 // The result lives as long as the subscription. A different number of holders resets it.
 struct broker_hold *broker_hold_ensure(struct broker_subscription *subscription, uint32_t holders);
 
-// A random number, not 0, that stays the same until it is ended or the topic is closed.
+// Returns a non-zero random number that stays the same until broker_holds_end_ticket or the topic's
+// close.
 uint64_t broker_holds_ticket(struct broker_topic *topic);
 void broker_holds_end_ticket(struct broker_topic *topic);
 

@@ -118,7 +118,7 @@ static void snapshot_store(struct idempotence *self) {
     managed_cursor_flush(self->cursor, &self->keeping->op, on_cursor_flushed);
 }
 
-// The first snapshot costs a ledger, so a quiet partition takes none that would not let anything be
+// The first snapshot costs a ledger, so a quiet partition takes one only if it lets something be
 // trimmed.
 static bool is_snapshot_useful(const struct idempotence *self) {
     const struct broker_ledger_list *spans = spans_of(self);
@@ -393,7 +393,7 @@ static void before_producer_add(struct broker_topic *topic,
         (void)idempotence_add(topic);
 }
 
-// Each receipt names an offset. A shadow topic refuses the batches anyway.
+// Waits for offsets, since each receipt has one. A shadow topic refuses the batches anyway.
 static bool is_producer_ready(struct broker_feature *feature,
                               const struct broker_producer *producer) {
     return !producer->needs_offsets || managed_ledger_is_shadow(feature->topic->log) ||
@@ -435,9 +435,9 @@ static enum broker_publish_decision check_publish(struct broker_feature *feature
     return refuse(publish, BROKER_REASON_NOT_ALLOWED, "The sequence number is not the next one");
 }
 
-// Renews the demand for acks right before the append. The demand from the batch's arrival may have
-// ended while it waited, and nothing adds replicas to a stored batch before its retry is
-// acknowledged.
+// Renews the demand for `acks_min` replicas right before the append. The demand made when the batch
+// arrived may have expired while it waited, and a stored batch gets no further replicas before its
+// retry is acknowledged.
 static void before_append(struct broker_feature *feature, struct broker_publish *publish,
                           struct broker_append *) {
     if (publish->sequenced && publish->sequenced->acks_min > 1)

@@ -1,5 +1,5 @@
-// Kafka's idempotent producers as a feature of topics: a batch that comes again is stored once, and
-// no batch overtakes another. README.md says how that outlasts the topic's owner.
+// Kafka's idempotent producers as a feature of topics: a resent batch is stored once, and batches
+// stay in order. README.md says how that survives a change of the topic's owner.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_FEATURES_IDEMPOTENCE_IDEMPOTENCE_H

@@ -1,4 +1,4 @@
-// A batch of an idempotent Kafka producer, and what its partition makes of it. Pure.
+// A batch of an idempotent Kafka producer, and the partition's verdict on it. Pure.
 #ifndef GEMINGA_BROKER_FEATURES_IDEMPOTENCE_SEQUENCED_H
 #define GEMINGA_BROKER_FEATURES_IDEMPOTENCE_SEQUENCED_H
 

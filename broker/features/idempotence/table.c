@@ -93,9 +93,9 @@ static bool predates_recovery(const struct broker_idempotents *table,
     return offset >= 0 && offset < table->offset_floor;
 }
 
-// An unknown producer may begin at any sequence, since it may have expired. A sequel must not, or
-// the failed batch before it would be out of order for ever. A batch that is resent on its own is
-// no sequel.
+// An unknown producer may begin at any sequence, since its state may have expired. But not with a
+// batch that directly follows another on its connection (`is_sequel`): the failed earlier batch
+// would then be out of order for ever. A batch resent on its own is not a sequel.
 static enum broker_sequence_verdict verdict_of(const struct broker_idempotents *table,
                                                const struct broker_idempotent *producer,
                                                const struct broker_sequenced *batch) {

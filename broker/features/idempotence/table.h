@@ -36,7 +36,7 @@ struct broker_idempotent {
 struct broker_idempotents {
     struct broker_idempotent *by_id;
     struct rt_list by_age;  // those with a stored batch, the least recent writer first
-    // A batch below this offset is from before a recovery, which may have lost its successors.
+    // A batch below this offset predates a recovery, which may have lost the batches after it.
     int64_t offset_floor;
 };
 

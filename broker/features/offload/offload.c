@@ -233,16 +233,16 @@ static bool has_two_copies(const struct broker_topic *topic) {
     return false;
 }
 
-// Lowers `known` to the feature's stored snapshot; the feature may take a newer one for the next
-// release. Returns false while the snapshot is not known.
+// Lowers `known` to the last entry in the feature's stored snapshot. The feature may take a newer
+// snapshot, which helps next time. Returns false while the snapshot is not known.
 static bool feature_limit_trim(struct broker_topic *topic, const struct broker_feature_kind *kind,
                                uint64_t *known) {
     struct broker_feature *feature = broker_feature_of(topic, kind);
     return !feature || kind->limit_trim(feature, known);
 }
 
-// Ledgers that the producers' stored snapshots do not cover stay on the bookies: the topic's next
-// owner replays them, and those producers wait for that.
+// Ledgers that the stored deduplication and idempotence snapshots do not cover stay on the bookies,
+// because the topic's next owner replays them while producers wait.
 static void release_begin(struct managed_op *op, rt_err err) {
     struct topic_release *own = rt_container_of(op, struct topic_release, save);
     struct broker_topic *topic = own->self->feature.topic;
@@ -282,7 +282,7 @@ static void on_periodic_check(struct broker_feature *feature) {
     release_check(self);
 }
 
-// BOOKIES THAT FILL UP. A new ledger is of no use while the store fails.
+// BOOKIES THAT FILL UP. A rollover does not help while the offload store is failing.
 
 static void topic_relieve(struct broker_topic *topic) {
     const struct broker_pressure *pressure = broker_pressure_of(topic->topics);
@@ -374,7 +374,7 @@ static void settings_apply(struct broker_offload *self, struct rt_bytes space_re
     const struct offload_layers layers = {
         .topic = policy, .space = record, .tenant = owner_name(topic, &full).tenant};
     self->settings = offload_settings_of(topic->topics->storage->context.offload, &layers);
-    // Reads prefer the bookies while the topic is loaded, since producers wait for them.
+    // During the topic's load, reads prefer the bookies, since producers wait for them.
     managed_ledger_set_offload(topic->log, self->settings,
                                self->settings->prefers_bookies ||
                                    topic->state == BROKER_TOPIC_LOADING);
@@ -386,8 +386,8 @@ static void settings_apply(struct broker_offload *self, struct rt_bytes space_re
     json_decref(record);
 }
 
-// The settings are read only after the first rollover. An operator who comes earlier gets the
-// policies of the namespace that are in force for the topic.
+// Uses the namespace's cached policies if an operator starts an offload before the first rollover,
+// which is when the settings are normally read.
 static void settings_apply_cached(struct broker_offload *self) {
     const struct broker_topic *topic = self->feature.topic;
     struct rt_bytes space = broker_name_namespace(&topic->name);

@@ -39,7 +39,7 @@ struct broker_offload {
     unsigned failures, cleaning_failures;  // in a row
     uint64_t next_ns;                      // after a failure
     char *failure;                         // its reason
-    // Like `next_ns`, after a failure to delete what attempts have left.
+    // Like `next_ns`, after a failure to delete the leftovers of earlier attempts.
     uint64_t cleaning_ns;
     int64_t spare_attempt;  // of the last run
     bool starts_asked;      // once the present run has ended

@@ -62,8 +62,8 @@ static void stable_update(struct broker_offsets *self) {
 
 // BOUNDS
 
-// Whether the open transactions are still being recovered, or the compacted ledger being opened.
-// These features say so by making a subscription at the end of the topic wait.
+// Returns whether open transactions are still being recovered, or the compacted ledger is being
+// opened. Finds out by asking whether these features would pause a subscription at the topic's end.
 static bool is_recovering(struct broker_topic *topic) {
     for (const struct broker_feature *feature = topic->features; feature; feature = feature->next) {
         if (feature->kind != &broker_feature_transactions &&
@@ -79,7 +79,8 @@ static bool is_recovering(struct broker_topic *topic) {
     return false;
 }
 
-// If counted entries begin at the floor of a restore, the gap before them is part of the log.
+// If entries without stamps begin at a restore's offset floor, the log starts at the gap before
+// them.
 static int64_t first_offset_of(const struct broker_offsets *self) {
     const int64_t first = broker_segments_begin(&self->segments).offset;
     size_t count = 0;

@@ -1,6 +1,6 @@
-// An unnoted entry that cannot be read may be the last chunk of any earlier message
-// (chunk_ranges.h). The entries in front of it then show which messages are incomplete, and only
-// those are kept.
+// An unreadable entry without a recorded chunk range (chunk_ranges.h) may be the last chunk of any
+// earlier message. This reads the entries before it to find the incomplete messages, and keeps only
+// those.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_FEATURES_OFFSETS_CHUNK_LOOKBACK_H

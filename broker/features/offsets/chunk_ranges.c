@@ -18,9 +18,9 @@
 enum {
     RANGES_MAX = 32,   // then two are joined
     OPEN_MS = 600000,  // a chunk range waits this long for the next chunk
-    // The chunk range of a replicated message waits CONNECTED_MS while its origin is connected,
-    // like a Shared subscription there. If the origin never returns, it waits as long as Kafka's
-    // default retention.
+    // A replicated message's chunk range stays open for CONNECTED_MS while its origin is connected,
+    // as long as a Shared subscription there waits. If the origin never returns, it stays open for
+    // Kafka's default retention.
     CONNECTED_MS = 3600000,
     COPY_OPEN_MS = 7 * 24 * 3600000
 };
@@ -64,7 +64,7 @@ static uint64_t last_ordinal_of(const struct broker_offsets *self) {
     return broker_ledger_list_last(broker_offsets_spans(self));
 }
 
-// Returns an ordinal after which lie all chunks of the messages that end after `passed`.
+// Returns an ordinal that precedes all chunks of the messages that end after `passed`.
 static uint64_t reach_of(const struct broker_offsets *self, uint64_t passed) {
     const uint64_t first = broker_ledger_list_first(broker_offsets_spans(self));
     return first > farthest_before(passed) ? first : farthest_before(passed);
@@ -157,7 +157,7 @@ struct broker_tied_chunk broker_tied_chunk_of_publish(const struct broker_publis
     return chunk;
 }
 
-// `without_break`: the message has not been given up at an earlier time either.
+// With `without_break`, the message must also never have been given up in between.
 static bool is_awaited(const struct broker_offsets *self, uint32_t key, uint64_t ordinal,
                        bool without_break) {
     const int64_t now_ms = now_ms_of(self);
@@ -204,8 +204,8 @@ uint64_t broker_chunk_ranges_end(const struct broker_offsets *self, uint64_t ord
     return end < last_ordinal_of(self) ? end : last_ordinal_of(self);
 }
 
-// Guesses where a message begins that has no open chunk range of its own. If its chunk was resent
-// or comes late, a closed range may be left.
+// Guesses where a message without an open chunk range begins. A resent or late chunk may still find
+// its message's closed range.
 static uint64_t beginning_guess(struct broker_offsets *self, uint32_t key, uint64_t ordinal) {
     const struct range *found = NULL;
     for (size_t i = 0; i < range_count_of(self); i++) {
@@ -273,7 +273,7 @@ enum broker_publish_decision broker_chunk_ranges_check_publish(struct broker_off
     const struct broker_tied_chunk chunk = broker_tied_chunk_of_publish(publish);
     struct broker_chunk read;
     struct managed_stats log;
-    // Copies are never refused: replicators and movers would retry a refused chunk for ever.
+    // Chunks of replicators and movers are never refused: they would retry for ever.
     if (!self->is_known || !chunk.key || chunk.is_copy) return BROKER_PUBLISH_CONTINUE;
     if (broker_chunk_read(publish->facts, &read) && read.message_bytes > CLIENT_BODY_MAX &&
         broker_topic_log_configs(publish->topic).compacts)
@@ -503,7 +503,8 @@ static void unrecorded_parse(struct broker_offsets *self, struct rt_bytes item, 
     if (unnoted->until_ms < 0 || unnoted->until_ms > latest_ms) unnoted->until_ms = latest_ms;
 }
 
-// The former owner may have continued an open chunk range. A damaged one stands for the whole log.
+// Extends open chunk ranges, which the former owner may have continued. A damaged range covers the
+// whole log.
 void broker_chunk_ranges_read(struct broker_offsets *self, struct rt_bytes text) {
     const int64_t latest_ms = now_ms_of(self) + OPEN_MS;
     (void)proto_text_take(&text, ';');

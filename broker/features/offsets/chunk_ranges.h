@@ -1,17 +1,18 @@
 // Keeps the ledgers with the first chunks of a message until its last chunk is consumed or deleted.
-// Only that chunk has the message's offset, so a commit or the log start may lie among the others.
+// Only the last chunk has the message's offset, so a committed offset or the log start may fall
+// between the chunks.
 //
 // A CHUNK RANGE is the span of entries that holds a chunked message. It is open while more chunks
 // may come. A closed one is kept only if it crosses the end of a ledger. Chunk ranges are stored
-// with the frontier, and where an end is unknown they are too wide.
+// with the frontier (README.md). If an end is unknown, the range errs on the wide side.
 //
-// A client's chunk without an open chunk range is refused if its first chunk is trimmed, hidden or
-// acknowledged. A COPY, which is a chunk of a replicator or mover, cannot be refused. So its chunk
-// range has no limit of distance, and stays open through an outage of its origin.
+// A client's chunk without an open chunk range is refused if its message's first chunk is trimmed,
+// hidden or acknowledged. A COPY, which is a chunk from a replicator or mover, cannot be refused.
+// So its chunk range may have any length, and stays open through an outage of its origin.
 //
-// An entry is UNNOTED if the record has no chunk range for it, because the entry is from 0.3, is
-// from a salvage, or is not counted yet. Such an entry is taken for the last chunk of the longest
-// possible message.
+// An entry is UNNOTED if the topic's record has no chunk range for it: it was written by Geminga
+// 0.3, was salvaged, or is not counted yet. Such an entry is assumed to be the last chunk of the
+// longest possible message.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_FEATURES_OFFSETS_CHUNK_RANGES_H
@@ -34,30 +35,33 @@ struct broker_tied_chunk {
 struct broker_tied_chunk broker_tied_chunk_of(const struct broker_entry_facts *facts);
 struct broker_tied_chunk broker_tied_chunk_of_publish(const struct broker_publish *publish);
 
-// Refuses a chunk whose receipt would confirm a message that readers by offset may never get. It
-// may wait for a search of the log. `pending`: the earlier chunks of its message that are being
-// stored; its key is 0 if there are none.
+// Refuses a chunk if readers by offset might never get its message, which the receipt would
+// confirm. May wait for a search of the log. `pending` describes the message's earlier chunks that
+// are being stored; its key is 0 if there are none.
 enum broker_publish_decision broker_chunk_ranges_check_publish(struct broker_offsets *self,
                                                                struct broker_publish *publish,
                                                                struct broker_tied_chunk pending);
 // Notes a stored entry, before the segments include it.
 void broker_chunk_ranges_record(struct broker_offsets *self, struct broker_tied_chunk chunk,
                                 uint64_t ordinal);
-// Notes that the entries after `before` may have chunks that their owner has not recorded.
+// Notes that the entries after `before` may include chunks that the broker storing them did not
+// record.
 void broker_chunk_ranges_assume(struct broker_offsets *self, uint64_t before, bool has_copies);
-// If unnoted entries keep a ledger that ends at or before `passed`, reads them and trims the topic.
-// After a failed read the next call goes on.
+// If unnoted entries prevent trimming a ledger that ends at or before `passed`, reads them and
+// trims the topic. After a failed read the next call continues.
 void broker_chunk_ranges_search(struct broker_offsets *self, uint64_t passed);
-// Returns the ordinal up to which the messages that end after `passed` need no entry.
+// Returns the last ordinal that can be trimmed without cutting a message that ends after `passed`.
 uint64_t broker_chunk_ranges_limit(const struct broker_offsets *self, uint64_t passed);
 // Like broker_chunk_ranges_limit, for a trim in which retention keeps the entries after
-// `unretained`. Also gives up the copies whose origin has had the time to send their rest.
+// `unretained`. Also gives up on incomplete copied messages whose origin has had enough time to
+// send the rest.
 uint64_t broker_chunk_ranges_trim(struct broker_offsets *self, uint64_t consumed,
                                   uint64_t unretained);
 // Whether the message of the chunk at this ordinal may get more chunks.
 bool broker_chunk_ranges_is_awaited(const struct broker_offsets *self, uint32_t key,
                                     uint64_t ordinal);
-// Whether a copy that this owner has stamped may lack the rest of its message.
+// Returns whether a copied chunk that this broker has stamped may still lack the rest of its
+// message.
 bool broker_chunk_ranges_lack_copy(const struct broker_offsets *self);
 // Returns the ordinal up to which the log can have chunks of the message at this ordinal.
 uint64_t broker_chunk_ranges_end(const struct broker_offsets *self, uint64_t ordinal);

@@ -184,7 +184,7 @@ static void on_scanned(struct managed_scan *scan, rt_err err) {
     read_end(rt_container_of(scan, struct scan, log), err);
 }
 
-// After an error it reads one entry, since the error may belong to a later one.
+// After an error, reads a single entry, since a later entry may have caused the error.
 static void scan_read(struct scan *self) {
     static const struct managed_scan_calls calls = {
         .on_gap = on_gap, .on_done = on_scanned, .on_entries = on_entries};
@@ -256,7 +256,7 @@ static enum broker_dispatch_decision scan_decide(const struct scan *self, struct
         return BROKER_DISPATCH_SKIP;
     if (broker_position_compare(position, self->noted) <= 0 && known->has_end)
         return is_behind(known->end, cut) ? BROKER_DISPATCH_SEND : BROKER_DISPATCH_SKIP;
-    // The log may have lost a chunk of the compacted ledger, and still have its chunk range.
+    // A chunk in the compacted ledger may be gone from the log but still have a chunk range there.
     const uint64_t upto = broker_ordinal_upto(spans, position);
     const uint64_t first = broker_ledger_list_first(spans) + 1;
     const uint64_t ordinal = upto > first ? upto : first;

@@ -1,7 +1,8 @@
-// Finds the chunked messages that a log start cuts. A message is deleted only with its last chunk,
-// and an earlier chunk does not say where that lies. So a SCAN reads ahead from the first chunk
-// that is asked about, notes the messages that have not ended at the log start, and seeks their
-// ends. A message without an end counts as deleted once it is given up (chunk_ranges.h).
+// Finds the chunked messages that straddle a log start. A message counts as deleted only with its
+// last chunk, and an earlier chunk does not say where that lies. So a SCAN reads ahead from the
+// first chunk that it is asked about, notes the messages that are incomplete at the log start, and
+// looks for their ends. A message without an end counts as deleted once it is given up
+// (chunk_ranges.h).
 //
 // Nothing is stored. A scan holds its topic, and is freed some seconds after its last use.
 //

@@ -3,8 +3,8 @@
 #include "broker/storage/backup/restored.h"
 #include "proto/decimal.h"
 
-// Clients may know offsets that were given out after the backup that this cluster was restored
-// from. The end stays until the next entry, so that consumers of an idle topic reach it.
+// Clients may know offsets that were given out after the restored backup was taken. The end offset
+// jumps to the floor only with the next entry, so that consumers of an idle topic reach the end.
 int64_t broker_leap_floor(const struct broker_topic *topic) {
     int64_t floor = 0;
     return proto_decimal_read(managed_ledger_property(topic->log, BACKUP_OFFSET_FLOOR), &floor)

@@ -1,5 +1,5 @@
-// The leap of offsets after a restore, over the offsets that the lost history may have given out.
-// See README.md.
+// After a restore, offsets leap past those that may have been given out since the backup. See
+// README.md.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_FEATURES_OFFSETS_LEAP_H

@@ -83,7 +83,7 @@ void broker_offsets_bind_to_start(struct broker_subscription *subscription) {
     managed_cursor_set_number(subscription->cursor, START_NUMBER, &self->deleted_below);
 }
 
-// Existing cursors are opened before the topic is ready.
+// Binds only new subscriptions: existing ones open during the load.
 void broker_log_start_opened(struct broker_subscription *subscription) {
     if (subscription->topic->state == BROKER_TOPIC_READY)
         broker_offsets_bind_to_start(subscription);
@@ -122,8 +122,8 @@ enum broker_dispatch_decision broker_log_start_filter_entry(
         return broker_cut_chunks_decision(subscription, cut_of(subscription), entry, facts);
     if (count == facts->messages) return BROKER_DISPATCH_SKIP;
     // Some Pulsar clients never acknowledge a batch of which they have skipped a part.
-    bool takes_features = !subscription->cursor || broker_subscription_feeds_queue(subscription);
-    if (!takes_features || !subscription->consumer_count || !entry->ordinal ||
+    bool takes_parts = !subscription->cursor || broker_subscription_feeds_queue(subscription);
+    if (!takes_parts || !subscription->consumer_count || !entry->ordinal ||
         facts->messages > BROKER_FORM_RECORDS_MAX)
         return BROKER_DISPATCH_SEND;
     batch_front_ack(subscription, entry->ordinal, count, facts->messages);

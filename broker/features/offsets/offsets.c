@@ -73,7 +73,7 @@ static bool is_small(const struct broker_topic *topic) {
            broker_ledger_list_last(spans) - broker_ledger_list_first(spans) <= SMALL_ENTRIES_MAX;
 }
 
-// While the topic is loaded, its cursors are only listed.
+// During the topic's load, only the names of its cursors are known.
 static bool may_have_compacted_ledger(const struct broker_topic *topic) {
     if (topic->state == BROKER_TOPIC_LOADING) {
         const struct meta_record_op *cursors = &topic->loading->record;
@@ -94,8 +94,8 @@ static void origin_put_at_end(struct broker_offsets *self) {
     const struct broker_topic *topic = self->feature.topic;
     struct broker_offset_point end = {broker_ledger_list_last(broker_offsets_spans(self)),
                                       BROKER_OFFSETS_WIDE_GAP};
-    // Adds the floor, since a lost history may have counted back from the same offset, and
-    // continued after it.
+    // Adds the floor, since the history lost in a restore may have used the same origin, and given
+    // out offsets after it.
     end.offset += broker_leap_floor(topic);
     broker_segments_fini(&self->segments);
     self->segments.end = end;
@@ -116,7 +116,8 @@ static void origin_choose(struct broker_offsets *self) {
     self->has_origin = self->is_unrecorded = true;
 }
 
-// No save has begun, so neither a client nor a shadow topic knows an offset of the count from 0.
+// Abandons the count from 0. That is safe: no save has begun, so no client or shadow topic knows
+// its offsets.
 static void on_timeout(struct rt_timer *timer) {
     struct broker_offsets *self = rt_container_of(timer, struct broker_offsets, timeout);
     rt_log_warn("broker", "offloaded messages are slow to read, and are counted backwards topic=%s",
@@ -215,7 +216,7 @@ static void trimmed_skip(struct broker_offsets *self) {
     self->is_unrecorded = true;
 }
 
-// Only the clients that need offsets wait for the object store.
+// If the entries are offloaded, only clients that need offsets wait for the count.
 static void newer_count(struct broker_offsets *self) {
     const struct broker_topic *topic = self->feature.topic;
     uint64_t next = self->segments.end.ordinal + 1;
@@ -264,8 +265,8 @@ static void on_page_done(void *context, rt_err err) {
     advance_soon(self);
 }
 
-// After an error the next trim retries. The summary has the page's bounds, so only readers of its
-// entries need more, and they get the error themselves.
+// After an error the next trim retries. Meanwhile the summary provides the page's bounds. Only
+// readers of the page's entries need more, and they get the error themselves.
 static void on_refined(void *context, rt_err err) {
     struct broker_offsets *self = context;
     if (err) self->refine_ns = rt_loop_now(self->feature.topic->loop) + REFINE_MS * RT_NS_PER_MS;
@@ -290,7 +291,8 @@ static void offsets_advance(struct broker_offsets *self) {
     if (topic->state == BROKER_TOPIC_LOADING && !self->holds_load) return;
     if (page_work_start(self)) return;
     if (is_shadow(self)) return source_follow(self);
-    // The first count must not include a ledger that is just being dropped (thinning.h).
+    // Waits for the trim: the first count must not include a ledger that is being dropped
+    // (thinning.h).
     if (topic->trimming && !broker_offsets_are_recorded(topic))
         return rt_timer_after(&self->timer, DRAIN_POLL_MS * RT_NS_PER_MS);
     if (!self->is_known) return catch_up(self);
@@ -313,7 +315,7 @@ static struct broker_offsets *offsets_add(struct broker_topic *topic) {
     broker_feature_add(topic, &self->feature, &broker_feature_offsets);
     rt_list_init(&self->queries);
     rt_timer_init(&self->timer, topic->loop, on_timer, "broker.offsets");
-    rt_timer_init(&self->timeout, topic->loop, on_timeout, "broker.offsets_patience");
+    rt_timer_init(&self->timeout, topic->loop, on_timeout, "broker.offsets_timeout");
     self->saved_ledger = self->stored_ledger = self->stored_timestamp = -1;
     self->began_ms = (int64_t)broker_stats_now_ms(topic->topics);
     self->noted_from = INT64_MAX;
@@ -514,7 +516,8 @@ static uint64_t last_expired(const struct broker_offsets *self) {
     uint64_t last = 0;
     for (size_t i = 0; retention_ms >= 0 && i < self->segments.count; i++) {
         const struct broker_segment *segment = &self->segments.items[i];
-        // Counted entries never expire by timestamp: they are of other protocols, or lost.
+        // Entries without a stamp never expire by timestamp: they come from other protocols, or are
+        // lost.
         if (segment->is_counted || segment->timestamp_bound <= 0 ||
             now_ms - segment->timestamp_bound <= retention_ms)
             break;
@@ -555,7 +558,7 @@ static uint64_t last_unretained(const struct broker_offsets *self, uint64_t most
     return most;
 }
 
-// Unnoted entries are read only if a ledger would be deleted without them.
+// Reads unnoted entries (chunk_ranges.h) only if they alone keep a ledger from being deleted.
 static void unrecorded_chunks_search(struct broker_offsets *self, uint64_t consumed) {
     const uint64_t start = broker_segments_last_below(&self->segments, self->deleted_below);
     const uint64_t first = broker_ledger_list_first(broker_offsets_spans(self));

@@ -36,7 +36,7 @@ const struct broker_segment *broker_offsets_summary_due(struct broker_offsets *s
         if (summary) return summary;
     }
     self->has_counted_pages = false;
-    // Trimming needs the ledger of the log start.
+    // Trimming needs to know which ledger has the log start.
     const struct broker_segments *segments = &self->segments;
     size_t i = broker_segments_find(segments, (struct broker_offset_point){0, self->deleted_below});
     const struct broker_segment *at = i < segments->count ? &segments->items[i] : NULL;

@@ -1,9 +1,9 @@
 // The segments of ledgers that are listed in pages (broker/storage/log/pages).
 //
-// A loaded topic begins with one segment for each page, its summary. That is replaced by the
-// segments of the page's ledgers when a walk enters it. Entries without stamps have no offsets
-// without their own segments, so their pages are read when the topic is loaded. One that cannot be
-// read keeps its summary, and fails only the walks that enter it.
+// A loaded topic begins with a single segment for each page, the page's summary. When a walk enters
+// a summary, it is replaced by the segments of the page's ledgers. Entries without stamps need
+// these segments for their offsets, so their pages are read when the topic is loaded. A page that
+// cannot be read keeps its summary, and fails only the walks that enter it.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_FEATURES_OFFSETS_PAGED_H

@@ -11,7 +11,7 @@
 #include "broker/topic/search.h"
 #include "broker/types/expansion_limit.h"
 
-// A search is given up once its client has timed out, or the retried ones would pile up.
+// A search is given up once its client has timed out; otherwise retries would pile up.
 enum { WAIT_MAX_MS = 5000, SEARCH_MAX_MS = 25000, SCAN_BYTES = 256 << 10 };
 enum { VISITS_MAX = 100 };  // so many entries without a record count as one
 enum { RECHECK_BYTES_MAX = 4 << 20, RECORD_STEP_BYTES = 16 << 10 };
@@ -176,7 +176,7 @@ static bool is_trimmed(struct inquiry *self, int64_t offset) {
                          : broker_segments_begin(&self->offsets->segments).offset);
 }
 
-// The walk silently passes entries that are trimmed during the search.
+// Checks for a trim, as the walk silently skips entries that are trimmed during the search.
 static void on_record_walked(struct broker_offset_walk *walk, rt_err err) {
     struct inquiry *self = query_state_of(walk);
     const int64_t from = self->query->query.value;
@@ -202,7 +202,8 @@ static void record_find(struct inquiry *self) {
 
 // TIMESTAMPS
 
-// Notes the first record that is late enough, or if the inquiry looks further the latest one.
+// Notes the first record whose timestamp is late enough or, with `looks_further`, the latest
+// record.
 static rt_err records_search(struct inquiry *self, const struct broker_walked_entry *entry) {
     struct broker_offset_answer *answer = &self->query->answer;
     struct broker_records records;
@@ -230,10 +231,11 @@ static void publish_time_check(struct inquiry *self, const struct broker_walked_
     self->is_found = true;
 }
 
-// Rechecks the entries before the result of a bisection, which ends too late if it meets an old
-// publish time, as from a late copy or a slow clock. The check starts where the timestamp bounds
-// reach the time. Those are event times, which may mean anything, so it has a budget. An entry from
-// the future is ignored, or each search would end there.
+// Rechecks the entries before a binary search's result. That result is too late if the search met
+// an old publish time, as from a late replicated entry or a slow clock. The recheck starts where
+// the timestamp bounds reach the wanted time. These bounds are arbitrary event times, so the
+// recheck has a byte budget. Entries from the future are ignored, or every search would end at
+// them.
 static void publish_time_recheck(struct inquiry *self, const struct broker_walked_entry *entry) {
     const int64_t found = self->query->answer.offset;
     if ((found >= 0 && entry->offset >= found) || self->rechecked_bytes > RECHECK_BYTES_MAX)
@@ -314,8 +316,9 @@ static bool has_broker_times(const struct broker_topic *topic) {
     return topic->settings.adds_broker_times || broker_log_is_of_rocketmq(property_of, topic);
 }
 
-// The bounds in stamps and segments do not cover the publish time of a message with an event time.
-// Producers' times need not ascend, so they are read in order, from the ledger that was open then.
+// If a message has an event time, the timestamp bounds in stamps and segments do not cover its
+// publish time. Producers' times need not ascend, so entries are read in order, from the ledger
+// that was open at the wanted time.
 static void given_time_find(struct inquiry *self) {
     const struct broker_offset_request *query = &self->query->query;
     if (query->value <= 0) return time_find(self, 0);
@@ -368,7 +371,7 @@ static void record_write(struct inquiry *self) {
     broker_offsets_save_start(self->offsets, &self->save);
 }
 
-// An offset beyond the end is refused only after a write, which shows that the end is not stale.
+// Refuses an offset beyond the end only after a write has proved that this broker's end is current.
 static void start_raise(struct inquiry *self, int64_t offset) {
     struct broker_offset_answer *answer = &self->query->answer;
     if (offset == -1) offset = answer->bounds.end;

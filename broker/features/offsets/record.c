@@ -44,7 +44,8 @@ static void summaries_read(struct broker_offsets *self) {
     const struct broker_directory *directory = managed_ledger_directory(log);
     struct broker_segments *segments = &self->segments;
     if (!directory->count) return;
-    // Adding up the entries spares a look at each page's spans, unless thinning has left some.
+    // Sums the entry counts to avoid looking up each page's spans. That fails if thinning has left
+    // gaps.
     uint64_t end = managed_page_before(log, &directory->pages[0]), sum = end;
     for (size_t i = 0; i < directory->count; i++) sum += directory->pages[i].entries;
     bool adds_up = sum == managed_page_end(log, &directory->pages[directory->count - 1]);
@@ -104,7 +105,7 @@ void broker_offsets_record_read(struct broker_offsets *self) {
     if (!is_shadow) broker_chunk_ranges_read(self, frontier_text_of(info));
     self->has_origin = true;
     if (!is_missing) return;
-    // A broker that knows no offsets has trimmed the log, perhaps with later stamps.
+    // Leaves a gap: a broker without offsets has trimmed the log, perhaps including later stamps.
     broker_segments_end_at(&self->segments, frontier.offset + BROKER_OFFSETS_WIDE_GAP);
     self->is_unrecorded = true;
 }
@@ -159,13 +160,13 @@ static bool record_edit(struct managed_op *op, struct managed_draft *draft) {
     struct broker_offset_frontier *frontier = &save->frontier;
     struct proto_ml_info *next = &draft->next;
     struct rt_buf text = {0};
-    // The save before this one may not have completed yet, so the start comes from the record.
+    // Takes the log start from the record, since the previous save may not have completed yet.
     if (!broker_offset_frontier_decode(frontier_text_of(next), frontier) ||
         frontier->deleted_below < save->deleted_below)
         frontier->deleted_below = save->deleted_below;
     save->ordinal = self->segments.end.ordinal;
     struct proto_ml_position position = broker_position_of(spans, save->ordinal);
-    // A trimming that the stored frontier has permitted may still be queued.
+    // Clears the flag only if the frontier moves: a trim that it has permitted may still be queued.
     if (broker_position_compare(position, frontier->position)) frontier->may_be_trimmed = false;
     frontier->position = position;
     frontier->offset = self->segments.end.offset;

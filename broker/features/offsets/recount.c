@@ -38,7 +38,8 @@ static bool is_canceled(struct managed_scan *scan) {
     return rt_container_of(scan, struct recount, scan)->topic->state != BROKER_TOPIC_READY;
 }
 
-// An entry that was lost when the segment was made may be back, and has no offsets in that segment.
+// Applies a minimum, since an entry that was lost when the segment was made may be back, but has no
+// offsets in it.
 static void on_scanned(struct managed_scan *scan, rt_err err) {
     struct recount *self = rt_container_of(scan, struct recount, scan);
     if (self->next.offset < self->offset_min) self->next.offset = self->offset_min;

@@ -1,8 +1,8 @@
-// Finds the offsets behind a lost entry of a counted segment. The number of its messages is lost
-// with it, so the rest of the segment is counted back from its end.
+// Finds the offsets after a lost entry in a segment without stamps. The entry's message count is
+// lost with it, so the rest of the segment is counted back from its end.
 //
-// Further lost entries count as empty, and a gap at the end as none. An offset may then come out
-// higher than it was, but never lower: a consumer may get a message again, and misses none.
+// Further lost entries count as empty, and a gap at the end is ignored. An offset may then come out
+// higher than it was, but never lower: a consumer may get a message again, but misses none.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_FEATURES_OFFSETS_RECOUNT_H

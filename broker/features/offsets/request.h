@@ -22,10 +22,9 @@ enum broker_offset_subject {
     BROKER_OFFSET_END,    // `offset` is bounds.stable, or with reads_uncommitted bounds.end
     // `offset` is bounds.end, after a write has shown that no other broker has opened the topic.
     BROKER_OFFSET_CONFIRMED_END,
-    // Finds the last entry whose messages all have a lower offset than `value`, which is the
-    // mark-delete position of a subscription that resumes there. A value outside of the log counts
-    // as its start or end. Sets `position` and `ordinal`. No later message has a lower offset than
-    // `offset`.
+    // Finds the last entry whose messages all have offsets below `value`: the mark-delete position
+    // for resuming at `value`. A value outside the log counts as its start or end. Sets `position`
+    // and `ordinal`, and `offset` to a lower bound for the offsets of all later messages.
     BROKER_OFFSET_TO_POSITION,
     // `offset` is the one after the entry at `position`, such as a mark-delete position.
     BROKER_OFFSET_BEHIND_POSITION,
@@ -35,16 +34,17 @@ enum broker_offset_subject {
     BROKER_OFFSET_AT_LARGEST_TIME,
     // Raises the log start to `value` (-1: the end), and stores it. `offset` is the new start.
     BROKER_OFFSET_DELETE_BELOW,
-    // `offset` is the first one from which on the bookies have the log.
+    // `offset` is where the part of the log on the bookies begins.
     BROKER_OFFSET_LOCAL_START,
     // `offset` is the last one in tiered storage; -1: there is none.
     BROKER_OFFSET_LAST_TIERED,
     // `offset` is the number of offsets from `value` to bounds.end, without jumps.
     BROKER_OFFSET_LAG,
-    // No record has an offset from `value` to before `offset`. Markers, and what was aborted or
-    // compacted away, are not records; what DeleteRecords has deleted still is. If the query's
-    // `messages` is 0, the search has paused or reached the end. Otherwise a record is or may have
-    // been at `offset`. Only the topic's own broker can make this query.
+    // Finds the next record: there is none from `value` to before `offset`. Markers, aborted
+    // messages and those removed by compaction are not records; those deleted by DeleteRecords
+    // still are. If the query's `messages` is 0, the search has paused or reached the end.
+    // Otherwise a record is or may have been at `offset`. Only the topic's own broker can make this
+    // query.
     BROKER_OFFSET_NEXT_RECORD
 };
 
@@ -53,11 +53,11 @@ struct broker_offset_request {
     int64_t value;
     struct proto_ml_position position;
     bool reads_uncommitted;
-    // For BROKER_OFFSET_TO_POSITION: instead of a search in tiered storage, an earlier position in
-    // the same ledger is answered.
+    // For BROKER_OFFSET_TO_POSITION: returns an earlier position in the same ledger rather than
+    // search tiered storage.
     bool avoids_store;
-    // For BROKER_OFFSET_TO_POSITION without `avoids_store`: the log begins with its oldest entry,
-    // although DeleteRecords may have deleted the records of that.
+    // For BROKER_OFFSET_TO_POSITION without `avoids_store`: searches from the log's oldest entry,
+    // even if DeleteRecords has deleted its records.
     bool finds_deleted;
     // For BROKER_OFFSET_BEHIND_POSITION: `timestamp` is the publish time of the next entry that is
     // no marker and was not aborted, or -1 if there is none.

@@ -1,11 +1,12 @@
-// The offsets of a log in outline, and their text in the topic's record (README.md). Pure.
+// Segments, a coarse map from a log's entries to offsets, and their text in the topic's record
+// (README.md). Pure.
 #ifndef GEMINGA_BROKER_FEATURES_OFFSETS_SEGMENTS_H
 #define GEMINGA_BROKER_FEATURES_OFFSETS_SEGMENTS_H
 
 #include "broker/storage/log/ledger_list.h"
 
-// A place between two entries. The messages up to the entry `ordinal` have offsets below `offset`,
-// and no later message has. If the next entry has no stamp, it begins at exactly this offset.
+// A place between two entries. Messages up to the entry `ordinal` have offsets below `offset`; all
+// later ones have `offset` or more. If the next entry has no stamp, it begins at exactly `offset`.
 struct broker_offset_point {
     uint64_t ordinal;
     int64_t offset;
@@ -67,7 +68,7 @@ void broker_segments_encode(const struct broker_segments *segments,
 bool broker_segments_decode(struct broker_segments *segments, const struct broker_ledger_span *span,
                             struct rt_bytes text);
 
-// How far the record describes the log.
+// How far the topic's record covers the log.
 struct broker_offset_frontier {
     struct proto_ml_position position;  // of the last entry
     int64_t offset;                     // behind that entry

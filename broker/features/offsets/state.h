@@ -41,8 +41,8 @@ struct broker_offsets {
     uint64_t trimmable;    // the record suffices without the entries up to this ordinal
     struct broker_offsets_save *save;  // NULL: none is under way, but perhaps those of queries
     uint64_t saved_ns;                 // when the last of those began
-    // Set while the next owner would not compute the same offsets. No client learns them until it
-    // would.
+    // Set while the topic's next owner would compute different offsets. Clients get no offsets
+    // meanwhile.
     bool is_unrecorded;
     bool wants_save, trims_after_save;
 

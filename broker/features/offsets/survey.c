@@ -22,8 +22,8 @@ enum {
 struct broker_offset_survey {
     struct broker_offsets *offsets;
     broker_survey_done_fn *done;  // NULL: the survey is abandoned
-    // Where the segments go: those of the topic, or `older`, which is counted from 0 and moved to
-    // its place at the first stamp or at the end.
+    // The target for new segments: the topic's list, or `older`. The offsets in `older` count from
+    // 0, and are shifted into place at the first stamp or at the end.
     struct broker_segments *into, older;
     bool is_floating;
     int64_t ledger;
@@ -37,8 +37,8 @@ struct broker_offset_survey {
 };
 
 int64_t broker_entry_latest_timestamp(const struct broker_entry_facts *facts) {
-    // Limits the expansion, since this runs on the event loop for each batch. A larger batch counts
-    // with its publish time.
+    // Limits decompression, since this runs on the event loop for each batch. For a larger batch
+    // the publish time is used.
     struct broker_form_scratch scratch = {.pulsar_plain_max = 16 << 20};
     int64_t timestamp = broker_form_max_timestamp(&scratch, &facts->parts);
     broker_form_scratch_fini(&scratch);
@@ -120,7 +120,8 @@ static void entry_count(struct managed_scan *scan, const struct managed_entry *e
                                         .end = {entry->ordinal, end},
                                         .timestamp_bound = bound,
                                         .is_counted = !has_stamp};
-    // A gap can only lie at the end of a segment, and an earlier scan may have left one.
+    // Starts a new segment after a possible gap, as from an earlier scan: a gap may only end a
+    // segment.
     broker_segments_extend(self->into, more,
                            is_full || has_leaped || self->follows_loss || !self->segment_entries);
     if (is_full) self->segment_bytes = self->segment_entries = 0;
@@ -129,7 +130,7 @@ static void entry_count(struct managed_scan *scan, const struct managed_entry *e
     self->follows_loss = false;
 }
 
-// Clients may know offsets of newer entries that are lost, so those are not given again.
+// Skips offsets for newer entries that are lost, because clients may already know them.
 static bool loss_count(struct managed_scan *scan, struct managed_gap gap) {
     struct broker_offset_survey *self = survey_of(scan);
     struct broker_offset_point end = self->into->end;

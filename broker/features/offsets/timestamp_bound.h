@@ -6,9 +6,10 @@
 
 struct broker_publish;
 
-// Returns the entry's timestamp, or its arrival time if the timestamp is missing, is of another
-// protocol, where it may mean anything, or is that of a copy, which may overtake a longer
-// retention. The arrival time slows searches by time down, so a recent timestamp is kept.
+// Returns the entry's timestamp. Returns its arrival time instead if the timestamp is missing,
+// comes from another protocol (where it may mean anything), or belongs to a copy (which might
+// expire despite a longer retention). A recent timestamp is always kept, because the arrival time
+// slows down searches by time.
 int64_t broker_timestamp_bound(const struct broker_publish *publish);
 
 #endif

@@ -134,7 +134,7 @@ static bool is_before_min_time(const struct broker_offset_walk *walk, int64_t ti
     return seeks_time(walk) && timestamp_bound < walk->timestamp_min;
 }
 
-// Narrows the search if all entries of the outline lie on one side of the wanted one.
+// Narrows the search if all entries that `outline` summarizes lie on one side of the wanted entry.
 static bool probe_suffices(struct managed_read *read, const struct managed_outline *outline) {
     struct broker_walk_read *step = rt_container_of(read, struct broker_walk_read, read);
     struct broker_offset_walk *walk = step->walk;
@@ -155,7 +155,7 @@ static bool probe_suffices(struct managed_read *read, const struct managed_outli
     return true;
 }
 
-// Passes counted entries of which none is wanted.
+// Skips a run of unstamped entries if none is wanted.
 static bool count_suffices(struct managed_read *read, const struct managed_outline *outline) {
     struct broker_walk_read *step = rt_container_of(read, struct broker_walk_read, read);
     struct broker_offset_walk *walk = step->walk;
@@ -184,7 +184,7 @@ static rt_err entry_visit(struct broker_walk_read *step, const struct managed_en
         end->offset = entry.offset + broker_offsets_taken(&entry.facts, has_stamp ? &stamp : NULL);
         bool is_wanted = end->offset > walk->from.offset;
         if (is_in_log) {
-            // An entry that was lost when it was counted has no offsets, even if it is back.
+            // An entry that was lost during the count has no offsets, even if it is readable again.
             is_wanted &= end->offset <= step->segment.end.offset;
             is_wanted &= end->ordinal > walk->from.ordinal && end->ordinal > step->horizon;
         }
@@ -419,7 +419,7 @@ static void read_start(struct broker_walk_read *step, uint64_t last, size_t size
     assert(is_started);
 }
 
-// The search has begun in a whole page, and goes on in one of its segments.
+// The search began in a page's summary, and continues in one of the page's segments.
 static void on_refined(void *context, rt_err err) {
     struct broker_walk_read *step = context;
     struct broker_offset_walk *walk = step->walk;

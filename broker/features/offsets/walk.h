@@ -51,7 +51,8 @@ void broker_offset_walk_seek(struct broker_offset_walk *walk, int64_t offset,
 bool broker_offset_walk_step(struct broker_offset_walk *walk, uint64_t last, size_t size_max);
 // Required at the end of a walk that has had a `timestamp_min`.
 void broker_offset_walk_fini(struct broker_offset_walk *walk);
-// Announces steps of `size` bytes in all, as managed_ledger_expect() does, unless they search.
+// Announces upcoming reads of `size` bytes in total, like managed_ledger_expect(), unless the walk
+// is searching.
 bool broker_offset_walk_expect(struct broker_offset_walk *walk, size_t size);
 // Lets a walk that waits at the end of the log go on from there without a search.
 void broker_offset_walk_record_end(struct broker_offset_walk *walk);

@@ -5,7 +5,7 @@
 #include "broker/features/recovery/chunk_check.h"
 #include "broker/topic/topic.h"
 
-// A message that was published this much later has no chunk in the lost history, even if its
+// A message published this long after the recovery has no chunk among the lost data, even if its
 // producer's clock is wrong.
 enum { CLOCK_DOUBT_MS = 24 * 3600 * 1000 };
 
@@ -33,7 +33,7 @@ static void on_loop_stop(struct broker_common *common) {
     rt_free(rt_container_of(common, struct loop_recovery, common));
 }
 
-// CHUNKS, also in topics that the lost history has created.
+// CHUNKS, also in topics whose creation was lost in the recovery.
 
 struct topic_recovery {
     struct broker_feature feature;

@@ -146,8 +146,8 @@ rt_err replication_cluster_data_own(const char *url, const char *url_tls,
     return err;
 }
 
-// With the authentication method "none", a broker that does not know the secret still accepts the
-// certificate or gives the anonymous role.
+// Sends the secret with the authentication method "none". A broker that does not know the secret
+// then still accepts the certificate or gives the anonymous role.
 struct client_options replication_own_client_options(const struct replication_cluster_data *data) {
     return (struct client_options){.service_url = data->service_url,
                                    .only_address = data->only_address,

@@ -1,7 +1,7 @@
-// The compacted messages that a replicator owes when it starts at the beginning of its topic: those
-// of the compacted ledger up to the position of its cursor. They are sent before the log, and the
-// cursor stores how far the other cluster has confirmed them. A compaction meanwhile only removes
-// messages whose successors lie behind the cursor.
+// The compacted messages that a replicator must send when it starts at the beginning of its topic:
+// those of the compacted ledger up to the position of its cursor. They are sent before the log, and
+// the cursor stores how far the other cluster has confirmed them. A compaction meanwhile removes
+// only messages whose newer values lie after the cursor.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_FEATURES_REPLICATION_COMPACTED_BACKLOG_H
@@ -9,7 +9,8 @@
 
 #include "broker/topic/topic.h"
 
-// A cursor with this number has such a backlog. The value -1 means that none of it is confirmed.
+// A cursor with this numeric property has a compacted backlog. -1 means that none of it is
+// confirmed.
 #define REPLICATION_COMPACTED_LEDGER "geminga.sentCompactedLedger"
 
 struct replication_compacted_backlog {
@@ -34,7 +35,8 @@ void replication_compacted_close(struct replication_compacted_backlog *self,
 rt_err replication_compacted_read(const struct replication_compacted_backlog *self,
                                   const struct broker_subscription *cursor,
                                   struct managed_read *read, managed_read_done_fn *done);
-// Drops the entries of a successful read that the log is to provide. The others get the ordinal 0.
+// After a successful read, drops the entries that will come from the log. The others get the
+// ordinal 0.
 void replication_compacted_apply_read(struct replication_compacted_backlog *self,
                                       const struct broker_subscription *cursor,
                                       struct managed_read *read);

@@ -1,6 +1,7 @@
-// Whether a replicator doubts that entries are copies when the other cluster says so
-// (replicator.h). It is stored with the cursor, because the next owner of the topic cannot know
-// that an entry was never sent before. So is the last message that the other cluster has confirmed.
+// Stores whether a replicator distrusts the other cluster's answer that entries are duplicates
+// (replicator.h). The flag is kept in the cursor, because the topic's next owner cannot know that
+// an entry was never sent before. The cursor also keeps the last message that the other cluster has
+// confirmed.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_FEATURES_REPLICATION_COPY_DOUBT_H
@@ -8,9 +9,10 @@
 
 #include "broker/storage/log/cursor.h"
 
-// A position: the last message that may have been sent, and has got no receipt.
+// The position of the last message that may have been sent but has no receipt.
 #define REPLICATION_UNANSWERED_SEND "geminga.unanswered"
-// The latest ledger of a message that was sent. After a crash all of it counts as unanswered.
+// The newest ledger from which a message was sent. After a crash all its entries count as
+// unanswered.
 #define REPLICATION_SENDING_LEDGER "geminga.sendingLedger"
 
 void replication_doubt_store(struct managed_cursor *cursor, bool doubts,

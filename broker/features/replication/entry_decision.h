@@ -20,11 +20,11 @@ enum broker_dispatch_decision replication_entry_decision(struct broker_replicato
 struct rt_slice replication_entry_copy(const struct broker_replicator *self,
                                        const struct managed_entry *entry, bool keeps_form,
                                        struct broker_entry_facts *facts);
-// Returns the date of the entry's ledger. A replicator that doubts copies uses the current time,
-// which makes the entry newer than all that the other cluster has.
+// Returns the creation time of the entry's ledger. A replicator in doubt (copy_doubt.h) uses the
+// current time, so that the other cluster takes the entry as newer than all it has.
 uint64_t replication_entry_date(const struct broker_replicator *self,
                                 const struct managed_entry *entry);
-// Adds to the copy what lets the other cluster distinguish its own data loss from an ordinary new
+// Adds fields to the copy that let the other cluster tell its own data loss from an ordinary new
 // connection.
 void replication_entry_history_add(const struct broker_replicator *self, struct client_entry *copy);
 

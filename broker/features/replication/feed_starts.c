@@ -14,8 +14,8 @@
 
 enum { TIMEOUT_MS = 15000, END_SIZE = 18 };
 
-// Stores the first ledger that a queue's feed subscription reads, unless it is known. A
-// subscription of release 0.3 may have begun earlier, which costs only duplicates.
+// Stores the first ledger that a queue's feed subscription reads, unless already stored. A
+// subscription from Geminga 0.3 may have begun earlier, which only causes duplicates.
 void feed_start_record(struct broker_subscription *subscription) {
     const struct managed_ledger *log = subscription->topic->log;
     int64_t ledger = 0;
@@ -27,8 +27,8 @@ void feed_start_record(struct broker_subscription *subscription) {
     managed_cursor_set_number(subscription->cursor, START, &ledger);
 }
 
-// Returns the ledger from the internal stats of a topic, or NULL. A subscription without the number
-// was made on an empty log, and has got all ledgers.
+// Returns the feed's first ledger from a topic's internal stats, or NULL. A subscription without
+// the property START was created on an empty log, and has got all ledgers.
 static json_t *start_of(json_t *stats, uint64_t queue_id) {
     const json_t *first = json_array_get(json_object_get(stats, "ledgers"), 0);
     char end[END_SIZE];

@@ -1,7 +1,7 @@
-// Where the copies of a queue have begun to read its x-pulsar-topic. Each copy moves the messages
-// of its own cluster into the queue, but cannot move messages that were deleted there before it
-// subscribed. So its subscription stores the ledger from which the log had no gap, and other
-// clusters ask for that number.
+// Tracks where each cluster's copy of a queue began to read its x-pulsar-topic. Each copy moves the
+// messages of its own cluster into the queue, but cannot move those that were deleted there before
+// it subscribed. So its subscription stores the first ledger after which the log had no gap, and
+// other clusters ask for that ledger id.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_FEATURES_REPLICATION_FEED_STARTS_H

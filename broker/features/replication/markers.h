@@ -31,8 +31,8 @@ struct replication_marker {
     // Geminga has this field: other brokers skip it, and do not forward it.
     uint64_t ledger_ms[REPLICATION_POSITIONS_MAX];
     size_t count;
-    // SNAPSHOT, a field that only Geminga has: the last local entry when the snapshot was
-    // requested. The positions cover the entries up to it, and may not cover those between it and
+    // In a SNAPSHOT (only Geminga has this field): the last local entry when the snapshot was
+    // requested. The positions cover the entries up to it, but may not cover those between it and
     // `local`.
     struct proto_ml_position asked;
     bool has_asked;

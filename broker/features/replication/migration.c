@@ -93,7 +93,8 @@ static void on_terminated(struct managed_op *op, rt_err err) {
     broker_topic_drop(topic);
 }
 
-// Consumers may have been told of the end of the topic before its migration was known.
+// Notifies consumers again: they may have been told of the topic's end before its migration was
+// known.
 static void consumers_migrate(struct broker_topic *topic) {
     struct broker_subscription *subscription = topic->subscriptions;
     for (; subscription; subscription = subscription->hh.next) {

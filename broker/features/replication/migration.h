@@ -1,15 +1,15 @@
-// Migration of this cluster, or of some namespaces, to another cluster (PIP-188;
-// `clusters update-cluster-migration`, `namespaces update-migration-state`): clients go there when
-// they have consumed what is here. See docs/protocols/pulsar-geo-replication.md, 10.
+// Migration of this cluster, or of some namespaces, to another cluster (PIP-188; `clusters
+// update-cluster-migration`, `namespaces update-migration-state`): clients move there when they
+// have consumed this cluster's messages. See docs/protocols/pulsar-geo-replication.md, 10.
 //
-// Topics are terminated, so producers can publish nothing more here. They are sent to the other
-// cluster when replicators have no backlog. Each consumer follows when its subscription has none.
-// System topics and non-persistent topics stay as they are.
+// Topics are terminated, so producers can publish no more to this cluster. Producers are sent to
+// the other cluster when replicators have no backlog. Each consumer follows when its subscription
+// has none. System topics and non-persistent topics stay as they are.
 //
-// Terminating a topic cannot be undone. So it needs a member of the record that only the commands
-// of this broker write: `terminatesTopics` of the cluster, or `migratedFrom` of the namespace,
-// which names clusters, since several may share the record. Earlier releases stored `migrated`
-// without any effect, and Pulsar's brokers may have left it in the namespace.
+// Terminating a topic cannot be undone, so `migrated` alone does not trigger it: earlier releases
+// stored that without any effect, and Pulsar's brokers may have left it in the namespace. It needs
+// a member that only this broker's commands write: `terminatesTopics` of the cluster, or
+// `migratedFrom` of the namespace. The latter names clusters, since several may share the record.
 //
 // Loop: the topics'.
 #ifndef GEMINGA_BROKER_FEATURES_REPLICATION_MIGRATION_H

@@ -32,7 +32,7 @@ bool replication_tenant_allows(struct rt_bytes tenant, const char *cluster);
 bool replication_entry_is_for(struct rt_bytes metadata, const char *remote,
                               struct rt_bytes *schema_version);
 
-// Whether the entry came from this cluster.
+// Returns whether the entry came from `cluster`.
 bool replication_entry_is_from(struct rt_bytes metadata, const char *cluster);
 // Returns the cluster that the entry came from; empty: it was published here.
 struct rt_bytes replication_entry_origin(struct rt_bytes metadata);

@@ -24,7 +24,7 @@ struct copies {
     struct broker_feature feature;
     struct broker_producer producer;  // of markers; the topic does not know it
     json_t *senders;                  // the queue's id in each cluster whose replicator has come
-    // For each cluster whose removal was late, in ms: [when it was told so, the removal's time].
+    // By cluster with a late removal: [when that cluster was told, the time of the removal], in ms.
     json_t *late;
     struct feed_starts starts;
     struct rt_timer closing;  // of producers whose clusters have left the list
@@ -44,7 +44,7 @@ static void names_add(json_t *names, struct rt_bytes name) {
     json_object_setn_new_nocheck(names, (const char *)name.data, name.size, json_true());
 }
 
-// Returns the cursor of the replicator, or NULL if the topic is not replicated to the cluster.
+// Fills `view` for the replicator to `cluster`, and returns its cursor, or NULL if there is none.
 static const struct broker_subscription *view_of(const struct broker_topic *topic,
                                                  struct rt_bytes cluster,
                                                  struct broker_replication_view *view) {
@@ -237,8 +237,8 @@ static enum broker_publish_decision check_publish(struct broker_feature *feature
     return BROKER_PUBLISH_CONTINUE;
 }
 
-// A cluster's reports are ignored until it withholds its late removal, since the time of a later
-// removal could cover that one.
+// After a late removal, ignores that cluster's reports until it withholds the removal. Otherwise
+// the time of a newer removal could hide the late one.
 bool queue_copies_admit_report(struct broker_subscription *subscription, struct rt_bytes cluster,
                                int64_t removed_ms) {
     struct broker_topic *topic = subscription->topic;
@@ -280,8 +280,7 @@ static bool may_have_copy(const struct copies *self, const struct broker_subscri
            json_object_get(self->senders, broker_replication_cluster(cursor));
 }
 
-// A copy that is still in use does not reply. It sends its own request when it is not used any
-// more.
+// A copy that is still in use does not reply. It sends its own request once it is unused.
 bool queue_copies_are_unused(struct broker_topic *topic) {
     struct copies *self = copies_of(topic);
     if (!self) return true;

@@ -1,5 +1,5 @@
-// Loads topics again that were closed while other clusters lacked some of their entries. Without a
-// client of such a topic nothing else would, and its backlog would not be sent.
+// Reloads topics that were closed before all their entries were replicated. Otherwise such a topic
+// would not send its backlog until a client loads it.
 //
 // Loop: the topics'.
 #ifndef GEMINGA_BROKER_FEATURES_REPLICATION_RELOADING_H

@@ -123,8 +123,8 @@ bool replication_peer_creates_topics(const struct replication_peer *peer) {
     return !config || config->replication.creates_topics;
 }
 
-// Disconnects a client whose cluster does not reply. The closed connections show that cluster that
-// the producers are gone.
+// Disconnects a client whose cluster does not reply. Closing the connections tells that cluster
+// that the producers are gone.
 static void timeout_fire(struct rt_timer *timer) {
     client_disconnect(rt_container_of(timer, struct replication_peer, timeout)->client);
 }

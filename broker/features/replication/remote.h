@@ -53,7 +53,7 @@ void replication_peer_drop(struct replication_peer *peer);
 [[nodiscard]]
 bool replication_memory_take(struct replication_remote_user *user, size_t bytes);
 void replication_memory_set(struct replication_remote_user *user, size_t bytes);  // 0: all is free
-// createTopicToRemoteClusterForReplication
+// The setting createTopicToRemoteClusterForReplication.
 bool replication_peer_creates_topics(const struct replication_peer *peer);
 const char *replication_remote_stall_reason(const struct replication_remote_user *user);
 
@@ -62,8 +62,8 @@ struct replication_remotes *replication_remotes_new(struct broker_topics *topics
 // `config` is borrowed; NULL: none. Takes effect for the next client of each cluster.
 void replication_remotes_configure(struct replication_remotes *remotes,
                                    const struct broker_config *config);
-// For clients of the broker's own cluster: makes every cluster name resolve to these addresses,
-// which the cluster records need not have. url_tls may be NULL.
+// For clients of the broker's own cluster: resolves every cluster name to these addresses, even if
+// no cluster record has them. url_tls may be NULL.
 void replication_remotes_serve_own(struct replication_remotes *remotes, const char *url,
                                    const char *url_tls);
 // The interval of PINGs, for clients that are opened afterwards.

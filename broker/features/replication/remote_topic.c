@@ -131,7 +131,7 @@ static void refusal_handle(struct replication_remote_topic *self) {
         snprintf(self->why, sizeof(self->why), "its admin API answered %d when asked to %s%s%s",
                  status, requests[self->step], reason ? ": " : "", reason ? reason : "");
     json_decref(answer);
-    // A refusal about the configs is only logged: replication must not need a further permission
+    // Only logs a denied request for the configs. Replication must not need a further permission
     // just because a client has read the topic by offset.
     if (self->step < TOPIC_READING_CONFIGS || (status != 401 && status != 403))
         return check_end(self, self->why);
@@ -146,7 +146,7 @@ static void configs_check(struct replication_remote_topic *self) {
     ask(self, self->has_created ? TOPIC_CONFIGURING : TOPIC_READING_CONFIGS);
 }
 
-// The retention is passed on once, so that two clusters may differ afterwards.
+// Sends the retention settings only once, so that the clusters may differ afterwards.
 static void configs_compare(struct replication_remote_topic *self) {
     json_t *theirs = NULL;
     RT_IGNORE(rt_json_parse(rt_buf_bytes(&self->request.answer), &theirs,
@@ -157,12 +157,12 @@ static void configs_compare(struct replication_remote_topic *self) {
     ask(self, TOPIC_CONFIGURING);
 }
 
-// With more partitions there, each of those here still has its counterpart.
+// The other cluster may have more partitions, since each local one still has its counterpart.
 static void partitions_compare(struct replication_remote_topic *self) {
     uint32_t count = broker_partitions_read(rt_buf_bytes(&self->request.answer)).count;
     bool are_alike = (count > 0) == (self->partitions > 0);
-    // The partition count is being increased. This partition may already exist there, but lack the
-    // subscriptions.
+    // Fails while this partition is being added. It may already exist in the other cluster, but
+    // without the subscriptions.
     const int64_t partition = self->topic->name.partition;
     if (self->partitions && partition >= self->partitions && partition >= count)
         return check_end(self,
@@ -204,8 +204,8 @@ static void on_reply(struct replication_web_request *request) {
     bool is_ok = request->status >= 200 && request->status < 300;
     if (self->is_cancelled) return check_end(self, "cancelled");
     if (self->step == TOPIC_IDENTIFYING) return identities_compare(self);
-    // A client or a replicator of another partition has created the topic there, perhaps in another
-    // form.
+    // A client, or another partition's replicator, has created the remote topic first, perhaps in
+    // another form.
     if (self->step == TOPIC_CREATING && request->status == 409 && !self->has_collided) {
         self->has_collided = true;
         return ask(self, TOPIC_COMPARING);

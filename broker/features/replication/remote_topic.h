@@ -1,10 +1,10 @@
-// Makes sure that a topic exists in another cluster as it exists here: with at least as many
-// partitions, or without any. See docs/protocols/pulsar-geo-replication.md, 3.3.
+// Makes sure that a topic exists in another cluster in the same form: with at least as many
+// partitions, or non-partitioned. See docs/protocols/pulsar-geo-replication.md, 3.3.
 //
-// The readers of a topic with offsets have no cursors, so the other cluster is told to keep its
-// messages. A topic that is created there also gets the configs. A topic that was deleted for all
-// clusters (broker/records/topic_identity.h) is not created again, and gets no messages of its
-// successor.
+// Readers of a topic with offsets have no cursors, so the other cluster is told to retain the
+// messages. A topic that this check creates also gets the configs. A topic that was deleted for all
+// clusters (broker/records/topic_identity.h) is not created again, and gets no messages of a later
+// topic with its name.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_FEATURES_REPLICATION_REMOTE_TOPIC_H
@@ -50,8 +50,8 @@ void replication_remote_topic_check(struct replication_remote_topic *self,
                                     const struct replication_cluster_data *cluster, bool creates);
 // Whether the topic has got offsets since the last check began. False if there was no check.
 bool replication_remote_topic_is_outdated(const struct replication_remote_topic *self);
-// Whether the last check has found or made a topic without partitions that has an identity. A
-// replicator creates no partition without its partitioned topic.
+// Whether the last check has found or created a non-partitioned topic that has an identity. A
+// replicator never creates a partition without its partitioned topic.
 static inline bool replication_remote_topic_is_identified(
     const struct replication_remote_topic *self) {
     return self->knows_identities && self->topic->name.partition < 0;

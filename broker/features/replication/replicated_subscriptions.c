@@ -56,7 +56,7 @@ struct replicated_subscriptions {
     bool has_reported_position;  // one of a former log
     uint64_t asked_ns;
     char id[ID_SIZE];
-    // Counts messages: all, and those before the last complete snapshot or the pending one.
+    // Message counts: in total, before the last complete snapshot, and before the pending one.
     uint64_t published, covered, covers;
 };
 
@@ -100,8 +100,8 @@ static void announcements_forget(struct replicated_subscriptions *self) {
     for (struct sent *sent = self->sent; sent; sent = sent->hh.next) sent->is_announced = false;
 }
 
-// Called when a marker was lost; it may have been a report. The next request for a snapshot shows
-// when the log works again.
+// Called when a marker, perhaps a report, was not stored. The next snapshot request shows when the
+// log accepts entries again.
 static void marker_loss_record(struct replicated_subscriptions *self) {
     announcements_forget(self);
     self->has_lost_marker = true;
@@ -122,7 +122,7 @@ static void on_written(struct broker_publish *publish, rt_err err) {
     broker_topic_drop(topic);
 }
 
-// Frees the bytes.
+// Also frees `bytes`.
 static void entry_write(struct replicated_subscriptions *self, struct rt_buf *bytes) {
     struct broker_topic *topic = self->topic;
     struct broker_entry_facts facts;
@@ -180,8 +180,8 @@ static void snapshot_begin(struct replicated_subscriptions *self, const struct r
     request_write(self);
 }
 
-// Forgets the snapshot whose neighbours are closest to each other, so that a subscription far
-// behind still finds one. The first and the last are kept.
+// Drops the snapshot whose neighbours are closest together, so that a lagging subscription still
+// finds one. Keeps the first and the last.
 static void snapshots_thin(struct replicated_subscriptions *self) {
     size_t best = 1;
     uint64_t least = UINT64_MAX;
@@ -388,7 +388,7 @@ void replicated_subscriptions_on_marker(struct replicated_subscriptions *self, c
     }
 }
 
-// POSITIONS OF SUBSCRIPTIONS here
+// POSITIONS OF SUBSCRIPTIONS, local ones
 
 static const struct snapshot *snapshot_of(const struct replicated_subscriptions *self,
                                           uint64_t done) {
@@ -420,8 +420,8 @@ static void on_searched(struct snapshot_search *search) {
     replication_positions_on_search_done(search->topic);
 }
 
-// Sends an update with the position before all entries, at which brokers create a missing
-// subscription.
+// Sends an update whose position is before all entries. It makes brokers create the subscription if
+// they lack it.
 void replicated_subscriptions_announce(struct replicated_subscriptions *self,
                                        const struct broker_subscription *subscription,
                                        const struct rt_bytes *clusters, size_t count) {
@@ -519,14 +519,14 @@ void replicated_subscriptions_on_publish(struct replicated_subscriptions *self,
     struct broker_entry_facts facts = {0};
     struct replication_marker marker;
     if (publish->producer == &self->producer) return;
-    // Other clusters send markers, too. They must not cause new snapshots.
+    // Does not count the markers of other clusters, which must not cause new snapshots.
     if (!publish->producer->is_replicator || broker_entry_facts(entry, &facts) ||
         !facts.is_marker) {
         self->published++;
         return;
     }
-    // Applies an update now, because the replicator to that cluster would not read it if the
-    // cluster fails next.
+    // Applies an update at once. If the sending cluster fails next, our replicator to it would not
+    // read the marker.
     if (facts.marker == REPLICATION_UPDATE &&
         (!self->config || self->config->replication.copies_subscriptions) &&
         !replication_marker_decode(facts.marker, facts.parts.payload, &marker))

@@ -1,20 +1,21 @@
 // Replicated subscriptions: keeps the position of subscriptions up to date in other clusters, so
 // that consumers can go on there. See docs/protocols/pulsar-geo-replication.md, 9.
 //
-// From time to time this cluster asks all others where their copy of the topic ends. The answers
-// are a snapshot. Its local position is that of the last answer: once a subscription has consumed
-// everything up to it, the others learn that they may acknowledge up to the positions that they had
-// named. With more than one other cluster there are two rounds of answers, because messages between
-// those clusters may be on their way.
+// From time to time this cluster asks all others where their copy of the topic ends. The replies
+// form a snapshot, whose local position is that of the last reply. Once a subscription has consumed
+// up to there, each other cluster is told to acknowledge up to the position in its reply. With more
+// than one other cluster there are two rounds, because messages between those clusters may be in
+// flight.
 //
-// A position names its ledger with a date. One that the log of a cluster never had, because that
-// cluster was restored or installed anew, acknowledges nothing. A subscription is announced to the
-// others before it has a position, so that it exists there and keeps their messages.
+// A position includes the date of its ledger. A cluster that was restored or reinstalled may get a
+// position that its log never had; such a position acknowledges nothing. A subscription is
+// announced before it has a position, so that the other clusters create it and keep their messages.
 //
 // No snapshot is made while this cluster has lost messages that another one still has.
 //
 // Snapshots carry only the mark-delete position, and only if replication runs in both directions.
-// Clusters of Geminga 0.4 take it from reports instead of updates, with much more (positions/).
+// Clusters that run Geminga 0.4 get that position, and much more, from reports instead of updates
+// (positions/).
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_FEATURES_REPLICATION_REPLICATED_SUBSCRIPTIONS_H
@@ -61,8 +62,9 @@ void replicated_subscriptions_free(struct replicated_subscriptions *self);
 // FOR REPORTS
 
 void replicated_subscriptions_report(struct replicated_subscriptions *self, struct rt_bytes report);
-// Returns the local ordinal of the last known snapshot up to `done`, or 0, and its positions.
-// They acknowledge the copies of the entries up to `*covered`, which is a little less.
+// Finds the last known snapshot up to `done`. Returns its local ordinal, or 0, and puts its
+// positions into `marker`. They acknowledge the remote copies up to `*covered`, a slightly lower
+// ordinal.
 uint64_t replicated_subscriptions_snapshot(const struct replicated_subscriptions *self,
                                            uint64_t done, struct replication_marker *marker,
                                            uint64_t *covered);
@@ -70,7 +72,7 @@ uint64_t replicated_subscriptions_snapshot(const struct replicated_subscriptions
 void replicated_subscriptions_search(struct replicated_subscriptions *self, uint64_t after,
                                      uint64_t last);
 bool replicated_subscriptions_is_searching(const struct replicated_subscriptions *self);
-// Returns the ordinal of a position that this cluster has once named; 0 if its log has none such.
+// Returns the ordinal of a position that this cluster once sent out, or 0 if its log lacks it.
 uint64_t replicated_subscriptions_own_ordinal(struct replicated_subscriptions *self,
                                               struct proto_ml_position position,
                                               uint64_t ledger_ms);

@@ -122,8 +122,8 @@ static void policy_read(const struct broker_topic *topic, struct replication_pol
     policy->clusters = of_space.clusters;
 }
 
-// Of the system topics only that of policies is replicated, as in Pulsar. The others are about
-// transactions of one cluster, and would damage those of another.
+// Among system topics, only the policy topic is replicated, as in Pulsar. The others hold one
+// cluster's transactions, and would damage another's.
 static bool is_local(const struct broker_topic *topic) {
     return broker_name_is_system(&topic->name) &&
            !rt_bytes_starts_with(topic->name.local, RT_BYTES_LITERAL("__change_events"));
@@ -134,7 +134,7 @@ static bool is_shadow(const struct broker_topic *topic) {
     return topic->log && managed_ledger_is_shadow(topic->log);
 }
 
-// Two clusters that both accept verdicts would both deliver a half message.
+// Half messages stay local: if two clusters accepted the commit, both would deliver the message.
 static bool has_local_halves(const struct broker_topic *topic) {
     return !topic->settings.replicates &&
            broker_half_role_of(&topic->name, NULL) != BROKER_HALF_NONE;
@@ -221,7 +221,7 @@ static void snapshot_fire(struct rt_timer *timer) {
             replication_hold_is_undecided(replicator->cursor))
             broker_replicator_restart(replicator);
         is_connected &= replicator->state == REPLICATOR_STARTED || replicator->is_idle;
-        // A snapshot from before the adoption must not be sent either.
+        // The hold also stops snapshots from before `restore adopt`, so it is decided now.
         if (replicator->state == REPLICATOR_STARTED) hold_decide(self, replicator);
     }
     if (replicated_subscriptions_tick(self->subscriptions, clusters, count, is_connected))
@@ -258,7 +258,8 @@ static void subscriptions_announce_later(struct broker_replicator *replicator) {
     snapshot_timer_arm(self);
 }
 
-// The admin API makes a subscription a replicated one right after it has created it.
+// Arms the timer for any subscription, since the admin API may mark it as replicated right after
+// creating it.
 static void on_subscription_open(struct broker_subscription *subscription) {
     struct replication *self = replication_of(subscription->topic);
     if (self) snapshot_timer_arm(self);
@@ -284,7 +285,8 @@ static void on_cursor_reset(struct broker_subscription *cursor) {
     struct broker_replicator *replicator = broker_replicator_of(cursor);
     if (!replicator) return;
     broker_replicator_rewind(replicator);
-    // No earlier snapshot covers what is sent again, since the other cluster stores it at its end.
+    // Takes a new snapshot. Earlier ones miss the resent entries, which the other cluster appends
+    // to its log.
     struct replication *self = replication_of(cursor->topic);
     replicated_subscriptions_snapshot_again(self->subscriptions);
     replication_removal_report_again(cursor->topic, broker_subscription_acks(cursor)->done);
@@ -304,7 +306,8 @@ static void cursor_open(struct broker_topic *topic, const char *cluster,
     const char *start = config && config->replication.start ? config->replication.start : "";
     bool is_early = strcasecmp(start, "earliest") == 0 || strcmp(start, "-1:-1:-1") == 0;
     if (is_early) opening->wait.mark = REPLICATION_COMPACTED_LEDGER;
-    // Consumers there would acknowledge the waiting messages of a queue without having seen them.
+    // Replicates a queue from its start, or remote consumers would acknowledge waiting messages
+    // unseen.
     is_early |= broker_topic_is_queue(topic);
     broker_topic_cursor_open(topic, rt_buf_bytes(&name),
                              is_early ? broker_ledger_list_first(spans)
@@ -343,7 +346,7 @@ static void cursor_retry_fire(struct rt_timer *timer) {
     rt_buf_fini(&name);
 }
 
-// If the topic has changed meanwhile, the cursor is deleted again, or found at the next load.
+// If the topic has changed meanwhile, the new cursor is either deleted or found at the next load.
 static void on_cursor_opened(struct broker_wait *wait, rt_err err) {
     struct opening *opening = rt_container_of(wait, struct opening, wait);
     struct broker_topic *topic = opening->topic;
@@ -448,7 +451,8 @@ static void replicators_update(struct broker_topic *topic) {
         broker_feature_add(topic, &self->feature, &broker_feature_replication);
     }
     policy_read(topic, &policy);
-    // These topics have cursors from earlier releases, or from before their queue stayed local.
+    // Topics that are not replicated may have cursors from earlier releases, or from before their
+    // queue became local.
     const bool is_local_queue = broker_topic_is_queue(topic) && !topic->settings.replicates;
     if (is_shadow(topic) || has_local_halves(topic) || is_local_queue) {
         removed_clusters_end(self, &(struct replication_policy){0});
@@ -467,14 +471,14 @@ static void on_settings_change(struct broker_topic *topic) {
     replicators_update(topic);
 }
 
-// Dates new ledgers once a replicator publishes here, since positions in this topic may later be
+// Once a replicator publishes to this topic, new ledgers get a date: positions in them may later be
 // reported to its cluster.
 static void before_producer_add(struct broker_topic *topic,
                                 const struct broker_producer *producer) {
     if (producer->is_replicator && topic->log) managed_ledger_date_new_ledgers(topic->log);
 }
 
-// LOADING waits for the cursors of new clusters, or messages could be published before they exist.
+// LOADING waits for the cursors of new clusters, so that nothing is published before they exist.
 
 static void on_loaded(struct broker_wait *wait, rt_err err) {
     struct opening *opening = rt_container_of(wait, struct opening, wait);
@@ -508,7 +512,8 @@ static void on_topic_load(struct broker_topic *topic, bool has_cursor) {
     if (is_shadow(topic)) return;
     managed_ledger_date_new_ledgers(topic->log);
     policy_read(topic, &policy);
-    // Without replicators, cursors would only keep entries from being deleted.
+    // An unknown policy gets no replicators, so it gets no cursors: they would only prevent
+    // trimming.
     bool is_known = replication_policy_is_known(&policy, topic->topics->spaces.cluster);
     json_array_foreach(policy.clusters, i, item) {
         const char *cluster = json_string_value(item);

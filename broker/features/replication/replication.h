@@ -16,10 +16,10 @@
 
 #define REPLICATION_CURSOR_PREFIX "pulsar.repl."  // followed by the remote cluster
 
-// The number with which the cursor of a replicated subscription is marked.
+// The numeric cursor property that marks a replicated subscription.
 #define REPLICATION_SUBSCRIPTION_MARK "pulsar.replicated.subscription"
-// A position in the cursor of a replicator: the last message that it has left out, because its
-// producer has restricted it to other clusters.
+// A property of a replicator's cursor: the position of the last message that was skipped because
+// its producer had restricted it to other clusters.
 #define REPLICATION_LEFT_OUT "geminga.leftOut"
 
 // `config` is borrowed while the topics exist. Also called when dynamic options have changed.
@@ -48,8 +48,8 @@ static inline const char *broker_replication_cluster(const struct broker_subscri
 // Makes a durable subscription a replicated one, as clients can ask for (SUBSCRIBE). The other
 // clusters create it.
 void broker_subscription_replicate(struct broker_subscription *subscription);
-// Like broker_subscription_replicate, but also announces a subscription that is replicated already,
-// before the next message. An earlier marker may have failed together with the messages after it.
+// Like broker_subscription_replicate, but announces even an already replicated subscription before
+// the next message. The earlier announcement may have failed together with the messages after it.
 void broker_subscription_replicate_again(struct broker_subscription *subscription);
 // Replicates acknowledgements that were made without a consumer. Normally they are replicated only
 // while the subscription has one.
@@ -57,17 +57,19 @@ void broker_subscription_record_consumed(struct broker_subscription *subscriptio
 // Called when the broker has dropped an entry that no consumer would get; that is not an operator's
 // skip. `done` is the subscription's position before that.
 void replication_record_swept(struct broker_subscription *subscription, uint64_t done);
-// Called when an entry has failed, and its new count is stored (broker/features/queues/retries).
+// Called when an entry's delivery has failed, and its new retry count is stored
+// (broker/features/queues/retries).
 void replication_record_retry(struct broker_subscription *subscription, uint64_t ordinal);
 
-// Called when the replicator of another cluster asks for admission. `last` is its last message that
-// this topic has, and `latest_ms` the latest date of its ledgers. Returns false if it has to wait
-// until a loss of messages in that cluster is recorded; broker_topic_admit follows.
+// Called when another cluster's replicator connects. `last` is the last message that this topic has
+// from it, and `latest_ms` the latest date of its ledgers. Returns false if the producer must wait
+// until that cluster's loss of messages is recorded; broker_topic_admit is called then.
 bool broker_replication_admits(const struct broker_producer *producer,
                                struct proto_ml_position last, uint64_t latest_ms);
 
-// Called when a stored marker may be a reply for a snapshot of replicated subscriptions, although
-// this topic lacks earlier messages of that cluster. No consumer here can have read those.
+// Discards the pending snapshot of replicated subscriptions. Called when a stored marker may be a
+// reply to it, but this topic lacks earlier messages of that cluster, which no local consumer can
+// have read.
 void broker_replication_void_snapshot(struct broker_topic *topic);
 
 #endif

@@ -38,7 +38,7 @@ static void topic_drop(struct broker_replicator *self) {
     broker_topic_drop(self->topic);
 }
 
-// Releases the replicator's share of scarce memory if it holds no entries.
+// Releases the replicator's memory reservation unless it still holds entries.
 void replicator_memory_release(struct broker_replicator *self) {
     if (!self->in_flight && !self->is_reading && !self->has_entries)
         replication_memory_set(&self->user, 0);
@@ -89,7 +89,7 @@ static void stop(struct broker_replicator *self) {
 
 // STANDSTILLS
 
-// Called when the other cluster stores what it gets. Ends a standstill.
+// Ends a stall. Called when the other cluster stores entries again.
 void replicator_end_stall(struct broker_replicator *self) {
     if (replication_standstill_end(&self->standstill) && self->on_recovery) self->on_recovery(self);
 }
@@ -110,7 +110,7 @@ void replicator_timeout_begin(struct broker_replicator *self) {
     if (!rt_timer_is_armed(&self->timeout)) rt_timer_after(&self->timeout, TIMEOUT_S * RT_NS_PER_S);
 }
 
-// Reports a standstill that causes no error: the other cluster is silent, or there is no client for
+// Reports a stall without an error: the other cluster does not respond, or there is no client for
 // it.
 static void timeout_fire(struct rt_timer *timer) {
     struct broker_replicator *self = rt_container_of(timer, struct broker_replicator, timeout);
@@ -159,8 +159,8 @@ void broker_replicator_rewind(struct broker_replicator *self) {
 }
 
 void broker_replicator_stop_if_idle(struct broker_replicator *self, uint64_t idle_ns) {
-    // The replicator of a queue never rests: the copies learn from their connections whether they
-    // can reach each other.
+    // A queue's replicator is never idle, since its connection tells the queue's copies whether
+    // they can reach each other.
     bool is_busy = self->in_flight || self->has_entries || self->is_reading || self->queue_id;
     if (self->state != REPLICATOR_STARTED || is_busy || replicator_has_backlog(self) ||
         rt_loop_now(self->loop) - self->busy_ns < idle_ns)
@@ -186,9 +186,9 @@ void broker_replicator_follow_topic(struct broker_replicator *self) {
     broker_replicator_restart(self);
 }
 
-// Skips the messages that were consumed before the other cluster had the queue; it gets only those
-// that still wait. So a cluster that never takes the queue does not prevent trimming. In a stream,
-// what lies beyond its limits counts as consumed.
+// Skips the messages that were consumed before the other cluster had the queue. So a cluster that
+// never accepts the queue does not prevent trimming. In a stream, messages beyond its limits count
+// as consumed.
 static void consumed_skip(const struct broker_replicator *self) {
     const struct broker_subscription *queue =
         broker_topic_subscription(self->topic, RT_BYTES_LITERAL(BROKER_QUEUE_SUBSCRIPTION));
@@ -225,7 +225,7 @@ static void on_opened(struct client_producer_owner *owner, client_result result,
     if (result)
         self->needs_schema = result == client_result_of(PROTO_PULSAR_ERR_INCOMPATIBLE_SCHEMA);
     if (result) return replicator_fail(self, why && *why ? why : client_result_text(result));
-    // The partitions were not compared, or have changed since.
+    // The partition counts were not compared, or have changed since.
     if (client_producer_partitions(self->producer))
         return replicator_fail(self,
                                "the topic has partitions there and none here; make them equal");
@@ -250,8 +250,8 @@ static void on_ended(struct client_producer_owner *owner, client_result result, 
     on_interrupted(owner, why && *why ? why : client_result_text(result));
 }
 
-// Called only after the topic has migrated in the other cluster. The producer has sent its entries
-// a second time.
+// Called only after the remote topic has migrated. The producer has reconnected and resent its
+// entries.
 static void on_reopened(struct client_producer_owner *owner) {
     struct broker_replicator *self = rt_container_of(owner, struct broker_replicator, events);
     rt_list_each (node, &self->sends)
@@ -276,8 +276,9 @@ static struct proto_pulsar_property true_property(const char *key) {
     return (struct proto_pulsar_property){rt_bytes_of(key), RT_BYTES_LITERAL("true")};
 }
 
-// With `expects_topic`, a topic that is missing there must have been deleted since the comparison.
-// The next attempt creates it as a copy, which the deletion of this topic would remove, too.
+// With `expects_topic` the producer does not create a missing remote topic, which must have been
+// deleted since the comparison. The next attempt creates it as a copy, so that deleting this topic
+// removes it, too.
 static void producer_open(struct broker_replicator *self, bool expects_topic) {
     struct rt_buf name = {0}, log = {0};
     self->state = REPLICATOR_STARTING;
@@ -337,8 +338,8 @@ void replicator_start(struct broker_replicator *self) {
     if (!self->peer) return;  // on_remote_changed follows
     self->holds_topic = true;
     broker_topic_hold(self->topic);
-    // Without an HTTP address, and as in Pulsar for a non-persistent topic, the other cluster
-    // creates the topic as for any producer. A queue creates its topic itself.
+    // The other cluster creates the topic as for any producer if it has no HTTP address or, as in
+    // Pulsar, if the topic is non-persistent. A queue creates its topic itself.
     if (!self->peer->data.web_url || !self->topic->name.is_persistent || self->queue_id)
         return producer_open(self, false);
     self->state = REPLICATOR_PREPARING;
@@ -383,7 +384,7 @@ struct broker_replicator *broker_replicator_new(struct broker_topic *topic,
     rt_list_init(&self->sends);
     rt_flush_init(&self->flush, on_flush, "broker.replicator");
     rt_timer_init(&self->timer, topic->loop, timer_fire, "broker.replicator");
-    rt_timer_init(&self->timeout, topic->loop, timeout_fire, "broker.replicator_patience");
+    rt_timer_init(&self->timeout, topic->loop, timeout_fire, "broker.replicator_timeout");
     replication_remote_join(remotes, cluster, &self->user);
     return self;
 }
@@ -397,7 +398,8 @@ void broker_replicator_begin(struct broker_replicator *self, struct broker_subsc
     if (cursor->cursor) replication_confirmed_load(cursor->cursor, &self->confirmed);
     if (cursor->cursor) replicator_unanswered_recover(self);
     if (cursor->cursor) replication_compacted_open(&self->compacted, cursor, false);
-    // A new topic with such a name is about to get its queue, and must not be created there before.
+    // A new topic with a queue's name stays idle until it has its queue, so that the remote topic
+    // is not created earlier.
     self->queue_id = broker_topic_queue_id(self->topic);
     self->is_idle =
         !self->queue_id && cursor->cursor && !self->offered &&

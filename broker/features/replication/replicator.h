@@ -62,7 +62,7 @@ struct broker_replicator {
     void (*on_marker)(struct broker_replicator *self, const struct managed_entry *entry,
                       const struct broker_entry_facts *facts);
 
-    // Called when the other cluster takes entries again. It may have lost what it had.
+    // Called when the other cluster accepts entries again. It may have lost data meanwhile.
     void (*on_recovery)(struct broker_replicator *self);
 
     struct replication_remote_user user;
@@ -121,7 +121,7 @@ void broker_replicator_set_limit(struct broker_replicator *self,
                                  const struct broker_rate_limit *limit);
 // Called when the topic may have gained or lost a queue.
 void broker_replicator_follow_topic(struct broker_replicator *self);
-// Replaces the producer at once. Only a new producer can name a queue.
+// Replaces the producer at once. A queue's id can be sent only when a producer is created.
 void broker_replicator_restart(struct broker_replicator *self);
 // Replicates an entry of a non-persistent topic, or drops it if it cannot be sent at once.
 void broker_replicator_forward(struct broker_replicator *self,
@@ -129,17 +129,18 @@ void broker_replicator_forward(struct broker_replicator *self,
 // Closes the producer if there was nothing to send for `idle_ns`. The next entry creates another
 // one.
 void broker_replicator_stop_if_idle(struct broker_replicator *self, uint64_t idle_ns);
-// Whether the broker that gets the entries now understands the additions of Geminga 0.4. False
-// unless the state is STARTED. The next producer may reach an older broker, so ask when an entry is
-// sent, not when it is stored.
+// Whether the remote broker understands the protocol additions of Geminga 0.4. False unless the
+// state is STARTED. The next producer may reach an older broker, so check when an entry is sent,
+// not when it is stored.
 static inline bool broker_replicator_has_additions(const struct broker_replicator *self) {
     return self->state == REPLICATOR_STARTED && client_producer_replication_level(self->producer);
 }
 // Age of the oldest entry that is in flight, or was read and waits to be sent; 0: there is none.
 uint64_t broker_replicator_delay_s(const struct broker_replicator *self);
 const char *broker_replicator_stall_reason(const struct broker_replicator *self);  // "": none
-// Stops sending and using the cursor; the replicator frees itself later. Reads under way hold the
-// topic. Closing the producer does not, since it takes long if the other cluster is away.
+// Stops sending and using the cursor; the replicator frees itself later. Pending reads hold the
+// topic. The closing producer does not, since closing takes long if the other cluster is
+// unreachable.
 void broker_replicator_close(struct broker_replicator *self);
 
 #endif

@@ -36,8 +36,8 @@ void replicator_fail(struct broker_replicator *self, const char *why);
 void replicator_stall(struct broker_replicator *self, enum replication_side side, const char *why);
 void replicator_timeout_begin(struct broker_replicator *self);
 
-// replicator_send.c Records that the other cluster may have the messages in flight, so skipping and
-// trimming them here is no loss.
+// replicator_send.c: records that the other cluster may have received the messages in flight, so
+// skipping and trimming them locally is no loss.
 void replicator_unanswered_record(struct broker_replicator *self);
 void replicator_unanswered_recover(struct broker_replicator *self);  // those of a former owner
 void replicator_entry_ack(struct broker_replicator *self, uint64_t ordinal);

@@ -1,5 +1,5 @@
-// The sending side of a replicator: an entry from the decision to send it to the other cluster's
-// receipt.
+// The sending side of a replicator: handles an entry from the decision to send it until its receipt
+// arrives.
 #include <stdio.h>
 
 #include "broker/forms/version.h"
@@ -41,8 +41,8 @@ void replicator_unanswered_record(struct broker_replicator *self) {
     if (last) unanswered_raise(self, last->position);
 }
 
-// Stores the ledger that is being sent. The send does not wait for the cursor, since a failing
-// cluster should still send what it can.
+// Records in the cursor which ledger is being sent. Sending does not wait for that write, since a
+// failing cluster should still send what it can.
 static void sending_ledger_store(struct broker_replicator *self, int64_t ledger) {
     if (ledger <= self->sending_ledger) return;
     self->sending_ledger = ledger;
@@ -88,9 +88,9 @@ static void send_confirm(struct broker_replicator *self, const struct replicated
         rt_flush_later(self->loop, &self->flush);
 }
 
-// Starts a grace period, since more messages have become too old during the write. If they widened
-// the gap, a replicator that lags by the time to live would only store its cursor, and never catch
-// up.
+// Starts a grace period for the messages that have expired during the write. If they widened the
+// removed range, a replicator that lags by the time to live would keep storing its cursor and never
+// catch up.
 static void on_removed_range_stored(struct managed_op *op, rt_err err) {
     struct broker_replicator *self = rt_container_of(op, struct broker_replicator, taken.op);
     self->taken.is_storing = false;
@@ -101,9 +101,9 @@ static void on_removed_range_stored(struct managed_op *op, rt_err err) {
     replicator_continue(self);
 }
 
-// Stores the cursor with the taken range. Once the other cluster has a later message, it confirms
-// the taken ones as copies, so after a crash only the stored cursor knows of the gap. Returns false
-// if on_removed_range_stored follows.
+// Stores the cursor with the range of entries that were removed unsent. Once the other cluster has
+// a later message, it confirms removed ones as duplicates. So after a crash only the stored cursor
+// shows the gap. Returns false if on_removed_range_stored follows.
 static bool removed_range_store(struct broker_replicator *self) {
     if (self->taken.is_storing) return false;
     const struct broker_taken range = broker_taken_load(self->cursor), stored = self->taken.range;
@@ -117,8 +117,9 @@ static bool removed_range_store(struct broker_replicator *self) {
     return false;
 }
 
-// After a reset, the other cluster drops taken messages if it has a later one. Once it stores one
-// as its latest, the rest follows, unless some of it has expired meanwhile.
+// Ends the removed range before `sent`. After a reset, the other cluster drops resent messages if
+// it has a later one. Once it stores one, it stores all that follow, unless some have expired
+// meanwhile.
 static void removed_range_cut(struct broker_replicator *self, const struct replicated_send *sent) {
     if (!self->cursor || sent->ordinal <= self->last_expired || sent->is_marker) return;
     if (sent->ordinal <= broker_subscription_acks(self->cursor)->done ||
@@ -174,7 +175,7 @@ void broker_replicator_set_limit(struct broker_replicator *self,
         rt_flush_later(self->loop, &self->flush);
 }
 
-// `copy` has the schema and the time.
+// `copy` supplies the schema version and time.
 static client_result entry_send(struct broker_replicator *self, const struct managed_entry *entry,
                                 const struct broker_entry_facts *facts, struct client_entry copy) {
     copy =
@@ -212,8 +213,8 @@ static client_result entry_send(struct broker_replicator *self, const struct man
     return CLIENT_OK;
 }
 
-// Reports an entry that cannot be sent. Waits for the receipts of earlier entries first, so that
-// this one heads the backlog when an operator skips it.
+// Reports an entry that cannot be sent. Waits for earlier receipts first, so that the entry is
+// first in the backlog when an operator skips it.
 static void unsendable_report(struct broker_replicator *self, const struct managed_entry *entry,
                               client_result result) {
     char why[256];
@@ -318,8 +319,8 @@ bool replicator_has_capacity(const struct broker_replicator *self) {
     return self->in_flight < self->queue_size || self->in_flight_bytes < SMALL_BYTES;
 }
 
-// Entries that wait for another cluster keep their memory. While it is away, the entries of all
-// topics must leave enough for clients. on_sent resumes reading.
+// Entries for another cluster keep their memory until they are confirmed. While that cluster is
+// unreachable, all topics together must leave enough for clients. on_sent resumes reading.
 bool replicator_is_memory_scarce(const struct broker_replicator *self) {
     return rt_budget_is_scarce(rt_flight_budget(self->loop, self->topic->account));
 }

@@ -8,13 +8,13 @@
 #include "broker/storage/offload/custody.h"
 #include "runtime/log.h"
 
-// On a replicator's cursor: the era, and the position at which the log ended after the era began.
+// On a replicator's cursor: the era (restore_era_of), and where the log ended after that era began.
 #define HELD "geminga.held"
 #define UNHELD "geminga.unheld"      // of a replicator that needs none: the era
 #define RELEASED "geminga.released"  // of a subscription: the era
 
-// The time of the last adoption, or a negative number for a doubt that has followed it. 0: the
-// cluster has had neither.
+// Returns the time of the last `restore adopt`, or 0 if there was none. The result is negative if
+// the cluster's custody has come into doubt since.
 static int64_t restore_era_of(const struct broker_topic *topic) {
     const struct offload_storage *storage = topic->topics->storage->offload;
     const int64_t adopted = offload_custody_adopted_ms(storage);

@@ -26,7 +26,7 @@ bool replication_schemas_find(const struct replication_schemas *self, struct rt_
     struct replicated_schema *known = NULL;
     int64_t version = 0;
     *remote = local;
-    // Other versions are those of a registry that both clusters share.
+    // A version in another format is from a registry that both clusters share, and is kept.
     if (!local.size || !broker_schema_version_read(local, &version)) return true;
     HASH_FIND(hh, self->known, &version, sizeof(version), known);
     if (known) *remote = RT_BYTES(known->remote, known->size);

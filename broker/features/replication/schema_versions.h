@@ -1,6 +1,6 @@
-// Versions of schemas: an entry names its schema by a version, which is a number of its cluster. A
-// replicator registers the schema in the other cluster and puts that cluster's version into the
-// entry. See docs/protocols/pulsar-geo-replication.md, 5.
+// Schema versions. An entry refers to its schema by a version number that is valid only in its
+// cluster. A replicator registers the schema in the other cluster and puts that cluster's version
+// into the entry. See docs/protocols/pulsar-geo-replication.md, 5.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_FEATURES_REPLICATION_SCHEMA_VERSIONS_H

@@ -10,8 +10,8 @@
 enum {
     TIMEOUT_MS = 3000,
     SECOND_LOOK_MS = 300,  // in which a replicator without a backlog passes the end of the first
-    // A third cluster may write a value before it has a tombstone of the second one. With a clock
-    // that is this far behind, the value is the older one.
+    // The clock skew to allow for. A third cluster may write a value before it gets the second
+    // one's tombstone. If its clock is behind, that value counts as older.
     SKEW_MAX_S = 300
 };
 
@@ -97,7 +97,7 @@ static bool position_read(const json_t *object, const char *name, struct proto_m
     return !*end;
 }
 
-// Without a cursor for this cluster, the other one sends nothing.
+// If the other cluster has no cursor for this one, it sends nothing.
 static bool has_sent_all(struct query *self, const json_t *stats) {
     struct proto_ml_position sent;
     struct rt_buf name = {0};
@@ -169,7 +169,7 @@ struct replication_settling *replication_settling_start(struct broker_topic *top
     }
     uint64_t now_us = broker_stats_now_ms(topic->topics) * 1000,
              skew_us = SKEW_MAX_S * UINT64_C(1000000);
-    // A cluster that has an entry gives all later ones a newer version.
+    // A cluster that has received an entry gives all its later entries a newer version.
     self->settled = (struct replication_settled){
         .sent = broker_position_of(managed_ledger_spans(topic->log), last_sent(topic)),
         .time_us = self->count == 1   ? UINT64_MAX

@@ -1,8 +1,8 @@
-// Finds out which values of a topic are final between clusters: no other cluster has an older value
-// that it has not sent. A compaction keeps each tombstone until then.
+// Finds out which values of a replicated topic are final: no other cluster still has an older value
+// to send. Compaction keeps each tombstone until it is final.
 //
-// Each cluster is asked, through its admin API, where the topic ends there, and whether its
-// replicator to this cluster has come that far. Brokers of every kind can answer that.
+// Each cluster's admin API is asked where its topic ends, and whether its replicator to this
+// cluster has come that far. Both Apache's brokers and Geminga's can answer that.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_FEATURES_REPLICATION_SETTLING_H
@@ -10,8 +10,8 @@
 
 #include "broker/topic/topic.h"
 
-// For each entry up to `sent` whose version is not later than `time_us`, all older values lie in
-// the log up to the ordinal `arrived`. In a zeroed struct this holds for no entry.
+// An entry is final if it lies at or before `sent` and its version is at most `time_us`: all older
+// values are in the log up to the ordinal `arrived`. In a zeroed struct no entry is final.
 struct replication_settled {
     struct proto_ml_position sent;
     uint64_t time_us, arrived;

@@ -45,7 +45,7 @@ static struct meta_records *records_of(const struct access *self) {
 
 // THE VERDICT
 
-// Fails the load of a topic whose permission is revoked, unless all waiting requests delete it.
+// Fails the load of a topic whose permission is revoked, unless all waiting requests are deletions.
 static void load_refuse(struct broker_topic *topic) {
     topic->is_evicted = true;  // it is closed as soon as these requests have run
     rt_list_each (node, &topic->waiting) {
@@ -202,7 +202,7 @@ static void on_topic_load(struct broker_topic *topic, bool has_cursor) {
     }
 }
 
-// More requests may have come since the verdict.
+// Refuses requests that have arrived since access was denied.
 static void on_settings_change(struct broker_topic *topic) {
     struct broker_feature *feature = broker_feature_of(topic, &broker_feature_shadow_access);
     if (feature && access_of(feature)->is_denied && topic->loading) load_refuse(topic);

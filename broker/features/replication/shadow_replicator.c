@@ -157,8 +157,8 @@ void shadow_replicator_wake(struct shadow_replicator *self) {
         rt_flush_later(self->topic->loop, &self->flush);
 }
 
-// STARTING. The last entry is sent once more, because a broker that has just opened the shadow
-// topic may not know it: bookies confirm an entry to readers only with the next one.
+// STARTING. The last entry is resent, because a broker that has just opened the shadow topic may
+// not see it: bookies confirm an entry to readers only with the next one.
 
 static void last_entry_resend(struct shadow_replicator *self) {
     uint64_t first = broker_ledger_list_first(managed_ledger_spans(self->topic->log)) + 1;

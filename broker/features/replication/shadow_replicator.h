@@ -1,9 +1,9 @@
 // Tells a shadow topic of the same cluster which entries its source topic has stored, by sending
-// each entry with its position (docs/pulsar.md). The shadow topic stores nothing, so an
-// entry that it gets twice does no harm, and one that it never gets becomes visible with the next.
+// each entry with its position (docs/pulsar.md). The shadow topic stores nothing. So a duplicate
+// does no harm, and a missed entry becomes visible with the next one.
 //
-// It connects with the broker's own role, to a name that a tenant has chosen. So it connects only
-// if the record of that topic names this one as its source.
+// The replicator connects with the broker's own role, to a topic name that a tenant has chosen. So
+// it first checks that the shadow topic's record has this topic as its source.
 //
 // Loop: that of the source topic.
 #ifndef GEMINGA_BROKER_FEATURES_REPLICATION_SHADOW_REPLICATOR_H

@@ -1,5 +1,5 @@
 // Finds the last snapshot of replicated subscriptions in a range of a topic's log. It reads
-// backwards, since a busy topic has one for each second.
+// backwards, since a busy topic has a snapshot every second.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_FEATURES_REPLICATION_SNAPSHOT_SEARCH_H

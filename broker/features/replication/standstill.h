@@ -1,5 +1,5 @@
-// Why a replicator sends nothing, for statistics and for the log, which gets one line when a
-// standstill begins and one when it ends.
+// Why a replicator is stalled. The reason is shown in statistics, and one line is logged when the
+// stall begins and one when it ends.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_FEATURES_REPLICATION_STANDSTILL_H

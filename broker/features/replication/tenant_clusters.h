@@ -1,5 +1,5 @@
-// The clusters that tenants may use. No replicator sends to another one, whatever the policies of
-// its namespace or topic say. The record of a tenant is read when its first replicator needs it,
+// The clusters that each tenant may use. Replicators send to no other cluster, whatever the
+// namespace or topic policies say. A tenant's record is read when its first replicator needs it,
 // and again when it changes.
 //
 // Loop: the topics'.

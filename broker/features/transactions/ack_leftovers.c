@@ -22,7 +22,8 @@ static void on_record(struct broker_ack_log *log, const struct broker_ack_record
     (void)record;  // of the deleted subscription
 }
 
-// A log that no topic has claimed stays, and an empty separate log takes its place.
+// Deletes the log if it existed. A log without a recorded owner is kept; an empty separate log
+// replaces it.
 static void on_opened(struct broker_ack_log *log) {
     const struct leftover *self = rt_container_of(log, struct leftover, log);
     broker_ack_log_close(log, self->search.exists);

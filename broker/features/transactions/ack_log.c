@@ -100,8 +100,8 @@ static void open_cursor(struct broker_ack_log *self) {
     managed_cursor_open(self->log, &self->cursor_open, cursor_name, &options, on_cursor_opened);
 }
 
-// Returns the topic that has claimed the log. Empty if the log's name is not ambiguous, or no topic
-// has claimed it yet.
+// Returns the topic that the log records as its owner. Empty if the log's name is unambiguous, or
+// no owner is recorded yet.
 static struct rt_bytes claim_of(const struct broker_ack_log *self) {
     return managed_ledger_property(self->log, BROKER_ACK_LOG_CLAIM_KEY);
 }
@@ -146,7 +146,7 @@ static void on_log_opened(struct managed_open *open, rt_err err) {
     log_claim(self);
 }
 
-// Another broker owns the log, so it has the topic, too.
+// Another broker has taken over the log, so it owns the topic, too.
 static void on_lost(struct managed_events *events, rt_err err) {
     struct broker_ack_log *self = rt_container_of(events, struct broker_ack_log, lost);
     (void)err;

@@ -1,9 +1,8 @@
-// The log of acknowledgements within transactions, one for each subscription that has any: a
-// managed ledger beside that of the topic, as Pulsar's brokers have it
-// (docs/protocols/pulsar-transactions.md, 6).
+// The log of a subscription's transactional acknowledgements, if it has any. As in Pulsar, it is a
+// managed ledger beside the topic's (docs/protocols/pulsar-transactions.md, 6).
 //
-// After an error it is opened again, with growing intervals, for ever. Entries that
-// are damaged or lost are passed by, so that they cannot block the subscription.
+// After an error it is reopened for ever, with backoff. Damaged and lost entries are skipped, so
+// that they cannot block the subscription.
 //
 // Loop: the topic's. Operations are owned by the caller and complete once, in a later turn.
 #ifndef GEMINGA_BROKER_FEATURES_TRANSACTIONS_ACK_LOG_H

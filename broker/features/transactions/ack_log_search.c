@@ -41,8 +41,8 @@ void broker_ack_log_name(const struct broker_topic *topic, const char *subscript
 
 // SEARCHING
 
-// Returns the topic that has claimed the log. Empty if none has, or if the record is damaged;
-// opening the log reports the damage.
+// Returns the topic that the log records as its owner. Empty if there is none, or if the record is
+// damaged; opening the log reports the damage.
 static struct rt_bytes claim_of(struct rt_bytes stored, struct rt_arena *arena) {
     struct broker_log_record record;
     if (broker_record_decode(stored, arena, &record)) return (struct rt_bytes){0};

@@ -1,9 +1,9 @@
-// Which managed ledger has the acknowledgements within transactions of a subscription.
+// Finds the managed ledger that holds a subscription's transactional acknowledgements.
 //
-// Pulsar's name for it, TOPIC-SUBSCRIPTION__transaction_pending_ack, is ambiguous: "b-c" of "a" and
-// "c" of "a-b" have the same one. So a log with such a name says in a property which topic has
-// claimed it. The other subscription gets a separate log, whose name has no '-'. Apache's brokers
-// do not know that one.
+// Pulsar's name for it, TOPIC-SUBSCRIPTION__transaction_pending_ack, is ambiguous: topic "a" with
+// subscription "b-c" gives the same name as "a-b" with "c". So a log with such a name has a
+// property with the topic that has claimed it. The other subscription gets a separate log, whose
+// name has no '-'. Apache's brokers do not know separate logs.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_FEATURES_TRANSACTIONS_ACK_LOG_SEARCH_H
@@ -16,7 +16,8 @@
 struct broker_ack_log_search {
     const struct broker_topic *topic;
     const char *subscription;  // borrowed
-    // The subscription is new, so a log that no topic has claimed may be that of another one.
+    // Set for a new subscription: a log that no topic has claimed may belong to another
+    // subscription.
     bool avoids_unclaimed;
     // Called once, in a later turn. After an error nothing is known.
     void (*done)(struct broker_ack_log_search *search, rt_err err);
@@ -25,7 +26,7 @@ struct broker_ack_log_search {
     struct meta_record_op op;  // private from here
     struct rt_arena arena;
 };
-// Reads only records, so it disturbs no broker that has a log open.
+// Only reads metadata records, so it disturbs no broker that has a log open.
 void broker_ack_log_search(struct broker_ack_log_search *search);
 
 // Whether a subscription of another topic can have a log with the same name in Pulsar.

@@ -67,8 +67,8 @@ void broker_ack_trimming_discard_all(struct broker_ack_trimming *self,
     const struct broker_ledger_list *spans = managed_ledger_spans(self->log->log);
     self->discards_next = broker_ledger_list_last(spans);
     if (!self->discards_next) return self->discarded(self, RT_OK);
-    // Forces a write of the cursor, which fails if the topic has a new owner. The records may be
-    // that owner's.
+    // Forces a write of the cursor, which fails if the topic has a new owner. The records to
+    // discard may be the new owner's.
     size_t count = 0;
     const struct proto_ml_number *numbers = managed_cursor_position_properties(cursor, &count);
     managed_cursor_set_position_properties(cursor, numbers, count);

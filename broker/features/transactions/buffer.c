@@ -75,8 +75,9 @@ void broker_txn_buffer_update(struct broker_txn_buffer *self) {
     if (has_open && !self->is_closing) broker_txn_inquiry_arm(topic, &self->inquiry);
 }
 
-// Committed transactions are remembered to refuse messages that arrive late, until the coordinator
-// has forgotten them or LATE_MAX entries have followed: a log may have millions of them.
+// A committed transaction is remembered in order to refuse its late messages. A log may have
+// millions, so it is forgotten once the coordinator has forgotten it, or LATE_MAX entries have
+// followed.
 void broker_txn_maybe_forget(struct broker_txn_buffer *self, struct broker_txn *txn) {
     enum { LATE_MAX = 10000 };
     const struct broker_ledger_list *spans = managed_ledger_spans(self->feature.topic->log);

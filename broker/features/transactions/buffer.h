@@ -19,11 +19,11 @@ enum broker_txn_state { BROKER_TXN_OPEN, BROKER_TXN_COMMITTED, BROKER_TXN_ABORTE
 // The prefix of a terminated topic's properties that say how transactions ended.
 // "coordinator:number" follows it, and the value is "commit" or "abort".
 #define BROKER_TXN_OUTCOME_KEY "geminga.transaction."
-// The property with the position at which no transaction was open (preparation.c).
+// The topic property with a position at which no transaction was open (preparation.c).
 #define BROKER_TXN_START_KEY "geminga.transactions"
-// The property with the last ledger that was restored from another installation. The coordinators
-// here reuse the ids of its transactions, so the restored ids get a bit that no coordinator's
-// number has.
+// The property with the last ledger that was restored from another installation. Local coordinators
+// reuse that installation's transaction ids, so restored ids get BROKER_TXN_FOREIGN, a bit that no
+// coordinator's number has.
 #define BROKER_TXN_RESTORED_KEY "geminga.restoredUpTo"
 #define BROKER_TXN_FOREIGN (UINT64_C(1) << 62)
 
@@ -36,7 +36,7 @@ struct broker_txn {
     enum broker_txn_state state;
     uint64_t first;  // ordinal of its first message; 0: none was stored
     uint64_t end;    // ordinal of its marker; 0: none was stored
-    // Ordinal of its abort marker, if a late message has opened it again since a load; 0: none.
+    // Ordinal of its earlier abort marker, if a late message has reopened it since a load; 0: none.
     uint64_t former_abort;
     unsigned sends;                    // messages that are being stored
     struct broker_txn_marker *marker;  // is being stored; NULL: none
@@ -50,13 +50,14 @@ struct broker_txn_buffer {
     // Open transactions in the order of their first messages.
     struct rt_list open;
     struct broker_txn_watermark *watermarks;  // uthash by coordinator
-    // For each coordinator, the highest number of a transaction that was committed here, and of one
-    // that was committed and then forgotten. An unknown transaction up to the latter may have been
-    // committed; if a late message opened it again, its abort would hide the committed messages.
+    // By coordinator: the highest transaction that was committed on this topic, and the highest
+    // that was committed and then forgotten. An unknown transaction up to `highest_forgotten` may
+    // have been committed. If a late message reopened it, its abort would hide the committed
+    // messages.
     struct broker_txn_watermark *highest_committed, *highest_forgotten;
     bool has_doubts;  // a message waits until its coordinator says that its transaction is open
-    // All markers from this ordinal on are known; 0: none. Transactions with messages before it may
-    // have been aborted, which replay.c finds out when such a message is to be delivered.
+    // All markers from this ordinal on are known; 0: none. A transaction with earlier messages may
+    // have been aborted. replay.c checks that before such a message is delivered.
     uint64_t known_from;
     int64_t restored_last;  // BROKER_TXN_RESTORED_KEY; -1: none
     // Requests that wait until it is known which transactions are open.
@@ -128,7 +129,7 @@ void broker_txn_record_message(struct broker_txn_buffer *self, struct broker_txn
 // Called when a marker was stored.
 void broker_txn_record_end(struct broker_txn_buffer *self, struct broker_txn *txn, bool commits,
                            uint64_t ordinal);
-// Updates up to where readers may read.
+// Updates the last position that readers may read.
 void broker_txn_buffer_update(struct broker_txn_buffer *self);
 // Forgets transactions whose markers were trimmed.
 void broker_txn_buffer_on_trimmed(struct broker_txn_buffer *self);
@@ -144,12 +145,12 @@ void broker_txn_replay_init(struct broker_txn_buffer *self);
 void broker_txn_preparation_init(struct broker_txn_buffer *self);
 // Begins the next operation that the buffer needs, unless one is under way.
 void broker_txn_buffer_advance(struct broker_txn_buffer *self);
-// Reads the former snapshot, because a reader has to know which old transactions were aborted.
-// Returns false if it was read before, or there can be none; the log has the same information.
+// Reads the stored snapshot, because a reader has to know which old transactions were aborted.
+// Returns false if it was already read or cannot exist; the log has the same information.
 bool broker_txn_buffer_seek_snapshot(struct broker_txn_buffer *self);
-// Called when the topic closes. Stops waiting for the topic with snapshots.
+// Called when the topic closes. Stops waiting for the snapshot topic.
 void broker_txn_preparation_end(struct broker_txn_buffer *self);
-// Returns false if the topic never had transactions on this kind of broker.
+// Reads where the replay starts. Returns false if the topic never had transactions on Geminga.
 bool broker_txn_start_read(const struct broker_topic *topic, uint64_t *start);
 // Reads the highest committed transactions from the property that broker_txn_start_read reads.
 void broker_txn_highest_read(struct broker_txn_buffer *self);
@@ -163,16 +164,16 @@ void broker_txn_replay(struct broker_txn_buffer *self, uint64_t first);
 bool broker_txn_outcome_read(const struct proto_ml_property *property, struct broker_txn_id *id,
                              bool *commits);
 
-// outcomes.c Called when a replay has read a message of a transaction that has no known marker.
+// outcomes.c: called when a replay has read a message of a transaction that has no known marker.
 void broker_txn_outcome_seek(struct broker_txn_buffer *self, const struct broker_txn_id *id,
                              uint64_t ordinal);
 void broker_txn_outcome_found(struct broker_txn_buffer *self, const struct broker_txn_id *id);
-// Stops looking for the markers that cannot be among the unread entries.
+// Stops seeking the markers of local transactions that began after the last unreadable entry.
 void broker_txn_outcomes_narrow(struct broker_txn_buffer *self);
 // Called when the replay has ended. The outcomes that it still looks for become unknown.
 void broker_txn_outcomes_give_up(struct broker_txn_buffer *self);
 void broker_txn_outcomes_clear(struct broker_txn_buffer *self);
-// Records that a replay has skipped these entries, which may come back.
+// Records that a replay has skipped these entries, which may become readable later.
 void broker_txn_gap_add(struct broker_txn_buffer *self, uint64_t first, uint64_t last);
 bool broker_txn_gap_has(const struct broker_txn_buffer *self, uint64_t ordinal);
 // Called when this entry of a gap is readable again. Reduces the known range, so that the rest of
@@ -188,7 +189,7 @@ uint64_t broker_txn_outcomes_known_upto(const struct broker_txn_buffer *self);
 void broker_txn_buffer_end(struct broker_txn_buffer *self, struct broker_txn_end *end);
 // Handles requests that have waited for a replay.
 void broker_txn_ends_resume(struct broker_txn_buffer *self);
-// The topic closes.
+// Called on topic close.
 void broker_txn_ends_fail(struct broker_txn_buffer *self);
 
 #endif

@@ -1,5 +1,5 @@
-// Transactions that have ended on a subscription. Acknowledgements that arrive after the end are
-// refused, because nothing would end them any more. Pure.
+// Transactions that have ended on a subscription. Their late acknowledgements are refused, because
+// no commit or abort would follow. Pure.
 #ifndef GEMINGA_BROKER_FEATURES_TRANSACTIONS_ENDED_TXNS_H
 #define GEMINGA_BROKER_FEATURES_TRANSACTIONS_ENDED_TXNS_H
 

@@ -63,7 +63,7 @@ static void on_added(struct managed_add *add, rt_err err) {
     marker_complete(marker, add->ordinal, err);
 }
 
-// A TERMINATED TOPIC takes no marker. The outcome is stored in its record.
+// A TERMINATED TOPIC accepts no marker, so the outcome is stored in its record.
 
 static void on_record_stored(struct managed_op *op, rt_err err) {
     struct broker_txn_marker *marker = rt_container_of(op, struct broker_txn_marker, op);
@@ -80,8 +80,8 @@ static void outcome_store(struct broker_txn_marker *marker) {
         marker->commits ? RT_BYTES_LITERAL("commit") : RT_BYTES_LITERAL("abort"), on_record_stored);
 }
 
-// Checks that this broker still owns a terminated or shadow topic, by rewriting its record
-// unchanged, which fails for a former owner. Without messages there is no outcome to store.
+// Checks that this broker still owns a terminated or shadow topic: rewrites its record unchanged,
+// which fails for a former owner. The transaction has no messages, so there is no outcome to store.
 static void ownership_check(struct broker_txn_marker *marker) {
     managed_ledger_rewrite(marker->buffer->feature.topic->log, &marker->op, on_record_stored);
 }
@@ -113,7 +113,8 @@ static bool is_restored_commit(const struct managed_ledger *log, const struct br
                broker_position_of(managed_ledger_spans(log), txn->first).ledger);
 }
 
-// `end` may be NULL. A restored transaction is asked to abort, since no coordinator knows it.
+// `end` may be NULL. For a restored commit `commits` is false, since no coordinator knows it; it is
+// committed anyway.
 static void marker_append(struct broker_txn_buffer *self, struct broker_txn *txn, bool commits,
                           struct broker_txn_end *end) {
     struct broker_topic *topic = self->feature.topic;
@@ -131,8 +132,8 @@ static void marker_append(struct broker_txn_buffer *self, struct broker_txn *txn
     if (end) broker_txn_end_answer(topic, end, err);
 }
 
-// Aborts the oldest open transaction if its coordinator has forgotten it: the request to end it
-// here was lost, and it would hold back all later messages.
+// Aborts the oldest open transaction if its coordinator has forgotten it. The request to end it was
+// lost, and it would block all later messages.
 static void abort_forgotten(struct broker_txn_buffer *self) {
     if (rt_list_is_empty(&self->open) || self->is_closing) return;
     struct broker_txn *oldest = rt_container_of(self->open.next, struct broker_txn, link);
@@ -147,8 +148,8 @@ static void abort_forgotten(struct broker_txn_buffer *self) {
 
 // REQUESTS
 
-// A commit is written even if the transaction has no messages here. The topic may have another
-// owner by now, which has them, and only a write that is fenced would show that.
+// A commit gets a marker even if this broker has seen no messages of it. A new owner of the topic
+// may have some, and only a fenced write would reveal that owner.
 static bool needs_marker(const struct broker_txn_buffer *self, const struct broker_txn *txn,
                          bool commits) {
     if (broker_txn_outcome_unknown_from(self, &txn->id)) return true;

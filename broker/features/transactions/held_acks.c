@@ -2,8 +2,8 @@
 
 #include <string.h>
 
-// WORDS of an acknowledged batch have a bit for each remaining message. Missing words are all ones,
-// but the bits after the last message are 0.
+// WORDS: the bitmap of a partly acknowledged batch, with a set bit for each unacknowledged message.
+// Missing words are all ones, but the bits after the last message are 0.
 
 static uint64_t word_of(const uint64_t *words, size_t count, size_t i) {
     return i < count ? words[i] : UINT64_MAX;
@@ -156,7 +156,7 @@ bool broker_held_acks_add(struct broker_held_acks *self, const struct broker_ack
     return true;
 }
 
-// Whether the acknowledgement reaches farther than the one before.
+// Whether a cumulative acknowledgement reaches farther than the previous one.
 static bool is_farther(const struct broker_ack_request *request,
                        const struct broker_held_ack *before) {
     if (request->ordinal != before->ordinal) return request->ordinal > before->ordinal;

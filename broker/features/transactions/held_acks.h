@@ -67,9 +67,9 @@ bool broker_held_acks_add_upto(struct broker_held_acks *self, const struct broke
 // Forgets the transaction.
 void broker_held_acks_drop(struct broker_held_acks *self, struct broker_acking_txn *txn);
 
-// Returns whether the whole entry is held. The caller sets *left to the messages of the batch that
-// have no acknowledgement outside of transactions, or to NULL for all. If some are held, *left is
-// replaced by the other messages, which are valid until the next call.
+// Returns whether transactions hold the whole entry. On input, *left has the batch's messages that
+// are not acknowledged outside of transactions, or is NULL for all. If some of them are held, *left
+// is set to the rest, which is valid until the next call.
 bool broker_held_acks_cover_entry(struct broker_held_acks *self, uint64_t ordinal,
                                   const struct broker_batch_acks **left);
 

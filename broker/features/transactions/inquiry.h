@@ -1,6 +1,6 @@
-// Transactions that stay open on a topic or subscription. Nothing would end one that its
-// coordinator does not know: a message came after its end, or its id was made up. So the
-// coordinator is asked, at growing intervals, and such a transaction is aborted
+// Checks on transactions that stay open on a topic or subscription. A transaction that its
+// coordinator does not know would never end; a late message or a made-up id can open one. So the
+// coordinator is asked, at growing intervals, and unknown transactions are aborted
 // (broker/coordinators/transactions/remote.h).
 //
 // Loop: the topic's.
@@ -25,9 +25,9 @@ struct broker_txn_age {
     uint64_t asked_ns;  // 0: never
 };
 
-// Asks the coordinator once, and aborts the transaction here if it is unknown. As a result the
-// request to abort it arrives, or broker_txn_confirm_open is called, or nothing happens. If
-// `subscription` is NULL, it is about the topic.
+// Asks the coordinator once about the transaction. If it is unknown, a request to abort it follows;
+// if it is open, broker_txn_confirm_open is called. There may also be no result. `subscription` is
+// NULL for a transaction on the topic itself.
 typedef void broker_txn_inquirer_fn(struct broker_topics *topics, const char *topic,
                                     const char *subscription, const struct broker_txn_id *id);
 void broker_txn_inquirer_start(struct broker_topics *topics, broker_txn_inquirer_fn *ask);

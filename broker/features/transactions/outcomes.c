@@ -1,13 +1,13 @@
 // Transactions whose outcome is unknown. Outside the part of the log that a load has read, a
-// transaction counts as committed unless it has an abort marker. That holds only if no entry behind
+// transaction counts as committed unless it has an abort marker. That holds only if no entry after
 // its first message is damaged or lost. Otherwise its marker has to be found, or readers wait.
 //
 // Ledgers that were restored from another installation may have gaps, and no coordinator ends their
 // transactions. Such a transaction counts as aborted unless its commit marker is found.
 //
-// GAPS. With autoSkipNonRecoverableData a replay passes by ledgers that are missing or archived.
-// They may come back with whole transactions that no replay has seen. So a snapshot claims nothing
-// from a gap on, and a reader that gets an entry of a gap waits for another replay.
+// GAPS. With autoSkipNonRecoverableData a replay skips ledgers that are missing or archived. They
+// may come back with whole transactions that no replay has seen. So a snapshot covers only the log
+// before the first gap, and a reader that gets an entry of a gap waits for another replay.
 #include <inttypes.h>
 
 #include "broker/features/transactions/buffer.h"
@@ -69,8 +69,8 @@ void broker_txn_outcomes_narrow(struct broker_txn_buffer *self) {
     }
 }
 
-// Aborts the sought transactions of another installation. The end of the log stands for the marker,
-// so the outcome is kept for as long as the messages.
+// Aborts another installation's transactions whose marker was not found. The last entry stands in
+// for the marker, so the outcome is kept as long as the messages.
 static void foreign_abort(struct broker_txn_buffer *self) {
     struct managed_ledger *log = self->feature.topic->log;
     uint64_t last = broker_ledger_list_last(managed_ledger_spans(log));

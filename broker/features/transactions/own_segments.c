@@ -128,9 +128,9 @@ bool broker_own_segments_join(struct broker_own_segments *self, struct rt_buf *r
 
 // WRITING
 
-// Returns the number of transactions in the first segment; 0: they do not fill one. The ids decide
-// where segments end, so that later segments stay the same when the first transactions are trimmed,
-// and every owner of the topic finds the same ones.
+// Returns the number of transactions in the first segment, or 0 if they do not fill one. Segment
+// boundaries depend only on the ids. So later segments stay the same when the first transactions
+// are trimmed, and every owner of the topic cuts the same segments.
 static size_t segment_cut(const struct broker_txn_snapshot *rest, size_t count_max) {
     const uint64_t golden = UINT64_C(0x9e3779b97f4a7c15);
     for (size_t i = 0; i < rest->count; i++) {
@@ -166,7 +166,7 @@ static size_t segments_count(struct broker_txn_snapshot rest, size_t count_max) 
     return segments;
 }
 
-// A quarter of the head is for transactions that fill no segment, and half of it for digests.
+// A quarter of the head's size is for transactions that fill no segment, and half is for digests.
 bool broker_own_segments_plan(struct broker_own_segments *self,
                               const struct broker_txn_snapshot *snapshot, size_t size_max) {
     size_t bytes_max = size_max / 4 < SEGMENT_BYTES_MAX ? size_max / 4 : SEGMENT_BYTES_MAX;

@@ -1,19 +1,20 @@
-// Snapshots that are too large for one message. Their aborted transactions are stored as segments
-// in the topic of whole snapshots, and the record under the topic's name is a head that names the
-// segments (snapshot_record.h). Pure.
+// Splits snapshots that are too large for one message. Their aborted transactions are stored as
+// segments in the ordinary snapshot topic. The record under the topic's name is then a head that
+// lists the segments (snapshot_record.h). Pure.
 //
-// A segment's key is "segment-DIGEST-TOPIC", with the digest of its content. So no writer can give
-// a key another meaning, be it a former owner or an earlier topic of the same name. A segment is
-// either right or missing, and if one is missing the whole log is replayed.
+// A segment's key is "segment-DIGEST-TOPIC", with the digest of its content. So no writer, not even
+// a former owner or an earlier topic of the same name, can store other content under that key. A
+// segment is either right or missing, and if one is missing the whole log is replayed.
 //
-// The order of writes is: new segments, the head, deletions of segments that it does not name.
+// The order of writes is: new segments, the head, deletions of segments that the head does not
+// list.
 #ifndef GEMINGA_BROKER_FEATURES_TRANSACTIONS_OWN_SEGMENTS_H
 #define GEMINGA_BROKER_FEATURES_TRANSACTIONS_OWN_SEGMENTS_H
 
 #include "broker/features/transactions/snapshot_record.h"
 #include "runtime/bytes.h"
 
-// The segments of one topic that may be stored, and the writes that are due. Zeroed: none.
+// One topic's segments that may exist in storage, and the writes still to do. Zeroed: none.
 struct broker_own_segments {
     struct broker_own_segment *items;    // uthash by digest; NULL: there is no segment
     struct broker_own_segment *writing;  // private from here; NULL: the head
@@ -24,12 +25,12 @@ void broker_own_segments_fini(struct broker_own_segments *self);
 
 // READING
 
-// Takes a message, unless it is no segment of this topic. An empty value means that the segment was
+// Adds a message if it is a segment of this topic. An empty value means that the segment was
 // deleted.
 void broker_own_segments_add_record(struct broker_own_segments *self, struct rt_bytes topic,
                                     struct rt_bytes key, struct rt_bytes value);
-// Replaces a head by the whole snapshot if all its segments were taken. Returns false if one is
-// missing. Any other record stays as it is.
+// If `record` is a head, replaces it by the whole snapshot. Returns false if a segment is missing.
+// Any other record stays as it is.
 bool broker_own_segments_join(struct broker_own_segments *self, struct rt_buf *record);
 
 // WRITING

@@ -25,8 +25,8 @@ struct pending_acks {
     struct broker_held_acks held;
     struct broker_ended_txns ended;
     struct rt_list acks, ends;  // requests that wait for the log
-    // The records in the log are to be applied: it was found when the topic was loaded, and the
-    // subscription was not reset since.
+    // Whether the log's records are to be applied. True if the log was found when the topic loaded,
+    // and the subscription was not reset since.
     bool is_replaying;
     bool is_discarding;      // after a reset, until it is stored that the records do not count
     struct rt_list flushes;  // struct managed_op that wait for this
@@ -95,8 +95,8 @@ static void on_ack_stored(struct managed_record *stored, rt_err err) {
     broker_topic_drop(topic);
 }
 
-// A position in a ledger that the topic does not have names nothing: the ledger was trimmed, or is
-// that of another topic.
+// A position whose ledger is not in the topic acknowledges nothing: the ledger was trimmed, or
+// belongs to another topic.
 static struct broker_ack_request request_of(const struct pending_acks *self,
                                             const struct broker_acked_entry *entry,
                                             bool is_cumulative) {
@@ -194,8 +194,9 @@ static void items_commit(struct pending_acks *self, const struct broker_acking_t
                     .text = "in a transaction");
 }
 
-// Redelivers what no other transaction holds. After a cumulative acknowledgement the client
-// requests redelivery itself, unless a consumer has connected since that never got the entries.
+// Redelivers the entries that no other transaction holds. After a cumulative acknowledgement the
+// client requests redelivery itself. The broker rewinds only for a later consumer that never got
+// the entries.
 static void items_redeliver(struct pending_acks *self, struct broker_acking_txn *txn) {
     struct broker_subscription *subscription = self->subscription;
     size_t count = 0;
@@ -277,8 +278,8 @@ static void abort_forgotten(struct pending_acks *self) {
     txn_end(self, oldest, false, NULL);
 }
 
-// Ends a transaction of which the subscription has nothing. The topic may have a new owner that has
-// some of it, which only a fenced write would show. So a commit writes a marker to the topic.
+// Ends a transaction that the subscription does not know. A new owner of the topic may know it, and
+// only a fenced write would reveal that owner. So a commit writes a marker to the topic.
 static void unknown_txn_end(struct broker_topic *topic, struct broker_txn_end *end) {
     if (end->commits) return broker_txn_end_on_topic(topic, end);
     broker_txn_end_answer(topic, end, RT_OK);
@@ -345,7 +346,8 @@ static void on_record(struct broker_ack_log *log, const struct broker_ack_record
     struct pending_acks *self = rt_container_of(log, struct pending_acks, log);
     struct broker_acking_txn *txn = broker_held_acks_find(&self->held, &record->id);
     if (!self->subscription || !self->is_replaying) return;
-    // Refused acknowledgements are in the logs of Apache's brokers, too, and are refused again.
+    // Ignores conflicts: Apache's brokers also log refused acknowledgements, and the replay refuses
+    // them again.
     for (size_t i = 0; i < record->count && record->op == BROKER_ACK_OP_ACK; i++)
         (void)entries_hold(self, &record->id, record->is_cumulative, &record->entries[i], 1);
     if (record->op != BROKER_ACK_OP_ACK) broker_ended_txns_add(&self->ended, &record->id, -1);
@@ -420,7 +422,7 @@ void broker_txn_ack(struct broker_subscription *subscription, struct broker_txn_
     if (ack->is_cumulative && ack->count != 1)
         return ack_refuse(ack, BROKER_REASON_NOT_ALLOWED,
                           "A cumulative acknowledgement names one message");
-    // Pulsar ignores these.
+    // Ignored, as in Pulsar.
     if (ack->is_cumulative && broker_subscription_is_shared(subscription))
         return ack_reply(ack, RT_OK);
     struct pending_acks *self = acks_get_or_create(subscription);
@@ -581,7 +583,8 @@ static void destroy(struct broker_feature *feature) {
     rt_free(rt_container_of(feature, struct pending, feature));
 }
 
-// The next owner can repeat a cumulative acknowledgement only if the topic still has its ledger.
+// Limits trimming, since the next owner can replay a cumulative acknowledgement only if its ledger
+// still exists.
 static bool limit_trim(struct broker_feature *feature, uint64_t *consumed) {
     const struct pending_acks *self = rt_container_of(feature, struct pending, feature)->items;
     while (self && !self->is_replaying && !self->has_acked_upto) self = self->hh.next;

@@ -30,7 +30,7 @@ struct broker_txn_ack {
 void broker_txn_ack(struct broker_subscription *subscription, struct broker_txn_ack *ack);
 
 // Like managed_cursor_flush, for the cursor of a durable subscription, and cancelled in the same
-// way. After a reset it also waits until earlier commits cannot be applied again.
+// way. After a reset it also waits until the logged commits are discarded.
 void broker_txn_cursor_flush(const struct broker_subscription *subscription, struct managed_op *op,
                              managed_op_done_fn *done);
 

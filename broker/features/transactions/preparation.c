@@ -1,16 +1,16 @@
-// What a transaction buffer stores for the time after a restart, and what it has to know before the
-// first message of a transaction.
+// What a transaction buffer stores for recovery, and what it has to know before the first message
+// of a transaction.
 //
-// WHERE A REPLAY BEGINS. The topic's record has a property with a position at which no transaction
-// with an earlier message was open. It is stored before the first message of a transaction, so
-// topics without the property never had any on this kind of broker, and cost nothing. Each new
-// ledger moves it on. The highest committed transaction of each coordinator follows the position:
+// WHERE A REPLAY BEGINS. A property of the topic's record has a position at which no transaction
+// with an earlier message was open. It is stored before the first message of a transaction. So a
+// topic without it never had transactions on Geminga, and costs nothing. Each new ledger advances
+// it. After the position, the value lists the highest committed transaction of each coordinator:
 // "ledger:entry,coordinator:number,...".
 //
 // SNAPSHOTS (snapshots.h) are for Apache's brokers, which need one from before the first message of
-// a transaction. Each has all aborted transactions of the topic. After a restart those before the
-// replayed part of the log come from the former snapshot. A large one takes several writes
-// (own_segments.h), one after the other, and the first failure ends them.
+// a transaction. Each has all aborted transactions of the topic. After a restart, the aborts before
+// the replayed part of the log come from the previous snapshot. A large snapshot takes several
+// writes in sequence (own_segments.h), which stop at the first failure.
 #include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -37,8 +37,8 @@ static const struct broker_ledger_list *spans_of(const struct broker_txn_buffer 
     return managed_ledger_spans(self->feature.topic->log);
 }
 
-// A read or write of a snapshot. It may outlive the buffer: the snapshots are in another topic,
-// which perhaps cannot be used before this one is closed.
+// A read or write of a snapshot. It may outlive the buffer, since the snapshot topic may be
+// unusable until the buffer's topic is closed.
 struct broker_txn_call {
     struct broker_snapshot_get get;
     struct broker_snapshot_put put;
@@ -162,7 +162,8 @@ static uint64_t snapshot_apply(struct broker_txn_buffer *self, struct rt_bytes r
     return first;
 }
 
-// No snapshot is written before the former one was searched, so the buffer has no segments yet.
+// The buffer has no segments yet, since no snapshot is written before the search for the previous
+// one.
 static void segments_adopt(struct broker_txn_buffer *self, struct broker_snapshot_get *get) {
     assert(!self->segments.items);
     self->segments = get->segments;
@@ -202,8 +203,8 @@ static void snapshot_get(struct broker_txn_buffer *self) {
     struct broker_txn_call *call = call_new(self);
     call->get.done = on_snapshot;
     if (!snapshots) return on_snapshot(&call->get, RT_EUNSUPPORTED, RT_BYTES(NULL, 0));
-    // Skips the search for an empty log, which has no transactions. It would read the snapshots of
-    // the whole namespace.
+    // An empty log has no transactions, so this skips the search, which would read all snapshots of
+    // the namespace.
     if (!self->has_start &&
         broker_ledger_list_first(spans_of(self)) == broker_ledger_list_last(spans_of(self)))
         return on_snapshot(&call->get, RT_ENOTFOUND, RT_BYTES(NULL, 0));
@@ -220,7 +221,7 @@ bool broker_txn_buffer_seek_snapshot(struct broker_txn_buffer *self) {
 
 // TAKING A SNAPSHOT
 
-// Transactions may share a position. Their order is fixed, so that segments stay the same.
+// Orders by marker position, then by id. A fixed order keeps the segments the same.
 static int marker_compare(const void *a, const void *b) {
     const struct broker_aborted_txn *one = a, *other = b;
     int order = broker_position_compare(one->marker, other->marker);

@@ -1,9 +1,9 @@
-// Finds out from the log how transactions ended. The outcome of each is in the log itself, after
-// its messages: a marker for commit or abort.
+// Finds out from the log how transactions ended. Each has a commit or abort marker after its
+// messages.
 //
-// When a topic is loaded, its log is read from the position on at which no transaction was open
-// (transactions.c). Transactions with earlier messages have all ended. Which of them were aborted
-// is read only when such a message is about to be delivered. Subscriptions wait meanwhile.
+// When a topic loads, its log is read from a stored position at which no transaction was open
+// (preparation.c). Transactions with earlier messages have all ended. Their outcomes are read only
+// when one of their messages is about to be delivered. Subscriptions wait meanwhile.
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -27,7 +27,7 @@ bool broker_txn_outcome_read(const struct proto_ml_property *property, struct br
     return true;
 }
 
-// Takes the outcome of transactions that ended after the topic was terminated.
+// Applies the stored outcomes of transactions that ended after the topic was terminated.
 static void stored_outcomes_apply(struct broker_txn_buffer *self) {
     const struct managed_ledger *log = self->feature.topic->log;
     const struct proto_ml_info *info = managed_ledger_info(log);
@@ -40,8 +40,8 @@ static void stored_outcomes_apply(struct broker_txn_buffer *self) {
     }
 }
 
-// Adjusts the end of the replay. Commits after the range may have been forgotten, so if an unread
-// entry leaves a transaction's outcome open, the replay goes on until it has found the marker.
+// Adjusts the end of the replay. If an unreadable entry leaves an outcome in doubt, the replay goes
+// on until it finds the marker, since commits after the range may have been forgotten.
 static void range_adjust(struct broker_txn_buffer *self) {
     if (self->end < self->known_from && self->next > self->end) {
         broker_txn_outcomes_narrow(self);
@@ -67,8 +67,8 @@ static void replay_continue(struct broker_txn_buffer *self) {
 }
 
 // Skips an entry that cannot be read: it is damaged in all copies, or its whole ledger is in tiered
-// storage. If it was a marker, its transaction counts as open or has an unknown outcome
-// (outcomes.c), until it is ended again.
+// storage. If it was a marker, its transaction stays open or has an unknown outcome (outcomes.c)
+// until it is ended again.
 static void unreadable_skip(struct broker_txn_buffer *self, uint64_t first, rt_err err) {
     const struct broker_ledger_list *spans = managed_ledger_spans(self->feature.topic->log);
     const struct proto_ml_position position = broker_position_of(spans, first);
@@ -162,7 +162,8 @@ void broker_txn_replay(struct broker_txn_buffer *self, uint64_t first) {
     self->replay_began_ms = broker_stats_now_ms(topic->topics);
     self->has_damage = false;
     self->end = self->known_from ? self->known_from - 1 : last;
-    // A marker of a former owner may end a transaction that began anywhere before it.
+    // Ties these entries together for trimming: a former owner's marker may end any earlier
+    // transaction.
     managed_ledger_link_chunks(topic->log, 1, self->end);
     replay_continue(self);
 }

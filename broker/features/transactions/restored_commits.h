@@ -1,13 +1,13 @@
-// The transactions that were committing in the backup from which a topic is restored. Their
-// coordinators do not know them any more, and other topics may have their commit markers. Pure.
+// The transactions that were committing when the restored backup was taken. Their coordinators do
+// not know them any more, but other topics may have their commit markers. Pure.
 #ifndef GEMINGA_BROKER_FEATURES_TRANSACTIONS_RESTORED_COMMITS_H
 #define GEMINGA_BROKER_FEATURES_TRANSACTIONS_RESTORED_COMMITS_H
 
 #include "broker/forms/entry_facts.h"
 #include "proto/pulsar/managed_ledger.h"
 
-// A property of the topic: "COORDINATOR/NUMBER/LEDGER:0;" for each. LEDGER was the topic's last
-// one, since transactions in later ledgers may have the same ids.
+// A topic property with "COORDINATOR/NUMBER/LEDGER:0;" for each such transaction. LEDGER is the
+// topic's last ledger at that time, since later ledgers may reuse the ids.
 #define BROKER_TXN_COMMITS_KEY "geminga.restoredCommits"
 
 void broker_txn_restored_commit_write(struct broker_txn_id id, int64_t last_ledger,

@@ -11,7 +11,8 @@
 #include "broker/topic/ordinal_set.h"
 #include "proto/decimal.h"
 
-// A property of the source: its last ledger with entries at its latest load without coordinators.
+// A property of the source topic: its last non-empty ledger when it was last loaded without
+// coordinators.
 #define SUSPENDED_KEY "geminga.transactionsSuspendedUpTo"
 
 enum { RESCAN_MS = 30000 };  // an entry that could not be read may come back
@@ -79,7 +80,7 @@ static void entry_apply(struct outcomes *self, const struct managed_entry *entry
     rt_buf_append(&txn->ordinals, RT_BYTES(&entry->ordinal, sizeof(entry->ordinal)));
 }
 
-// A terminated source takes no marker, and has the outcome in its record.
+// A terminated source accepts no marker, so the outcome is in its record.
 static void stored_outcomes_apply(struct outcomes *self) {
     const struct proto_ml_info *source = managed_ledger_stored(self->feature.topic->log);
     for (size_t i = 0; source->has_terminated && i < source->property_count; i++) {
@@ -92,8 +93,8 @@ static void stored_outcomes_apply(struct outcomes *self) {
     }
 }
 
-// Ends the transactions that another installation has left open, since no marker follows for them.
-// But an entry that could not be read may be a commit.
+// Ends the transactions that another installation has left open, since no marker will follow. Does
+// not abort one whose commit may be an unreadable entry.
 static void foreign_end(struct outcomes *self) {
     const struct broker_topic *topic = self->feature.topic;
     struct open_txn *txn, *next;
@@ -161,8 +162,8 @@ static bool is_rescan_due(const struct outcomes *self, uint64_t ordinal) {
     return ordinal <= self->unread && is_at_end(self) && age_ns >= RESCAN_MS * RT_NS_PER_MS;
 }
 
-// Returns whether the entry's transaction cannot end, as the source was loaded without
-// coordinators. This broker's setting alone does not show that: the source's broker may have them.
+// Returns whether the entry's transaction cannot end because the source was loaded without
+// coordinators. This broker's setting is not enough: the source's broker may have coordinators.
 static bool is_suspended(const struct outcomes *self, uint64_t ordinal) {
     const struct broker_topic *topic = self->feature.topic;
     return !topic->settings.transacts &&

@@ -8,7 +8,7 @@
 #include "broker/topic/topic.h"
 
 // Called when a topic that has had transactions is loaded without coordinators. Notes in its record
-// that its open transactions will not end, so that its shadows pass them as its own readers do.
+// that its open transactions will not end. Its shadow topics then skip them, as its own readers do.
 void broker_txn_shadows_release(struct broker_topic *source);
 
 // broker_txn_decision for the message of a transaction at this ordinal of a shadow topic.

@@ -78,7 +78,8 @@ void broker_snapshot_parts_add_record(struct broker_snapshot_parts *self,
     }
 }
 
-// Appends transactions, all with the same position of their markers: a segment expires as a whole.
+// Appends a segment's transactions. All get the same marker position, since a segment expires as a
+// whole.
 static void aborted_add(struct broker_aborted_txn *aborted, size_t *count,
                         const struct broker_txn_id *ids, size_t added,
                         struct proto_ml_position marker) {

@@ -1,5 +1,5 @@
-// What one pass over the topics with snapshots has found for one topic: a snapshot in one piece, or
-// one in segments. Pure.
+// What one pass over the snapshot topics has found for one topic: a snapshot in one piece, or one
+// in segments. Pure.
 #ifndef GEMINGA_BROKER_FEATURES_TRANSACTIONS_SNAPSHOT_PARTS_H
 #define GEMINGA_BROKER_FEATURES_TRANSACTIONS_SNAPSHOT_PARTS_H
 
@@ -23,8 +23,8 @@ struct broker_snapshot_parts {
 };
 
 void broker_snapshot_parts_fini(struct broker_snapshot_parts *self);
-// Takes a message, unless it is about another topic. Later ones replace earlier ones with the same
-// key. An empty value means that the record was deleted.
+// Adds a message unless it is about another topic. It replaces an earlier one with the same key. An
+// empty value means that the record was deleted.
 void broker_snapshot_parts_add_record(struct broker_snapshot_parts *self,
                                       enum broker_snapshot_topic from, struct rt_bytes key,
                                       struct rt_bytes value);

@@ -1,6 +1,5 @@
-// Reads the topics with snapshots from their beginning to their end, and keeps the last one of each
-// topic that was asked for. Many topics ask at the same time after a broker has failed, and share
-// one pass.
+// Reads the snapshot topics from start to end, and keeps the last snapshot of each requested topic.
+// After a broker has failed, many topics ask at once and share one pass.
 #include <string.h>
 
 #include "broker/features/transactions/snapshots.h"

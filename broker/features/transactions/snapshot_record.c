@@ -70,8 +70,8 @@ static bool array_advance(struct rt_reader *r, int64_t *left) {
     return !rt_reader_failed(r) && (*left)-- > 0;
 }
 
-// Returns memory for an array, which may be null. Each item has at least `size_min` bytes in the
-// record. One more item may be begun before it is clear that the record is too short.
+// Allocates room for a nullable array. Each item takes at least `size_min` bytes of the record. One
+// extra slot is for an item that turns out to be truncated.
 static void *array_allocate(struct rt_reader *r, struct rt_arena *arena, size_t size_min,
                             size_t size, size_t *count) {
     *count = 0;

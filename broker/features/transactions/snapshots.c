@@ -5,11 +5,11 @@
 #include "runtime/log.h"
 #include "runtime/tick.h"
 
-// LOOK_S: without a client, requests fail after this time.
+// LOOK_S: requests fail after waiting this long for a client.
 enum { IDLE_S = 30, LOOK_S = 5, SEND_MS = 10000 };
 
-// The keep-alive interval is short, since the consumers of a newly loaded topic wait for the search
-// for its snapshot. The search leaves a silent broker after at most two intervals.
+// The keep-alive interval is short, since a newly loaded topic's consumers wait for its snapshot to
+// be found. The search gives up on a silent broker after at most two intervals.
 enum { KEEP_ALIVE_MS = 3000 };
 
 // SPACES
@@ -237,7 +237,7 @@ static void on_removed(struct broker_snapshot_put *put, bool is_stored) {
     removal_continue(self, !is_stored);
 }
 
-// After a failure there are no segments to delete.
+// Ignores errors: a failed listing leaves no segments to delete.
 static void on_listed(struct broker_snapshot_get *get, rt_err err, struct rt_bytes record) {
     (void)err;
     (void)record;

@@ -1,14 +1,13 @@
-// Stored snapshots of transaction buffers: the topic `__transaction_buffer_snapshot` of each
-// namespace, with the latest snapshot of each topic as the message with its name as key. Apache's
-// brokers may have them in segments, in two other topics, which are read only. This broker has the
-// segments of large snapshots in the first topic (own_segments.h).
+// Stored snapshots of transaction buffers. Each namespace has the topic
+// `__transaction_buffer_snapshot`, with the latest snapshot of each topic keyed by the topic's
+// name. Apache's brokers may store segmented snapshots in two other topics, which Geminga only
+// reads. Geminga puts its own segments into the first topic (own_segments.h).
 //
-// This broker does not need them to recover its own topics (transactions.c). It writes them for
-// Apache's brokers, which may take over a topic, and reads them to take over topics from those.
+// Geminga needs no snapshots to recover its own topics (transactions.c). It writes them so that
+// Apache's brokers can take over a topic, and reads them to take over theirs.
 //
-// The topic may belong to another broker or loop, so it is reached as by any client, through this
-// broker's own address and with the brokerClient... credentials. Nothing waits for it in a blocking
-// way.
+// The snapshot topic may belong to another broker or loop. So it is reached as by any client,
+// through this broker's own address and with the brokerClient... credentials. Nothing blocks on it.
 //
 // Loop: the topics'.
 #ifndef GEMINGA_BROKER_FEATURES_TRANSACTIONS_SNAPSHOTS_H
@@ -95,7 +94,7 @@ struct broker_snapshot_space {
     char name[];
 };
 
-// Reaches topics with snapshots at these addresses of this broker. url_tls may be NULL.
+// The snapshot topics are reached through these addresses of this broker. url_tls may be NULL.
 struct broker_snapshots *broker_snapshots_new(struct broker_topics *topics,
                                               const struct broker_config *config, const char *url,
                                               const char *url_tls);

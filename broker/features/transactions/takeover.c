@@ -1,6 +1,5 @@
-// Apache's brokers store a snapshot before the first transaction of a topic. So a topic has none of
-// their transactions if no topic with snapshots exists in its namespace, which is cheap to find
-// out.
+// Apache's brokers store a snapshot before the first transaction of a topic. So if a namespace has
+// no snapshot topic, its topics have no transactions of Apache's brokers. That is cheap to check.
 #include "broker/features/transactions/takeover.h"
 
 #include "broker/features/transactions/snapshot_parts.h"

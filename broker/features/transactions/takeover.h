@@ -1,4 +1,4 @@
-// Topics that never had transactions on this kind of broker, but may have some of Apache's brokers.
+// Detects topics that never had transactions on Geminga, but may have had some on Apache's brokers.
 // Private to this folder.
 #ifndef GEMINGA_BROKER_FEATURES_TRANSACTIONS_TAKEOVER_H
 #define GEMINGA_BROKER_FEATURES_TRANSACTIONS_TAKEOVER_H

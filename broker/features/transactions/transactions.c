@@ -1,15 +1,15 @@
-// The transaction buffer as a feature of topics: admits messages of transactions, and keeps from
-// readers what is not committed.
+// The transaction buffer as a feature of topics: admits messages of transactions, and hides
+// uncommitted ones from readers.
 //
-// TOPICS OF APACHE'S BROKERS have a snapshot (preparation.c), which is read when one of their
-// transactions ends, a new one begins, or a message of a transaction is about to be delivered, and
-// before the first delivery after such a topic was taken over, because a transaction may be open.
-// Without a snapshot that can be read, the whole log is read.
+// TOPICS OF APACHE'S BROKERS have a snapshot (preparation.c). It is read when one of their
+// transactions ends, a new one begins, or a message of a transaction is about to be delivered. It
+// is also read before the first delivery after a takeover, because a transaction may be open. If
+// there is no readable snapshot, the whole log is read.
 //
 // SHADOW TOPICS have no buffer, because their source ends the transactions (shadow_outcomes.h).
 //
 // WITHOUT A COORDINATOR (transactionCoordinatorEnabled=false) nothing ends open transactions. Their
-// messages stay unacknowledged, because another broker may still end them, and all others are
+// messages stay unacknowledged, because another broker may still end them. All other messages are
 // delivered.
 #include "broker/features/transactions/transactions.h"
 
@@ -64,7 +64,7 @@ static void inquiry_fire(struct rt_timer *timer) {
     if (self->next) return;  // the replay may still find their markers
     rt_list_each (node, &self->open) {
         struct broker_txn *txn = rt_container_of(node, struct broker_txn, link);
-        // A damaged entry may have been the marker of a commit, which an abort would undo.
+        // Stops at a transaction that began before a damaged entry, which may be its commit marker.
         if (count++ == BROKER_TXN_INQUIRIES_MAX || txn->first < self->damaged) break;
         if (!txn->marker) broker_txn_inquire_if_due(topic, NULL, &txn->id, &txn->age);
     }
@@ -206,7 +206,8 @@ static void on_append_done(struct broker_feature *feature, struct broker_publish
 void broker_txn_end_on_topic(struct broker_topic *topic, struct broker_txn_end *end) {
     struct broker_txn_buffer *self = buffer_find(topic);
     if (topic->state != BROKER_TOPIC_READY) return broker_txn_end_answer(topic, end, RT_EAGAIN);
-    // No owner of a staging topic takes transactions. A broker without them refuses the request.
+    // This is a staging topic, which never has transactions. A broker with transactions off refuses
+    // the request.
     if (!self && !topic->settings.transacts) return broker_txn_end_answer(topic, end, RT_OK);
     if (!self) self = buffer_add(topic);  // an Apache broker may have left it open
     broker_txn_buffer_end(self, end);
@@ -319,7 +320,7 @@ static void on_ledger_rollover(struct broker_topic *topic) {
 static void on_periodic_check(struct broker_feature *feature) {
     struct broker_txn_buffer *self = buffer_of(feature);
     broker_txn_buffer_on_trimmed(self);
-    // The next snapshot deletes the segments of trimmed transactions.
+    // Makes a snapshot due, which deletes the segments of trimmed transactions.
     if (self->segmented_from &&
         self->segmented_from <= broker_ledger_list_first(managed_ledger_spans(feature->topic->log)))
         self->changes++;
@@ -328,8 +329,9 @@ static void on_periodic_check(struct broker_feature *feature) {
     broker_txn_buffer_advance(self);
 }
 
-// Limits trimming unless it is known where each open transaction begins, since any later ledger may
-// then be needed. Otherwise ties keep the markers of messages that stay (ending.c, replay.c).
+// Limits trimming while the start of an open transaction may be unknown, since any later ledger may
+// be needed. Otherwise ties between entries keep the markers of retained messages (ending.c,
+// replay.c).
 static bool txns_trim(struct broker_feature *feature, uint64_t *consumed) {
     const struct broker_txn_buffer *self = buffer_of(feature);
     if (feature->topic->settings.transacts && self->is_known && !self->unread) return true;

@@ -26,8 +26,8 @@ struct broker_txn_end {
     struct rt_task task;
     rt_err err;
 };
-// A transaction that is not open on this topic has ended before, or never had a message here. So a
-// request may be repeated.
+// A request may be repeated: a transaction that is not open on this topic has already ended, or
+// never had a message in it.
 void broker_txn_end_on_topic(struct broker_topic *topic, struct broker_txn_end *end);
 
 enum broker_txn_presence {
@@ -38,7 +38,7 @@ enum broker_txn_presence {
 enum broker_txn_presence broker_txn_presence(const struct broker_topic *topic,
                                              const struct broker_txn_id *id);
 
-// Whether the topic has ever had a message of a transaction on this kind of broker.
+// Whether the topic has ever had a message of a transaction on Geminga.
 bool broker_txn_was_used(const struct broker_topic *topic);
 
 // Stores and reads snapshots of transaction buffers from now on, as a client of this broker, which

@@ -1,5 +1,5 @@
-// Who stands behind a subscription. Other protocols keep their positions in subscriptions,
-// whose names and consumers mean nothing to their users.
+// The audience of a subscription: which kind of client uses it. Other protocols keep their
+// positions in subscriptions, whose names and consumers mean nothing to their users.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_FEATURES_TRENDS_AUDIENCE_H

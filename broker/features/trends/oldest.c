@@ -13,8 +13,8 @@ struct searches {
     unsigned running;
 };
 
-// A search refers to its subscription and topic by name, since the subscription and, while the
-// search waits, the topic may go away.
+// A search refers to its subscription and topic by name. The subscription may go away at any time,
+// and the topic while the search waits.
 struct search {
     struct rt_list link;
     struct broker_topics *topics;

@@ -1,5 +1,5 @@
-// The oldest record that waits for a group, on a topic with offsets. Finding it takes a read, so it
-// is looked for at most once in a round of samples, and only if the group has moved.
+// The oldest record that a group has not consumed, on a topic with offsets. Finding it takes a
+// read, so that is done at most once per sampling round, and only if the group has moved.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_FEATURES_TRENDS_OLDEST_H

@@ -76,7 +76,7 @@ static struct trend_series *series_find(const struct trend_table *table, struct 
     return series;
 }
 
-// Returns NULL if the table is full, or the rate is too low for admission.
+// Returns NULL if the table is full, or the rate is too low to get a series.
 static struct trend_series *series_admit(struct trend_table *table, struct rt_bytes name,
                                          double rate) {
     if (HASH_COUNT(table->series) >= table->capacity || rate < table->admission_rate) {

@@ -1,7 +1,8 @@
 // An hour of samples for each of a bounded number of names. Pure.
 //
-// Time is counted in steps. A round adds up values by name, and its sums hold for all steps since
-// the round before. If the table is full, names with many messages displace those with few.
+// Time is counted in steps. A sampling round adds up values by name, and its sums apply to all
+// steps since the previous round. If the table is full, names with many messages displace those
+// with few.
 #ifndef GEMINGA_BROKER_FEATURES_TRENDS_SERIES_H
 #define GEMINGA_BROKER_FEATURES_TRENDS_SERIES_H
 
@@ -37,8 +38,9 @@ bool trend_sample_is_zero(const struct trend_sample *sample);
 void trend_table_add(struct trend_table *table, struct rt_bytes name,
                      const struct trend_sample *sample);
 void trend_table_end_round(struct trend_table *table, uint32_t step);  // steps must grow
-// Adds the `count` steps up to `step` to `sums`, the oldest first. Steps after the last round
-// repeat its sample. Returns false if samples may be missing because the table was full.
+// Adds the samples of the `count` steps up to `step` to `sums`, oldest first. Steps after the last
+// round repeat that round's sample. Returns false if samples may be missing because the table was
+// full.
 bool trend_table_read(const struct trend_table *table, struct rt_bytes name, uint32_t step,
                       struct trend_sample *sums, size_t count);
 void trend_table_fini(struct trend_table *table);

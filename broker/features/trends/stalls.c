@@ -28,7 +28,8 @@ static bool is_intended(enum broker_block block) {
            block == BROKER_BLOCK_DELAYED || block == BROKER_BLOCK_RETRY;
 }
 
-// A consumer cannot commit the records of an open transaction, and need not commit its marker.
+// A group at the last stable offset is not blocked: it cannot commit open transactions, and need
+// not commit markers.
 static enum broker_block group_block_reason(const struct broker_subscription *mirror) {
     const struct broker_mirror_state state = broker_mirror_state(mirror);
     struct broker_offset_bounds bounds;

@@ -1,5 +1,6 @@
-// Whether a durable subscription counts as blocked: its reason needs an operator, or messages have
-// been due for BROKER_STALL_S and none was acknowledged. A slow subscription is not blocked.
+// Whether a durable subscription is blocked. It is if only an operator can resolve its state, or if
+// messages have been due for BROKER_STALL_S with none acknowledged. A slow subscription is not
+// blocked.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_FEATURES_TRENDS_STALLS_H
@@ -13,9 +14,9 @@ enum { BROKER_STALL_S = 30 };
 enum { BROKER_COMMIT_STALL_S = 300 };
 
 void broker_stall_sample(struct broker_subscription *subscription);
-// Returns for how long messages have been due while none was acknowledged or committed. For
-// Pulsar's consumers that counts only while one is connected. It begins at a sample, so it may be
-// too low.
+// Returns for how long messages have been due with none acknowledged or committed. For Pulsar's
+// consumers, only time with a connected consumer counts. Counting starts at a sample, so the result
+// may be too low.
 uint64_t broker_stall_seconds(const struct broker_subscription *subscription);
 // Returns BROKER_GOES_ON unless the subscription is blocked.
 enum broker_block broker_stall_reason(const struct broker_subscription *subscription);

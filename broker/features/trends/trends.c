@@ -32,7 +32,7 @@ static struct trends *trends_of(const struct broker_topics *topics) {
     return common ? rt_container_of(common, struct trends, common) : NULL;
 }
 
-// Steps are numbered from TREND_STEPS on, so that the hour before each of them has numbers.
+// Step numbers start at TREND_STEPS, so that looking back an hour never goes below 0.
 static uint32_t step_at(const struct trends *self, uint64_t now_ns) {
     return TREND_STEPS + (uint32_t)((now_ns - self->started_ns) / STEP_NS);
 }

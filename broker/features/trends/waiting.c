@@ -22,8 +22,9 @@ void broker_waiting_sample(struct broker_subscription *subscription) {
         ->subscription.caught_up = (struct broker_sampled_count){in->entries, in->messages.count};
 }
 
-// Returns the size of the newest part of the log: by offsets from the group's position on, or else
-// what was published since the group had no backlog, or since the topic was loaded.
+// Counts the entries and messages at the end of the log. With offsets, it counts from the group's
+// position. Otherwise it counts what was published since the group last had no backlog, or since
+// the topic was loaded.
 static struct broker_sampled_count tail_of(const struct broker_subscription *subscription) {
     struct broker_topic *topic = subscription->topic;
     struct broker_offset_bounds bounds;

@@ -18,7 +18,7 @@ struct backlog {
     bool is_aged;                  // the oldest message in the backlog exceeds the time quota
 };
 
-// Returns NULL if the topic never had a backlog that was searched.
+// Returns NULL if the topic's backlog was never searched.
 static struct backlog *backlog_of(const struct broker_topic *topic) {
     struct broker_feature *feature = broker_feature_of(topic, &broker_feature_backlogs);
     return feature ? rt_container_of(feature, struct backlog, feature) : NULL;
@@ -51,16 +51,16 @@ static void aged_clear(const struct broker_topic *topic) {
 
 // QUOTAS
 
-// `done`: where the backlog begins.
+// The backlog begins after the ordinal `done`.
 static bool is_too_large(const struct broker_topic *topic, uint64_t done) {
     int64_t max = topic->settings.quota_bytes;
     if (topic->settings.ignores_quotas || broker_topic_is_system(topic)) return false;
     return max >= 0 && managed_ledger_bytes_behind(topic->log, done) > (uint64_t)max;
 }
 
-// Returns where the backlog begins that holds up replicators of other clusters. It leaves out what
-// only those clusters can reduce, or both sides would wait for each other for ever: the cursors of
-// local replicators, and replicated subscriptions whose consumers are elsewhere.
+// Returns the start of the backlog whose quota can block incoming replicators. It ignores local
+// replicators' cursors, and replicated subscriptions without local consumers. Only other clusters
+// can reduce those backlogs, so counting them could deadlock both sides.
 static uint64_t slowest_local(const struct broker_topic *topic) {
     uint64_t done = broker_ledger_list_last(managed_ledger_spans(topic->log));
     for (const struct broker_subscription *item = topic->subscriptions; item;
@@ -89,7 +89,7 @@ static bool is_over_quota(const struct broker_topic *topic, bool for_replicators
         return true;
     }
     *policy = settings->quota_s_policy;
-    // Only the age of the slowest backlog is known.
+    // The age is known only for the backlog that lags most.
     return is_aged(topic) && done <= slowest && settings->quota_s_policy != BROKER_QUOTA_EVICT;
 }
 

@@ -41,8 +41,8 @@ static bool is_being_replicated(const struct broker_topic *topic) {
     return false;
 }
 
-// Whether the topic is deleted only if it has neither messages nor settings. Staging topics are
-// exempt, since they have no settings of a user.
+// Whether the topic may be deleted only when it has no messages and no settings. Staging topics are
+// exempt, since users set nothing on them.
 static bool needs_to_be_bare(const struct broker_topic *topic) {
     return !topic->settings.deletes_any_idle && !broker_name_is_staging(&topic->name);
 }
@@ -60,8 +60,8 @@ static bool has_user_properties(const struct broker_topic *topic) {
     return has_one;
 }
 
-// Whether a client has created the topic by using its name, and its deletion loses nothing that a
-// loaded topic knows of. A topic without the mark may be an administrator's.
+// Whether the topic was auto-created, and has no known messages or settings that a deletion would
+// lose. A topic without MANAGED_AUTOMATIC_MARK may be an administrator's.
 static bool is_bare(const struct broker_topic *topic) {
     const struct broker_feature *feature = broker_feature_of(topic, &broker_feature_idle);
     if (feature && rt_container_of(feature, struct idle, feature)->has_records) return false;
@@ -119,8 +119,8 @@ static void topic_delete(struct broker_topic *topic) {
     broker_topic_discard(topic, &deletion->ending);
 }
 
-// Returns true once `is_so` has been true for `seconds`. `since_ns` holds when that began, and is
-// NULL if it was never true.
+// Returns true once `is_so` has been true for `seconds`. `since_ns` stores the start of that
+// period; it is NULL if `is_so` was never true.
 static bool has_held_for(bool is_so, uint64_t *since_ns, uint64_t now_ns, uint64_t seconds) {
     if (!since_ns) return false;
     if (!is_so) *since_ns = 0;
@@ -160,8 +160,7 @@ static void subscriptions_expire(struct broker_topic *topic, uint64_t now_ns) {
     }
 }
 
-// Returns the place that stores since when the topic is unused, or NULL if it never was and is not
-// now.
+// Returns a pointer to the time at which the topic became idle, or NULL if it has never been idle.
 static uint64_t *idle_since_slot(struct broker_topic *topic, bool is_idle) {
     struct broker_feature *feature = broker_feature_of(topic, &broker_feature_idle);
     if (feature) return &rt_container_of(feature, struct idle, feature)->since_ns;
@@ -176,8 +175,8 @@ void broker_idle_reset(struct broker_topic *topic) {
     if (since_ns) *since_ns = 0;
 }
 
-// Resets the idle time when a mover of delays connects, which it does regularly while messages wait
-// for the topic.
+// Resets the idle time when the mover of delayed messages connects. It does so regularly while it
+// has messages for the topic.
 static void before_producer_add(struct broker_topic *topic,
                                 const struct broker_producer *producer) {
     if (rt_bytes_starts_with(producer->name,

@@ -8,7 +8,7 @@
 #include "proto/zookeeper/zookeeper_path.h"
 #include "runtime/log.h"
 
-// Bounds the memory of `named`. Ledgers with higher ids are examined one by one.
+// Bounds the memory of the id set `named`. Ledgers with higher ids are examined one by one.
 enum { NAMED_ID_MAX = INT32_MAX };
 
 #define SCHEMAS_ROOT "/schemas"
@@ -56,7 +56,7 @@ static void orphan_delete(struct broker_orphans *self) {
     ledger_store_delete(self->context->store, &self->op, self->ledgers.id, -1, on_deleted);
 }
 
-// The ledger is the only trace of the records, so it is deleted last.
+// Deletes the ledger last, since it is the only way to find the schema's records.
 static void on_schema_folder_deleted(struct meta_record_op *op, rt_err err) {
     struct broker_orphans *self = rt_container_of(op, struct broker_orphans, record);
     if (self->closed || (err && err != RT_ENOTFOUND && err != RT_EBUSY)) return ledger_next(self);
@@ -102,7 +102,7 @@ static void orphan_found(struct broker_orphans *self) {
     broker_kept_guard_check(&self->guard, self->ledgers.origin.path, false, on_guard_verdict);
 }
 
-// THE RECORD: rules 2 and 3. Each of these functions returns true if it cannot tell.
+// THE RECORD: rules 2 and 3. Each function returns true ("in use") if it cannot tell.
 
 rt_err broker_orphans_decode(struct broker_orphans *self, const struct proto_pb_message *message,
                              void *decoded) {
@@ -112,7 +112,8 @@ rt_err broker_orphans_decode(struct broker_orphans *self, const struct proto_pb_
     return err ? err : proto_pb_decode(message, plain, &self->arena, decoded);
 }
 
-// The bookies' copy of a released ledger (managed_ledger_release) does not count as named.
+// A released ledger (managed_ledger_release) does not count as used: its copy on the bookies may
+// go.
 static void used_ledgers_record(struct broker_orphan_ledgers *sweep,
                                 const struct proto_ml_info *rows) {
     for (size_t i = 0; i < rows->ledger_count; i++) {
@@ -124,7 +125,8 @@ static void used_ledgers_record(struct broker_orphan_ledgers *sweep,
     }
 }
 
-// Returns whether the topic's record may name the ledger. Sets `is_paged` if only a page can tell.
+// Returns whether the topic's record may refer to the ledger. Sets `is_paged` if a page has to be
+// read to tell.
 static bool topic_uses_ledger(struct broker_orphans *self) {
     struct broker_orphan_ledgers *sweep = &self->ledgers;
     struct broker_log_record record;
@@ -165,7 +167,7 @@ static bool property_uses_ledger(struct broker_orphans *self) {
     return false;
 }
 
-// The record of a cursor that has a ledger may lag behind that ledger.
+// True if the cursor has its own ledger, since the record may lag behind that ledger.
 static bool compaction_cursor_uses_ledger(struct broker_orphans *self) {
     struct proto_ml_cursor cursor = {0};
     if (broker_orphans_decode(self, &proto_ml_cursor_message, &cursor) || cursor.cursor_ledger >= 0)
@@ -192,7 +194,8 @@ static bool record_uses_ledger(struct broker_orphans *self) {
                                                                        : topic_uses_ledger(self);
 }
 
-// FURTHER RECORDS: a page, and those for a compacted ledger and for the first version of a schema
+// FURTHER RECORDS: a page, and the records that concern a compacted ledger or a schema's first
+// version
 
 static struct broker_orphans *orphans_of_walk(struct broker_ledger_walk *walk) {
     return rt_container_of(walk, struct broker_orphans, walk);

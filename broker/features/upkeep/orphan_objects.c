@@ -42,11 +42,11 @@ static void on_erased(struct managed_source_erase *erase, rt_err err) {
     rt_free(erasure);
     if (!self) return;
     self->objects.erasure = NULL;
-    // A deletion that is not permitted yet does not expire.
+    // A deletion that is not permitted yet stays pending and never expires.
     bool is_deferred = err == RT_ELOCKED || err == RT_EBUSY;
     self->objects.is_pending |= is_deferred;
     self->objects.has_failed |= err && err != RT_ENOTFOUND && !is_deferred;
-    // The credentials may have been deleted with the namespace.
+    // Gives up, since the credentials may have been deleted with the namespace.
     self->objects.is_hopeless |= err == RT_EACCESS && self->objects.lacks_namespace;
     erase_next(self);
 }
@@ -100,7 +100,7 @@ static bool page_is_wanted(struct broker_ledger_walk *walk, const struct broker_
     return offload_page_borrows(page);
 }
 
-// A topic that was restored from these objects has them under other ids.
+// Matches objects by UUID, since a topic that was restored from them has other ledger ids.
 static void rows_visit(struct broker_ledger_walk *walk, const struct proto_ml_info *rows) {
     struct broker_orphan_objects *sweep = &orphans_of_walk(walk)->objects;
     for (size_t i = 0; i < sweep->intent.ledger_count; i++) {
@@ -121,8 +121,8 @@ static void on_topic_walked(struct broker_ledger_walk *walk, rt_err err) {
     struct broker_orphan_objects *sweep = &self->objects;
     self->awaits = BROKER_ORPHANS_AT_RECORD;
     if (self->closed || (err && err != RT_ENOTFOUND)) return sweep->go_on(self);
-    // A slow broker may still make the change that it has announced. The version alone does not
-    // show whether it has, since a topic that was created again counts from 0.
+    // A slow broker may still make the change that it has announced, while the record has the
+    // intent's version. The version alone is no proof, since a recreated topic counts from 0.
     const char *version = intent_property(self, MANAGED_INTENT_VERSION);
     sweep->is_pending &= *version && walk->version == strtol(version, NULL, 10);
     sweep->has_failed = false;
@@ -130,7 +130,7 @@ static void on_topic_walked(struct broker_ledger_walk *walk, rt_err err) {
     broker_kept_guard_check(&self->guard, sweep->topic_path, true, on_guard_verdict);
 }
 
-// Returns "tenant/namespace" of a topic's record; empty: it is no such path.
+// Returns "tenant/namespace" from the path of a topic's record; empty for any other path.
 static struct rt_bytes namespace_of(const char *path) {
     static const char root[] = BROKER_TOPICS_ROOT "/", domain[] = "/persistent";
     if (strncmp(path, root, strlen(root)) != 0) return (struct rt_bytes){0};
@@ -165,7 +165,7 @@ static void on_namespace(struct meta_record_op *op, rt_err err) {
     broker_ledger_walk_start(&self->walk);
 }
 
-// A log that is no topic has no objects.
+// Only the logs of topics have offloaded objects.
 void broker_orphan_objects_erase(struct broker_orphans *self) {
     struct rt_bytes space = namespace_of(self->objects.topic_path);
     if (!space.size) return intent_end(self);
@@ -179,7 +179,8 @@ void broker_orphan_objects_erase(struct broker_orphans *self) {
 
 static void intent_next(struct broker_orphans *self);
 
-// A young intent is left to its broker, which may also be ending an upload of these objects.
+// Skips a recent intent. Its broker handles it, and may still be finishing an upload of these
+// objects.
 static void on_intent(struct meta_record_op *op, rt_err err) {
     struct broker_orphans *self = orphans_of(op);
     struct broker_orphan_objects *sweep = &self->objects;

@@ -18,7 +18,7 @@ static void on_deleted(struct meta_record_op *op, rt_err err) {
     page_next(orphans_of(op));
 }
 
-// ONE PAGE OR TABLE that the record does not name
+// ONE PAGE OR TABLE that the topic's record does not list
 
 static struct rt_bytes policy_path(struct broker_orphans *self) {
     const struct rt_bytes folder = self->pages.folder;
@@ -33,7 +33,7 @@ static void on_policy(struct meta_record_op *op, rt_err err) {
     broker_orphan_objects_erase(self);
 }
 
-// Keeps pages that are older than the root of all topics, since they are what is left of lost
+// Keeps pages that are older than the root node of all topics, since they are the remains of lost
 // metadata. Compares zxids, not times, since the pages may come from a cluster with another clock.
 static void on_root_read(struct meta_record_op *op, rt_err err) {
     struct broker_orphans *self = orphans_of(op);
@@ -47,7 +47,7 @@ static void on_root_read(struct meta_record_op *op, rt_err err) {
     meta_record_read(self->context->records, op, policy_path(self), &self->arena, NULL, on_policy);
 }
 
-// Whether no write of the topic's record can name the page any more.
+// Whether it is certain that no later write of the topic's record will list the page.
 static bool is_left_behind(const struct broker_orphan_pages *sweep, int64_t made_zxid) {
     return !sweep->has_topic || sweep->topic_made_zxid > made_zxid ||
            sweep->topic_version > broker_page_id_version(sweep->id);
@@ -58,9 +58,9 @@ static void root_stat(struct broker_orphans *self) {
                      on_root_read);
 }
 
-// Pages of version 0 were made from objects that another installation has left. If that was
-// interrupted, no record has ever named them, and their objects are needed for the next attempt.
-// The folder has a line for each page that a record has named.
+// Pages of version 0 were imported from another installation's objects. If the import was
+// interrupted, no record has listed them, and the next attempt needs their objects. So objects are
+// deleted only if the folder's data, one line per page ever listed, has the page.
 static void on_folder(struct meta_record_op *op, rt_err err) {
     struct broker_orphans *self = orphans_of(op);
     const struct rt_bytes name = rt_bytes_skip(self->objects.path, self->pages.folder.size + 1);
@@ -143,7 +143,7 @@ static bool folder_list(struct broker_orphans *self) {
 
 // THE SWEEP
 
-// Returns false if the child is named, or neither a page nor a table.
+// Returns false if the topic's record lists the child, or it is neither a page nor a table.
 static bool child_read(struct broker_orphans *self) {
     struct broker_orphan_pages *sweep = &self->pages;
     struct rt_bytes child = sweep->children.items[sweep->children.count - 1];

@@ -34,7 +34,7 @@ static void on_deleted(struct meta_record_op *op, rt_err err) {
     record_next(self);
 }
 
-// Returns whether a property of the topic names the log's id, and true if it cannot tell.
+// Returns whether a property of the topic has the log's id. Returns true if it cannot tell.
 static bool topic_uses_side_log(struct broker_orphans *self, const char *id) {
     struct broker_log_record record;
     if (strchr(id, '%') || broker_record_decode(self->record.data, &self->arena, &record))

@@ -1,5 +1,5 @@
-// The sweep over the records of namespaces that do not exist. A broker creates these records on
-// first use, which can be after the deletion if it is slow or its copy of the configuration lags.
+// The sweep over the records of deleted namespaces. A broker creates these records on first use. A
+// slow broker, or one with an outdated configuration, may do so after the deletion.
 #include <string.h>
 
 #include "broker/features/upkeep/orphans.h"
@@ -12,8 +12,8 @@
 // Each has a folder for each tenant, and in that a record for each namespace.
 static const char *const roots[] = {BROKER_TOPICS_ROOT, "/namespace", LOCAL_ROOT};
 
-// Listed in the order of their deletion, which stops at a folder with children. Children are
-// topics, owners of bundles, or namespaces with a cluster in their name, which need no record.
+// The folders in the order of deletion, which stops at the first one with children. Children are
+// topics, bundle owners, or namespaces with a cluster in their name, which need no record.
 static const struct {
     const char *prefix, *suffix;
 } folders[] = {{BROKER_TOPICS_ROOT, "/persistent"}, {BROKER_TOPICS_ROOT, ""}, {"/namespace", ""}};

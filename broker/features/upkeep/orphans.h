@@ -63,13 +63,14 @@ struct broker_orphans {
     // Set by the caller, who zeroes all others.
     const struct managed_context *context;
     uint64_t interval_ms;  // between sweeps; 0: there are none
-    // `are_remote`: the ledgers' metadata are on other servers. A restore or a copy of the records
-    // leaves them as they are, so newer ledgers look like orphans. Such orphans are only logged,
-    // unless `deletes_remote`.
+    // `are_remote`: the ledgers' metadata are on other servers. Restoring or copying the topics'
+    // records does not change that metadata, so newer ledgers look like orphans. Such orphans are
+    // only logged, unless `deletes_remote`.
     bool are_remote, deletes_remote;
     bool (*leads)(struct broker_orphans *self);
 
-    // For the custom metadata of recipes. The value is empty until the identity is known.
+    // The store's identity, for the custom metadata of new ledgers. Its value is empty until it is
+    // known.
     struct proto_ledger_custom store;
 
     char store_id[BROKER_STORE_ID_SIZE];  // private from here
@@ -148,13 +149,15 @@ void broker_orphans_open(struct broker_orphans *self);
 void broker_orphans_close(struct broker_orphans *self, struct rt_loop *loop,
                           struct rt_task *closed);
 
-// INTERNAL. A sweep calls `swept` at its end, or once its request has ended if `closed` is set.
+// INTERNAL. A sweep calls `swept` when it ends. If `closed` is set, it ends after its pending
+// request.
 void broker_orphan_ledgers_sweep(struct broker_orphans *self);
 void broker_orphan_objects_sweep(struct broker_orphans *self);
 void broker_orphan_pages_sweep(struct broker_orphans *self);
 void broker_orphan_side_logs_sweep(struct broker_orphans *self);
 void broker_orphan_spaces_sweep(struct broker_orphans *self);
-// Deletes the objects of `objects.intent` that the topic lacks, then the record `objects.path`.
+// Deletes the objects in `objects.intent` that the topic does not use, then the record
+// `objects.path`.
 void broker_orphan_objects_erase(struct broker_orphans *self);
 void broker_orphan_objects_abandon(struct broker_orphans *self);  // waits for no object store
 

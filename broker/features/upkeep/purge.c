@@ -35,8 +35,8 @@ static void next_ledger_delete(struct ledger_store_op *op, rt_err err) {
                         next_ledger_delete);
 }
 
-// A deletion of objects, which outlives the purge. It is retried after a failure, since the sweep
-// skips the intent for as long as another log of that name is kept.
+// A deletion of objects, which outlives the purge. It retries by itself, since the orphan sweep
+// skips the intent while another deleted log of that name is kept.
 struct erasure {
     const struct managed_source_kind *tiered;
     struct managed_source_erase erase;
@@ -81,8 +81,8 @@ static void on_removed(struct meta_record_op *op, rt_err err) {
     next_ledger_delete(&self->op, RT_OK);
 }
 
-// Removes the record in a commit. A plain deletion would also succeed if its reply is lost and the
-// log's return has removed the record.
+// Removes the record with meta_records_commit. After a lost reply, a plain deletion would also
+// report success if restoring the log had removed the record.
 static void record_remove(struct meta_record_op *op, rt_err err) {
     struct broker_purge *self = purge_of(op);
     if (err || self->is_canceled) return purge_end(self, err ? err : RT_ECANCELED);
@@ -245,8 +245,8 @@ static void due_add(struct rounds *self, const struct broker_kept_name *names, s
     for (size_t i = 0; i < count; i++) self->due.items[self->due.count++] = names[i];
 }
 
-// Without retention no time is compared, since a deletion may have been dated by a clock that is
-// ahead.
+// With a retention of 0 no times are compared, since the deletion time may come from a clock that
+// is ahead.
 static void due_find(struct rounds *self, struct broker_kept_names names) {
     const struct broker_topics *topics = self->common.topics;
     const uint64_t now_ms = rt_machine_wall_ns(rt_loop_machine(topics->loop)) / RT_NS_PER_MS;

@@ -9,14 +9,14 @@
 #include "broker/topic/topic.h"
 #include "meta/client/records_commit.h"
 
-// Deletes one log's record, then its ledgers, and begins to delete its objects. Its pages, and what
-// an interruption leaves, are orphans (orphans.h).
+// Deletes one log's record, then its ledgers, and starts deleting its objects. Its pages, and
+// anything left by an interruption, become orphans (orphans.h).
 struct broker_purge {
     // Set by the caller, who zeroes all others.
     const struct managed_context *context;
     const char *path;  // borrowed
     // Runs once, in a later turn. RT_ENOTFOUND and RT_EAGAIN mean that the log was already purged,
-    // or has returned.
+    // or was restored.
     void (*done)(struct broker_purge *purge, rt_err err);
 
     struct meta_record_op record;  // private from here
@@ -31,9 +31,9 @@ struct broker_purge {
 void broker_purge_start(struct broker_purge *self);
 void broker_purge_cancel(struct broker_purge *self);
 
-// Until the topics close, the cluster's leader purges the logs whose time is over or that
-// exceed the budget of records, and all of them while a bookie's disks are nearly full. Called on
-// one loop.
+// Starts the periodic purge, until the topics close. The cluster's leader purges logs that have
+// expired or exceed the budget of records, and all logs while a bookie's disks are nearly full.
+// Called on one loop.
 void broker_purges_start(struct broker_topics *topics);
 void broker_purges_trigger(struct broker_topics *topics);  // the time may have changed
 

@@ -16,7 +16,7 @@ bool broker_tenant_is_full(const struct broker_topic *topic) {
            !managed_ledger_is_shadow(topic->log);
 }
 
-// In the name of a shard's producer, the namespace of its devices follows the prefix.
+// An MQTT shard's producer is named with the prefix and then the namespace of its devices.
 static bool is_of_tenants_devices(const struct broker_topic *topic, struct rt_bytes producer) {
     const struct rt_bytes prefix = RT_BYTES_LITERAL(BROKER_OWN_PREFIX BROKER_OWN_LOG_LISTENER "/");
     return rt_bytes_starts_with(producer, prefix) &&
@@ -24,10 +24,10 @@ static bool is_of_tenants_devices(const struct broker_topic *topic, struct rt_by
                           topic->name.tenant);
 }
 
-// Returns whether the producer frees entries elsewhere, and so may go on up to twice the limit.
-// Otherwise two full clusters would each keep what the other refuses, a queue could not consume the
-// topic that feeds it, and a device could not delete a retained message. Queues and shards refuse
-// new messages themselves (broker/service/backlogs/appending.c,
+// Returns whether the producer's writes free entries in another topic. Such a producer may go on up
+// to twice the limit. Otherwise two full clusters would block each other, a queue could not consume
+// the topic that feeds it, and a device could not delete a retained message. Queues and shards
+// refuse new messages themselves (broker/service/backlogs/appending.c,
 // broker/listeners/mqtt/shard/storage.c).
 static bool moves_entries(const struct broker_topic *topic,
                           const struct broker_producer *producer) {

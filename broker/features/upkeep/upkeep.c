@@ -16,16 +16,17 @@ static void topic_periodic_check(struct broker_topic *topic) {
         if (feature->kind->on_periodic_check) feature->kind->on_periodic_check(feature);
     }
     broker_topic_trim(topic);
-    // There is no trim if the last ledger is deleted, or if a feature holds all entries back.
+    // Expires the caches, since no trim runs if the last ledger is deleted or a feature keeps all
+    // entries.
     if (topic->state == BROKER_TOPIC_READY && topic->name.is_persistent && !topic->trimming)
         managed_caches_expire(topic->log);
 }
 
 // ROUNDS
 
-// While UNDER_WAY_MAX trimmings and deletions are in progress, a round takes one topic in each
-// step, which leaves capacity for clients in the queue of the metadata service. It does not stop,
-// since some of them may hang.
+// While UNDER_WAY_MAX trims and deletions are in progress, a round slows to one topic per step.
+// That leaves room for clients in the queue of the metadata service. The round does not stop, since
+// some operations may hang.
 enum { TOPICS_AT_ONCE = 100, STEP_MS = 5, UNDER_WAY_MAX = 1000 };
 
 static void round_schedule(struct broker_round *round, uint64_t seconds) {

@@ -44,8 +44,7 @@ const char *broker_backlog_limit_reached(const struct broker_topic *topic);
 // INTERNAL: what the tasks do for one topic.
 void broker_backlog_check(struct broker_topic *topic);
 void broker_idle_check(struct broker_topic *topic);
-// Restarts the time until the topic's deletion. Called when a client has used it between two
-// checks.
+// Restarts the topic's idle time. Called when a client has used the topic between two checks.
 void broker_idle_reset(struct broker_topic *topic);
 
 #endif

@@ -28,7 +28,7 @@ static bool original_role_apply(struct admin_call *call) {
     const char *header = rt_http_header(call->http, "x-original-principal");
     struct rt_bytes original = rt_bytes_of(header ? header : "");
     if (broker_auth_original_fault(auth, call->role, original, true)) return false;
-    // Forgets the peer's address, which is a proxy's: a proxy also sends this header when it
+    // Clears the peer's address, since it is a proxy's. A proxy sends this header even when it
     // forwards its client's own credentials.
     if (original.size) call->lists.host = (struct rt_ip){0};
     if (!broker_auth_is_proxy(auth, call->role) || broker_auth_is_websocket(original)) return true;
@@ -139,7 +139,7 @@ bool admin_is_metrics_role(const struct admin_call *call) {
            is_listed(call->site->config->metrics_roles, call->role, call->lists.client);
 }
 
-// Returns whether the client has a metrics role. If there is a proxy, it needs that right too.
+// Returns whether the client has a metrics role. A proxy in between needs one, too.
 static bool may_monitor(const struct admin_call *call) {
     return admin_is_metrics_role(call) &&
            (!call->proxy ||
@@ -174,7 +174,7 @@ bool admin_is_denied(const struct admin_call *call, enum broker_action action,
            (action == BROKER_LOOKUP && names_hidden_group(call, topic));
 }
 
-// Rules that cannot be read hide the group.
+// Returns false if the access rules cannot be read.
 bool admin_sees_subscription(const struct admin_call *call, const struct broker_name *topic,
                              struct rt_bytes subscription) {
     struct broker_access_request access_request;
@@ -213,7 +213,7 @@ bool admin_rules_are_known(struct admin_call *call, struct rt_bytes topic) {
     return false;
 }
 
-// Returns the operation of Kafka's ACLs that stands for a route of a topic.
+// Returns the Kafka ACL operation that corresponds to a topic route.
 static enum broker_operation operation_of(const struct admin_route *route) {
     if (route->need == ADMIN_CREATE_TOPIC) return BROKER_OP_CREATE;
     if (route->need == ADMIN_DELETE_TOPIC) return BROKER_OP_DELETE;
@@ -230,7 +230,7 @@ static bool changes_all(struct admin_call *call) {
 }
 
 // Returns whether a lookup names a subscription whose group the client may not see. The right to
-// consume a subscription includes that on its group; the right to look up does not.
+// consume includes the right to see the group; the right to look up does not.
 static bool looks_up_hidden(const struct admin_call *call) {
     const struct broker_access_request *access_request = &call->permit->access_request;
     return access_request->action == BROKER_LOOKUP && access_request->topic &&
@@ -351,8 +351,8 @@ static void identify(struct admin_call *call) {
     call->login = broker_login_check_start(logins, &login, call, on_identified);
 }
 
-// Returns whether a scrape's credentials are checked. It may need no login, but its role decides
-// whether it gets the names of tenants.
+// Returns whether a scrape's credentials are checked. Even if no login is required, its role
+// decides whether it sees the names of tenants.
 static bool scraper_has_login(struct admin_call *call) {
     const struct broker_config *config = call->site->config;
     const char *certified = rt_http_certified_name(call->http);

@@ -16,11 +16,12 @@ struct broker_admin;
 struct broker_load_manager;
 struct broker_service;
 
-// Another component of the process that answers some requests: the bookie of a standalone below
-// /api/v1/bookie, or the pair of clusters below /admin/v2/standby.
+// Another component of the process that answers some requests: a standalone's bookie under
+// /api/v1/bookie, or the primary-standby pair under /admin/v2/standby.
 struct broker_admin_guest {
     void (*answer)(struct broker_admin_guest *guest, struct rt_http_request *request);
-    // Set only for a pair. They work like standby_pair_report and standby_pair_metrics_print.
+    // Set only for the primary-standby pair. They work like standby_pair_report and
+    // standby_pair_metrics_print.
     void (*report)(struct broker_admin_guest *guest, struct rt_http_request *request);
     void (*metrics_print)(struct broker_admin_guest *guest, struct rt_buf *out);
 };
@@ -50,11 +51,11 @@ struct broker_admin_site {
     const struct broker_auth *auth;
     struct broker_load_manager *load_manager;  // NULL: none
     const char *service_url;                   // "pulsar://host:6650"
-    const char *service_tls_url;               // "": none
+    const char *service_tls_url;               struct broker_tenant_meter *tenant_meter;  // only the first loop uses it
+    struct backup_service *backups;            // the same
+    // "": none
     // `shards` has one site for each loop that has topics; they differ in `topics` and `config`.
     // The attached site is the first.
-    struct broker_tenant_meter *tenant_meter;  // only the first loop uses it
-    struct backup_service *backups;            // the same
     const struct broker_admin_site *shards;
     unsigned shard_count;
 };
@@ -70,12 +71,12 @@ const char *admin_broker_id(const struct broker_admin *admin);    // "host:8080"
 // Prints each route and the right that it needs, as rows of a Markdown table.
 void broker_admin_rights_print(struct rt_buf *out);
 
-// `guest` is borrowed; NULL: none. `hindrance` is a static word for why no broker is attached, such
-// as "standby", or NULL.
+// `guest` is borrowed; NULL: none. `hindrance` is a static string that says why no broker is
+// attached, such as "standby", or NULL.
 void broker_admin_set_pair(struct broker_admin *admin, struct broker_admin_guest *guest,
                            const char *hindrance);
 
-// May follow broker_admin_detach.
+// Also allowed after broker_admin_detach.
 void broker_admin_attach(struct broker_admin *admin, const struct broker_admin_site *site);
 // Records that the broker stops on purpose. Call it before the broker gives up its registration.
 void broker_admin_sign_off(struct broker_admin *admin);
@@ -83,7 +84,7 @@ void broker_admin_sign_off(struct broker_admin *admin);
 // without an attached site.
 void broker_admin_detach(struct broker_admin *admin, struct rt_task *detached);
 
-// The caller has called broker_admin_detach before.
+// Call broker_admin_detach first.
 void broker_admin_close(struct broker_admin *admin, struct rt_task *closed);
 
 #endif

@@ -1,11 +1,11 @@
-// The lines of the audit log for requests. Bodies and the reasons of refusals, which may quote
-// them, are left out. Failed logins are written where credentials are checked.
+// Writes the audit log's lines for requests. It omits bodies, and refusal reasons, which may quote
+// a body. Failed logins are logged where credentials are checked.
 #include "broker/auth/audit.h"
 
 #include "broker/http/call/call.h"
 
-// Returns whether the route needs no audit line as a change: it only reads, even if it has a body,
-// or it moves messages.
+// Returns whether the audit log treats the route as no change: it only reads, even if it has a
+// body, or it only moves messages.
 static bool changes_nothing(const struct admin_route *route) {
     static const char *const ends[] = {
         "/topic-summaries", "/topicSummaries", "/compatibility", "/version",
@@ -17,7 +17,8 @@ static bool changes_nothing(const struct admin_route *route) {
     return strncmp(route->pattern, "/topics/", 8) == 0;
 }
 
-// The path without the value of a setting, and those parts of the query that name the subject.
+// Returns the path with a setting's value masked, plus the query parameters that identify the
+// resource.
 static const char *resource_of(struct admin_call *call) {
     static const char *const names[] = {"name",       "source",   "queue", "exchange",
                                         "connection", "clientId", "topic", "force",

@@ -7,7 +7,8 @@ static void on_forwarded(struct admin_forward *forward) {
     next(forward->call);
 }
 
-// Forwards the request to the owner of one bundle. The path gets the bundle after the namespace.
+// Forwards the request to the owner of one bundle, with the bundle inserted into the path after the
+// namespace.
 static void elsewhere(struct admin_call *call) {
     struct admin_bundle_calls *shares = call->shares;
     struct rt_bytes space = admin_raw_param(call, "namespace");
@@ -29,7 +30,7 @@ static void ask_fill(struct admin_call *call) {
                                            .here = next};
 }
 
-// Skips the bundles of this broker in a loop, since there may be very many.
+// Skips this broker's bundles by iteration, not recursion, since there may be very many.
 static void next(struct admin_call *call) {
     struct admin_bundle_calls *shares = call->shares;
     struct broker_ask *ask = &shares->search.ask;

@@ -135,7 +135,8 @@ bool admin_topic_parse(struct admin_call *call, struct broker_name *name) {
     rt_err err = broker_name_decode(admin_raw_param(call, "topic"), &full);
     struct rt_bytes kept = rt_arena_copy(call->arena, rt_buf_bytes(&full));
     rt_buf_fini(&full);
-    // Checks the namespace too, because a slash in a topic's name can move it into another one.
+    // Checks the namespace too, because a slash in the topic's name could make it parse into
+    // another namespace.
     return !err && !broker_name_parse(kept, name) &&
            rt_bytes_equal(name->space, rt_bytes_of(space));
 }
@@ -323,7 +324,8 @@ unsigned admin_shard_of_namespace(const struct admin_call *call, const char *ten
     return broker_namespace_shard(rt_bytes_of(name), call->site->shard_count);
 }
 
-// BRANCHES. They are in the list of calls, so a stopping broker cancels their steps and requests.
+// BRANCHES. They are in the list of calls, too, so that a stopping broker cancels their steps and
+// requests.
 
 void admin_branch_begin(struct admin_call *branch, const struct admin_call *call,
                         struct rt_arena *arena, admin_handler *answered) {
@@ -364,8 +366,8 @@ void admin_branch_end(struct admin_call *branch) {
 
 // ANSWERING
 
-// Sets the Location header. A client of a port in bindAddresses gets an address of that port's
-// listener, since it can reach no other.
+// Sets the Location header. A client that came through a port in bindAddresses gets an address of
+// that port's listener, since it can reach no other.
 static void location_put(struct admin_call *call) {
     const char *network = rt_http_label(call->http), *url = call->location;
     if (network[0] && call->site)

@@ -155,8 +155,8 @@ bool admin_name_is_valid(const char *name);
 // Returns the ids of the registered brokers, this one first. Only on the first loop.
 json_t *admin_broker_ids(struct admin_call *call);
 
-// METADATA. The steps work on the record at call->steps.path. `next` runs once, never before the
-// call has returned.
+// METADATA. These functions work on the record at call->steps.path. `next` runs once, and never
+// before the function has returned.
 void admin_steps_init(struct admin_call *call);  // when the call begins
 // Sets call->steps.path. Returns false after refusing the call with 412, if a part of the path is
 // invalid ("..", "").
@@ -167,8 +167,8 @@ bool admin_tenant_path_set(struct admin_call *call);   // for the record of :ten
 bool admin_cluster_path_set(struct admin_call *call);  // for the record of :cluster
 void admin_read(struct admin_call *call, admin_step *next);
 void admin_list(struct admin_call *call, admin_step *next);
-// Asks whether the client has a permission in a namespace; with `space` "", in a tenant. `next`
-// gets the result of broker_permit_ask. What the arguments point to lives in the call's arena.
+// Checks the client's permission in a namespace, or in the tenant if `space` is "". `next` gets the
+// result of broker_permit_ask. The arguments must point into the call's arena.
 void admin_permit(struct admin_call *call, struct rt_bytes tenant, struct rt_bytes space,
                   const struct broker_access_request *request, admin_step *next);
 void admin_permit_ask(struct admin_call *call, const struct broker_permit *permit,
@@ -195,10 +195,10 @@ void admin_delete(struct admin_call *call, admin_step *next);
 void admin_update(struct admin_call *call, admin_change *change, admin_step *next);
 // As admin_update, but creates a missing record from {}.
 void admin_update_or_create(struct admin_call *call, admin_change *change, admin_step *next);
-// For a PUT of a tenant or namespace that exists. A standalone creates public and public/default by
-// itself, and scripts for Pulsar's standalone create them with PUT. So the first PUT of these two
-// writes call->body over the record. If the record was changed before, and for all other names, the
-// call is refused with 409 and the reason `exists`.
+// Handles a PUT of a tenant or namespace that already exists. A standalone creates public and
+// public/default itself, but scripts for Pulsar's standalone PUT them. So for these two, the first
+// PUT overwrites the record with call->body. If the record was already changed, or the name is
+// another, the call is refused with 409 and the reason `exists`.
 void admin_replace_default(struct admin_call *call, const char *exists);
 // Deletes records one after the other, children before parents. Missing records are skipped. The
 // paths live in the call's arena.
@@ -217,10 +217,10 @@ json_t *admin_namespace_record(struct admin_call *call, rt_err err);
 json_t *admin_record_or_empty(struct admin_call *call, rt_err err);
 
 // OTHER LOOPS. Topics live on several loops (broker/types/topic_loop.h). A call begins and ends on
-// the first loop, and only there it may use the functions above. In between it can visit other
-// loops. call->site is that of the current loop; objects of other loops must not be touched.
-// Continues with `arrived` on the loop `shard`. If the call is already there, `arrived` runs at
-// once.
+// the first loop, and may use the functions above only there. In between it can visit other loops.
+// call->site belongs to the current loop; objects of other loops must not be touched.
+//
+// admin_visit continues with `arrived` on the loop `shard`, at once if the call is already there.
 void admin_visit(struct admin_call *call, unsigned shard, admin_handler *arrived);
 // Runs `each` on all loops, one after the other, then `then` on the first loop.
 void admin_visit_all(struct admin_call *call, admin_handler *each, admin_handler *then);
@@ -228,10 +228,11 @@ void admin_visit_all(struct admin_call *call, admin_handler *each, admin_handler
 unsigned admin_shard_of_namespace(const struct admin_call *call, const char *tenant,
                                   const char *space);
 
-// BRANCHES. A branch does one part of a call, beside other branches and on any loop, while the call
-// waits on the first loop. It is used like a call, but its answer is not sent: `answered` finds it
-// in `answer`, on the first loop and in a later turn. Branches share the request and `body`. They
-// must not change these, nor use rt_http_param or rt_http_query, which allocate in the request.
+// BRANCHES. A branch does one part of a call, in parallel with other branches and on any loop,
+// while the call waits on the first loop. It is used like a call, but its answer is stored in
+// `answer` instead of being sent. `answered` then runs on the first loop, in a later turn. Branches
+// share the request and `body`, and must not change them. They must not use rt_http_param or
+// rt_http_query, which allocate in the request.
 void admin_branch_begin(struct admin_call *branch, const struct admin_call *call,
                         struct rt_arena *arena, admin_handler *answered);
 void admin_branch_end(struct admin_call *branch);  // after `answered`; releases its `result`
@@ -262,13 +263,13 @@ void admin_audit(struct admin_call *call, int status);
 bool admin_is_superuser(const struct admin_call *call);
 // Whether metricsRoles names the role of the client.
 bool admin_is_metrics_role(const struct admin_call *call);
-// Whether a rule denies the client the action on the topic with this full name. Lists leave out
-// what it may not look up, which includes the topics named after a hidden group. Any loop.
+// Whether a rule denies the client the action on the topic with this full name. Listings omit
+// topics that the client may not look up, including those named after a hidden group. Any loop.
 bool admin_is_denied(const struct admin_call *call, enum broker_action action,
                      struct rt_bytes topic);
-// Whether the client may know of a subscription of the topic: it stands for no group, or for one
-// that the client may describe. Every answer that names subscriptions or cursors asks this. Any
-// loop.
+// Whether the client may see a subscription of the topic. It may, unless the subscription belongs
+// to a group that it may not describe. Every answer that lists subscriptions or cursors checks
+// this. Any loop.
 bool admin_sees_subscription(const struct admin_call *call, const struct broker_name *topic,
                              struct rt_bytes subscription);
 // Removes the subscriptions that the client may not see from an object whose keys are
@@ -283,7 +284,8 @@ struct broker_admin_guest *admin_guest(const struct broker_admin *admin);  // or
 const struct broker_peer_client *admin_peers(const struct broker_admin *admin);
 const char *admin_version(const struct broker_admin *admin);
 uint64_t admin_uptime_ms(const struct broker_admin *admin);
-// Starts to stop the broker. Returns false if this process cannot be stopped so, or stops already.
+// Begins the broker's shutdown. Returns false if this process does not allow that, or is already
+// stopping.
 bool admin_stop(struct broker_admin *admin);
 bool admin_is_closing(const struct broker_admin *admin);
 void admin_call_ended(struct broker_admin *admin);
@@ -303,7 +305,7 @@ extern const struct admin_table admin_topics, admin_partitions, admin_inspecting
 extern const struct admin_table admin_halves, admin_mqtt, admin_amqp;
 extern const struct admin_table admin_tracing, admin_backups;
 extern const struct admin_table admin_dead_letters, admin_decisions;
-// The handlers of these tables run as soon as a request's head has arrived:
+// The handlers of these tables run as soon as a request's headers have arrived:
 // runtime/http/http_body.h.
 extern const struct admin_table admin_workers, admin_package_uploads;
 

@@ -18,8 +18,8 @@ void field_bool(json_t *object, const char *key, bool value) {
     json_object_set_new(object, key, json_boolean(value));
 }
 
-// Other brokers and the commands read answers with rt_json_parse, which refuses a NUL. So that
-// becomes a question mark.
+// Replaces each NUL by '?'. Other brokers and the CLI read answers with rt_json_parse, which
+// refuses a NUL.
 json_t *field_text_json(struct rt_bytes value) {
     struct rt_buf plain = {0};
     if (value.size && memchr(value.data, 0, value.size)) rt_buf_append(&plain, value);

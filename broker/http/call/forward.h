@@ -1,6 +1,6 @@
-// Requests that a call sends to the admin API of other brokers, mostly a part of the client's
-// request for the broker that owns it: a partition of a topic, a bundle of a namespace. They are
-// those of broker/service/manage/peer_request.h, with the body and the credentials of the call.
+// Requests that a call sends to the admin API of other brokers. Most forward the part of the
+// client's request that another broker owns, such as a partition or a bundle. They use
+// broker/service/manage/peer_request.h, with the call's body and credentials.
 //
 // Loop: the first.
 #ifndef GEMINGA_BROKER_HTTP_CALL_FORWARD_H
@@ -12,8 +12,8 @@
 struct admin_forward {
     void (*done)(struct admin_forward *forward);
     bool prefers_client;  // set by the caller: use the credentials of the client, if any
-    // Set by the caller if the request is the client's own or a part of it. The other broker then
-    // grants it the rights of the client, although this broker's credentials are sent.
+    // Set by the caller when forwarding all or part of the client's request. The other broker then
+    // applies the client's rights, although this broker's credentials are sent.
     bool is_for_client;
 
     struct admin_call *call;

@@ -1,4 +1,4 @@
-// Tells a real denial from unreadable rules, for which admin_is_denied also returns true.
+// Distinguishes a real denial from unreadable rules. admin_is_denied returns true for both.
 #ifndef GEMINGA_BROKER_HTTP_CALL_KNOWN_RULES_H
 #define GEMINGA_BROKER_HTTP_CALL_KNOWN_RULES_H
 

@@ -9,7 +9,7 @@
 // Redirects the call to another broker, as admin_redirect does.
 void admin_redirect_to(struct admin_call *call, const struct broker_location *location);
 
-// `refusal` is NULL after a success. Otherwise the other broker may still have done the work.
+// `refusal` is NULL on success. After a refusal, the other broker may still have done the work.
 typedef void admin_posted_fn(struct admin_call *call, const char *refusal, struct rt_bytes answer);
 // Posts a part of the client's request to another broker, which grants it the rights of the client.
 // `body` is borrowed until `done`. A call can have one request under way.

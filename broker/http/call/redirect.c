@@ -64,7 +64,7 @@ void admin_search_redirect(struct admin_call *call, const struct admin_search *s
     admin_redirect(call, &ask->urls, ask->owner == BROKER_OWNER_OTHER || ask->is_assigned, NULL);
 }
 
-// `here` and `elsewhere` may end the call, and `search` with it, so the arena is kept until they
+// `here` and `elsewhere` may end the call and free `search`, so its arena is kept until they
 // return.
 static void on_owner(struct broker_ask *ask, rt_err err) {
     struct admin_search *search = rt_container_of(ask, struct admin_search, ask);

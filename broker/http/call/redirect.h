@@ -9,9 +9,9 @@
 void admin_redirect(struct admin_call *call, const struct broker_urls *urls, bool is_authoritative,
                     const char *without);
 
-// Finds the owner of a topic, or of the bundle with a given hash, as `ask` specifies. Then
-// continues on the same loop with `here` if this broker is the owner, else with `elsewhere`. If
-// `elsewhere` is NULL, the call is redirected.
+// Finds the owner of a topic, or of the bundle with a given hash, as `ask` specifies. Then calls
+// `here` if this broker is the owner, else `elsewhere`, on the same loop. If `elsewhere` is NULL,
+// the call is redirected.
 struct admin_search {
     struct broker_ask ask;
     admin_handler *here, *elsewhere;
@@ -21,8 +21,8 @@ void admin_search(struct admin_call *call, struct admin_search *search);
 // Redirects the call to the broker that was found.
 void admin_search_redirect(struct admin_call *call, const struct admin_search *search);
 
-// For routes on which each broker returns only its own data. Returns false after passing the call
-// to another broker that ?broker= names, or refusing it.
+// For routes on which each broker returns only its own data. If ?broker= names another broker,
+// passes the call to it or refuses it, and returns false.
 bool admin_is_for_this_broker(struct admin_call *call);
 // Sets the members `broker` and `brokers`, by which the client finds the other brokers' data.
 void admin_brokers_describe(struct admin_call *call, json_t *answer);

@@ -1,4 +1,5 @@
-// A namespace's limit of topics, for the restores. Each partition counts; system topics do not.
+// Checks a namespace's limit on topics before a restore. Each partition counts; system topics do
+// not.
 //
 // Loop: the first.
 #ifndef GEMINGA_BROKER_HTTP_CALL_TOPIC_ROOM_H

@@ -11,8 +11,8 @@
 
 enum { JSON_ACCOUNTS_MAX = 5 };
 
-// There may be a role for each device, and metrics must not reveal its name.
-// So all roles are one row, with the empty name.
+// All roles share one row with an empty name, since there may be a role for each device and metrics
+// must not reveal role names.
 struct accounts {
     struct rt_arena arena;
     struct rt_buf rows;  // struct rt_account_stats

@@ -1,4 +1,5 @@
-// Who holds the broker's memory and time, and who waits for them (runtime/account.h). Any loop.
+// Shows which accounts use the broker's memory and time, and which wait for them
+// (runtime/account.h). Any loop.
 #ifndef GEMINGA_BROKER_HTTP_CLUSTER_ACCOUNTS_H
 #define GEMINGA_BROKER_HTTP_CLUSTER_ACCOUNTS_H
 

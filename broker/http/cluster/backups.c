@@ -14,7 +14,8 @@ static struct backup_call *backup_call_of(struct admin_call *call) {
     return rt_container_of(call, struct backup_call, call);
 }
 
-// SHOWING. A run stores its result before it gives up the pin, so the pin is read first.
+// SHOWING. The running backup's pin is read before the results, since a backup stores its result
+// and then unpins.
 
 static void on_status(struct admin_call *call, rt_err err) {
     json_t *running = NULL;

@@ -120,9 +120,9 @@ static void on_registration(struct meta_record_op *op, rt_err err) {
     query_end(bookie->status);
 }
 
-// Handles a bookie's reply about its disks. A bookie in doubt reports no disk until its
-// registration shows the doubt. So the registration is read after the reply, and not taken from the
-// registry, which may be behind.
+// Handles a bookie's reply about its disks. A bookie that is in doubt reports no disks until its
+// registration shows that state. So the registration is read after the reply; the cached registry
+// may be out of date.
 static void on_info(struct bookies_op *op, enum bookies_result result,
                     const struct bookies_answer *answer) {
     struct bookie *bookie = rt_container_of(op, struct bookie, op);

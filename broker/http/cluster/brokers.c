@@ -170,7 +170,8 @@ static bool is_other_manager(struct admin_call *call) {
            !rt_bytes_equal(admin_param_text(call, "value"), rt_bytes_of(own));
 }
 
-// Returns false after refusing a value that would stop the start if broker.conf had it.
+// Refuses, and returns false for, a value that would prevent the broker's start if it were in
+// broker.conf.
 static bool value_is_valid(struct admin_call *call) {
     const struct rt_option *option = rt_config_option(&broker_options, admin_param(call, "name"));
     struct rt_why why = {{0}};
@@ -213,7 +214,7 @@ static bool value_remove(struct admin_call *call, json_t *record) {
     return true;
 }
 
-// `names` has commas between the options.
+// `names` is a comma-separated list of options.
 static void stores_reset(struct admin_call *call, const char *names) {
     json_t *changes = json_object();
     for (const char *at = names; *at; at += *at == ',') {
@@ -240,8 +241,8 @@ static void post_shutdown(struct admin_call *call) {
 }
 
 #define B "/admin/v2/brokers"
-// Serves the users to a proxy. A broker that has stepped aside refuses, because it may have
-// outdated users.
+// Serves the user table to a proxy. A broker that has stepped aside refuses, because its copy may
+// be outdated.
 static void get_user_mirror(struct admin_call *call) {
     const char *buckets = rt_http_query(call->http, "buckets");
     const bool is_proxy = !call->proxy && broker_auth_is_proxy(call->site->auth, call->role);

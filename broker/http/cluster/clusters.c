@@ -57,8 +57,8 @@ static void cluster_read(struct admin_call *call, rt_err err) {
     admin_reply_json(call, json_incref(record));
 }
 
-// The record of this broker's cluster is created without addresses, since they may change with
-// every start. The broker adds its own to the answer.
+// The stored record of this broker's cluster has no addresses, since they may change with every
+// start. The broker adds its own to the answer.
 static void get_cluster(struct admin_call *call) {
     if (admin_cluster_path_set(call)) admin_read(call, cluster_read);
 }
@@ -70,7 +70,7 @@ static bool body_take(struct admin_call *call) {
     return false;
 }
 
-// Each address needs the scheme of its protocol. The texts are Pulsar's.
+// Checks that each address has the scheme of its protocol. The error texts are Pulsar's.
 static bool urls_are_valid(struct admin_call *call) {
     static const struct {
         const char *member, *scheme, *other, *why;

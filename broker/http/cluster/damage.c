@@ -1,5 +1,5 @@
-// The reports of damaged and lost data, and their acknowledgement. An operator acknowledges reports
-// by their ids, so that a report which has arrived meanwhile stays.
+// Routes that list and acknowledge reports of damaged and lost data. Reports are acknowledged by
+// id, so one that has arrived meanwhile stays.
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>

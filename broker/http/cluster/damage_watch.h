@@ -1,9 +1,9 @@
-// The broker's part in the damage record (meta/client/damage_record.h). It works in rounds, every
-// 30 s and on request. A round adds the reports of the metadata servers, which have no client of
-// their own, and looks up the topic of each new report while its ledger still exists. It also
-// removes the reports that operators have acknowledged, and sets geminga_damage_reports.
+// Maintains the damage record (meta/client/damage_record.h), in rounds every 30 s and on request. A
+// round adds the reports of the metadata servers, which have no metadata client to write them. It
+// looks up the topic of each new report while the ledger still exists. It also removes acknowledged
+// reports, and sets geminga_damage_reports.
 //
-// Every broker does this; they write with compare-and-set. Loop: the broker's first.
+// Every broker does this, with compare-and-set. Loop: the broker's first.
 #ifndef GEMINGA_BROKER_HTTP_CLUSTER_DAMAGE_WATCH_H
 #define GEMINGA_BROKER_HTTP_CLUSTER_DAMAGE_WATCH_H
 

@@ -19,9 +19,10 @@ static struct rt_bytes query_bytes(struct admin_call *call, const char *name) {
     return rt_bytes_of(text ? text : "");
 }
 
-// THE REQUEST: parsing the request. Each function returns false after refusing the call.
+// PARSING THE REQUEST. Each function returns false after refusing the call.
 
-// Returns the action that a grant must allow if no rule decides, as the listeners request it.
+// Returns the action that a grant must allow if no rule decides. It is the one that the listeners
+// ask for.
 static enum broker_action grant_action_of(const struct broker_request *query) {
     const enum broker_operation operation = query->operation;
     if (query->resource == BROKER_ON_GROUP) return BROKER_CONSUME;
@@ -87,9 +88,9 @@ static bool topic_read(struct decision_call *self, struct broker_access_request 
     return false;
 }
 
-// Completes an AMQP request. Sets the queue's topic, so that a Deny on it counts, if that topic has
-// the queue's name without escapes. The vhost for {vhost} gets its usual name unless `client` gives
-// one.
+// Completes an AMQP query. Sets the queue's topic, so that a Deny on that topic counts, but only if
+// the queue's name needs no escapes. Unless `client` is given, {vhost} stands for the namespace's
+// usual vhost name.
 static void amqp_complete(struct decision_call *self,
                           struct broker_access_request *access_request) {
     struct admin_call *call = &self->call;

@@ -11,7 +11,7 @@ static bool is_ready(const struct admin_call *call) {
            !broker_reach_problem(call->site->service);
 }
 
-// The broker of a standby does its work, and its partner has to reach it.
+// A standby's broker is healthy though not ready, since the other cluster has to reach it.
 static bool is_healthy(const struct admin_call *call) {
     return is_ready(call) || call->admin->hindrance;
 }
@@ -75,7 +75,7 @@ static void any_bookie(struct admin_call *call) {
     guest->answer(guest, admin_take_request(call));
 }
 
-// The pair checks its own key, since a standby has no users yet.
+// The standby module checks its shared key itself, since a standby has no users yet.
 static void any_pair(struct admin_call *call) {
     struct broker_admin_guest *pair = call->admin->pair;
     if (!pair && call->admin->has_standby_key)

@@ -77,8 +77,8 @@ static void on_health_report(struct admin_survey *survey, json_t *report) {
     rt_buf_fini(&text);
 }
 
-// Returns the latest call that runs a fan-out query, for this call to join, or NULL if another
-// query may begin.
+// If SURVEYS_MAX surveys are running, returns the latest one's call, to be joined. Otherwise
+// returns NULL.
 static struct health_call *call_to_join(struct admin_call *call) {
     unsigned count = 0;
     rt_list_each (node, &call->admin->calls) {

@@ -29,8 +29,8 @@ static void call_cancel(struct admin_call *call) {
     rt_defer(call->site->service->loop, &self->canceled);
 }
 
-// A parameter that is too long for a request line may be a member of the body. An empty one counts
-// as absent. Returns NULL after refusing the call.
+// Reads the arguments from the query or, since they may be too long for it, from the body. An empty
+// one counts as absent. Returns NULL after refusing the call.
 static json_t *arguments_read(struct admin_call *call, const char *const *names) {
     json_t *arguments = json_object();
     for (size_t i = 0; names[i]; i++) {
@@ -84,8 +84,8 @@ static void on_absence_permit(struct admin_call *call, rt_err err) {
 }
 
 // Answers a call for a missing namespace. If only the listener checks permissions, a role without
-// any is refused as in a namespace that exists. So, as with Pulsar's routes, that role cannot tell
-// whether it exists.
+// any is refused as if the namespace existed. So, as with Pulsar's routes, that role cannot probe
+// for namespaces.
 static void absence_answer(struct admin_call *call, bool is_being_deleted) {
     const struct broker_access_request any = {.action = BROKER_LOOKUP, .accepts_any_topic = true};
     rt_container_of(call, struct admin_listener_call, call)->is_being_deleted = is_being_deleted;

@@ -11,8 +11,8 @@
 #include "runtime/json/members.h"
 #include "runtime/machine.h"
 
-// Settings that all brokers should share. If they differ, whether messages are kept, copied or
-// protected depends on which broker owns a topic or leads.
+// Settings that should be equal on all brokers. Otherwise retention, replication and protection of
+// messages depend on which broker owns a topic or is the leader.
 static const char *const shared_keys[] = {"geminga.backupUrl",
                                           "geminga.backupIntervalSeconds",
                                           "managedLedgerOffloadDriver",

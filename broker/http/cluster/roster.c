@@ -10,8 +10,8 @@
 #define ROSTER_PATH "/loadbalance/geminga-brokers"
 
 enum {
-    // The delay before a registered broker enlists. Until the other brokers have read its
-    // registration, they would take it for missing.
+    // The delay between a broker's registration and its roster entry. Brokers that have not read
+    // the registration yet would report it as missing.
     ENLIST_MS = 1000,
     SIGN_OFF_MS = 1000,
     STOPPED_SHOWN_MS = 24 * 3600 * 1000
@@ -164,8 +164,8 @@ static void on_timer(struct rt_timer *timer) {
         if (self->is_signing_off) meta_record_cancel(&self->sign_off);
         return;
     }
-    // Enlists again after each new registration, because an unregistered broker's entry can be
-    // forgotten or replaced.
+    // Writes the roster entry again after each new registration, since it can be removed or
+    // replaced while the broker is unregistered.
     const struct broker_peers *peers = broker_owners_peers(self->admin->site->owners);
     const struct broker_peer *own =
         peers->is_known ? broker_peers_find(peers, admin_broker_id(self->admin)) : NULL;

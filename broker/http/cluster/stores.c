@@ -81,7 +81,8 @@ static void changes_apply(json_t *values, json_t *changed) {
 static bool record_change(struct admin_call *call, json_t *record) {
     json_t *before = json_copy(record), *found = broker_stores_select(record, BROKER_STORE_OPTIONS);
     struct rt_why why = {{0}};
-    // Also accepts the new options, which a write whose reply was lost may have stored.
+    // Also accepts a record that has the new options, since an earlier write may have succeeded
+    // without a reply.
     rt_err err =
         json_equal(found, state_of(call, "before")) || json_equal(found, state_of(call, "after"))
             ? RT_OK
@@ -97,7 +98,7 @@ static bool record_change(struct admin_call *call, json_t *record) {
 
 // THE TRIAL ON ALL BROKERS, one after the other
 
-// The error is ignored: a witness object that stays in the store does no harm.
+// The error is ignored: a test object that stays in the store does no harm.
 static void on_last_trial_done(struct store_trial *trial, rt_err err) {
     struct stores_call *self = rt_container_of(trial, struct stores_call, trial);
     (void)err;

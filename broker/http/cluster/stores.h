@@ -17,8 +17,8 @@ struct stores_call {  // private to stores.c
     bool explains;
 };
 
-// Changes the stores' options. The call is a struct stores_call. `wanted` maps names to texts, or
-// to null to delete a value; its reference is taken over. The response may have a text only if
+// Changes the stores' options. The call is a struct stores_call. Takes ownership of `wanted`, which
+// maps option names to texts, or to null to delete them. The response may have a text only if
 // `explains` is set.
 void admin_stores_change(struct admin_call *call, json_t *wanted, bool explains);
 // The handler of ADMIN_STORES_TRIAL_PATH, by which brokers ask each other.

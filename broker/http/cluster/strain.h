@@ -1,8 +1,8 @@
-// A broker's part of the facts about full memory, file descriptors, refused and dropped messages,
-// and messages that wait for an operator. They are members of its view (reachability.h), and
+// Collects this broker's facts about full memory, file descriptors, refused and dropped messages,
+// and messages that wait for an operator. They go into its view (reachability.h), and
 // broker/health/strain.c judges them.
 //
-// The source is the metrics that the alerts use. They are sampled every 5 s, so that a view can
+// They come from the metrics that the alerts use. These are sampled every 5 s, so that a view can
 // tell a peak from a lasting state, and a recent event from an old one.
 //
 // Loop: the broker's first, unless a function says otherwise.

@@ -12,9 +12,9 @@ struct admin_survey_request;
 struct admin_survey {
     // Set by the caller, and borrowed until `done`.
     struct broker_admin *admin;
-    // The client's headers, for a broker that has no login at other brokers; NULL: none.
+    // The client's headers, used if this broker has no credentials for other brokers; NULL: none.
     const char *authorization, *principal;
-    // Runs once, in a later turn, and owns the report, which is NULL if the query was canceled.
+    // Runs once, in a later turn, and owns the report, which is NULL if the survey was canceled.
     void (*done)(struct admin_survey *survey, json_t *report);
 
     struct health_survey plan;  // private from here

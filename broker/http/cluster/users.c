@@ -56,7 +56,7 @@ static void table_error_refuse(struct admin_call *call, rt_err err) {
     admin_refuse(call, 500, "A record of users or rules is damaged; the broker's log names it");
 }
 
-// With `only`, the page has at most the entry of this key.
+// If `only` is not NULL, the page has at most the entry with that key.
 static void page_reply(struct admin_call *call, enum broker_table_kind kind, const char *space,
                        const char *only) {
     const char *given = admin_query(call, "limit"), *after = admin_query(call, "after");
@@ -122,8 +122,8 @@ static void list_rules(struct admin_call *call) {
 
 // EDITING. The call's body has the edits.
 
-// Sets the audit detail: the first entries that have changed, which members their edits have, and
-// the rules.
+// Sets the audit detail. It lists the first changed entries, the field names in their edits, and
+// the rules added or removed.
 static void audit_detail_set(struct admin_call *call, const json_t *results) {
     struct rt_buf text = {0};
     size_t count = 0;

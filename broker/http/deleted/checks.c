@@ -14,7 +14,7 @@
 
 #define NAME_TEXT(name) (int)(name).full.size, (const char *)(name).full.data
 
-// A DRY RUN ends before the first step that claims or stores anything.
+// A DRY RUN ends before the first step that reserves the name or stores anything.
 
 static bool is_dry_run(struct deleted_call *self) {
     const char *value = admin_query(&self->call, "dryRun");
@@ -53,15 +53,15 @@ static void on_topics_listed(struct admin_call *call, rt_err err) {
         tenant_capacity_claim(self);
 }
 
-// Checks the limits of topics, unless the name is already claimed: the request that claimed it has
-// passed them.
+// Checks the limits on topics, unless an earlier request has reserved the name and so has passed
+// them.
 static void capacity_claim(struct deleted_call *self) {
     if (self->release.path.size) return restore_or_report(self);
     if (!self->topics_max) return tenant_capacity_claim(self);
     admin_topics_list(&self->call, &self->target, on_topics_listed);
 }
 
-// THE DATA, which a broker of 0.4 may have taken for orphans
+// THE DATA, which a broker of Geminga 0.4 may have deleted as orphans
 
 static void data_check(struct deleted_call *self);
 
@@ -222,7 +222,8 @@ static void on_namespace_read(struct broker_steps *steps, rt_err err) {
         admin_read(call, on_restored_read);
 }
 
-// The deletion of a namespace marks it and then writes this root (broker/storage/topic_creation.h).
+// Saves the version of the topics' root, which a namespace's deletion changes after marking it
+// (broker/storage/topic_creation.h).
 static void on_root(struct broker_steps *steps, rt_err err) {
     struct admin_call *call = rt_container_of(steps, struct admin_call, steps);
     struct deleted_call *self = deleted_call_of(call);
@@ -290,7 +291,7 @@ static bool log_prepare(struct deleted_call *self, struct deleted_log *log) {
     return true;
 }
 
-// A partition that was deleted alone, and again with its topic, has two logs. The later one is
+// A partition has two logs if it was deleted alone and later again with its topic. The later log is
 // used.
 static bool partitions_check(struct deleted_call *self, bool accepts_gaps) {
     const json_t *whole = json_object_get(self->logs->kept, "whole");

@@ -34,7 +34,7 @@ bool deleted_is_denied(const struct deleted_call *self, enum broker_operation op
            broker_decide_by_rules(&by, &client).verdict >= BROKER_RULES_DENY;
 }
 
-// Takes the record that was read. Returns false if it is damaged, or not for this client.
+// Parses the record just read. Returns false if it is damaged, or the client may not see it.
 static bool log_parse(struct deleted_call *self, json_t *kept, struct deleted_log *log) {
     struct admin_call *call = &self->call;
     struct rt_buf full = {0};
@@ -173,8 +173,8 @@ static void restore_begin(struct admin_call *call) {
 
 // STARTING: the tenant, the namespace, and the names that the path selects
 
-// The last list of all names. It serves requests for one topic until a record is created, so that
-// restoring a namespace does not list all names for each of its topics. Records that were deleted
+// A cache of the last listing of deleted topics. Requests for one topic use it until a record is
+// created, so that restoring a namespace does not list everything once per topic. Records deleted
 // since the listing are skipped when they are read.
 struct deleted_listing {
     struct deleted_stamp stamp;

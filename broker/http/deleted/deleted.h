@@ -32,7 +32,8 @@ struct deleted_log {
     bool has_returned;
 };
 
-// Equal stamps of the root of the kept records show that no record was created between them.
+// A stamp of the root node of the kept records. If two stamps are equal, no record was created in
+// between.
 struct deleted_stamp {
     int64_t made_zxid;
     uint32_t children_made;
@@ -53,9 +54,9 @@ struct deleted_call {
     struct broker_name former, target;  // of the whole topic
     bool is_renamed, keeps_id, creates_space;
     int64_t topics_max;  // of the target's namespace
-    // The operation that deletes the record with which this or an earlier request holds the name: a
-    // claim (broker/names/restored_topics.h), or the marked partitioned topic. Its path is empty if
-    // there is no such record.
+    // The operation that releases the name. It deletes the record that reserves the name: a claim
+    // (broker/names/restored_topics.h) or the marked partitioned topic. An earlier request may have
+    // made that record. The path is empty if there is none.
     struct meta_record_arguments release;
     bool is_taken;        // by another topic
     const char *refusal;  // during the release
@@ -95,13 +96,14 @@ size_t deleted_restored_count(const struct deleted_call *self);
 // return.c
 void deleted_restore_start(struct deleted_call *self);
 void deleted_restore_reply(struct deleted_call *self);  // after a success
-// Gives the name up unless a log has been restored, and refuses the call with 409. Borrows `why`.
+// Refuses the call with 409, and releases the name unless a log has been restored. Borrows `why`.
 void deleted_restore_refuse(struct deleted_call *self, const char *why);
 
-// records.c. Results live in the call's arena, or are held.
+// records.c. Results live in the call's arena, or are kept by deleted_hold.
 json_t *deleted_hold(struct deleted_call *self, json_t *value);      // until the call ends
 void deleted_note_add(struct deleted_call *self, const char *text);  // for the answer
-// Whether the topic was deleted from this very tenant, and from this namespace if it exists.
+// Whether the topic was deleted from this tenant and, if it exists, this namespace, not from
+// earlier namesakes.
 bool deleted_is_at_home(const struct deleted_call *self, const json_t *kept);
 const char *deleted_log_path(struct deleted_call *self, const struct broker_name *name);
 const char *deleted_partitioned_path(struct deleted_call *self);
@@ -113,10 +115,10 @@ struct rt_bytes deleted_claim_record(struct deleted_call *self);
 void deleted_queue_prepare(struct deleted_call *self, const struct deleted_log *log);
 json_t *deleted_policies_record(struct deleted_call *self);  // NULL: it had none
 struct broker_schema deleted_schema(struct deleted_call *self, const json_t *kept);
-// Writes `release` as the first changes of a transaction, and returns their number.
+// Puts `release` into the first changes of a metadata transaction, and returns their number.
 size_t deleted_release_changes(const struct deleted_call *self,
                                struct meta_record_arguments changes[2]);
-// Returns the transaction that brings a log back. `folder` is that of its queue, or NULL.
+// Returns the metadata transaction that restores a log. `folder` is that of its queue, or NULL.
 struct meta_record_arguments *deleted_log_changes(struct deleted_call *self,
                                                   const struct deleted_log *log, size_t *count,
                                                   const char **folder);

@@ -56,8 +56,8 @@ static json_t *member_copy(struct deleted_call *self, const char *key) {
     return deleted_hold(self, json_deep_copy(json_object_get(self->logs->kept, key)));
 }
 
-// Builds the namespace's record without its grants, because its Deny rules ended with the
-// namespace.
+// Builds the namespace's record without its grants, because the Deny rules that limited them were
+// deleted with it.
 json_t *deleted_namespace_record(struct deleted_call *self) {
     json_t *space = member_copy(self, "space"), *grants;
     const char *kind;
@@ -103,7 +103,7 @@ static uint64_t random_id(struct deleted_call *self) {
     return id >> 1 | UINT64_C(1) << 32;
 }
 
-// Returns a nonce with 16 new random digits. Keeps a letter in front of them, which selects
+// Returns the nonce with 16 new random digits. Keeps a leading letter, which selects the topic's
 // defaults.
 static const char *nonce_renew(struct deleted_call *self, struct rt_bytes nonce) {
     enum { DIGITS = 16 };

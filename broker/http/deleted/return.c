@@ -1,4 +1,4 @@
-// The steps that restore a deleted topic, from the last to the first. Each can be repeated.
+// The steps that restore a deleted topic, in reverse order in this file. Each can be repeated.
 #include <string.h>
 
 #include "broker/auth/origin_notes.h"
@@ -68,9 +68,9 @@ static void kept_delete(struct admin_call *call, rt_err err) {
     if (admin_path_set(call, "%s", self->logs[self->at++].path)) admin_delete(call, kept_delete);
 }
 
-// GROUPS. A coordinator that has an offset for this id of the topic keeps it. Otherwise it commits
-// the one that the group's mirror showed. A mirror may have missed a reset, so the coordinator is
-// first asked for the group's last commit on the deleted topic.
+// GROUPS. A coordinator that has an offset for this topic id keeps it. Otherwise it commits the
+// offset of the group's mirror. A mirror may have missed a reset, so the coordinator is first asked
+// for the group's last commit on the deleted topic.
 
 static void group_next(struct rt_timer *timer);
 
@@ -128,7 +128,7 @@ static void on_recalled(struct broker_remote_call *remote, const struct broker_r
     const int64_t last = (int64_t)rt_read_be64(&reader);
     const uint64_t committed_ms = rt_read_be64(&reader);
     const bool has_committed = !rt_reader_failed(&reader);
-    // A name alone must not give an offset to a group of another namespace.
+    // A group of another namespace must not get the offset just because its name matches.
     if (!has_committed && self->is_foreign && group_recall(self, false)) return;
     // A commit after the deletion belongs to a later topic of this name.
     const bool is_own = committed_ms <= self->logs[self->at].deleted_ms + CLOCK_MARGIN_MS;
@@ -199,8 +199,8 @@ static void partitioned_unmark(struct deleted_call *self) {
 
 static void log_next(struct deleted_call *self);
 
-// Checks whether the log is restored already, because the commit may have failed as the retry of
-// one that succeeded.
+// Checks whether the log is already restored: the failed commit may have been a retry of one that
+// succeeded.
 static void on_kept_reread(struct broker_steps *steps, rt_err err) {
     struct deleted_call *self = rt_container_of(steps, struct deleted_call, call.steps);
     struct admin_call *call = &self->call;
@@ -245,9 +245,9 @@ static void changes_build(struct deleted_call *self) {
     if (admin_path_set(call, "%s", folder)) admin_create(call, NULL, log_commit);
 }
 
-// BINDINGS. A queue restored under another name gets none, or a copy for inspection would fill with
-// new messages. If an exchange is deleted after this check, the sweep of orphans removes its
-// binding.
+// BINDINGS. A queue restored under another name gets none, so that a copy for inspection does not
+// fill with new messages. If an exchange is deleted after this check, the sweep of orphans removes
+// its binding.
 
 static void binding_next(struct deleted_call *self);
 
@@ -397,9 +397,9 @@ static void schema_next(struct deleted_call *self) {
     rt_buf_fini(&id);
 }
 
-// Stores the restored topic's origins, so that rules that deny its former name, or the sources of
-// its dead letters, apply to it again. The record of those sources was deleted with the topic, so
-// they count as unknown (broker/auth/origins.h).
+// Records where the restored topic's messages came from, so that Deny rules on its former name, or
+// on the sources of its dead letters, still apply. The list of those sources was deleted with the
+// topic, so they count as unknown (broker/auth/origins.h).
 static bool origins_record(struct deleted_call *self, const struct broker_auth *auth) {
     bool has_origins = false;
     for (size_t i = 0; i < self->count; i++)
@@ -425,9 +425,9 @@ static void origins_await(struct broker_origins_wait *wait) {
                  "The origins of the topic were not stored; see the broker's log");
 }
 
-// THE NAME is claimed first, so that no other topic gets the records of the steps above. The name
-// is then checked again, since a topic of the other kind, with or without partitions, has another
-// record.
+// THE NAME is reserved first, so that no other topic gets the records of the steps above. It is
+// then checked again, since partitioned and non-partitioned topics of one name use different
+// records.
 
 static void on_name_held(struct admin_call *call) {
     struct deleted_call *self = deleted_call_of(call);

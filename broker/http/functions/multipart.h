@@ -1,5 +1,5 @@
-// A parser of multipart/form-data (RFC 7578) for bodies that arrive in pieces. Pure. Between two
-// pieces it holds at most MULTIPART_HEAD_SIZE_MAX bytes that it has not returned.
+// A parser of multipart/form-data (RFC 7578) for bodies that arrive in pieces. Pure. Between pieces
+// it buffers at most MULTIPART_HEAD_SIZE_MAX bytes.
 #ifndef GEMINGA_BROKER_HTTP_FUNCTIONS_MULTIPART_H
 #define GEMINGA_BROKER_HTTP_FUNCTIONS_MULTIPART_H
 

@@ -49,14 +49,14 @@ struct package_access package_access_of(struct admin_call *call);  // still with
 // Checks the names in the path. Returns NULL after refusing the call.
 struct package_call *package_call_begin(struct admin_call *call);
 void package_call_run(struct package_call *self, package_job *job, package_step *next);
-// Sets the member `time` of the client's JSON to now, and puts the stored form into the access.
-// Returns false if the JSON is not the metadata of a package.
+// Sets the member `time` of the client's JSON to now, and puts the encoded metadata into the call's
+// package_access. Returns false if the JSON is not the metadata of a package.
 bool package_call_parse_metadata(struct package_call *self, struct rt_bytes json, const char *time);
 #define PACKAGE_BAD_METADATA                                                              \
     "The metadata must be a JSON object of at most 32 KiB with description, contact and " \
     "properties"
 void package_call_log_failure(const struct package_call *self, rt_err err);
-// Frees the access and answers: 204, or the error of a job.
+// Frees the call's package_access, and answers with 204 or the error of a job.
 void package_call_finish(struct package_call *self, rt_err err);
 
 void package_upload_start(struct admin_call *call);

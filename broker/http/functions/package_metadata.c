@@ -1,5 +1,5 @@
 // The stream's grammar is in the Java Object Serialization Specification, chapter 6. The decoder
-// knows what an object of numbers, strings and hash maps needs, and runs nothing that it reads.
+// supports only objects of numbers, strings and hash maps, and executes nothing that it reads.
 #include "broker/http/functions/package_metadata.h"
 
 #include <assert.h>
@@ -159,7 +159,7 @@ static void entries_read(struct decoder *d, json_t *object, unsigned depth) {
     }
 }
 
-// Keeps fields of the type long and objects. The others are the internals of a map.
+// Keeps only long and object fields. The others are the internals of a map.
 static void fields_read(struct decoder *d, const json_t *class, json_t *object, unsigned depth) {
     if (depth > DEPTH_MAX) rt_reader_fail(&d->r);
     if (!json_is_array(class) || rt_reader_failed(&d->r)) return;

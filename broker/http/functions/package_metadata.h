@@ -1,7 +1,7 @@
 // The metadata of a package: description, contact, createTime, modificationTime, properties. Pure.
 //
-// Apache's brokers store it in Java's object serialization, and newer ones as JSON. Both are read.
-// The former is written, because Pulsar 4.0 reads nothing else.
+// Apache's brokers store it in Java's object serialization, and newer ones as JSON. Geminga reads
+// both, and writes Java's form, because Pulsar 4.0 reads nothing else.
 #ifndef GEMINGA_BROKER_HTTP_FUNCTIONS_PACKAGE_METADATA_H
 #define GEMINGA_BROKER_HTTP_FUNCTIONS_PACKAGE_METADATA_H
 

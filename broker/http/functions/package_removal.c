@@ -28,8 +28,8 @@ static void on_removed(struct rt_work *work) {
                  self->access.path, rt_err_text(self->err));
 }
 
-// Skips a namespace with a cluster in its name: it has no packages, and its path would be that of a
-// package.
+// Skips a v1 namespace, whose name includes a cluster: it has no packages, and its path would look
+// like a package's.
 void admin_packages_remove(struct admin_call *call, const char *tenant, const char *space,
                            admin_step *next) {
     if (!call->site->config->functions.stores_packages || !package_is_folder_name(tenant) ||

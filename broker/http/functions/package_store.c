@@ -214,7 +214,7 @@ rt_err package_upload_write_now(struct package_access *a) {
     return err;
 }
 
-// The anchor's name begins with "@", which no version has in its name.
+// The anchor folder's name begins with "@", so it cannot collide with a version.
 rt_err package_upload_prepare_now(struct package_access *a) {
     rt_err err = package_upload_write_now(a);
     if (!err) err = rt_file_sync_now(a->file);
@@ -228,9 +228,9 @@ rt_err package_upload_prepare_now(struct package_access *a) {
     return rt_dir_create_now(a->machine, a->anchor, &a->why);
 }
 
-// A rename replaces an empty folder and fails on any other. So of two uploads of one version
-// exactly one succeeds, also through two brokers. The target's path leads through the anchor, so
-// the rename also fails if the package's folder has been deleted and created again.
+// A rename replaces an empty folder and fails on any other. So if two uploads race for one version,
+// even on two brokers, exactly one succeeds. The target's path leads through the anchor folder, so
+// the rename also fails if the package's folder was deleted and created again.
 rt_err package_upload_commit_now(struct package_access *a) {
     const char *target = rt_arena_print(&a->arena, "%s/..%s", a->anchor, strrchr(a->path, '/'));
     rt_err err = rt_path_rename_now(a->machine, a->scratch, target);

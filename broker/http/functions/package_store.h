@@ -46,15 +46,15 @@ void package_access_fini(struct package_access *access);
 rt_err package_metadata_read_now(struct package_access *access);
 rt_err package_metadata_replace_now(struct package_access *access);
 rt_err package_delete_now(struct package_access *access);
-// Deletes all packages of `path`, which is TENANT/NAMESPACE here, without a type.
+// Deletes all packages of a namespace. For this job `path` is TENANT/NAMESPACE, without a type.
 rt_err package_owner_delete_now(struct package_access *access);
 rt_err package_versions_list_now(struct package_access *access);
 rt_err package_names_list_now(struct package_access *access);
 
-// The first and the last job of an upload return RT_EEXIST if the version exists. Writing empties
-// `data`. Preparing writes the rest and `metadata`, and creates the anchor. The version is durable
-// when the commit returns. The commit fails with RT_ENOTFOUND if the namespace's packages were
-// deleted, with the anchor.
+// The jobs of an upload. Begin and commit return RT_EEXIST if the version exists. Write empties
+// `data`. Prepare writes the rest and `metadata`, and creates the anchor. The version is durable
+// when commit returns. Commit fails with RT_ENOTFOUND if the anchor was deleted with the
+// namespace's packages.
 rt_err package_upload_begin_now(struct package_access *access);
 rt_err package_upload_write_now(struct package_access *access);
 rt_err package_upload_prepare_now(struct package_access *access);

@@ -6,8 +6,7 @@
 #include "runtime/http/http_forward.h"
 #include "runtime/log.h"
 
-// Marks a forwarded request, to detect one that comes back. It would loop until no connection is
-// left.
+// Marks a forwarded request, to detect a forwarding loop, which would use up all connections.
 #define FORWARDED_HEADER "X-Geminga-For-Worker"
 
 enum { REPLAY_SIZE_MAX = 5 << 20 };  // as in Pulsar's proxy
@@ -51,8 +50,8 @@ static void forward_start(struct admin_call *call) {
     if (rt_http_header(call->http, FORWARDED_HEADER))
         return admin_refuse(call, 502,
                             "functionWorkerWebServiceURL leads to a broker, not to a worker");
-    // Sends no client certificate: with the broker's, every client would be a superuser at the
-    // worker.
+    // Sends no client certificate: with the broker's certificate, every client would be a superuser
+    // at the worker.
     self->tls = broker_config_client_tls(config, config->tls_believes_anybody);
     self->tls.cert_file = self->tls.key_file = self->tls.key_password = NULL;
     const struct rt_http_forward_options options = {

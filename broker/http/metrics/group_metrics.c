@@ -29,7 +29,8 @@ void admin_groups_count(const struct broker_topics *topics, struct admin_group_c
     }
 }
 
-// A broker limits its own traffic, so its quota is the limit of the group. 0 or less: no limit.
+// Each broker limits only its own traffic, so its quota equals the group's limit. 0 or less: no
+// limit.
 static const struct row {
     const char *name, *help;
     bool is_counter, is_bytes;

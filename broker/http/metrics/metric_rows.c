@@ -12,7 +12,7 @@
 #include "broker/records/partitions.h"
 #include "runtime/metrics/metrics.h"
 
-// ROWS lie one behind the other in blocks: struct row, the values that are not 0, the labels.
+// ROWS are packed into blocks. Each is a struct row, then its non-zero values, then its labels.
 
 enum { BLOCK_SIZE = 256 << 10, COLUMNS_MAX = 128, NUMBER_SIZE = 32 };
 

@@ -1,7 +1,7 @@
-// The metrics of topics, subscriptions and replicators for one scrape. The text format has all
-// samples of a metric together, so each object would be visited once for each of its metrics. Here
-// it is visited once: its labels and its values that are not 0 are copied, and then printed metric
-// by metric, without looking at topics again.
+// The metrics of topics, subscriptions and replicators for one scrape. The text format groups all
+// samples of a metric, which would mean visiting each object once per metric. Instead, one visit
+// copies the object's labels and non-zero values into a row. The rows are then printed metric by
+// metric.
 //
 // A row of an idle topic takes about 150 bytes.
 #ifndef GEMINGA_BROKER_HTTP_METRICS_METRIC_ROWS_H

@@ -319,8 +319,8 @@ static bool may_see_names(const struct admin_call *call) {
     return call->role && (admin_is_superuser(call) || admin_is_metrics_role(call));
 }
 
-// Replies with the pair's metrics only. A standby has no users, so it cannot check the login that
-// its other metrics need.
+// Replies with only the primary-standby metrics. The other metrics need a login, which a standby
+// cannot check: it has no users.
 static void pair_metrics_reply(struct admin_call *call) {
     struct rt_buf page = {0};
     call->admin->pair->metrics_print(call->admin->pair, &page);
@@ -331,8 +331,8 @@ static void pair_metrics_reply(struct admin_call *call) {
 static void get_metrics(struct admin_call *call) {
     struct scrape *scrape = rt_container_of(call, struct scrape, call);
     struct rt_loop *loop = rt_http_loop(call->http);
-    // Refuses scrapes until the admin API is ready, because scripts take any response as a sign
-    // that it is. A cluster whose role keeps it from serving counts as ready.
+    // Refuses scrapes until the admin API is ready, because scripts take any response as readiness.
+    // A cluster that does not serve because of its role, such as a standby, counts as ready.
     if (!call->site && !call->admin->hindrance)
         return admin_refuse(call, 503, "The broker is starting");
     if (!call->site && call->admin->guards_metrics) return pair_metrics_reply(call);

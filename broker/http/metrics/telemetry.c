@@ -13,8 +13,8 @@ enum {
     TRIES_MAX = 5        // of one request
 };
 
-// A round alternates between the loop of a shard, where a slice of its topics is encoded, and the
-// loop that has opened the export, which sends it.
+// A round alternates between two loops: a shard's loop encodes a slice of its topics, and the loop
+// that opened the export sends it.
 struct telemetry {
     struct rt_loop *loop;
     const struct broker_admin_site *site;
@@ -101,7 +101,7 @@ static void round_end(struct telemetry *self) {
                     self->settings.url_shown);
         self->is_failure_logged = false;
     }
-    // Rounds that were due meanwhile are left out.
+    // Skips the rounds that were missed meanwhile.
     uint64_t now_ns = rt_loop_now(self->loop),
              interval_ns = self->settings.interval_ms * RT_NS_PER_MS;
     while (self->next_round_ns <= now_ns) self->next_round_ns += interval_ns;
@@ -146,7 +146,7 @@ static bool retry_plan(struct telemetry *self, rt_err err) {
     return true;
 }
 
-// The first failure is logged, and the first round without one after it.
+// Logs the first failure, and later the first round that succeeds again.
 static void on_answer(struct rt_fetch *fetch, rt_err err) {
     struct telemetry *self = rt_container_of(fetch, struct telemetry, fetch);
     bool is_taken = !err && fetch->status / 100 == 2;

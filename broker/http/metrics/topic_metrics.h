@@ -6,8 +6,8 @@
 #include "broker/http/stats/lag.h"
 #include "broker/topic/topic.h"
 
-// The object that a value belongs to. `subscription` is set for metrics of subscriptions and of
-// replicators, whose cursor it is.
+// The object that a value belongs to. `subscription` is set for metrics of a subscription, or is
+// the cursor of a replicator.
 struct admin_metric_subject {
     const struct broker_topic *topic;
     const struct broker_subscription *subscription;

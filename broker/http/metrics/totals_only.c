@@ -4,8 +4,8 @@
 
 #include "runtime/text/comma_list.h"
 
-// The labels whose values no client chooses. A series with any other label is withheld, so a new
-// label cannot leak.
+// The labels whose values clients cannot choose. A series with any other label is withheld, so a
+// new label cannot leak names.
 static const char public_labels[] =
     "cluster, loop, le, quantile, version, listener, success, bookie, bookie_zone, pool, kind, "
     "type, status, coordinator_id, owner, session, file, standby_role";

@@ -1,4 +1,5 @@
-// Removes from a page of metrics what may name a tenant or something of a tenant. Pure.
+// Removes the series that may reveal names of a tenant or its resources from a page of metrics.
+// Pure.
 #ifndef GEMINGA_BROKER_HTTP_METRICS_TOTALS_ONLY_H
 #define GEMINGA_BROKER_HTTP_METRICS_TOTALS_ONLY_H
 

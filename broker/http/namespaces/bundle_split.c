@@ -28,8 +28,8 @@ static struct split_call *split_of(struct admin_call *call) {
     return rt_container_of(call, struct split_call, call);
 }
 
-// CHANGING THE RECORD. If it has other bundles by now, for example after another split, these are
-// kept. If it has none, the bundles that were read earlier are used.
+// CHANGING THE RECORD. The split applies to the record's current bundles, which another split may
+// have changed. If it has none, the bundles read earlier are used.
 
 static bool bundles_change(struct admin_call *call, json_t *record) {
     const struct split_call *own = split_of(call);
@@ -96,8 +96,8 @@ static void split_here(struct admin_call *call) {
         record_change(call);
 }
 
-// As in Pulsar, the call succeeds without a change if there is no boundary. The bundle's owner does
-// the split with Pulsar's extensible load manager, or if the bundle is to be unloaded.
+// As in Pulsar, the call succeeds without a change if there is no boundary. The split runs on the
+// bundle's owner if the extensible load manager is used, or the bundle is to be unloaded.
 static void split_start(struct admin_call *call) {
     struct split_call *own = split_of(call);
     if (!own->boundary_count) return admin_reply_empty(call);
@@ -117,8 +117,8 @@ static int hash_compare(const void *a, const void *b) {
     return *x < *y ? -1 : *x > *y;
 }
 
-// A bundle with less than two topics is not split, unless it may have transaction coordinators,
-// which are no topics. Positions outside of the bundle are ignored.
+// A bundle with fewer than two topics is not split, unless it may have transaction coordinators,
+// which do not count as topics. Positions outside the bundle are ignored.
 static void boundaries_choose(struct admin_call *call) {
     struct split_call *own = split_of(call);
     size_t count = own->hash_count, kept = 0;
@@ -151,8 +151,8 @@ static bool is_in_namespace(struct admin_call *call, const struct broker_topic *
            rt_bytes_equal(topic->name.space, rt_bytes_of(admin_param(call, "namespace")));
 }
 
-// Hashes the namespace's topics. Runs on the loop of its non-persistent topics, since these are in
-// no record.
+// Hashes the namespace's topics. Runs on the loop of its non-persistent topics, since no metadata
+// record lists them.
 static void topics_hash(struct admin_call *call) {
     struct split_call *own = split_of(call);
     const struct broker_topic *topic = call->site->topics->items;

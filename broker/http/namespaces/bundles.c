@@ -74,7 +74,7 @@ static void bundle_move(struct admin_call *call);
 static void transfer_check(struct unload_call *self);
 static bool is_destination(const struct unload_call *self);
 
-// With Pulsar's extensible load manager giving up a bundle includes moving it.
+// With Pulsar's extensible load manager, unloading a bundle also transfers it.
 static bool transfers(const struct unload_call *self) {
     return broker_owners_can_transfer(self->call.site->owners);
 }
@@ -111,14 +111,14 @@ static void put_unload(struct admin_call *call) {
     admin_bundles_read(call, unload_namespace);
 }
 
-// MOVING a bundle to a given broker: its owner gives it up and then sends the same request to that
-// broker, which takes it. If a third broker was faster, it is redirected there and begins again.
-// The parameter `attempts` counts this, because each attempt holds a connection until the last
-// ends.
+// MOVING a bundle to a given broker. The owner releases the bundle, then sends the same request to
+// the destination, which takes it. If a third broker took it first, the request is redirected there
+// and starts over. The parameter `attempts` counts these rounds, because each holds a connection
+// until the last ends.
 //
-// Pulsar's brokers send requests with a destination to the leader, which remembers it for the next
-// lookup and redirects to the owner without it. That is done here, too, if one of the two is
-// Pulsar's: they would send a request with a destination back without end.
+// Pulsar's brokers send a request with a destination to the leader. The leader remembers the
+// destination for the next lookup, and redirects to the owner without it. Geminga does the same if
+// one of the two brokers is Pulsar's, which would otherwise send the request back for ever.
 
 static const char destination_name[] = "destinationBroker";
 
@@ -165,8 +165,8 @@ static void bundle_taken(struct admin_call *call) {
     admin_reply_empty(call);
 }
 
-// Tells the clients where the topics are now. They look them up if the new broker has several
-// addresses, since only a lookup names the listener that a client uses.
+// Tells the clients the topics' new broker. If it has several advertised listeners, clients do a
+// lookup instead, since only a lookup says which listener a client uses.
 static void clients_notify(struct unload_call *self, bool is_moved) {
     struct admin_call *call = &self->call;
     const struct broker_admin_site *site = call->site;
@@ -219,7 +219,7 @@ static void bundle_move(struct admin_call *call) {
                             "The destination broker %s is not active any more: name another one",
                             self->destination);
     (void)broker_urls_read(peer->record, "", call->arena, &urls);
-    // Puts the new `attempts` first, because the first of several parameters with one name is used.
+    // Puts the new `attempts` first, because the first of duplicate parameters wins.
     const char *path = rt_arena_print(call->arena, "%s?attempts=%lu&%s", rt_http_path(call->http),
                                       self->attempts + 1, rt_http_query_text(call->http));
     self->shares.forward = (struct admin_forward){.done = on_moved};
@@ -268,7 +268,8 @@ static void unload_bundle(struct admin_call *call, rt_err err) {
     if (is_pulsars && !self->is_kept) return leader_redirect(call);
     bool is_here =
         broker_owners_have(site->owners, site->topics->loop, &search_of(self, false)->ask);
-    // A lookup may have brought the bundle here since its owner gave it up. It then stays open.
+    // A lookup may have brought the bundle to this broker since its owner released it. It then
+    // stays open.
     admin_search(call, search_of(self, is_destination(self) && (!is_here || self->attempts)));
 }
 

@@ -102,8 +102,8 @@ static void options_stored(struct admin_call *call, rt_err err) {
     if (admin_namespace_path_set(call)) admin_update(call, sharing_begin, admin_finish_namespace);
 }
 
-// Stores the options with the current time, but only if they have changed: a new time makes earlier
-// deletions count as late.
+// Stores the options with the current time, but only if they have changed: after a new time,
+// earlier deletions by other clusters are ignored as late.
 static void options_compare(struct admin_call *call, rt_err err) {
     json_t *former = NULL;
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);

@@ -8,7 +8,7 @@
 static const char affinity[] = "bookieAffinityGroup",
                   anti_affinity[] = "namespaceAntiAffinityGroup";
 
-// Its record is read or changed only after that of the namespace was found.
+// The local record is read or changed only after the namespace's record was found.
 static bool local_path(struct admin_call *call) {
     return admin_path_set(call, "/admin/local-policies/%s", admin_namespace(call));
 }
@@ -54,7 +54,7 @@ static void delete_affinity(struct admin_call *call) {
 }
 
 // MIGRATION of a namespace (broker/features/replication/migration.h). Pulsar's brokers read the
-// flag from the local record, these ones from that of the namespace.
+// flag from the local record, Geminga's from the namespace's record.
 
 static bool local_migration_change(struct admin_call *call, json_t *record) {
     json_object_set_new(record, "migrated", json_boolean(json_is_true(call->body)));
@@ -66,7 +66,7 @@ static void migration_local(struct admin_call *call, rt_err err) {
     if (local_path(call)) admin_update_or_create(call, local_migration_change, admin_finish);
 }
 
-// Clusters may share this record, and only one of them migrates.
+// Stores the flag by cluster name, since clusters may share this record.
 static bool migration_change(struct admin_call *call, json_t *record) {
     json_t *clusters = rt_json_object_ensure(record, "migratedFrom");
     json_object_set_new(clusters, call->site->cluster, json_boolean(json_is_true(call->body)));

@@ -30,8 +30,8 @@ static void many_deleted(struct topic_call *topic) {
     topics_visit(topic);
 }
 
-// Deletes the topics, system topics last. These hold the policies of the others, with the
-// credentials that are needed to delete offloaded ledgers.
+// Deletes the topics, system topics last. System topics hold the other topics' policies, with the
+// credentials for deleting offloaded ledgers.
 static void many_delete(struct admin_call *call) {
     struct namespace_call *self = namespace_call_of(call);
     struct broker_name *names = rt_arena_zero(call->arena, self->name_count + 1, sizeof(*names));
@@ -42,7 +42,7 @@ static void many_delete(struct admin_call *call) {
     topic_delete_many(&self->topic, names, users, many_deleted);
 }
 
-// Runs on the loop of the namespace's non-persistent topics, since these are in no record.
+// Runs on the loop of the namespace's non-persistent topics, since no metadata record lists them.
 static void names_gather(struct admin_call *call) {
     struct namespace_call *self = namespace_call_of(call);
     const struct broker_topic *topic = call->site->topics->items;

@@ -46,15 +46,15 @@ static inline struct namespace_call *namespace_call_of(struct admin_call *call) 
 // `last`, which has to answer; if it is NULL, answers 204.
 void space_run(struct namespace_call *self, topic_step *each, topic_step *last);
 
-// Whether a namespace of :tenant, whose record was read last, may be deleted in this cluster.
+// Whether this cluster may delete a namespace of :tenant. Its record must be the last one read.
 // Returns false after refusing the call.
 bool namespace_may_be_removed(struct admin_call *call, const char *space);
 // Deletes a namespace with all its records. If `deletes_topics` is true, its topics are deleted,
 // even those in use. Otherwise a namespace with topics is kept, with RT_EBUSY. `removed` has to
 // answer. If a topic cannot be deleted, the call is refused and may be repeated.
 void namespace_remove(struct namespace_call *self, bool deletes_topics, admin_step *removed);
-// Calls `gone` once the deleted topics of the namespace have no objects left to delete, or with the
-// error of a read. After some seconds it refuses the call instead.
+// Calls `gone` once all offloaded objects of the namespace's deleted topics are deleted, or with
+// the error of a read. After some seconds it refuses the call instead.
 void namespace_objects_await(struct namespace_call *owner, admin_step *gone);
 
 // Returns a name that has only the tenant and the namespace of the call.

@@ -1,6 +1,6 @@
-// Waits until the objects of a namespace's deleted topics are gone. The collector of orphans needs
-// the namespace's credentials for them (broker/features/upkeep/orphans.h), so these must outlast
-// every intent and page of those topics. The namespace has no topics, so no new ones appear.
+// Waits until the offloaded objects of a namespace's deleted topics are gone. Deleting them needs
+// the namespace's credentials (broker/features/upkeep/orphans.h), so the namespace must outlast
+// those topics' deletion intents and pages. It has no topics left, so no new objects appear.
 #include <string.h>
 
 #include "broker/http/namespaces/namespace_call.h"

@@ -17,7 +17,7 @@ static const struct broker_policy *policy_of(struct admin_call *call) {
 
 // GET
 
-// Returns the broker's setting for the policies where Pulsar does so, and otherwise `value`.
+// Returns `value`, or the broker's setting for the two schema policies where Pulsar returns that.
 static json_t *value_in_force(struct admin_call *call, const char *path, json_t *value) {
     const struct broker_settings *settings = &call->site->topics->spaces.settings;
     if (!value && strcmp(path, "isAllowAutoUpdateSchema") == 0)

@@ -1,8 +1,8 @@
 // Deletes a namespace. It is marked as deleted first, so that no topic is created meanwhile. Then
-// its records are deleted, one group after the other, and the namespace's own record last. So a
-// deletion that was interrupted can be repeated. If a record must not have children but has some,
-// the topics are listed again. A forced deletion pauses first, so that other brokers see the mark.
-// An unforced one removes the mark again if users have topics in the namespace.
+// its records are deleted group by group, the namespace's own record last, so an interrupted
+// deletion can be repeated. If a record unexpectedly has children, the topics are listed again. A
+// forced deletion pauses first, so that other brokers see the mark. An unforced one removes the
+// mark again if the namespace has user topics.
 #include <string.h>
 
 #include "broker/http/functions/package_removal.h"
@@ -102,8 +102,8 @@ static bool has_cluster(const struct namespace_call *self) {
     return broker_namespace_cluster(rt_bytes_of(self->space)).size > 0;
 }
 
-// Returns whether the current record may keep children. Records of schemas do not name the cluster,
-// so other namespaces may have some in the same place.
+// Returns whether the current record may keep children. The paths of schemas lack the cluster, so
+// other namespaces may share the folder.
 static bool may_have_children(const struct namespace_call *self) {
     enum children children = records[self->at].children;
     return children == KEPT || (children == SCHEMAS && has_cluster(self));
@@ -179,8 +179,8 @@ static void schema_next(struct namespace_call *self) {
     broker_schema_erase(context, &self->schema, rt_bytes_of(path + sizeof("/schemas")), on_schema);
 }
 
-// Deletes only the schemas of the topics that were just deleted, since other namespaces may have
-// schemas in the same place.
+// Deletes only the schemas of the topics that were just deleted, since other namespaces may share
+// the folder.
 static void schemas_of_topics(struct namespace_call *self) {
     const struct topic_call *topics = &self->topic;
     size_t count = self->deletes_topics ? topics->partitions : 0;
@@ -228,7 +228,7 @@ static void on_children(struct admin_call *call, rt_err err) {
     broker_folder_erase(&self->folder, call->steps.service);
 }
 
-// THE TIME OF THE DELETION, by which the coordinators of groups drop the namespace's state
+// THE TIME OF THE DELETION, which tells group coordinators to drop the namespace's state
 
 static rt_err end_merge(struct broker_table_edit *edit, size_t item, json_t **value,
                         struct rt_why *why) {
@@ -313,10 +313,10 @@ static void topics_delete(struct namespace_call *self) {
     space_run(self, each_delete, topics_deleted);
 }
 
-// A namespace with nothing but system topics counts as empty, and these are deleted with it. The
-// topics are listed before the namespace is marked, so that a refused call does not disturb
-// clients, and again afterwards, since a client may have created a topic before its broker saw the
-// mark. That topic is kept, and ends the deletion.
+// A namespace with only system topics counts as empty, and they are deleted with it. The topics are
+// listed twice. The first time is before the namespace is marked, so that a refused call does not
+// disturb clients. The second is afterwards, since a client may have created a topic before its
+// broker saw the mark. Such a topic is kept, and aborts the deletion.
 static const struct {
     const char *prefix, *domain;
 } topic_lists[] = {{"/admin/partitioned-topics", "non-persistent"},
@@ -332,9 +332,9 @@ static bool root_touch(struct admin_call *call, json_t *record) {
     return true;
 }
 
-// Writes each root, whose new version stops topic creations that read the namespace before it was
-// marked. RT_EAGAIN is fine: other deletions have written the root at every attempt, which has the
-// same effect.
+// Rewrites each root node of topics. Its new version fails topic creations that read the namespace
+// before the mark. RT_EAGAIN is fine: it means that other deletions have rewritten the root, which
+// has the same effect.
 static void root_next(struct admin_call *call, rt_err err) {
     struct namespace_call *self = namespace_call_of(call);
     if (err && err != RT_ENOTFOUND && err != RT_EAGAIN) return self->removed(call, err);
@@ -396,8 +396,8 @@ static void topics_list(struct namespace_call *self) {
     topic_folder_list(self);
 }
 
-// Clusters may share the record, and topics may have messages that other clusters lack. So only
-// the last cluster in its list deletes a namespace.
+// Only the last cluster in the namespace's list may delete it. Clusters may share the record, and
+// topics may have messages that other clusters lack.
 bool namespace_may_be_removed(struct admin_call *call, const char *space) {
     if (broker_namespace_needs_no_record(rt_bytes_of(space))) return true;  // never replicated
     json_t *record = admin_record(call);

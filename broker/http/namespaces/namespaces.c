@@ -1,4 +1,4 @@
-// Creates, lists and deletes namespaces. policies.c has their policies.
+// Creates, lists and deletes namespaces. namespace_policies.c has their policies.
 #include <string.h>
 
 #include "broker/auth/tables/tables.h"
@@ -110,8 +110,8 @@ static bool namespace_fill(struct admin_call *call, json_t *space) {
     return bundles != NULL;
 }
 
-// A namespace with a cluster in its name is not replicated. Clients set the own cluster when they
-// create such a namespace. Returns false after refusing the call.
+// Checks that a namespace with a cluster in its name is not replicated. Clients list that cluster
+// itself when they create one. Returns false after refusing the call.
 static bool clusters_fit_name(struct admin_call *call, const json_t *clusters) {
     bool is_own =
         json_array_size(clusters) == 1 && (rt_json_has_text(clusters, call->site->cluster) ||

@@ -1,5 +1,5 @@
-// The namespaces whose topics the client may list. Any role may ask, so the walk is bounded:
-// {"namespaces": ["TENANT/NAMESPACE"], "complete": false if it has ended at its bound}.
+// Lists the namespaces whose topics the client may list. Any role may ask, so the search is
+// bounded: {"namespaces": ["TENANT/NAMESPACE"], "complete": false if it has hit the bound}.
 #include "broker/http/namespaces/own_spaces.h"
 
 enum { VISITS_MAX = 2000 };  // of tenants and namespaces

@@ -22,7 +22,8 @@ static bool list_take(struct admin_call *call, const struct broker_value_shape *
     return admin_body_shape_check(call, shape);
 }
 
-// Takes over `added`, the new grant in the form of auth_policies. It is NULL if a name is no text.
+// Takes ownership of `added`, the new grant in the form of auth_policies. It is NULL if a name is
+// not UTF-8.
 static bool is_admitted(struct admin_call *call, json_t *added) {
     struct rt_why why = {{0}};
     const rt_err err = added ? broker_grants_admit_new(call->site->config, added, &why)

@@ -1,4 +1,4 @@
-// Has broker/service/manage check the policies that a call gives to a namespace. Private to
+// Uses broker/service/manage to check the policies that a call sets on a namespace. Private to
 // broker/http.
 //
 // Loop: the first.
@@ -18,7 +18,7 @@ void admin_policies_check(struct admin_call *call, admin_handler *next);
 
 // Returns the kind of backlog quota that the query names, or NULL after refusing an unknown kind.
 const char *admin_quota_kind(struct admin_call *call);
-// Whether the lists of clusters in a namespace's record allow these; else refuses the call.
+// Whether the namespace's record allows `clusters`. If not, refuses the call.
 bool admin_namespace_allows_clusters(struct admin_call *call, const json_t *record,
                                      const json_t *clusters);
 

@@ -1,6 +1,5 @@
-// Lists the namespaces of a tenant. The children of its record are namespaces, and clusters that
-// contain namespaces of the first version. Only children with the name of a cluster are searched
-// for namespaces.
+// Lists the namespaces of a tenant. The children of its record are namespaces, or clusters that
+// contain v1 namespaces. Only children with the name of a cluster are searched for namespaces.
 #include <stdlib.h>
 #include <string.h>
 
@@ -28,7 +27,7 @@ static void look(struct admin_call *call);
 static void on_itself(struct admin_call *call, rt_err err) {
     char *name = call->clusters[call->space_at++];
     if (err && err != RT_ENOTFOUND) return call->updated(call, err);
-    // The record of a cluster without namespaces has no content.
+    // A child with content is a namespace; a cluster's record has none.
     if (!err && call->steps.record.data.size) {
         room(call, 1);
         call->spaces[call->space_count++] = name;

@@ -32,7 +32,7 @@ static void get_tenant(struct admin_call *call) {
 
 // WRITING. The clusters in allowedClusters must exist.
 
-// Tools send an empty text for no role.
+// Drops empty roles, which tools send to mean none.
 static bool roles_are_valid(struct admin_call *call) {
     json_t *roles = json_object_get(call->body, "adminRoles");
     struct rt_why why = {{0}};
@@ -126,8 +126,8 @@ static void post_tenant(struct admin_call *call) {
         admin_list(call, clusters_for_old);
 }
 
-// DELETING. Deletes the namespaces if `force` is set, then records that deleted namespaces have
-// left.
+// DELETING. Deletes the namespaces if `force` is set, then the leftover records of deleted
+// namespaces.
 
 struct tenant_call {
     struct namespace_call space;
@@ -142,7 +142,7 @@ static void tenant_swept(struct admin_call *call, rt_err err) {
     admin_finish(call, err);
 }
 
-// Release 0.4 may have left a standby record without a namespace.
+// Deletes the standby records of deleted namespaces, which Geminga 0.4 may have left.
 static void standbys_listed(struct admin_call *call, rt_err err) {
     if (err && err != RT_ENOTFOUND) return tenant_swept(call, err);
     const size_t count = err ? 0 : call->steps.record.name_count;

@@ -1,5 +1,6 @@
-// Lets a cluster that is taken for a copy replace its original (broker/storage/offload/custody.h),
-// and shows how far a restored one has copied its backup.
+// Routes that let a cluster that counts as a copy replace its original
+// (broker/storage/offload/custody.h), and show how much of its backup a restored cluster has
+// copied.
 #include "broker/storage/offload/custody.h"
 
 #include "broker/http/region/region.h"
@@ -18,15 +19,15 @@ static bool custody_adopt(struct admin_call *call, json_t *record) {
         admin_refuse(call, 409, "Not adopted: %s", why.text);
         return false;
     }
-    // Finishes at once without partner clusters, since no other cluster has subscriptions that this
-    // one may have lost.
+    // Without partner clusters the restore is finished at once: no other cluster has subscriptions
+    // that this one may have lost.
     if (!rt_container_of(call, struct adopt_call, call)->has_partners)
         (void)offload_custody_finish(storage, record);
     return true;
 }
 
-// Finds out whether there are partner clusters. A cluster without a record gets an epoch too,
-// because it may still find its original's claim.
+// Finds out whether there are partner clusters. A cluster without a custody record gets an epoch,
+// too, because it may still find its original's claim.
 static void on_clusters(struct admin_call *call, rt_err err) {
     if (err && err != RT_ENOTFOUND) return admin_finish(call, err);
     for (size_t i = 0; !err && i < call->steps.record.name_count; i++) {
@@ -43,7 +44,7 @@ static void adoption_store(struct admin_call *call) {
     if (admin_path_set(call, "/admin/clusters")) admin_list(call, on_clusters);
 }
 
-// Stores the adoption if the custody has learnt the time of the original's claim.
+// Stores the adoption if the time of the original cluster's claim is now known.
 static void on_source_asked(struct offload_custody_ask *ask, rt_err err) {
     struct admin_call *call = &rt_container_of(ask, struct adopt_call, ask)->call;
     (void)err;  // a copy is always denied
@@ -53,8 +54,8 @@ static void on_source_asked(struct offload_custody_ask *ask, rt_err err) {
         "Not adopted: the place of the backup has not told whether the original is running");
 }
 
-// Reads the original's claim at the place of the backup. A copy may not use that place for anything
-// else.
+// Reads the original cluster's claim from the backup's store. A copy may not use that store for
+// anything else.
 static void source_query(struct admin_call *call, rt_err err) {
     struct offload_custody_ask *ask = &rt_container_of(call, struct adopt_call, call)->ask;
     const struct broker_config_backup *config = &call->site->config->backup;

@@ -15,8 +15,8 @@
 
 enum { TOPICS_A_TURN = 256, PROBES_MAX = 16, TIMEOUT_MS = 4000 };
 enum { COMPARISON_POLLS = 200 };
-// Polled because each namespace compares with each other cluster on its own, and nothing reports
-// the end of the last comparison.
+// Polled because each namespace runs its own comparison with each other cluster, and nothing
+// reports when the last one ends.
 enum { COMPARISON_POLL_MS = 10 };
 // Limits on what is read of one backlog, and of all backlogs on a loop. The rest is estimated from
 // that sample.
@@ -71,7 +71,7 @@ static void probe_count(struct probe *probe) {
     visit->probe_count--;
 }
 
-// Whether a replicator is to send the message, and none has.
+// Whether the message is to be replicated, but no replicator has sent it yet.
 static bool is_at_risk(const struct probe *probe, const struct managed_entry *entry,
                        const struct broker_entry_facts *facts) {
     bool is_due = false;
@@ -111,8 +111,8 @@ static void on_entry(struct managed_scan *scan, const struct managed_entry *entr
     probe->loss.messages += facts.messages;
 }
 
-// Estimates the loss in the unread rest of the range. Without a lost message in the sample, it is
-// unknown.
+// Estimates the loss in the unread rest of the range. The loss is unknown if the sample had no lost
+// message.
 static void rest_estimate(struct probe *probe) {
     struct region_loss *loss = &probe->loss;
     uint64_t unread = probe->tiered;
@@ -168,7 +168,7 @@ static void tiered_skip(struct probe *probe) {
     probe->scan.next = next;
 }
 
-// A sample has at least one entry, also if the loop has read all that it may.
+// A sample has at least one entry, even if the loop's read budget is used up.
 static unsigned before_read(struct managed_scan *scan) {
     struct probe *probe = probe_of(scan);
     const bool has_bytes = probe->visit->bytes_left && probe->bytes < SAMPLE_BYTES;
@@ -198,7 +198,8 @@ static uint64_t first_open(const struct broker_subscription *cursor) {
         broker_ledger_list_first(managed_ledger_spans(cursor->topic->log)) + 1);
 }
 
-// Returns the entries in front of `end` among which the cursor has left messages to slower ones.
+// Returns the range before `end` in which this cursor has skipped messages that slower replicators
+// still have to send.
 static struct range left_out_of(const struct broker_subscription *cursor, uint64_t end) {
     uint64_t last =
         broker_ordinal_upto(managed_ledger_spans(cursor->topic->log),
@@ -366,7 +367,7 @@ static void on_arrived(struct rt_task *task) {
     broker_topics_hold(topics);
     broker_walk_add(topics, &self->walk);
     self->walk.next = topics->items;
-    rt_timer_init(&self->timeout, topics->loop, timeout_fire, "region.patience");
+    rt_timer_init(&self->timeout, topics->loop, timeout_fire, "region.timeout");
     rt_timer_after(&self->timeout, TIMEOUT_MS * RT_NS_PER_MS);
     walk_resume(self);
 }

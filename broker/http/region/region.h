@@ -9,7 +9,7 @@ extern const struct admin_table admin_custody, admin_salvage, admin_salvaged_top
 
 // For /metrics, on the first loop.
 void admin_region_metrics_print(struct admin_call *call, struct rt_buf *out);
-// Ends `region` of the server. If that takes time, admin_call_ended follows.
+// Closes the server's `region` state. If that takes time, admin_call_ended follows.
 void admin_region_close(struct broker_admin *admin);
 
 // Returns the settings of the store that the parameter `from` names, or without it those of
@@ -22,8 +22,8 @@ bool admin_salvage_ledger(struct admin_call *call, const struct offload_settings
 
 // FOR THE RESTORE OF TOPICS FROM A BACKUP
 extern const struct admin_table admin_restored_topics, admin_restored_ledgers;
-// These two read the topic's name and the body, and a member of the body in Base64. They return
-// false after refusing the call.
+// The first function reads the topic's name and the body; the second decodes a Base64 member of the
+// body. Both return false after refusing the call.
 bool admin_restored_begin(struct admin_call *call, struct broker_name *name);
 bool admin_restored_bytes(struct admin_call *call, const char *key, struct rt_bytes *bytes);
 int64_t admin_restored_number(const struct admin_call *call, const char *key);  // 0: none

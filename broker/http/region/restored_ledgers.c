@@ -1,8 +1,8 @@
 // Copies one ledger of a backup to a new ledger of this cluster, for a topic that a restore has
 // claimed (restored_topics.c). Only the pieces of that ledger are read, one after the other.
 //
-// The origin of the new ledger is the claim. So the collector of orphans keeps it while the claim
-// stands, and deletes it if the restore is repeated or its topic is deleted.
+// The new ledger records the claim as its origin. So the collector of orphans keeps it while the
+// claim exists, and deletes it if the restore is repeated or its topic is deleted.
 #include <inttypes.h>
 #include <string.h>
 
@@ -224,7 +224,7 @@ static struct proto_ledger_custom custom_of(const char *key, struct rt_bytes val
     return (struct proto_ledger_custom){rt_bytes_of(key), value};
 }
 
-// Each kind gets the custom metadata and the password that its usual writer gives it.
+// Each kind of ledger gets the custom metadata and the password that its usual writer gives it.
 static void copy_create(struct copy_call *self, const char *kind) {
     struct admin_call *call = &self->call;
     const char *path = backup_topic_path(&self->name, call->arena);

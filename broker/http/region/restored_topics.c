@@ -101,8 +101,8 @@ static const char *property_read(struct admin_call *call, const char *key) {
     return backup_property(&record.info, key, call->arena);
 }
 
-// Returns whether the record just read is a claim that may be taken over. The claim of a deleted
-// topic that is being restored may not.
+// Returns whether the record just read is a claim that this restore may take over. A claim made for
+// undeleting a topic is not.
 static bool has_read_claim(struct admin_call *call) {
     struct broker_log_record record;
     return !broker_record_decode(call->steps.record.data, call->arena, &record) &&
@@ -123,8 +123,8 @@ static void claim_reply(struct claim_call *self, const char *state, const char *
                                "pageLedgers", (json_int_t)self->call.site->config->page_ledgers));
 }
 
-// Waits until the topic is stored as having unknown origins, before it gets entries: the backup
-// does not say whose dead letters it holds.
+// Waits until it is stored that the origins of the topic's messages are unknown, before it gets
+// entries. The backup does not say whose dead letters it holds.
 static void origins_await(struct broker_origins_wait *wait) {
     struct claim_call *self = rt_container_of(wait, struct claim_call, origins_wait);
     struct admin_call *call = &self->call;
@@ -303,8 +303,8 @@ static void on_changed(struct meta_record_op *op, rt_err err) {
     record_end(&rt_container_of(op, struct claim_call, change)->call, err);
 }
 
-// Returns whether the stored schemas include all of the backup's under the same versions, by which
-// entries name their schema.
+// Returns whether all of the backup's schemas are stored under the same versions. Entries refer to
+// schemas by version.
 static bool schema_covers(struct claim_call *self, struct rt_bytes stored) {
     struct proto_schema_locator has = {0}, wanted = {0};
     struct rt_arena *arena = self->call.arena;
@@ -401,7 +401,8 @@ static void post_record(struct admin_call *call) {
     log_read(self, on_claim_read);
 }
 
-// THE OFFSET OF A GROUP. Once its coordinator has it, it is listed, expires and can be deleted.
+// THE OFFSET OF A GROUP. Once the group's coordinator has the offset, it can be listed, expire and
+// be deleted.
 
 struct offset_call {
     struct admin_call call;
@@ -425,8 +426,8 @@ static void offset_offer(struct rt_timer *timer) {
     if (self->tries++ == OFFERS_MAX)
         return admin_refuse(call, 503, "The coordinator of the group does not answer");
     self->remote = (struct broker_remote_call){.done = on_offered};
-    // Offers no offset if the name may belong to two groups: the mirror then tells its offset to
-    // the group that asks.
+    // Offers no offset if the mirror's name may stand for two groups. The mirror then gives its
+    // offset to the group that asks.
     const char *mirror = rt_json_text_of(call->body, "mirror");
     if (broker_mirror_may_be_foreign(rt_bytes_of(mirror)) ||
         !broker_mirror_offer(call->steps.service, &self->remote, &self->name, mirror, false,

@@ -18,7 +18,7 @@ static void text_put(json_t *policy, const char *member, const char *text) {
     if (text) field_text(policy, member, rt_bytes_of(text));
 }
 
-// Returns the place as an offload policy, or NULL after refusing the call.
+// Returns the store's URL as an offload policy, or NULL after refusing the call.
 static json_t *policy_of(struct admin_call *call, const char *url) {
     struct backup_place place;
     struct rt_why why;
@@ -157,7 +157,8 @@ static void stamp_offset_record(struct ledger_call *self, const struct ledger_en
                   (uint64_t)stamp.offset + (stamp.takes_none ? 0 : facts.messages));
 }
 
-// Takes the offsets from the finer index, so that a damaged entry does not cost its whole ledger.
+// Takes the offsets from the ledger's outline, a finer index, so that a damaged entry does not lose
+// the whole ledger.
 static bool outline_offset_record(struct ledger_call *self, int64_t entry, int64_t last) {
     struct managed_outline outline;
     if (!self->kind->outline || !self->kind->outline(self->open.source, entry, &outline) ||

@@ -1,11 +1,12 @@
-// Creates a topic or a partition of offloaded ledgers that another installation has left.
+// Creates a topic or a partition from offloaded ledgers that another installation has left.
 //
-// The ledgers get new ids, since this cluster may use theirs for other data. Their places name the
-// former ids and the installation (broker/storage/offload/routes.h). Only missing records are
-// created, and each is marked, so a repeated request completes an interrupted one.
+// The ledgers get new ids, since this cluster may use the old ones for other data. Their storage
+// locations keep the former ids and the installation (broker/storage/offload/routes.h). Only
+// missing records are created, and each is marked, so a repeated request completes an interrupted
+// one.
 //
 // A long list comes in several requests. Each but the last has `isPartial`, creates the pages that
-// are due, and returns the record so far as `earlier`, which the next request brings back.
+// are due, and returns the record so far as `earlier`, which the next request sends back.
 #include <inttypes.h>
 #include <string.h>
 
@@ -71,8 +72,8 @@ static void record_create(struct admin_call *call, const struct proto_pb_message
     rt_buf_fini(&record);
 }
 
-// THE LOG. Its record is created empty, and gets the ledgers once a subscription keeps them. If a
-// broker has loaded the topic meanwhile, that write fails.
+// THE LOG. Its record is created empty. The ledgers are added once a subscription exists to retain
+// them. That write fails if a broker has loaded the topic meanwhile.
 
 static void on_filled(struct meta_record_op *op, rt_err err) {
     struct topic_call *self = rt_container_of(op, struct topic_call, fill);
@@ -84,8 +85,8 @@ static struct proto_ml_property property_of(const char *key, const char *value) 
     return (struct proto_ml_property){rt_bytes_of(key), rt_bytes_of(value)};
 }
 
-// Returns the next offset, after a wide gap: clients may know the offsets of lost messages after
-// the last ledger, so new messages must get others.
+// Returns the next offset, after a wide gap. Clients may know offsets of lost messages beyond the
+// last ledger, so new messages must not reuse them.
 static const char *frontier_text(struct topic_call *self) {
     const struct proto_ml_ledger *last = &self->ledgers[self->count - 1];
     const struct broker_offset_frontier frontier = {.position = {last->ledger, last->entries - 1},
@@ -223,8 +224,8 @@ static void on_borrowed(struct admin_call *call, rt_err err) {
     ledger_ids_assign(topic_call_of(call));
 }
 
-// Waits until the topic is stored as having unknown origins, before it gets entries: the objects do
-// not say whose dead letters they hold.
+// Waits until it is stored that the origins of the topic's messages are unknown, before it gets
+// entries. The objects do not say whose dead letters they hold.
 static void origins_await(struct broker_origins_wait *wait) {
     struct topic_call *self = rt_container_of(wait, struct topic_call, origins_wait);
     struct admin_call *call = &self->call;
@@ -329,7 +330,7 @@ static void on_partitions_read(struct admin_call *call, rt_err err) {
     log_read(call);
 }
 
-// A DELETED TOPIC of the name may have the same objects, which its purge would delete.
+// A DELETED TOPIC with this name may use the same objects, and purging it would delete them.
 
 static void on_guard(struct broker_kept_guard *guard, bool spares) {
     struct admin_call *call = &rt_container_of(guard, struct topic_call, guard)->call;

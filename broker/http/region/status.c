@@ -1,7 +1,7 @@
-// What the loss of this region would cost, as an answer of the admin API and as metrics.
+// Reports what would be lost with this region, in the admin API and as metrics.
 //
-// A scrape cannot wait for a survey, so it gets the last result and begins the next one. Only the
-// leader of the brokers has these metrics.
+// A scrape cannot wait for a survey, so it gets the last result and starts the next survey. Only
+// the leader of the brokers has these metrics.
 #include <inttypes.h>
 
 #include "broker/http/call/fields.h"
@@ -11,8 +11,8 @@
 #include "broker/http/region/topics.h"
 #include "runtime/metrics/metrics.h"
 
-// Fan-out queries for metrics start at least PERIOD_MIN_S apart, and at least PERIOD_FACTOR times
-// as long as the last one took.
+// The time between the starts of surveys for metrics is at least PERIOD_MIN_S, and at least
+// PERIOD_FACTOR times the last survey's duration.
 enum { PERIOD_MIN_S = 15, PERIOD_FACTOR = 10 };
 
 struct admin_region {

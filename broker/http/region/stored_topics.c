@@ -1,5 +1,5 @@
-// Adds a topic that no broker has loaded to a tally. Its records show only entries and ledgers, so
-// an entry counts as one message, and as old as its ledger.
+// Adds an unloaded topic to a tally. Its records show only entries and ledgers, so each entry
+// counts as one message with the age of its ledger.
 #include "broker/auth/grants.h"
 #include "broker/http/region/topics.h"
 #include "broker/features/replication/positions/group_state.h"
@@ -46,8 +46,8 @@ static int64_t number_of(const struct proto_ml_cursor *cursor, const char *name,
     return absent;
 }
 
-// Estimates the loss from the cursor's record. A cursor with a ledger of its own may be further
-// than its record says.
+// Estimates the loss from the cursor's record. A cursor with its own ledger may be ahead of its
+// record.
 static struct region_loss loss_of(const struct region_stored *self,
                                   const struct proto_ml_cursor *cursor) {
     uint64_t now_ms = rt_machine_wall_ns(rt_loop_machine(self->context->loop)) / RT_NS_PER_MS;
@@ -65,7 +65,7 @@ static struct region_loss loss_of(const struct region_stored *self,
         loss.is_estimate = true;
         loss.is_unknown |= !date_ms || cursor->cursor_ledger >= 0;
     }
-    // The summary of a page does not have the dates of its ledgers.
+    // For paged ledgers the age is unknown, since a page's summary has no dates.
     for (size_t i = 0; i < self->directory.count; i++) {
         const struct broker_page *page = &self->directory.pages[i];
         if (page->last_ledger < cursor->mark_delete.ledger) continue;
@@ -118,8 +118,8 @@ static void on_cursor(struct meta_record_op *op, rt_err err) {
     cursor_next(self);
 }
 
-// Adds the topic's result to the tally. A missing replicator is a gap only if the topic has
-// ledgers: otherwise it gets its replicators before its first message.
+// Adds the topic's result to the tally. A missing replicator is reported only if the topic has
+// ledgers. An empty topic gets its replicators before its first message.
 static void cursors_end(struct region_stored *self) {
     const struct rt_bytes space = broker_name_namespace(&self->name);
     self->loss.is_unknown |=
@@ -167,8 +167,8 @@ static void cursors_list(struct region_stored *self) {
                      on_cursors);
 }
 
-// THE LOG. A broker that closes a topic may leave the end of the last ledger to that ledger's
-// record.
+// THE LOG. After a topic was closed, the end of its last ledger may be stored only in that ledger's
+// metadata.
 
 static void on_ledger(struct ledger_store_op *op, rt_err err) {
     struct region_stored *self = rt_container_of(op, struct region_stored, ledger);

@@ -96,7 +96,7 @@ static void record_request(struct region_survey *self, bool lists, const char *p
                                                   rt_bytes_of(path), &self->scratch, NULL, done);
 }
 
-// Ends the query and returns true if the step has failed.
+// Ends the survey and returns true if the step has failed.
 static bool end_if_failed(struct region_survey *self, rt_err err) {
     if (self->is_canceled) err = RT_ECANCELED;
     if (err == RT_ENOTFOUND) self->op.name_count = self->op.data.size = 0;

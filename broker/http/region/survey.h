@@ -1,6 +1,6 @@
-// Finds what the loss of this region would cost: asks each broker about its topics, then reads the
-// records of all namespaces, and of the replicated topics that no broker has reported. It changes
-// and loads nothing. Private to this folder; README.md describes the result.
+// Finds out what would be lost with this region. It asks each broker about its topics. Then it
+// reads the records of all namespaces, and of the replicated topics that no broker has reported. It
+// changes and loads nothing. Private to this folder; README.md describes the result.
 //
 // Loop: the broker's first.
 #ifndef GEMINGA_BROKER_HTTP_REGION_SURVEY_H

@@ -1,6 +1,6 @@
-// A tally: what the loss of this region would cost, according to some topics, loops or brokers. It
-// is a JSON object with a member for each "tenant/namespace", and "" for the whole cluster. Brokers
-// send each other their tallies, so a reader must expect any member to be missing. Pure.
+// A tally: what would be lost with this region, summed over some topics, loops or brokers. It is a
+// JSON object with a member for each "tenant/namespace", and "" for the whole cluster. Brokers send
+// each other their tallies, so a reader must expect any member to be missing. Pure.
 #ifndef GEMINGA_BROKER_HTTP_REGION_TALLY_H
 #define GEMINGA_BROKER_HTTP_REGION_TALLY_H
 
@@ -30,8 +30,8 @@ struct region_loaded {
 struct region_loaded region_tally_list_loaded(const json_t *tally, const char *space);
 bool region_loaded_has(const struct region_loaded *loaded, struct rt_bytes topic);
 
-// Adds "isReplicated", "loss", "heldUp" and "gaps" to the description of a namespace, which has
-// "topics", and "clusters" with the other clusters that it is replicated to.
+// Adds "isReplicated", "loss", "heldUp" and "gaps" to a namespace's description. It must already
+// have "topics", and "clusters", the other clusters to which it is replicated.
 void region_tally_describe(json_t *tally, const char *space, json_t *description);
 json_t *region_tally_gaps(const json_t *tally, const char *space);  // as "gaps" there
 

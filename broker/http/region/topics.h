@@ -27,8 +27,7 @@ static inline bool region_counts_subscription(struct rt_bytes name) {
 // Returns the other clusters in the record of a namespace, as an array.
 json_t *region_other_clusters(struct rt_bytes record, const char *local);
 
-// Visits each loop, and takes a few seconds there at most. Meanwhile the caller leaves `tally`
-// alone.
+// A visit to all loops, of a few seconds each at most. Meanwhile the caller must not touch `tally`.
 struct region_visit {
     const struct broker_admin_site *site;
     json_t *tally;
@@ -66,8 +65,8 @@ struct region_stored {
     struct proto_ml_info info;
     int64_t last_entries;  // of the last ledger; -1: not known
     struct region_loss loss;
-    // Over all replicators: the lowest position, and the last message that one of them has left to
-    // the others.
+    // Over all replicators: the lowest position, and the last message that one has skipped as meant
+    // for other clusters.
     struct proto_ml_position slowest, left_out;
     bool has_replicator, is_canceled;
 };

@@ -45,8 +45,8 @@ void search_chunks_begin(struct search_chunks *self, const struct broker_entry_m
     chunk_prepend(self, last->parts.payload);
 }
 
-// Returns whether the entry is the chunk that is needed next. So a chunk that its producer has sent
-// twice is taken once.
+// Returns whether the entry is the chunk that is needed next. This skips chunks that were sent
+// twice.
 static bool is_next_chunk(const struct search_chunks *self, struct rt_bytes metadata) {
     struct proto_pb_item uuid = search_field_find(metadata, PROTO_METADATA_UUID);
     return uuid.number && rt_bytes_equal(uuid.bytes, self->last->chunked) &&

@@ -1,5 +1,5 @@
-// Puts a large message together. It has the id of its last chunk, so the other chunks are looked
-// for backwards from there, between the entries of other producers. Pure.
+// Reassembles a chunked message. Its id is that of its last chunk, so the other chunks are searched
+// backwards from there, among the entries of other producers. Pure.
 #ifndef GEMINGA_BROKER_HTTP_SEARCH_CHUNKS_H
 #define GEMINGA_BROKER_HTTP_SEARCH_CHUNKS_H
 

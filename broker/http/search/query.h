@@ -5,7 +5,8 @@
 #include "broker/features/queues/filters/expression.h"
 #include "proto/pulsar/managed_ledger.h"
 
-// The position just before a message, which need not exist. It stays valid when the topic moves.
+// A bound of a search: the position just before a message, which need not exist. It stays valid
+// when the topic moves.
 struct search_bound {
     struct proto_ml_position position;
     uint32_t index;  // in a batch

@@ -119,12 +119,12 @@ static void messages_decode(struct topic_call *call) {
 
 // FROM BOUNDS AND TIMES TO ENTRIES
 
-// The last position that has a message in front of the bound.
+// Returns the last position with a message before the bound.
 static struct proto_ml_position position_before(struct search_bound bound) {
     return (struct proto_ml_position){bound.position.ledger, bound.position.entry - !bound.index};
 }
 
-// The last position that has no message in the range.
+// Returns the last position that lies wholly before the range.
 static struct proto_ml_position position_before_range(const struct search_query *query) {
     return position_before((struct search_bound){.position = query->from.position});
 }
@@ -149,8 +149,8 @@ static void range_end_by(struct search_call *self, struct search_bound end) {
 
 static void log_range_find(struct search_call *self);
 
-// Takes the result of a search by time. One that has skipped unreadable entries may stop too early,
-// which is acceptable for the start of the range, but not for its end.
+// Handles the result of a search by time. If it has skipped unreadable entries, it may have stopped
+// too early. That is acceptable for the range's start, but not for its end.
 static void on_time(struct broker_search *search) {
     struct search_call *self = rt_container_of(search, struct search_call, by_time);
     if (self->topic.topic->state != BROKER_TOPIC_READY)

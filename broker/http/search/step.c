@@ -19,7 +19,7 @@ static void unchecked_record(struct search_step *self, struct proto_ml_position 
     self->unjudged += count;
 }
 
-// Takes what lies between the two bounds out of the query's range.
+// Removes the searched part, between the two bounds, from the query's range.
 static void range_narrow(struct search_step *self, struct search_bound from,
                          struct search_bound to) {
     self->has_advanced = true;
@@ -39,7 +39,7 @@ static void entry_finish(struct search_step *self, const struct managed_entry *e
     search_walk_pop(&self->walk);
 }
 
-// Returns by how many offsets the entry begins before the query's first offset.
+// Returns how many offsets lie between the entry's start and the query's first offset.
 static uint64_t offsets_below(const struct search_step *self) {
     struct broker_offset_stamp stamp;
     if (!broker_offset_stamp_read(&self->facts.parts, &stamp)) return 0;
@@ -47,7 +47,7 @@ static uint64_t offsets_below(const struct search_step *self) {
     return self->query.offset_min > first ? self->query.offset_min - first : 0;
 }
 
-// Sets the messages of the entry that are to be judged. There may be none.
+// Selects the entry's messages that are to be matched. There may be none.
 static void entry_open(struct search_step *self, const struct managed_entry *entry) {
     const struct search_query *query = &self->query;
     const struct broker_entry_messages *messages = &self->messages;
@@ -145,7 +145,8 @@ static void payload_match(struct search_step *self, const struct managed_entry *
                           search_found_json(&found, query->payload_bytes, &self->found_bytes));
 }
 
-// Judges the next message of the open entry. A chunked one comes here again when it is whole.
+// Matches the next message of the open entry. For a chunked message it is called again after
+// reassembly.
 static void message_match(struct search_step *self, const struct managed_entry *entry) {
     const struct broker_entry_messages *messages = &self->messages;
     struct search_bound id = {entry->position,
@@ -181,8 +182,9 @@ static void step_end(struct search_step *self, const char *failure) {
     self->done(self, self->has_advanced ? NULL : failure);
 }
 
-// Returns whether the step ends. STEP_WORK does not end it inside an entry, which the next step
-// would have to decompress again; the deadline does, as with a costly filter.
+// Returns whether the step ends. STEP_WORK applies only between entries, since the next step would
+// have to decompress the entry again. The deadline applies anywhere, for example with a costly
+// filter.
 static bool is_step_over(const struct search_step *self) {
     if (!search_walk_left(&self->walk)) return true;
     if (json_array_size(self->found) >= self->query.limit || self->found_bytes >= FOUND_BYTES_MAX)

@@ -1,5 +1,5 @@
-// One step of a search: judges the messages of a walk until the answer is full or the step's work
-// is used up, and narrows the query's bounds to the messages that are left.
+// One step of a search. It matches the messages of a walk until the answer is full or the step's
+// work budget is used up. Then it narrows the query's bounds to the remaining messages.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_HTTP_SEARCH_STEP_H
@@ -13,14 +13,14 @@ struct search_step {
     struct search_query query;
     struct search_walk walk;  // the caller sets its source and its range
     size_t plain_max;         // of a payload that is expanded or put together
-    // `failure` is a static text, or NULL. A step that has advanced before a failure succeeds, and
-    // the next one meets the failure again.
+    // `failure` is a static text, or NULL. A step that made progress before a failure succeeds, and
+    // the next step hits the failure again.
     void (*done)(struct search_step *step, const char *failure);
 
     json_t *found;  // the results from here
     uint64_t searched_entries, searched_messages;
     uint64_t reached_ms;  // the publish time of the last entry that was looked at; 0: none
-    // The messages or entries of which it is not known whether they match, and the first of them.
+    // The number of messages or entries that could not be checked, and the first of them.
     uint64_t unjudged;
     struct proto_ml_position unjudged_at;
     const char *unjudged_why;

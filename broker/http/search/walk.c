@@ -31,8 +31,8 @@ void search_walk_pop(struct search_walk *walk) {
     entries_advance(walk, 1);
 }
 
-// Takes the entries that were read. Storage reads only forwards and may stop early. Such a read
-// lacks the entry that a backward walk needs next, so it is repeated with a smaller window.
+// Accepts the entries that were read. Storage reads only forwards and may stop early, before the
+// entry that a backward walk needs next. The read is then repeated with a smaller window.
 static void entries_accept(struct search_walk *walk) {
     const struct managed_read *read = &walk->read;
     for (unsigned i = 0; i < read->count; i++) walk->read_bytes += read->entries[i].payload.size;

@@ -1,5 +1,5 @@
-// Reads a range of entries forwards or backwards, about a megabyte at a time. The reads pass by
-// the cache that subscriptions share, and no dispatch rate counts them.
+// Reads a range of entries forwards or backwards, about a megabyte at a time. The reads bypass the
+// cache that subscriptions share, and count against no dispatch rate.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_HTTP_SEARCH_WALK_H

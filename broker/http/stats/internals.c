@@ -68,7 +68,7 @@ static void log_fill(json_t *out, const struct managed_ledger *log, struct rt_ar
     field_position(out, "lastConfirmedEntry", broker_ledger_list_end(spans));
     field_text(out, "state", rt_bytes_of(stats.state));
     for (size_t i = 0; i < info->ledger_count; i++) {
-        // A ledger behind the open one is about to leave the record (managed_rollover.c).
+        // Omits ledgers after the open one, which are about to be removed (managed_rollover.c).
         if (stats.open_ledger >= 0 && info->ledgers[i].ledger > stats.open_ledger) break;
         struct managed_size size = managed_ledger_size(log, i);
         // Pulsar shows the open ledger without entries.

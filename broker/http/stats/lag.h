@@ -1,5 +1,5 @@
-// How far the group or queue behind a subscription (broker/features/trends/audience.h) lags, in the
-// terms of its protocol. Metrics, `geminga status` and why-blocked all take it from here.
+// The lag of the group or queue that uses a subscription (broker/features/trends/audience.h), in
+// the terms of its protocol. Metrics, `geminga status` and why-blocked all use it.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_HTTP_STATS_LAG_H
@@ -12,7 +12,7 @@
 
 struct admin_lag {
     enum broker_audience audience;
-    // The lag: for Kafka and RocketMQ in offsets, not counting jumps; otherwise as in
+    // The lag: for Kafka and RocketMQ in offsets, without gaps in the numbering; otherwise as in
     // features/trends/waiting.h.
     uint64_t messages;
     int64_t offset;      // of the next record of the group

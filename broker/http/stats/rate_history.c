@@ -38,8 +38,8 @@ static void samples_lack_mark(struct broker_topic *topic, void *context) {
     history_of(context)->lacks_samples = true;
 }
 
-// Adds this loop's samples. If its table is full, a topic lacks samples only if the loop has that
-// topic.
+// Adds this loop's samples. A full table makes a topic's history incomplete only if the topic is on
+// this loop.
 static void loop_samples_add(struct admin_call *call) {
     struct history_call *self = history_of(call);
     struct broker_topics *topics = call->site->topics;

@@ -4,8 +4,8 @@
 
 #include "runtime/digest/siphash.h"
 
-// THE INDEX finds a member of an object by its key, and a producer or consumer by its name. An
-// object or array enters it when it is first searched, since most are never.
+// THE INDEX finds an object's member by key, and a producer or consumer by name. An object or array
+// is indexed only when it is first searched, since most never are.
 
 struct slot {
     const struct stats_value *parent;  // NULL: the slot is free
@@ -50,7 +50,7 @@ static void index_add(struct stats_sum *sum, struct slot added) {
     sum->count++;
 }
 
-// Returns the name of a producer or consumer, or NULL. A client has one for each partition.
+// Returns the name of a producer or consumer, or NULL. It identifies one client across partitions.
 static const struct rt_bytes *party_name(const struct stats_value *item) {
     if (item->kind != STATS_OBJECT) return NULL;
     stats_each (member, item) {
@@ -126,7 +126,7 @@ static void number_add(struct stats_value *into, const struct stats_value *from)
 static void item_copy(struct stats_sum *sum, struct stats_value *parent,
                       const struct stats_value *from);
 
-// `into` is null so far.
+// `into` must still be null.
 static void value_copy(struct stats_sum *sum, struct stats_value *into,
                        const struct stats_value *from) {
     into->kind = from->kind;
@@ -212,7 +212,7 @@ static void average_set(struct stats_value *object) {
     average->real = messages > 0 ? real_of(stats_find(object, "msgThroughputIn")) / messages : 0;
 }
 
-// Each partition has its own offsets.
+// Skips offsetJumps: offsets are per partition.
 static bool is_of_topic(void *context, const char *key) {
     (void)context;
     return strcmp(key, "offsetJumps") != 0;

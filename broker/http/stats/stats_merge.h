@@ -1,5 +1,5 @@
-// Adds the statistics of partitions up to those of their topic. Numbers are summed, of timestamps
-// the latest is kept, and producers or consumers with the same name are merged.
+// Merges the statistics of partitions into those of their topic. Numbers are summed, the latest
+// timestamp is kept, and producers or consumers with the same name are merged.
 #ifndef GEMINGA_BROKER_HTTP_STATS_STATS_MERGE_H
 #define GEMINGA_BROKER_HTTP_STATS_STATS_MERGE_H
 

@@ -1,6 +1,6 @@
 // A JSON value in an arena, for statistics. A partition has hundreds of numbers, and an answer may
-// be about thousands of partitions. Jansson allocates and hashes each member; here it is appended
-// to a list, and nothing is freed.
+// cover thousands of partitions. Unlike Jansson, which allocates and hashes each member, this type
+// appends members to a list and frees nothing.
 #ifndef GEMINGA_BROKER_HTTP_STATS_STATS_TREE_H
 #define GEMINGA_BROKER_HTTP_STATS_STATS_TREE_H
 
@@ -42,7 +42,7 @@ struct stats_value {
 
 struct stats_value *stats_new(struct rt_arena *arena);  // an empty object
 
-// These append to an object, which must not have the key yet, or with the key NULL to an array.
+// These append to an object, which must not have the key yet, or to an array if the key is NULL.
 // The key is a string constant.
 struct stats_value *stats_add(struct stats_value *parent, const char *key, enum stats_kind kind);
 void stats_count(struct stats_value *parent, const char *key, uint64_t value);  // up to 2^63-1

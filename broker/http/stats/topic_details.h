@@ -1,5 +1,5 @@
-// What topic-summaries adds to a row with `details=true`: where the bytes of a topic are, and what
-// keeps them. `geminga topics` and `geminga groups` are made of this.
+// What topic-summaries adds to a row with `details=true`: where a topic's bytes are stored, and
+// what retains them. `geminga topics` and `geminga groups` show this.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_HTTP_STATS_TOPIC_DETAILS_H

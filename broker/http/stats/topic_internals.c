@@ -28,8 +28,8 @@ static json_t *internals_of(const struct topic_call *self) {
     return hidden_remove(self, topic_internals_json(self->topic, self->call.arena), "cursors");
 }
 
-// SIZE. It is estimated first, because statistics are built in one turn, and clients decide how
-// many consumers a topic has.
+// SIZE. The answer's size is estimated first, because statistics are built in one turn, and clients
+// decide how many consumers a topic has.
 
 enum { PARTY_VALUES = 20, SUBSCRIPTION_VALUES = 40, BYTES_PER_VALUE = 32 };
 
@@ -74,8 +74,8 @@ static bool stats_are_too_large(const struct broker_topic *topic,
     return values > RT_JSON_VALUES_MAX;
 }
 
-// AGE OF THE BACKLOGS. This reads the first unacknowledged entry of each subscription, so only if
-// the client asks for it. For an entry in tiered storage it has to ask for precision, too.
+// AGE OF THE BACKLOGS. This reads each subscription's first unacknowledged entry, so it runs only
+// on request. An entry in tiered storage is read only if the client also asks for precision.
 
 struct stats_call {
     struct topic_call topic;

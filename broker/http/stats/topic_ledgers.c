@@ -77,7 +77,7 @@ static void metadata_print(const struct proto_ledger_metadata *data, struct rt_b
     custom_print(data, out);
 }
 
-// Returns the ensembles for programs to read, which Pulsar does not:
+// Returns the ensembles in machine-readable form, which Pulsar lacks:
 // [{"firstEntry":0,"bookies":["a:3181","b:3181"]}]
 static json_t *ensembles_json(const struct proto_ledger_metadata *data) {
     json_t *out = json_array();

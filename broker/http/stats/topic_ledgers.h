@@ -1,5 +1,5 @@
-// Where the copies of a topic's ledgers lie, from BookKeeper's metadata: the part of
-// `internalStats` that clients get with `metadata=true`.
+// Reads from BookKeeper's metadata which bookies hold a topic's ledgers. Clients get this in
+// `internalStats` with `metadata=true`.
 #ifndef GEMINGA_BROKER_HTTP_STATS_TOPIC_LEDGERS_H
 #define GEMINGA_BROKER_HTTP_STATS_TOPIC_LEDGERS_H
 

@@ -62,7 +62,7 @@ static void rates_shared(const struct view *view, struct stats_value *out,
     stats_real(out, "chunkedMessageRate", rate_of(view, traffic, &traffic->chunks));
 }
 
-// Clients choose the keys of properties. Jansson leaves out the invalid ones and the repetitions.
+// Clients choose the keys of properties, so Jansson is used to drop invalid and duplicate keys.
 static void property_set(const struct view *view, json_t **properties, struct rt_bytes key,
                          struct rt_bytes value) {
     if (!*properties) *properties = json_object();
@@ -136,8 +136,8 @@ static size_t position_size(struct proto_ml_position position) {
     return 4 + varint_size(position.ledger) + varint_size(position.entry);
 }
 
-// `bytes` is increased by the size of the ranges in the cursor's record, each as a MessageRange of
-// Pulsar.
+// Returns the number of acknowledged ranges. Adds their size in the cursor's record, as Pulsar's
+// MessageRanges, to `bytes`.
 static size_t holes_of(const struct broker_subscription *subscription, uint64_t *bytes) {
     const struct broker_ledger_list *spans = managed_ledger_spans(subscription->topic->log);
     const struct broker_acks *acks = broker_subscription_acks(subscription);
@@ -315,7 +315,7 @@ uint64_t topic_stats_offloaded(const struct broker_topic *topic) {
     return bytes;
 }
 
-// Only while readers of the topic wait for an entry.
+// Adds the entry that the topic's readers are waiting for, if any.
 static void awaited_entry(struct stats_value *out, const struct broker_topic *topic) {
     const struct managed_absence *absence = managed_ledger_absence(topic->log);
     if (!absence) return;
@@ -326,7 +326,7 @@ static void awaited_entry(struct stats_value *out, const struct broker_topic *to
                               managed_absence_text(absence->err)));
 }
 
-// No policy shows the retention that follows from Kafka's configs and defaults.
+// Adds the retention that follows from Kafka's configs and defaults, since no policy shows it.
 static void kafka_retention(struct stats_value *out, const struct broker_topic *topic) {
     if (!broker_topic_is_read_by_offset(topic)) return;
     const struct broker_retention retention = broker_topic_retention(topic);

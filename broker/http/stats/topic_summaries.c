@@ -142,8 +142,8 @@ static bool is_after_page(const struct summaries *self, const char *name) {
 
 // BLOCKED SUBSCRIPTIONS
 
-// Keeps the blocked subscription with the largest backlog. One that only lacks a consumer, which
-// may be intended, does not hide one that is blocked for another reason.
+// Keeps the blocked subscription with the largest backlog. One that only lacks a consumer ranks
+// below all others, since that may be intended.
 static void blocked_keep_worse(struct blocked *kept, const struct broker_subscription *item) {
     enum broker_block reason = broker_stall_reason(item);
     if (reason == BROKER_GOES_ON) return;
@@ -199,8 +199,8 @@ static bool dead_letters_find(struct summaries *self, const struct broker_topic 
     return is_named;
 }
 
-// Adds a group's row. Blocked groups and those that merely lag have separate limits, so that the
-// latter do not hide the former.
+// Adds a group's row. Blocked and merely lagging groups have separate limits, so that lagging
+// groups cannot crowd out blocked ones.
 static void group_offer(struct summaries *self, json_t *row) {
     if (row && self->group_counts[json_object_get(row, "reason") != NULL]++ < self->limit)
         json_array_append(self->groups, row);
@@ -404,8 +404,8 @@ static void merged_rows_offer(struct rt_task *task) {
     admin_visit_all(&self->call, histories_add, summaries_reply);
 }
 
-// Refuses with 404 if the namespace does not exist, which is checked only if the list has no topic
-// here. After other errors the list stays empty.
+// Refuses with 404 if the namespace does not exist. This is checked only if this broker has listed
+// no topic. After other errors the list stays empty.
 static void on_namespace_read(struct admin_call *call, rt_err err) {
     struct summaries *self = summaries_of(call);
     if (err == RT_ENOTFOUND) {

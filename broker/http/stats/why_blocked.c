@@ -55,8 +55,8 @@ static void plain_reason_add(json_t *reasons, const struct broker_blocked_reason
     if (why->until_ms) field_int(reason, "until", why->until_ms);
 }
 
-// Returns whether the reason is about consumers. For a group or queue it would describe the
-// broker's own consumer.
+// Returns whether the reason is about consumers. For a group or queue, such a reason would describe
+// the broker's internal consumer.
 static bool is_about_consumers(const struct broker_blocked_reason *why) {
     return why->consumer || why->block == BROKER_BLOCK_NO_CONSUMERS ||
            why->block == BROKER_BLOCK_NOT_ACKED || why->block == BROKER_BLOCK_MIRROR ||
@@ -104,7 +104,8 @@ static void group_reason_add(json_t *reasons, const struct broker_subscription *
     rt_buf_fini(&name);
 }
 
-// Returns NULL unless a Kafka group of this name has the partition, and has not committed for it.
+// Returns the reasons for a Kafka group of this name that has the partition but has never committed
+// for it. Otherwise NULL.
 static json_t *uncommitted_reasons_of(struct topic_call *self) {
     const struct broker_topic *topic = self->topic;
     const struct rt_bytes name = admin_subscription(&self->call);

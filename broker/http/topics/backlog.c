@@ -69,7 +69,8 @@ static void read_error_refuse(struct backlog_call *own, rt_err err) {
     topic_refuse(&own->topic, 500, "Failed to read the backlog: %s", rt_err_text(err));
 }
 
-// After a reset, a skip would also take the messages in front of the read, uncounted.
+// Aborts a skip after a cursor reset, since it would also drop the uncounted messages before the
+// read.
 static bool reset_check(struct backlog_call *own) {
     own->is_aborted |=
         own->wanted && broker_subscription_acks(subscription_of(own))->done < own->done;
@@ -86,7 +87,7 @@ static void on_entries(struct managed_scan *scan, const struct managed_read *rea
         goes_on = own->visit(own, subscription, &read->entries[i]);
         own->entries++;
     }
-    // Once for each read, since it walks all entries that consumers hold.
+    // Skips once per read, since a skip walks all entries that consumers hold.
     if (own->passed) (void)broker_subscription_skip(subscription, own->passed);
     own->passed = 0;
     if (!goes_on) managed_scan_pause(scan);

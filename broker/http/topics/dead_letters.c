@@ -1,6 +1,6 @@
-// Lists the dead letters of a subscription, and sends them back. The first route is one of the
-// original topic. The others are routes of its dead-letter topic, and name the original in the
-// query. A list without it has the letters of all origins.
+// Lists the dead letters of a subscription, and sends them back. The first route belongs to the
+// original topic. The others belong to its dead-letter topic, and name the original in the query.
+// Without that parameter, the letters of all origins are listed.
 #include <inttypes.h>
 #include <string.h>
 
@@ -242,7 +242,7 @@ static void get_letters(struct admin_call *call) {
 }
 
 // SENDING BACK. The mover writes with the broker's rights, so the client's right to write to the
-// original topic is checked.
+// original topic is checked first.
 
 static void sent_merge(struct topic_call *self, json_t *answer) {
     result_begin(self);
@@ -250,8 +250,8 @@ static void sent_merge(struct topic_call *self, json_t *answer) {
                json_is_true(json_object_get(answer, "complete")));
 }
 
-// Replies with `before`, which a client passes when it repeats the call, so that it does not get
-// dead letters that have failed again.
+// Replies with `before`, the start time. A client passes it when it repeats the call, to exclude
+// dead letters that have failed again since.
 static void sent_reply(struct topic_call *self) {
     result_begin(self);
     field_int(self->call.result, "before", own_of(self)->began_ms);

@@ -1,4 +1,5 @@
-// Shows the half messages of a staging topic, and stores the verdicts of operators.
+// Routes that show the half messages of a staging topic, and let operators commit them or roll them
+// back.
 #include "broker/features/queues/halves/halves.h"
 
 #include "broker/http/call/fields.h"

@@ -18,7 +18,7 @@ static struct lookup_call *lookup_of(struct admin_call *call) {
     return rt_container_of(call, struct lookup_call, call);
 }
 
-// If the other broker is not the owner yet, the client is redirected, so that it asks that broker.
+// Redirects the client to the chosen broker if that is not the owner yet.
 static void location_reply(struct admin_call *call, const struct broker_location *location) {
     bool is_here = location->kind == BROKER_LOCATION_HERE;
     if (location->kind == BROKER_LOCATION_ASK_THERE) return admin_redirect_to(call, location);

@@ -42,8 +42,8 @@ struct broker_manage_request *admin_manage_namespace(struct admin_call *call,
         .space = has_space ? admin_param(call, "namespace") : "",
         .done = on_done,
         .is_permitted = true,
-        // Vouches for a call that a rule has allowed, because the requests to the owners of
-        // partitions may need more rights than that rule gives.
+        // Vouches for a call that an access rule has allowed, since its requests to partition
+        // owners may need more rights than the rule gives.
         .is_vouched = call->steps.decision.ground == BROKER_BY_RULE,
         .redirects = true,
         .is_authoritative = admin_query_is_true(call, "authoritative", false),

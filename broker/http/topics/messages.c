@@ -269,8 +269,8 @@ static void entry_reply(struct topic_call *self, const struct managed_entry *ent
     rt_buf_fini(&plain);
 }
 
-// Returns whether all records of the entry are deleted. A chunk counts by its own offset, because
-// the rest of its message may never come.
+// Returns whether all records of the entry are deleted. A chunk is judged by its own offset,
+// because the rest of its message may never come.
 static bool is_deleted(struct topic_call *self, const struct managed_entry *entry,
                        struct broker_entry_facts facts) {
     const struct broker_subscription *subscription =
@@ -355,7 +355,7 @@ static void on_piece_found(struct broker_piece_search *search, rt_err err) {
     entry_read(self, search->ordinal);
 }
 
-// The query's batchIndex completes the id of a producer whose batch was split.
+// If the producer's batch was split when stored, the query's batchIndex selects the piece.
 static void each_entry(struct topic_call *self) {
     const int64_t *numbers = own_of(self)->numbers;
     uint64_t ordinal = broker_ordinal_of(managed_ledger_spans(self->topic->log),
@@ -405,7 +405,7 @@ static void on_time(struct broker_search *search) {
     if (search->err)
         return topic_refuse(self, 500, "Failed to read the messages: %s", rt_err_text(search->err));
     struct proto_ml_position position = broker_position_of(spans, search->ordinal);
-    // The position of the next message to be published.
+    // Past the last entry, uses the next message's future position.
     if (search->ordinal > broker_ledger_list_last(spans)) position.entry++;
     self->call.result = topic_id_json(self, position);
     topic_next(self);

@@ -13,7 +13,7 @@ struct partitions_call {
     struct broker_partitions_query query;
 };
 
-// As in Pulsar, a namespace that forbids new topics refuses them only at the first producer.
+// As in Pulsar, a namespace's ban on new topics takes effect only when the first producer connects.
 static void on_resolved(struct broker_partitions_query *query, rt_err err) {
     struct admin_call *call = &rt_container_of(query, struct partitions_call, query)->call;
     if (err == RT_ENOTFOUND && !call->site->topics->spaces.creation.is_allowed)
@@ -74,8 +74,7 @@ static void post_partitions(struct admin_call *call) {
     admin_manage_run(request, admin_manage_reply);
 }
 
-// Reports every error as 503, because the other cluster would take 404 and 405 for a broker without
-// this route.
+// Reports every error as 503, because the other cluster would read 404 and 405 as a missing route.
 static void preparation_reply(struct admin_call *call, const struct broker_manage_result *result) {
     if (result->error) return admin_refuse(call, 503, "%s", result->why);
     admin_reply_empty(call);

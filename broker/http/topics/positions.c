@@ -49,8 +49,8 @@ static bool position_read(struct admin_call *call) {
     return false;
 }
 
-// Returns the ordinal up to which everything is acknowledged if the subscription starts at the
-// position (is_after: after it).
+// Returns the last acknowledged ordinal for a subscription that starts at the position or, with
+// is_after, after it.
 static uint64_t ordinal_of(struct topic_call *self, bool is_after) {
     const struct position_call *own = own_of(self);
     const struct broker_ledger_list *spans = managed_ledger_spans(self->topic->log);
@@ -209,7 +209,7 @@ static void batch_read(struct position_call *own, uint64_t ordinal) {
     managed_lookup_start(&own->lookup, own->topic.topic->log, ordinal, on_batch);
 }
 
-// The id may be that of a producer whose batch was split.
+// The id may refer to a batch that was split into pieces when stored.
 static void on_piece_found(struct broker_piece_search *search, rt_err err) {
     struct position_call *own = rt_container_of(search, struct position_call, piece);
     struct topic_call *self = &own->topic;
@@ -300,7 +300,8 @@ static const struct broker_subscription *caught_up_find(const struct broker_topi
     return item;
 }
 
-// Leaves out replicators: the permission to consume does not cover what other clusters wait for.
+// Skips replicators: the permission to consume does not allow expiring messages that other clusters
+// wait for.
 static void subscriptions_expire(struct broker_topic *topic, const struct broker_search *found) {
     for (struct broker_subscription *item = topic->subscriptions; item; item = item->hh.next) {
         if (!item->is_system && !broker_label_is_own(rt_bytes_of(item->name)))
@@ -308,7 +309,7 @@ static void subscriptions_expire(struct broker_topic *topic, const struct broker
     }
 }
 
-// As in Pulsar, a subscription without backlog is an error, although all others are expired.
+// As in Pulsar, the call fails if a subscription has no backlog, but the others are still expired.
 static void on_expiry_of_all(struct broker_search *search) {
     struct topic_call *self = &rt_container_of(search, struct position_call, search)->topic;
     if (search->err) return refuse_read_error(self, search->err);

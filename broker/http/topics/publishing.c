@@ -200,7 +200,8 @@ static void on_throttled(struct broker_writer_owner *owner, uint64_t wait_ns) {
     if (wait_ns > own->pause_ns) own->pause_ns = wait_ns < max_ns ? wait_ns : max_ns;
 }
 
-// The route has checked the permission. The size of a request's body limits what is pending.
+// The writer needs no permission check, which the route has made, and no limit: the body's size
+// bounds what is pending.
 static void partition_begin(struct publishing *own) {
     struct admin_call *call = &own->call;
     struct broker_service *service = call->site->service;
@@ -229,8 +230,7 @@ static void partition_begin(struct publishing *own) {
     own->writer = broker_writer_open(service, &user, &options, &own->owner);
 }
 
-// Assigns the messages to partitions. That goes by the key as it is stored, so the schema has to be
-// known.
+// Assigns the messages to partitions by their encoded key, so the schema has to be known.
 static void messages_distribute(struct publishing *own) {
     for (size_t i = own->count; i--;) {
         struct publishing_message *message = &own->messages[i];
@@ -315,9 +315,9 @@ static void on_schema_stored(struct service_request *request,
     broker_schema_version_read(self->service.version, &own->schema.version);
     if (own->schema.type != PROTO_PULSAR_SCHEMA_KEY_VALUE)
         return publishing_begin(own, &own->schema);
-    // Reads the stored version of a key-value schema. The registry identifies one by its
-    // definitions alone, and consumers decode with the types and layout in its stored properties,
-    // which may differ from the request's.
+    // Reads the stored version of a key-value schema. The registry identifies it by its definitions
+    // alone. Consumers decode with the types and layout in the stored properties, which may differ
+    // from the request's.
     own->format.version = own->schema.version;
     schema_read(own);
 }
@@ -426,8 +426,8 @@ static bool partition_parse(const char *text, int64_t *partition) {
     return !text[strspn(text, "0123456789")] && *partition <= INT32_MAX;
 }
 
-// A topic that is not found may still have the partition in the path, or be a non-persistent topic
-// of another broker. Loading decides that.
+// Goes on if the topic is not found: the partition in the path may exist, or another broker may
+// have it as a non-persistent topic. Loading decides.
 static void on_partitions(struct broker_partitions_query *query, rt_err err) {
     struct publishing *own = rt_container_of(query, struct publishing, partitions);
     struct admin_call *call = &own->call;

@@ -175,8 +175,8 @@ static void on_locator_read(struct admin_call *call, rt_err err) {
     own->run(own);
 }
 
-// Continues with `run` once the metadata service has answered, because the registry's operations
-// cannot be cancelled.
+// Continues with `run` only after a test read of the metadata service, because the registry's
+// operations cannot be cancelled.
 static void schema_call_run(struct schema_call *own, schema_step *run) {
     struct admin_call *call = &own->topic.call;
     if (!schema_call_begin(own)) return;

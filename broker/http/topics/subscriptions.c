@@ -156,13 +156,13 @@ static void each_create(struct topic_call *self) {
     struct broker_refusal refusal;
     struct broker_subscription *found = broker_topic_subscription(self->topic, name);
     if (found && found->cursor && admin_query_is_true(&self->call, "newPartition", false)) {
-        // Unlike a call that sets the properties, this counts as no change by a user.
+        // Unlike the route that sets properties, this is not recorded as a user's change.
         const bool changes = admin_is_superuser(&self->call) && !broker_label_is_own(name);
         if (changes) properties_set(self, found);
         return topic_cursor_store(self, found, changes ? made_next : topic_next);
     }
     if (found) return topic_next(self);
-    // A broker that adds partitions copies the holds of the first one.
+    // A broker that adds partitions copies the first partition's holds (internal cursors).
     bool is_hold = broker_label_is_hold(name) && admin_is_superuser(&self->call);
     if (!is_hold && !broker_limits_subscriptions(self->topic, &refusal))
         return topic_refuse(self, 409, "%s", refusal.why);
@@ -207,8 +207,8 @@ static void put_subscription(struct admin_call *call) {
 
 // DELETING
 
-// Skips a partition without the subscription: a deletion that one partition has refused is
-// repeated, so the earlier ones may be done.
+// Skips a partition without the subscription. An earlier attempt may have deleted it there before
+// another partition refused.
 static void each_remove(struct topic_call *self) {
     if (self->partitions && self->topic->state == BROKER_TOPIC_READY &&
         !broker_topic_subscription(self->topic, admin_subscription(&self->call))) {
@@ -300,7 +300,7 @@ static void get_properties(struct admin_call *call) {
 }
 
 // WHETHER A SUBSCRIPTION IS REPLICATED to the other clusters of its topic. Pulsar's brokers read
-// the same number of the cursor.
+// the same cursor property.
 
 static const struct rt_bytes replicated_number = RT_BYTES_LITERAL(REPLICATION_SUBSCRIPTION_MARK);
 
@@ -324,7 +324,7 @@ static void get_replicated(struct admin_call *call) {
     topic_run(call, TOPIC_EVERY, each_get_replicated, properties_reply);
 }
 
-// Keeps the other numbers of the cursor.
+// Keeps the cursor's other numeric properties.
 static void each_set_replicated(struct topic_call *self) {
     struct broker_subscription *subscription = topic_subscription(self);
     size_t count = 0, kept = 0;

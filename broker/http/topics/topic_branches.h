@@ -6,8 +6,8 @@
 #include "broker/http/topics/topic_call.h"
 
 // Runs `begin` in a branch for each of self->partitions that is not done, then `last` in the call
-// itself. If branches are refused, the call is refused as the first of them was, once all have
-// ended. Loop: the first.
+// itself. If branches are refused, the call gets the first refusal once all have ended. Loop: the
+// first.
 void topic_branches_run(struct topic_call *self, topic_step *begin, admin_handler *last);
 
 #endif

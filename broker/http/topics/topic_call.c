@@ -142,9 +142,9 @@ static void on_confirmed(struct managed_op *op, rt_err err) {
     self->each(self);
 }
 
-// Confirms that this broker still owns the topic. Every new owner changes the record's version, but
-// so does this broker. If the versions differ, it rewrites the record unchanged: a former owner
-// fails at that and closes the topic.
+// Confirms that this broker still owns the topic. A different record version proves nothing, since
+// both this broker and a new owner change it. In that case the record is rewritten unchanged: a
+// former owner fails at that and closes the topic.
 static void ownership_confirm(struct topic_call *self) {
     struct managed_stats stats;
     managed_ledger_stats(self->topic->log, &stats);
@@ -238,8 +238,7 @@ static void own_topic_enter(struct admin_call *call) {
 // TOPICS OF OTHER BROKERS. A request about one topic is redirected to its owner. For several
 // partitions, a request is forwarded to the owner of each.
 
-// Maps the end of the path of a request about all partitions to that of the request about a single
-// one.
+// Converts the path suffix of a request for all partitions into the suffix for a single partition.
 static const char *suffix_of(const char *rest) {
     static const char *const pairs[][2] = {{"/partitioned-stats", "/stats"},
                                            {"/partitioned-internalStats", "/internalStats"},
@@ -350,7 +349,7 @@ void topic_unsubscribe(struct topic_call *self, struct broker_subscription *subs
     if (broker_subscription_is_queue(subscription))
         return topic_refuse(self, 412, BROKER_QUEUE_REFUSAL);
     const bool is_forced = admin_query_is_true(&self->call, "force", false);
-    // With force an operator gives up a compacted ledger that is lost.
+    // With `force`, an operator may abandon a lost compacted ledger.
     bool gives_up = broker_compaction_lacks_ledger(self->topic) && is_forced;
     // A superuser may delete a listener's own subscription, because a listener that was switched
     // off leaves these behind.

@@ -30,10 +30,11 @@ enum topic_scope {
     TOPIC_EVERY = 2,           // all existing partitions of a partitioned topic
     TOPIC_NON_PERSISTENT = 4,  // flag: allows non-persistent topics, too
     // Flag for answers that say which messages exist: refuses with 503 if another broker has opened
-    // the log. A broker whose metadata session has expired notices that only a little later.
+    // the log. It is needed because a broker notices an expired metadata session only after a
+    // delay.
     TOPIC_CURRENT = 8,
-    // Flag for calls whose work on a partition depends on the earlier ones, as with a shared limit.
-    // `each` then runs in the call itself, for one partition after the other.
+    // Flag for calls whose work on a partition depends on earlier partitions, as with a shared
+    // limit. `each` then runs in the call itself, for one partition after the other.
     TOPIC_IN_TURN = 16
 };
 
@@ -45,8 +46,8 @@ struct topic_call {
     bool deletes;                // the call deletes the topics that it loads
     struct broker_topic *topic;  // the current topic; it stays open while `each` runs
     uint32_t at;                 // number of the current topic
-    // Adds the answer about the topic `at`, of topic_next_with or of another broker, to the result
-    // of the call. NULL: answers are ignored.
+    // Merges the answer for the topic `at` into the call's result. The answer comes from
+    // topic_next_with or another broker. NULL: answers are ignored.
     topic_merge *merge;
     // Takes other results from the branch for the topic `at`, after `merge`. May be NULL.
     void (*collect)(struct topic_call *self, struct topic_call *branch);
@@ -56,8 +57,8 @@ struct topic_call {
     const char *peer_query;  // replaces the query in requests to other brokers; NULL: none does
 
     unsigned scope;  // private from here
-    // The metadata service has not been asked for this call yet. Loading a topic cannot be
-    // cancelled, so it begins only after the service has answered.
+    // Set until this call has had a reply from the metadata service. Loading a topic cannot be
+    // cancelled, so it begins only after that reply.
     bool is_first;
     int32_t log_version;  // TOPIC_CURRENT: of the next topic's stored record; -1: it has none
     const bool *is_done;  // topics that are already done; NULL: none

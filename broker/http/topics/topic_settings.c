@@ -161,7 +161,7 @@ static void on_caught_up(struct topic_policies_ask *ask, rt_err err) {
     admin_refuse(self->call, 503, "Cannot read the policies of the topics: %s", rt_err_text(err));
 }
 
-// One exact read brings this broker's copy of all policies of the namespace up to date.
+// One read with `is_exact` updates this broker's copy of all policies of the namespace.
 static void policies_await(struct listing *self) {
     const struct broker_admin_site *site = self->call->site;
     if (!self->count || !site->topics->policies) return workers_start(self);

@@ -119,7 +119,7 @@ static void on_terminated(struct managed_op *op, rt_err err) {
     const struct broker_ledger_list *spans = managed_ledger_spans(topic->log);
     json_t *id = topic_id_json(self, broker_ledger_list_end(spans));
     broker_topic_terminated(topic);
-    // The last ledger is closed now, and may be due for tiered storage.
+    // Reconfigures the features: the last ledger is closed, and may be due for offloading.
     if (topic->state == BROKER_TOPIC_READY) broker_topic_features_configure(topic);
     if (self->partitions) return topic_next_with(self, id);
     self->call.result = id;

@@ -1,4 +1,4 @@
-// What the broker does to the WebSockets of its HTTP port.
+// Operations on the WebSockets of the broker's HTTP port.
 //
 // Loop: the admin API's.
 #ifndef GEMINGA_BROKER_HTTP_TOPICS_WEBSOCKET_H

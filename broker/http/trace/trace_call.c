@@ -30,7 +30,7 @@ enum {
 
 struct trace_call {
     struct topic_call topic;
-    // The request. Without a key it names an id.
+    // The request. If `key` is NULL, it asks for a message id.
     const char *key, *subscription;
     struct trace_id id, from;
     uint64_t since_ms, limit, scan_max, deadline_ns;
@@ -130,8 +130,8 @@ static void states_add(struct trace_call *own, json_t *message,
                                 omitted));
 }
 
-// Adds a half message's own state, since the subscriptions of a staging topic say nothing about its
-// fate.
+// Adds a half message's own state, since the subscriptions of a staging topic do not show whether
+// it was committed.
 static void half_state_add(struct trace_call *own, json_t *message,
                            const struct broker_entry_message *item) {
     const struct broker_halves *halves = broker_halves_of(own->topic.topic);
@@ -178,8 +178,8 @@ static uint32_t partition_of(const struct trace_call *own) {
     return partition < 0 ? 0 : (uint32_t)partition;
 }
 
-// Returns whether the message is certainly the one with this id. A partition that has trimmed
-// entries cannot tell whether the id was one of them.
+// Returns whether the message is certainly the one with this id. If the entry was trimmed, only its
+// history can show that it was in this partition.
 static bool is_certain(const json_t *message) {
     return !json_is_true(json_object_get(message, "isTrimmed")) ||
            trace_history_has_start(json_object_get(message, "history"));
@@ -191,7 +191,7 @@ static bool has_used_budget(struct trace_call *own) {
            rt_loop_now(own->topic.call.site->topics->loop) >= own->deadline_ns;
 }
 
-// Sets the number of the current partition so that the right one follows, or none.
+// Sets self->at so that the iteration goes on with the right partition, or ends.
 static void next_partition_choose(struct trace_call *own) {
     struct topic_call *self = &own->topic;
     const json_t *result = result_of(own), *messages = messages_of(own);
@@ -227,7 +227,8 @@ static void answer_merge(struct topic_call *self, json_t *answer) {
     next_partition_choose(own);
 }
 
-// An id names one message, so the guesses of the other partitions are removed.
+// Keeps only the last match, since an id names one message; matches in other partitions were
+// guesses.
 static void guesses_remove(struct trace_call *own) {
     json_t *messages = messages_of(own);
     size_t count = json_array_size(messages);
@@ -337,8 +338,8 @@ static void key_find(struct trace_call *own) {
 
 // BY ID
 
-// Adds a note if the entry is the first piece of a split batch: older Go producers print ids
-// without the index, and so one id for all messages of a batch.
+// Adds a note if the entry is the first piece of a split batch. Older Go producers print ids
+// without the index, so all messages of a batch show the same id.
 static void first_piece_note_add(struct trace_call *own, const struct managed_entry *entry) {
     struct proto_pulsar_entry parts;
     if (proto_pulsar_entry_decode(rt_slice_bytes(entry->payload), &parts)) return;
@@ -399,7 +400,7 @@ static void on_piece_found(struct broker_piece_search *search, rt_err err) {
     entry_read(own, search->ordinal);
 }
 
-// Whether a position without a stored entry may be that of a trimmed or thinned one.
+// Whether a position without a stored entry may have had one that trimming or thinning dropped.
 static bool may_have_dropped(const struct managed_ledger *log, struct proto_ml_position position) {
     const struct broker_ledger_list *spans = managed_ledger_spans(log);
     if (!spans->count || position.ledger < broker_ledger_list_at(spans, 0)->ledger) return true;
@@ -412,7 +413,8 @@ static void id_find(struct trace_call *own) {
     struct broker_topic *topic = own->topic.topic;
     const struct trace_id *id = &own->id;
     uint64_t ordinal = managed_ledger_kept_ordinal(topic->log, id->position);
-    // The index 0 names the entry itself: a Go consumer prints it for each piece.
+    // Index 0 means the entry itself, since a Go consumer prints 0 for every piece of a split
+    // batch.
     if (ordinal && id->index > 0)
         return broker_piece_search(topic, &own->piece_search, ordinal, (uint32_t)id->index,
                                    on_piece_found);

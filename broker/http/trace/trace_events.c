@@ -129,9 +129,9 @@ void trace_history_add(json_t *history, const struct trace_event *event, const c
     struct rt_bytes subscription = event->texts[TRACE_SUBSCRIPTION];
     if (trace_event_is_gap(event->kind)) return gap_add(history, event);
     if (only && subscription.size && !rt_bytes_equal(subscription, rt_bytes_of(only))) return;
-    // Drops a final event if the subscription is already done with the entry. An event's range may
-    // include entries that were acknowledged before, and dispatch reports an entry as skipped after
-    // a feature has given the reason.
+    // Drops a final event if the subscription already has one. Duplicates arise because an event's
+    // range may include entries acknowledged earlier, and because dispatch reports a skip that a
+    // feature has already reported.
     if (meanings[event->kind].is_final && event->kind != TRACE_EVENT_MOVED &&
         has_final_event(events, subscription))
         return;
@@ -146,7 +146,7 @@ void trace_history_add(json_t *history, const struct trace_event *event, const c
 bool trace_history_has_start(const json_t *history) {
     const json_t *first = json_array_get(json_object_get(history, "events"), 0);
     const char *name = rt_json_text_of(first, "event");
-    // A check of a half message is an entry that the broker stores itself.
+    // A half message's check counts, too, since it is an entry that the broker stores itself.
     return strcmp(name, names[TRACE_EVENT_STORED]) == 0 ||
            strcmp(name, names[TRACE_EVENT_CHECKED]) == 0;
 }

@@ -1,4 +1,4 @@
-// The syntax of message ids and places in requests for a trace. Pure.
+// Parses message ids and resume positions in requests for a trace. Pure.
 #ifndef GEMINGA_BROKER_HTTP_TRACE_TRACE_IDS_H
 #define GEMINGA_BROKER_HTTP_TRACE_TRACE_IDS_H
 
@@ -16,7 +16,7 @@ bool trace_id_parse(struct rt_bytes text, struct trace_id *id);
 // Appends the first form, without the parts at its end that are not named.
 void trace_id_print(const struct trace_id *id, struct rt_buf *out);
 
-// Parses the place at which a search goes on, PARTITION:LEDGER:ENTRY.
+// Parses the position at which a search resumes, PARTITION:LEDGER:ENTRY.
 bool trace_place_parse(struct rt_bytes text, struct trace_id *place);
 
 #endif

@@ -1,5 +1,5 @@
-// Where a message is for each subscription of its topic. It is derived from the state that dispatch
-// uses, so a topic pays nothing for it.
+// The state of a message in each subscription of its topic. It is derived from the state that
+// dispatch already has, so it costs a topic nothing.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_HTTP_TRACE_TRACE_STATES_H
@@ -19,8 +19,8 @@ struct trace_subject {
     size_t *opened_bytes;                    // what filters have examined for this call
 };
 
-// Appends to `states` an object for each subscription and replicator that the client sees, up to a
-// limit, or just for the one named `only` unless that is NULL. Returns how many exceed the limit.
+// Appends to `states` one object per subscription and replicator that the client may see, up to a
+// limit. If `only` is not NULL, just that one is added. Returns how many were omitted.
 size_t trace_states_add(const struct admin_call *call, const struct broker_topic *topic,
                         const struct trace_subject *subject, const char *only, json_t *states);
 

@@ -11,8 +11,8 @@ struct txn_position_request {
 
 static void query_next(struct txn_positions *self);
 
-// Gives up the remaining requests after a failure. A broker that does not answer may be why the
-// transaction hangs, and operators must not wait for each of its topics.
+// Abandons the remaining requests after a failure. An unresponsive broker may be why the
+// transaction hangs, and operators should not wait for a timeout on each of its topics.
 static void on_answer(struct admin_forward *forward) {
     struct txn_positions *self = rt_container_of(forward, struct txn_positions, forward);
     json_t *answer = NULL;

@@ -1,5 +1,5 @@
-// Where the messages and acknowledgements of a transaction are. Their topics know it, and may
-// belong to several brokers. Private to broker/http.
+// Finds the positions of a transaction's messages and acknowledgements by asking its topics, which
+// may be on several brokers. Private to broker/http.
 //
 // Loop: the first.
 #ifndef GEMINGA_BROKER_HTTP_TRANSACTIONS_TRANSACTION_POSITIONS_H

@@ -23,7 +23,7 @@ struct txn_call {
     uint64_t count;
     struct admin_forward forward;
     struct txn_positions positions;
-    // Of another role's transaction: the topics for which the client's permission is not known yet.
+    // For another role's transaction: the topics whose permission check is still to do.
     struct broker_name *topics;
     size_t topic_count;
 };
@@ -189,7 +189,8 @@ static bool topics_add(struct txn_call *self, json_t *participants) {
     return true;
 }
 
-// Another role sees a transaction without its owner, and only if it may look up all its topics.
+// Shows another role's transaction only if the client may look up all its topics, and hides the
+// owner.
 static void non_owner_check(struct admin_call *call) {
     struct txn_call *self = txn_call_of(call);
     json_t *produced = json_object_get(self->call.result, "producedPartitions");
@@ -308,8 +309,8 @@ static void get_internals(struct admin_call *call) {
 
 static void each_next(struct admin_call *call);
 
-// Merges the transactions that the client may see. The other broker has answered with the rights of
-// this broker's role.
+// Merges only the transactions that the client may see, since the other broker has answered with
+// this broker's rights.
 static void slow_merge(struct txn_call *self, json_t *answer) {
     const char *id;
     json_t *item;

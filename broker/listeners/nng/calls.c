@@ -48,8 +48,8 @@ static void kept_reply_send(const struct broker_nng_call *call) {
                  RT_BYTES_LITERAL("\n"));
 }
 
-// A copy of a request that comes soon after the reply has merely crossed it. A later copy means
-// that nng has dropped the reply.
+// A repeated request soon after the reply has merely crossed the reply in transit. A later repeat
+// means that nng has dropped the reply.
 static bool is_reply_lost(const struct broker_nng_call *call) {
     return call->is_answered &&
            rt_loop_now(call->server->loop) - call->answered_ns > CROSSING_S * RT_NS_PER_S;

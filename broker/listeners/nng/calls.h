@@ -1,8 +1,9 @@
 // A call is a request from its arrival to its reply, or a pushed message until its result.
 //
-// A REQ socket sends a request again if the reply is late. Over the same connection the copy has
-// the same route and content, and nothing is done twice. The copy is ignored while the first one is
-// under way, and just after a message or an error was sent. Other replies are kept and sent again.
+// A REQ socket repeats a request if the reply is late. On the same connection the repeat is
+// recognized by its route and content, so nothing is done twice. It is ignored while the original
+// is under way, and just after a message or an error was sent in reply. Other replies are kept and
+// sent again.
 #ifndef GEMINGA_BROKER_LISTENERS_NNG_CALLS_H
 #define GEMINGA_BROKER_LISTENERS_NNG_CALLS_H
 

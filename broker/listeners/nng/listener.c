@@ -91,8 +91,8 @@ static void connections_count(struct listener *self) {
     self->connections_counted = count;
 }
 
-// STEPPING ASIDE. nng has no way to turn a client away, so the sockets are closed while the broker
-// steps aside, and clients use their other addresses.
+// STEPPING ASIDE. nng cannot refuse a client. So while the broker sends its clients elsewhere, the
+// sockets are closed, and clients use their other addresses.
 
 static void socket_reopen(struct broker_nng_server *server, enum rt_nng_protocol protocol) {
     struct rt_nng_socket *socket = &server->sockets[protocol];

@@ -22,8 +22,8 @@ static size_t producer_limit(const struct broker_nng_server *server,
     return (of_server < of_role ? of_server : of_role) / FREE_PARTS;
 }
 
-// Returns the share that is full, or NULL. Such a share has messages, whose results release the
-// connections that wait for it.
+// Returns the share that is full, or NULL. A full share has pending messages, whose results later
+// resume the waiting connections.
 static struct broker_nng_push_share *full_share_of(struct broker_nng_server *server,
                                                    struct broker_nng_account *account,
                                                    struct broker_nng_push_share *producer) {

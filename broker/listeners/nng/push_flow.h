@@ -1,10 +1,10 @@
 // Flow control for PUSH sockets. A pushed message that does not fit is held: its connection is not
 // read until there is room, and the other connections go on.
 //
-// Pushed messages share a quarter of geminga.nngMaxPendingBytes. A producer gets more only while it
-// has less than a quarter of what is free there, so a topic that takes no messages leaves most of
-// it to the others. A second quarter is kept for one message of each producer that has none. A role
-// that is no superuser may have half of each.
+// Pushed messages share a pool of a quarter of geminga.nngMaxPendingBytes. A producer gets more
+// only while it holds less than a quarter of the pool's free space, so a blocked topic leaves most
+// of the pool to others. A second pool of that size is reserved for one message per producer that
+// has none pending. A role that is no superuser may use half of each pool.
 #ifndef GEMINGA_BROKER_LISTENERS_NNG_PUSH_FLOW_H
 #define GEMINGA_BROKER_LISTENERS_NNG_PUSH_FLOW_H
 

@@ -196,8 +196,8 @@ static void on_memory(struct rt_account_wait *room) {
     waiters_serve(CONSUMER_OF(room, room));
 }
 
-// The consumer's own messages do not count, or a very large one would wait for the memory that it
-// takes itself.
+// Excludes the consumer's own messages. Otherwise a very large message would wait for the memory
+// that it occupies itself.
 static bool lacks_memory(const struct consumer *consumer, const struct rt_budget *flight) {
     return rt_budget_is_tight_without(
         flight, broker_subscriber_held_bytes(consumer->subscriber) + consumer->begun_bytes);
@@ -284,8 +284,8 @@ static void consumer_open(struct consumer *consumer, const struct broker_nng_log
     struct broker_nng_server *server = consumer->handle.server;
     const struct broker_nng_request *request = &server->request;
     const char *const topics[] = {(const char *)request->topic.data};
-    // Asks for the stored indexes within batches: an id lacks the size of its batch, so it has to
-    // name the same message under every filter.
+    // Asks for batch indexes as stored, not renumbered by a filter. An id lacks its batch's size,
+    // so its index must name the same message under every filter.
     const struct proto_pulsar_property indexes = {RT_BYTES_LITERAL("queue.indexes"),
                                                   RT_BYTES_LITERAL("stored")};
     const struct broker_subscriber_options options = {

@@ -40,8 +40,8 @@ static void login_fail(struct broker_conn *conn, rt_err err, const char *why) {
     client_refuse(conn, PROTO_PULSAR_ERR_SERVICE_NOT_READY, why);
 }
 
-// Whether the client is another broker. One that connects on behalf of a client hides that client's
-// address.
+// Whether the client is another broker. A broker that connects on behalf of a client hides that
+// client's address.
 static bool is_of_broker(struct rt_bytes client) {
     return rt_bytes_equal(client, RT_BYTES_LITERAL(BROKER_LINK_CLIENT));
 }
@@ -72,8 +72,8 @@ void conn_access_authenticate(struct broker_conn *conn,
     on_login(&conn->principal, err, why.text);
 }
 
-// Connections of brokers do not count. Without authorization, only the client name tells them from
-// those of clients.
+// Connections from brokers do not count against the limit. With authorization off, they are
+// recognized only by their client name.
 bool conn_access_use_tenant(struct broker_conn *conn, struct rt_bytes topic, uint64_t request) {
     const struct broker_service *service = conn->server->service;
     const struct broker_tenant_client client = {.role = conn->principal.role,

@@ -41,7 +41,8 @@ enum conn_right {
     CONN_RIGHT_OWN_OBJECT,
     CONN_RIGHT_OWN_TRANSACTION,  // the coordinator compares the role with that of the transaction
     CONN_RIGHT_SUPERUSER,  // the handler checks it, since it has Pulsar's answer for a refusal
-    // On the topic or namespace that the command names. conn_access_defers checks these.
+    // Permissions on the topic or namespace that the command names. conn_access_defers checks
+    // these.
     CONN_RIGHT_LOOKUP,
     CONN_RIGHT_PRODUCE,
     CONN_RIGHT_CONSUME

@@ -32,7 +32,7 @@ static void send_response(struct broker_conn *conn, struct proto_pulsar_ack_resp
                                                           .ack_response = response});
 }
 
-// An ACK that is answered when something was stored.
+// An ACK whose answer waits for a write to storage.
 struct ack_request {
     struct service_request request;
     struct broker_conn *conn;
@@ -95,8 +95,8 @@ static bool adopt_compacted_ledger(struct conn_consumer *consumer,
     return true;
 }
 
-// The reply says "stored" to show that the property was understood, since other brokers ignore it
-// and reply at once.
+// The reply says "stored" to show that the ACK's property was understood: other brokers ignore the
+// property and reply at once.
 static void answer_when_stored(struct conn_consumer *consumer, const struct proto_pulsar_ack *ack) {
     struct ack_request *self = request_new(consumer->conn, ack);
     self->response.message = RT_BYTES_LITERAL("stored");

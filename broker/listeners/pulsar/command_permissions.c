@@ -39,8 +39,8 @@ static const char *const refusal_texts[PROTO_PULSAR_TYPES] = {
     [PROTO_PULSAR_ADD_PARTITION_TO_TXN] = "Client is not authorized to Produce",
     [PROTO_PULSAR_ADD_SUBSCRIPTION_TO_TXN] = "Client is not authorized to subscribe"};
 
-// Only records that were read prove that a permission is missing. Other errors may be temporary,
-// and clients try again after MetadataError.
+// Refuses a command as unauthorized only if the permission records were read. Other errors may be
+// temporary, so they become MetadataError, after which clients retry.
 static struct broker_refusal refusal_of(const struct deferred *deferred, rt_err err) {
     bool is_partitions = deferred->type == PROTO_PULSAR_PARTITIONED_METADATA;
     if (err == RT_ENOTFOUND && is_partitions)
@@ -162,7 +162,7 @@ static void on_permission(struct broker_permission *permission, rt_err err) {
     deferred_free(&deferred->pending);
 }
 
-// A command that closes a producer or consumer also drops the one that would create it.
+// Closing a producer or consumer also drops the waiting command that would create it.
 static void drop_deferred(struct broker_conn *conn, enum proto_pulsar_type type, uint64_t part) {
     rt_list_each_safe (node, &conn->requests) {
         struct conn_request *pending = rt_container_of(node, struct conn_request, link);

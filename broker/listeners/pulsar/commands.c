@@ -1,5 +1,5 @@
-// The commands of clients: decodes each frame and calls the handler of its command. Also the life
-// of connections, since each handler's file takes part in their end.
+// Decodes each frame of a client and calls the handler of its command. Also creates and ends
+// connections, since ending one involves every handler's file.
 #include "broker/listeners/pulsar/commands.h"
 
 #include <assert.h>
@@ -11,9 +11,9 @@
 #include "proto/protobuf/decode_limit.h"
 #include "runtime/login/login_budget.h"
 
-// The protocol version from which on clients understand broker entry metadata.
+// The first protocol version whose clients understand broker entry metadata.
 enum { ENTRY_METADATA_VERSION = 18 };
-// The lists of a decoded command: enough for 131,072 message ids.
+// The memory limit for the lists of a decoded command: enough for 131,072 message ids.
 enum { DECODED_BYTES_MAX = 24 << 20 };
 
 // CREATION AND END

@@ -7,10 +7,9 @@
 
 #include "broker/listeners/pulsar/forwarded_client.h"
 
-// Limits of the messages that are being appended for one connection. Above them the connection is
-// not read. Once the total of a tenant's connections exceeds the ALL_ limits, each of them gets
-// only a small share, so that clients that send little do not wait for clients that send as much as
-// they can.
+// Limits on one connection's pending publishes. Above them the connection is not read. Once a
+// tenant's connections together exceed the ALL_ limits, each gets only a small share, so that light
+// senders do not wait behind heavy ones.
 enum {
     PENDING_HIGH = 1000,  // maxPendingPublishRequestsPerConnection
     PENDING_BYTES_HIGH = 16 << 20,
@@ -190,7 +189,7 @@ static void load_join(struct broker_conn *conn) {
     conn->load = load;
 }
 
-// Tells the gateway the client's account, since the gateway has the socket, and so the receive
+// Tells the gateway the client's account, since the gateway owns the socket and its receive
 // buffers.
 static void gateway_notify(struct broker_conn *conn) {
     if (!conn->server->is_shard || conn->state == CONN_OVER) return;

@@ -131,7 +131,7 @@ void broker_conn_arena_shrink(struct broker_conn *conn);
 void broker_conn_success(struct broker_conn *conn, uint64_t request);
 void broker_conn_error(struct broker_conn *conn, uint64_t request,
                        enum proto_pulsar_server_error error, const char *message);
-// Returns the part of a request for a producer or consumer that comes from the connection.
+// Returns the connection's data for a request to attach a producer or consumer.
 struct service_attachment broker_conn_attachment(struct broker_conn *conn, uint64_t id,
                                                  void *context);
 void broker_conn_hold(struct broker_conn *conn);

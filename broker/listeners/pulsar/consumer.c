@@ -43,8 +43,9 @@ void conn_consumers_confirm_alive(struct broker_conn *conn) {
         service_consumer_confirm_alive(consumer->attached);
 }
 
-// Returns the consumer whose turn it is when the output is no longer full. One read of entries is a
-// turn: a consumer that the full output interrupted goes on, otherwise the next one follows.
+// Returns the consumer to serve once the output has room again. Consumers take turns with one read
+// of entries each. A consumer interrupted by the full output continues first; otherwise the next
+// one follows.
 static struct conn_consumer *next_served(struct broker_conn *conn) {
     uint64_t id = conn->has_waiting ? conn->waits_first : conn->last_served;
     struct conn_consumer *consumer = consumer_find_any(conn, id);
@@ -131,8 +132,8 @@ static void close_send(struct broker_conn *conn, uint64_t id, struct service_des
     broker_conn_send(conn, &command);
 }
 
-// Sends CLOSE_CONSUMER to the C++ library 4, from 4.0.1 on. It takes a refused consumer for
-// connected, and retries only when that is closed (docs/protocols/pulsar-wire-behaviour.md, 9).
+// Sends CLOSE_CONSUMER to C++ clients of version 4, from 4.0.1 on. They treat a refused consumer as
+// connected, and retry only when it is closed (docs/protocols/pulsar-wire-behaviour.md, 9).
 void conn_subscribe_refused(struct broker_conn *conn, uint64_t id) {
     const struct rt_bytes client = rt_bytes_of(conn->client);
     if (rt_bytes_starts_with(client, RT_BYTES_LITERAL("Pulsar-CPP-v4.")) &&

@@ -30,7 +30,7 @@ static void on_released(struct service_request *request) {
     broker_conn_drop(conn);
 }
 
-// The service has released the request right after its success.
+// Sends the delayed answer and frees the request, which the service has already released.
 static void on_due(struct rt_timer *timer) {
     struct consumer_request *self = rt_container_of(timer, struct consumer_request, delay);
     broker_conn_success(self->conn, self->id);

@@ -9,7 +9,7 @@
 #include "broker/service/fetch/wire.h"
 #include "proto/pulsar/fetch_names.h"
 
-// Lasts until CLOSE_CONSUMER, because a gateway remembers its id until then.
+// Lasts until CLOSE_CONSUMER, because a gateway remembers the consumer id until then.
 struct conn_fetch {
     uint64_t id;
     UT_hash_handle hh;
@@ -104,8 +104,8 @@ void conn_fetches_resume(struct broker_conn *conn) {
 
 // COMMANDS
 
-// A range that cannot be decoded is left to the consumers, which refuse the request as a broker
-// without fetches does.
+// If the range cannot be decoded, the request is handled as an ordinary SUBSCRIBE, and is refused
+// as by a broker without fetches.
 static rt_err fetch_range_parse(const struct proto_pulsar_subscribe *request,
                                 struct broker_fetch_range *range) {
     bool is_fetch = !request->durable && request->read_compacted &&

@@ -33,8 +33,8 @@ static void keep_alive_fire(struct rt_timer *timer) {
         return close_silent(conn);
     conn->awaits_data = true;
     if (conn->state == CONN_READY) ping(conn);
-    // Resumes blocked consumers: other consumers of the role may have freed memory, which wakes no
-    // subscription.
+    // Resumes blocked consumers, since nothing wakes them when other consumers of the role free
+    // memory.
     if (broker_principal_was_blocked(&conn->principal)) conn_consumers_resume(conn);
     rt_timer_after(timer, conn->server->keep_alive_ms * RT_NS_PER_MS);
 }

@@ -40,8 +40,8 @@ void conn_layout_refuse(struct broker_conn *conn, uint64_t session,
     failure_send(conn, session, broker_pulsar_error(refusal->reason), refusal->why);
 }
 
-// Clients route by the number of segments, and only check the ranges. With more partitions than
-// hashes, the last ones share the last hash.
+// Clients route by the number of segments; they only validate the hash ranges. If there are more
+// partitions than hash values, the last partitions share the last value.
 static struct proto_pulsar_segment segment_of(uint32_t index, uint32_t count) {
     const uint32_t last = PROTO_PULSAR_SEGMENT_HASHES - 1;
     uint32_t width = count > last ? 1 : PROTO_PULSAR_SEGMENT_HASHES / count;

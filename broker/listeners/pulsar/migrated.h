@@ -5,9 +5,9 @@
 
 #include "broker/listeners/pulsar/conn.h"
 
-// Called before the command that closes a producer or consumer, because clients ignore a later
-// TOPIC_MIGRATED. Sends that if the topic has migrated. Returns the broker that the closing command
-// names, which is none after a migration.
+// Sends TOPIC_MIGRATED if the topic has migrated. Call this before the command that closes a
+// producer or consumer, because clients ignore a later TOPIC_MIGRATED. Returns the broker for that
+// command to name: none after a migration.
 struct service_destination conn_announce_destination(struct broker_conn *conn,
                                                      const struct service_closure *closure,
                                                      enum proto_pulsar_migrated_resource type,

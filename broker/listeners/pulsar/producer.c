@@ -96,7 +96,7 @@ rt_err on_close_producer(struct broker_conn *conn, struct proto_pulsar_command *
 
 // SENDING
 
-// highest_sequence_id in the receipt of a marker of replicated subscriptions
+// The highest_sequence_id in the receipt for a replicated-subscription marker.
 #define MARKER_RECEIPT (UINT64_C(1) << 63)
 
 // A receipt for a replicator names the position that the entry has in the source topic, because
@@ -201,10 +201,10 @@ rt_err on_send(struct broker_conn *conn, const struct proto_pulsar_send *send,
 
 // THE OTHER EVENTS
 
-// Until its first receipt, the C++ client numbers its next message by this reply, even when it
-// reconnects. It would reuse the ids of its pending messages, and deduplication would drop the new
-// ones. So it is told an id beyond them, but only if the broker has chosen the producer's name, so
-// that no application can resume from that id.
+// Until its first receipt, the C++ client takes its next sequence id from this reply, even after a
+// reconnect. It would reuse the ids of its pending messages, and deduplication would drop the new
+// messages. So the reply has an id beyond the pending ones. This is done only if the broker chose
+// the producer's name, so that no application can resume from that id.
 static int64_t last_sequence_of(const struct conn_producer *producer, int64_t stored) {
     const int64_t pending_max = UINT32_MAX;
     return producer->may_renumber && stored < INT64_MAX / 2 ? stored + pending_max : stored;

@@ -1,6 +1,6 @@
 #include "broker/listeners/pulsar/role_share.h"
 
-// Reading the clock for each small command would slow publishing down.
+// Only some small commands are timed, since reading the clock for each would slow publishing down.
 enum { TURN_MS = 5, SMALL_SIZE = 16 << 10, SMALL_UNTIMED = 4 };
 
 // MEMORY

@@ -105,8 +105,8 @@ struct call_command {
 };
 
 // Whether the output can take a reply of this size. Too much unsent output would close the
-// connection, and all its calls would be repeated. Only bulk calls are refused for that: they are
-// reads, whereas a refusal ends a stream.
+// connection, and all its calls would be repeated. Only bulk calls, which are reads, are refused
+// for lack of room: refusing another call would end its stream.
 static bool has_capacity_for(const struct broker_conn *conn, size_t size) {
     const size_t queued = rt_conn_queued_bytes(&conn->stream);
     return queued < BROKER_CLIENT_OUTPUT_MAX - BROKER_REMOTE_BULK_BYTES_MAX - (1 << 20) ||

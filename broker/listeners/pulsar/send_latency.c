@@ -26,7 +26,7 @@ void send_latency_fini(struct send_latency *latency) {
     rt_metric_unregister(&latency->receipt.metric);
 }
 
-// The connection was read when the turn of the loop began.
+// Measures from the start of the loop's turn, which is when the connection was read.
 bool send_latency_received(struct send_latency *latency) {
     if (latency->publishes++ % SEND_LATENCY_SHARE) return false;
     rt_histogram_record(&latency->receive,

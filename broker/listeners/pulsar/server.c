@@ -59,8 +59,8 @@ rt_err broker_server_listen(struct broker_server *server, const struct broker_po
     return RT_OK;
 }
 
-// The frame limit never falls below the default message size, so that under a lower limit a message
-// that is too large gets an error, and the connection stays open.
+// The frame limit never falls below the default message size. So under a lower message limit, an
+// oversized message gets an error and the connection stays open.
 size_t broker_client_frame_size_max(const struct broker_config *config) {
     size_t size = (size_t)config->message_size_max;
     if (size < PROTO_PULSAR_MESSAGE_SIZE_MAX) size = PROTO_PULSAR_MESSAGE_SIZE_MAX;

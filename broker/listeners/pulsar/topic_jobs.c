@@ -1,14 +1,14 @@
 #include "broker/listeners/pulsar/topic_jobs.h"
 
-// An answer of more than SMALL_NAMES names waits while memory is short, and any answer while its
-// client has not read the earlier ones.
+// An answer with more than SMALL_NAMES names waits while memory is short. Any answer waits while
+// its client has not read the earlier ones.
 enum {
     TURN_WORK = 100000,
     JOB_WORK = 200,
     SMALL_NAMES = 100,
     UNREAD_MAX = 4 << 20,
-    // Polled because a job waits for any of memory, room in its output and readable rules, and a
-    // release of memory is not announced.
+    // Polled because a job may wait for memory, for room in its output or for readable rules, and
+    // nothing signals a release of memory.
     JOBS_POLL_MS = 5,
 };
 
@@ -20,8 +20,8 @@ static bool has_memory(const struct topic_job *job) {
            (job->selection.count <= SMALL_NAMES || rt_budget_admits(budget, 1));
 }
 
-// Whether the client's rules are known. While they are damaged, a list can neither show nor leave
-// out a topic.
+// Whether the client's access rules are known. While they are damaged, the list cannot decide
+// whether to show a topic.
 static bool knows_rules(const struct topic_job *job) {
     const struct broker_access access = {.action = BROKER_LOOKUP,
                                          .space = job->selection.now.snapshot->space};
@@ -61,7 +61,7 @@ void topic_jobs_init(struct broker_server *server) {
     rt_timer_init(&server->jobs_timer, server->loop, jobs_advance_fire, "broker.topic_lists");
 }
 
-// Clients list topics for pattern subscriptions, which would fail as a whole at a denied topic.
+// Hides denied topics, since one of them would make a client's whole pattern subscription fail.
 static bool is_denied(const struct topic_selection *selection, struct rt_bytes name) {
     const struct broker_principal *principal =
         &rt_container_of(selection, const struct topic_job, selection)->conn->principal;

@@ -1,5 +1,6 @@
-// Runs the selections of topic lists for a fraction of a millisecond in each turn. Groups, which
-// are namespaces, take turns, and so do the jobs of a group. Private to broker/listeners/pulsar.
+// Runs the pattern matching of topic lists, for a fraction of a millisecond in each turn.
+// Namespaces (the groups) take turns, and so do the jobs within one. Private to
+// broker/listeners/pulsar.
 #ifndef GEMINGA_BROKER_LISTENERS_PULSAR_TOPIC_JOBS_H
 #define GEMINGA_BROKER_LISTENERS_PULSAR_TOPIC_JOBS_H
 

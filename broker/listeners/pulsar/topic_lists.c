@@ -8,7 +8,8 @@
 #include "broker/listeners/pulsar/topic_jobs.h"
 
 enum { WATCHES_MAX = 1000 };
-// CHOICES_BYTES: what a watcher is charged for its bit of each topic; enough for 131,072 topics.
+// CHOICES_BYTES: the charge for a watcher's bitmap, with one bit per topic; enough for 131,072
+// topics.
 enum { HASH_SIZE = 8, CHOICES_BYTES = 16 << 10 };
 
 struct conn_watch {
@@ -58,7 +59,7 @@ static void send_changes(struct conn_watch *watch, struct rt_arena *arena) {
     broker_conn_send(watch->job.conn, &command);
 }
 
-// A watcher that is still busy with an older list comes here again when it has finished.
+// Does nothing while the watcher is busy with an older list. It is called again afterwards.
 static void watch_update(struct conn_watch *watch) {
     struct broker_topic_snapshot *newest = broker_list_watch_snapshot(&watch->list);
     bool is_current = watch->has_list && watch->job.selection.now.snapshot == newest;

@@ -5,8 +5,8 @@
 
 #include "broker/listeners/pulsar/topic_names.h"
 
-// Zero-initialise it and set the pattern. It may select from one snapshot after another; names of
-// the one before are not matched again.
+// Zero-initialise it and set the pattern. It may be reused for successive snapshots; names that the
+// previous snapshot had are not matched again.
 struct topic_selection {
     struct rt_pattern *pattern;  // owned; NULL: all names
     // Leaves out a name, whatever the pattern says. May be NULL.
@@ -27,7 +27,7 @@ void topic_selection_begin(struct topic_selection *selection,
 // Continues for about `*work` steps of a few nanoseconds, and subtracts them. Returns true when the
 // selection is complete.
 bool topic_selection_continue(struct topic_selection *selection, int64_t *work);
-// Whether the pattern has taken far more steps than any that people write.
+// Whether the pattern has taken far more steps than any realistic pattern.
 bool topic_selection_is_costly(const struct topic_selection *selection);
 
 // Results of a complete selection. The names are borrowed from the snapshots.

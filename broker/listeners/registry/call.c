@@ -144,7 +144,8 @@ static void on_written(struct registry_wait *wait, rt_err err) {
 
 // THE LIFE OF A CALL
 
-// A damaged record's content is unknown, so nothing may then be reported as absent or be decided.
+// Refuses the call if any record is damaged: its content is unknown, so nothing can be decided or
+// reported as absent.
 static void on_ready(struct registry_wait *wait, rt_err err) {
     struct registry_call *call = rt_container_of(wait, struct registry_call, wait);
     void *damaged = json_object_iter(call->model->damaged);

@@ -61,8 +61,8 @@ struct registry_call {
     const struct registry_model *model;
     struct rt_arena arena;
 
-    // For the steps. These values are released before a writer's operation runs again. While a
-    // worker runs, they and `why` belong to it.
+    // Working state of the steps. It is released before a writer's operation runs again. While a
+    // worker runs, only the worker may use these values and `why`.
     json_t *answer;
     json_t *sources;  // as from registry_sources_of
     json_t *pending;  // a list of what is still to be done
@@ -80,7 +80,7 @@ struct registry_call {
 };
 
 struct registry_call *registry_call_new(struct registry_server *server, const char *space);
-// The same for a request of the admin API, which gets the reply.
+// Like registry_call_new(), for a request of the admin API, which gets the reply.
 struct registry_call *registry_call_for_operator(struct registry_server *server,
                                                  struct broker_operator_call *passed);
 enum registry_need {
@@ -104,11 +104,11 @@ void registry_refuse(struct registry_call *call, enum registry_error code, const
     RT_PRINTF(3, 4);
 // Takes both values. The answer is given when the changes are stored.
 void registry_commit(struct registry_call *call, json_t *changes, json_t *answer);
-// Runs `job` on a worker, then `then`. The model may have changed by then. If other calls have
-// their turn first, the job finds `schema` zeroed.
+// Runs `job` on a worker, then `then`. The model may have changed by then. If other calls use the
+// worker first, the job finds `schema` zeroed.
 void registry_work_submit(struct registry_call *call, registry_step *job, registry_step *then);
-// For a call without the turn: runs its operation again after a pause and a sync. Returns false
-// instead if it has been repeated for `limit_ms`.
+// For a call that does not hold the writer's turn (REGISTRY_TURN): reruns its operation after a
+// pause and a sync. Returns false instead once it has been retried for `limit_ms`.
 bool registry_retry(struct registry_call *call, uint64_t limit_ms);
 
 // HELP FOR STEPS. A function that returns false or NULL has refused the call.

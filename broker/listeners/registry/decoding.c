@@ -34,8 +34,8 @@ static json_int_t id_of(const json_t *message, const struct part *part) {
     return id;
 }
 
-// ON THE WORKER. `body` has the messages, `answer` the bytes that were added to them, and `pending`
-// the ids that are left, of which the last is that of `sources`.
+// ON THE WORKER. `body` has the messages, `answer` counts the bytes added to them, and `pending`
+// has the remaining schema ids. `sources` belongs to the last of these ids.
 
 static int text_append(const char *text, size_t size, void *out) {
     rt_buf_append(out, RT_BYTES(text, size));

@@ -37,8 +37,8 @@ void registry_get_referrers(struct registry_call *call) {
     if (version) registry_answer(call, referrers_of(call, registry_int(version, "version"), false));
 }
 
-// A permanent deletion also counts references from soft-deleted schemas: records may still have
-// such an id, and their readers need its references.
+// A permanent deletion also counts references from soft-deleted schemas: messages may still carry
+// such a schema's id, and their readers need its references.
 static bool may_delete(struct registry_call *call, json_int_t number, bool is_permanent) {
     json_t *ids = referrers_of(call, number, is_permanent);
     const json_int_t id = json_integer_value(json_array_get(ids, 0));

@@ -79,8 +79,9 @@ void registry_candidate_identify(struct registry_call *call) {
     rt_buf_fini(&text);
 }
 
-// LEARNING. One job parses one stored schema, whose sources are in `answer`, and sets `pending` to
-// its meaning, followed by the meaning that Java's client reads if that differs.
+// COMPUTING MEANINGS. Each job parses one stored schema, whose sources are in `answer`. It sets
+// `pending` to the schema's meaning, followed by the meaning as Java's client reads it, if that
+// differs.
 
 static const json_t *learned_record(const struct registry_call *call) {
     return json_array_get(json_array_get(call->answer, json_array_size(call->answer) - 1), 1);
@@ -118,7 +119,7 @@ static void misreading_describe(struct registry_call *call, const struct registr
     rt_buf_fini(&text);
 }
 
-// A stored schema that only another release can parse matches nothing, since it is no spelling of a
+// A stored schema that this release cannot parse matches nothing: it cannot be a spelling of a
 // valid candidate.
 static void stored_describe(struct registry_call *call) {
     struct registry_schema stored;
@@ -141,7 +142,7 @@ static const json_t *meaning_of(const struct registry_call *call, const json_t *
     return json_object_get(call->model->meanings, rt_json_text_of(version, "guid"));
 }
 
-// Returns true if the meanings of all versions that count are known. Otherwise the step has ended.
+// Returns true if the meanings of all relevant versions are known. Otherwise it has ended the step.
 static bool meanings_compute(struct registry_call *call, bool counts_deleted,
                              registry_step *again) {
     json_t *version;
@@ -168,9 +169,9 @@ static enum match match_without(size_t part) {
     return part == PART_DETAILS + REGISTRY_DETAIL_INDEXES ? LACKS_INDEXES : LACKS_OPTIONS;
 }
 
-// Java's client moves maps when it prints a text, and leaves them out of the indexes by which
-// records name their message. Any other client writes the indexes of the schema that it sends.
-// The same text thus means two schemas, and only the User-Agent tells which.
+// Java's client moves maps when it prints a text, and omits them from the indexes by which records
+// name their message. Other clients use the indexes of the schema as they send it. So the same text
+// can mean two schemas, and only the User-Agent tells which.
 static enum match loosest_match(const struct registry_call *call, struct registry_search search) {
     const char *text = rt_json_text_of(registry_candidate_of(call), "schema");
     if (!search.is_lookup) return LACKS_REFERENCES;
@@ -211,7 +212,7 @@ static const json_t *core_of(const struct registry_call *call, const json_t *ver
     return json_array_get(json_array_get(meaning_of(call, version), 0), PART_CORE);
 }
 
-// Whether the candidate is also what Java's client prints for a version with other values than
+// Whether the candidate also equals the Java client's printed form of a version that differs from
 // `found`.
 static bool is_ambiguous(const struct registry_call *call, bool counts_deleted,
                          const json_t *found) {

@@ -1,4 +1,5 @@
-// Finds the version that has a call's candidate, in any spelling.
+// Finds the version whose schema equals a call's candidate (the schema in its body), in any
+// spelling.
 //
 // The guid is compared first, since that needs no parsing. Otherwise each schema of the subject is
 // parsed once, and the model keeps the digests of its meaning (formats/schema.h). So schemas are
@@ -21,9 +22,9 @@ struct registry_search {
     bool counts_deleted;
     bool is_lookup;  // the candidate may lack details of the meaning
 };
-// Returns true after setting `version` to the latest version that matches best, or to NULL.
-// Otherwise the step has ended, and the next one, `again`, must repeat this call. Uses `answer` and
-// `pending`.
+// Returns true after setting `version` to the latest of the best-matching versions, or to NULL.
+// Otherwise it has ended the step, and the next step, `again`, must call this function again. Uses
+// `answer` and `pending`.
 bool registry_version_match(struct registry_call *call, struct registry_search search,
                             registry_step *again, const json_t **version);
 

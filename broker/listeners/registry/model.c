@@ -290,9 +290,9 @@ json_t *registry_sources_of(const struct registry_model *model, json_t *schema,
 
 // IDS
 
-// Draws the id unless the cluster is alone. A cluster that has lost its latest ids, or whose list
-// of clusters differs from another's, cannot know which are taken. A drawn id collides only with a
-// chance of about one in 10^9.
+// Derives the id from the guid's hash, unless the cluster is alone. A cluster that has lost its
+// latest ids, or whose list of clusters differs from another's, cannot know which ids are taken. A
+// hashed id collides with a chance of about one in 10^9.
 json_int_t registry_id_choose(const struct registry_model *model, const char *guid,
                               struct broker_cluster_place place) {
     uint8_t digest[RT_SHA256_SIZE];

@@ -73,8 +73,8 @@ bool registry_mode_is_valid(const char *mode);
 // the records that it references, with `schema` last. Returns NULL if one is missing, or they are
 // too many.
 json_t *registry_sources_of(const struct registry_model *model, json_t *schema, struct rt_why *why);
-// Returns an id that no schema has. It is the next one in a cluster that is alone. Otherwise it is
-// drawn from the guid, among the ids that no other cluster of the namespace takes.
+// Returns an unused id. A cluster that is alone takes the next one. Otherwise the id is derived
+// from the guid, within this cluster's share of the namespace's ids.
 json_int_t registry_id_choose(const struct registry_model *model, const char *guid,
                               struct broker_cluster_place place);
 

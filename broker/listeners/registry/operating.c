@@ -3,7 +3,8 @@
 #include "broker/listeners/registry/decoding.h"
 #include "broker/listeners/registry/operations.h"
 
-// The method and the last part of the path, as broker/http/cluster has them.
+// An operation's name is the HTTP method and the last path segment of its route in
+// broker/http/cluster.
 static const struct operation {
     const char *name;
     registry_step *run;
@@ -45,7 +46,7 @@ static void permission_check_abandon(struct broker_operator_call *passed) {
     rt_free(asking);
 }
 
-// The permission is that of a read at the registry's own port.
+// Requires the same permission as a read through the registry's own port.
 static void permission_check_start(struct registry_server *server,
                                    struct broker_operator_call *passed,
                                    const struct operation *operation) {

@@ -71,7 +71,7 @@ static void on_converted(struct registry_call *call) {
         call, json_incref(call->is_raw ? json_object_get(call->answer, "schema") : call->answer));
 }
 
-// `user` names the schema by id and guid.
+// `user` is a record that names the schema by id and guid.
 static void schema_answer(struct registry_call *call, const json_t *user, const json_t *version) {
     const char *format = registry_query(call, "format");
     const bool wants_descriptor = format && strcmp(format, "serialized") == 0;
@@ -110,8 +110,8 @@ static json_t *used_schema_get(struct registry_call *call) {
     return schema;
 }
 
-// Waits a while for an unknown drawn id: a record from another region may arrive before its schema,
-// and consumers give up at a 404.
+// Waits a while for an unknown hash-derived id: a message from another region may arrive before its
+// schema, and consumers give up at a 404.
 static void by_id_answer(struct registry_call *call) {
     int64_t id = 0;
     if (!used_schema_find(call) && proto_decimal_read(rt_bytes_of(call->item), &id) &&

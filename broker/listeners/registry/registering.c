@@ -102,8 +102,8 @@ static void on_parsed_for_lookup(struct registry_call *call) {
     registry_version_answer(call, version);
 }
 
-// Only an invalid text is repaired. A registration does not repair it, because Java's client may
-// have altered the defaults too.
+// Repairs a Protobuf text from Java's client if it does not parse. Registrations skip this, because
+// the client may have altered the defaults too.
 static void java_candidate_parse(struct registry_call *call) {
     json_t *candidate = registry_candidate_of(call);
     struct rt_buf text = {0};
@@ -125,9 +125,9 @@ void registry_look_up(struct registry_call *call) {
                          on_parsed_for_lookup);
 }
 
-// COMPATIBILITY. `pending` has the versions to compare with, the last one first. One job compares
-// with one version, whose sources are in `answer`, so that a deadline can end a long series, and
-// other calls have their turns within it.
+// COMPATIBILITY. `pending` has the versions to compare with, taken from the end. Each job compares
+// with one version, whose sources are in `answer`. So a deadline can end a long series, and other
+// calls can run in between.
 
 static json_t *pending_last(const struct registry_call *call) {
     return json_array_get(call->pending, json_array_size(call->pending) - 1);
@@ -240,7 +240,7 @@ static void version_store(struct registry_call *call, json_int_t id, json_int_t 
     json_t *version = json_pack("{s:s, s:s, s:I, s:I, s:O}", "kind", "version", "subject",
                                 call->subject, "version", number, "id", id, "guid",
                                 json_object_get(known ? known : candidate, "guid"));
-    // Other brokers learn of the changes in this order.
+    // Adds the schema before the version, since other brokers see the changes in this order.
     json_object_set_new(candidate, "id", json_integer(id));
     if (!known) registry_change_add(changes, json_incref(candidate));
     registry_change_add(changes, version);

@@ -1,5 +1,5 @@
-// A definition has the key and the value of a record. No schema is replaced or removed for another
-// cluster, and a record waits until the schemas that it names have arrived.
+// A definition has the key and the value of a record. Replication never replaces or removes a
+// schema, and a record waits until the schemas that it names have arrived.
 #include "broker/listeners/registry/replication.h"
 
 #include "broker/listeners/registry/store.h"

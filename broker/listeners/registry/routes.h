@@ -6,8 +6,8 @@
 
 struct registry_route {
     const char *method, *pattern;
-    // The operation that a Kafka client would need: BROKER_OP_DESCRIBE on any topic of the
-    // namespace, or another one on the subject's topic. Routes with another one may write.
+    // The permission that a Kafka client would need: either BROKER_OP_DESCRIBE on any topic of the
+    // namespace, or another operation on the subject's topic. Only the latter routes may write.
     enum broker_operation right;
     registry_step *run;
     enum registry_need need;

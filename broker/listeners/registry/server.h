@@ -26,8 +26,8 @@ struct registry_server {
     char urls[2][RT_ADDRESS_SIZE];  // as advertised, without and with TLS
     struct broker_operator_door door;
     struct rt_list calls;
-    // One call at a time has parsed schemas and uses a worker. The tenants of the others take turns
-    // with one job each, and so do the calls of a tenant.
+    // Only one call at a time holds parsed schemas and uses a worker. The others queue: tenants
+    // take turns with one job each, and so do the calls of a tenant.
     struct registry_call *working;
     struct rt_fair_queue queued;
     struct rt_task *idle;  // set at the stop: deferred when `working` has ended

@@ -10,8 +10,8 @@ enum { FUTILE_WRITES_MAX = 5 };
 
 // TURNS
 
-// Records arrive in any order. But a sync that begins when the head is known at some version brings
-// every record that was written up to that version.
+// Records arrive in any order. But a sync that starts after a version of the head was seen brings
+// every record written up to that version.
 static void turn_sync(struct registry_store *self) {
     self->base_version = self->head_version;
     self->turn_ticket = broker_folder_sync(self->folder);
@@ -115,8 +115,8 @@ void registry_store_write(struct registry_wait *wait, json_t *changes) {
     // The token shows whether a write whose reply got lost was made.
     self->token = (json_int_t)(rt_random_u64(rt_loop_random(self->all->service->loop)) >> 12) + 1;
     json_t *head = json_pack("{s:i, s:I}", "format", REGISTRY_RECORD_FORMAT, "token", self->token);
-    // Marks an import for good: the other registry may have given out ids that it no longer lists,
-    // or may still give some.
+    // Marks the registry as imported, permanently: the source registry may have given out ids that
+    // it no longer lists, or may give out more.
     if (self->has_imported || strcmp(registry_mode_in_force(&self->model, ""), "IMPORT") == 0)
         json_object_set_new(head, "imported", json_true());
     edits[count++] = edit_of(self, HEAD_KEY, head, self->base_version >= 0, self->base_version);

@@ -20,7 +20,8 @@ struct registry_stores {
 struct registry_store {
     struct registry_model model;
     bool is_loaded;  // the model has been complete once
-    // Valid during a turn. A registry that has imported another one is not alone.
+    // Valid while a writer has the turn. A registry that has imported another one does not count as
+    // alone.
     struct broker_cluster_place place;
     // Called for each changed record once the store is loaded. May be NULL.
     void (*changed)(void *observer, const char *key);

@@ -24,8 +24,7 @@ static struct rt_conn *stream_of(const struct websocket_connection *conn) {
     return rt_http_upgraded_stream(conn->request);
 }
 
-// THE END. It always comes in a turn of its own, so callers may use the connection until they
-// return.
+// THE END. A connection always ends in a separate turn, so callers may use it until they return.
 
 static void on_over(struct rt_task *task) {
     struct websocket_connection *conn = rt_container_of(task, struct websocket_connection, later);
@@ -41,7 +40,7 @@ static void conn_finish(struct websocket_connection *conn) {
     conn->is_over = true;
     rt_timer_cancel(&conn->idle);
     rt_timer_cancel(&conn->ping);
-    // A resume may have posted the task; it then ends the connection.
+    // A resume may already have posted the task, which will then end the connection.
     if (!conn->is_later) rt_defer(conn->loop, &conn->later);
     conn->is_later = true;
 }
@@ -139,8 +138,8 @@ static bool memory_charge(struct websocket_connection *conn) {
     size_t holds = conn->parser.message.capacity + conn->held.capacity;
     struct rt_budget *share = rt_flight_budget(conn->loop, conn->account);
     size_t more = holds > conn->charge.bytes ? holds - conn->charge.bytes : 0;
-    // A socket is closed only as the last resort: its tenant's other connections are made to wait
-    // before that.
+    // A socket is closed only as a last resort: before that, its tenant's other connections are
+    // made to wait.
     if (more && holds > 2 * (size_t)KEPT_BYTES_MAX && !rt_budget_admits(share, more) &&
         !rt_budget_admits(rt_flight_budget(conn->loop, NULL), more))
         return false;

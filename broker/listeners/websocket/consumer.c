@@ -17,10 +17,11 @@
 // prefetched, whatever receiverQueueSize is.
 enum { QUEUE_MAX = 1000, PREFETCH_MAX = 50, TOPICS_MAX = 1000, ACK_TIMEOUT_MIN_MS = 1000 };
 
-// A socket prefetches up to QUEUE_BYTES, or one message while its role holds a sixteenth of the
-// memory budget. At a quarter, its sockets that hold more than SMALL_BYTES are closed. Deliveries
-// of a role wait once they have taken TURN_MS of a turn. While memory is short they slow down to
-// 12 MB a second; they must not stop, since they free what was prefetched.
+// A socket prefetches up to QUEUE_BYTES, but only one message once its role holds a sixteenth of
+// the memory budget. At a quarter, the role's sockets that hold more than SMALL_BYTES are closed.
+//
+// A role's deliveries wait once they have taken TURN_MS of a turn. While memory is short they slow
+// down to 12 MB a second. They must not stop, since they free prefetched messages.
 enum { QUEUE_BYTES = 1 << 20, SMALL_BYTES = 64 << 10, TURN_MS = 5, SHORT_NS_PER_BYTE = 80 };
 
 // A broker that does not answer a request to unsubscribe must not hold up this broker's shutdown.
@@ -265,9 +266,9 @@ static void on_drained(struct websocket_connection *conn) {
 
 // COMMANDS
 
-// An id of an earlier connection is acknowledged unless it is of a message in a batch: a filter may
-// have sent that batch in another form, where the index is another message. A negative
-// acknowledgement of it has no effect, because the broker has delivered the message again already.
+// An id from an earlier connection is acknowledged, unless it names a message within a batch: a
+// filter may have renumbered that batch. A negative acknowledgement of such an old id has no
+// effect, because the broker has already redelivered the message.
 static void acknowledge(struct consumer *self, struct broker_message_id id, bool is_negative) {
     bool is_known = websocket_delivered_remove(&self->delivered, &id);
     if (!is_known && id.partition > 0) id.source = (uint32_t)id.partition;
@@ -361,8 +362,8 @@ static void consumer_close(struct websocket_session *session) {
     // A client may close its socket directly after asking to unsubscribe.
     if (self->is_unsubscribing)
         return rt_timer_after(&self->timeout, UNSUBSCRIBE_MS * RT_NS_PER_MS);
-    // Closes as lost only with delivered messages: one that was only prefetched cannot have killed
-    // the client.
+    // Reports the client as lost only if messages were delivered to it: a merely prefetched message
+    // cannot have crashed it.
     if (self->delivered && websocket_connection_is_lost(&session->conn))
         return broker_subscriber_close_lost(self->subscriber, &session->closed);
     broker_subscriber_close(self->subscriber, &session->closed);

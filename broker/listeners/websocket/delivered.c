@@ -29,7 +29,7 @@ void websocket_delivered_add(struct websocket_delivered **table, const struct br
 bool websocket_delivered_remove(struct websocket_delivered **table, struct broker_message_id *id) {
     struct websocket_delivered *item = find(*table, id);
     if (!item) return false;
-    // A filter has sent the batch again in another form, where this index is another message.
+    // A filter has resent the batch in another form, in which this index means a different message.
     if (id->batch_index >= 0 && id->batch_size > 0 && id->batch_size != item->id.batch_size)
         return false;
     *id = item->id;

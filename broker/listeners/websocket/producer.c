@@ -104,8 +104,8 @@ static void on_text(struct websocket_connection *conn, struct rt_bytes message) 
               parsed.context);
     }
     rt_arena_fini(&arena);
-    // Pauses only while its own replies are pending. Waiting for the tenant's memory instead could
-    // mean waiting for the buffers of paused sockets.
+    // Pauses for memory only while this socket has publishes pending. Waiting for the tenant's
+    // memory in general could mean waiting for the buffers of paused sockets.
     if (!self->unanswered || !rt_budget_is_scarce(budget_of(self))) return;
     self->lacks_memory = true;
     websocket_connection_pause(conn);

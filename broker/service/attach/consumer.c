@@ -33,8 +33,8 @@ void service_window_free(struct service_window *window) {
 
 // THE END
 
-// A subscription that is not durable is deleted when its last consumer leaves, but not when the
-// topic has removed that consumer, as a seek does.
+// A non-durable subscription is deleted when its last consumer leaves. It stays if the topic itself
+// has removed that consumer, as a seek does.
 static void consumer_leave(struct attachment *attachment) {
     struct service_consumer *self = consumer_of(attachment);
     struct broker_subscription *subscription = self->core.subscription;
@@ -120,7 +120,7 @@ static void on_deliver(struct broker_consumer *core, const struct broker_deliver
         delivery.unacked = given->batch->words;
         delivery.unacked_words = given->batch->word_count;
     }
-    // Replicators of release 0.4 may have sent compacted batches.
+    // Replicators of Geminga 0.4 may have sent compacted batches.
     if (given->facts->is_batch && (core->reads_compacted || given->facts->is_replicated))
         hide_removed(core, given, &delivery, left);
     self->events->deliver(self->attachment.context, &delivery);

@@ -52,8 +52,8 @@ struct service_consumer_events {
     void (*probed)(void *context);
 };
 
-// What the consumers of one connection share on a loop: a limit of what is read for them at a time
-// (broker/topic/read_window.h). They do not probe each other. It is freed after all are detached.
+// The read limit that one connection's consumers on a loop share (broker/topic/read_window.h).
+// Consumers with the same window do not probe each other. It is freed after all are detached.
 struct service_window;
 struct service_window *service_window_new(struct broker_service *service);
 void service_window_free(struct service_window *window);  // NULL is permitted
@@ -119,8 +119,8 @@ void service_consumer_ack_upto(struct service_consumer *consumer, const struct b
 // all that it has not acknowledged.
 void service_consumer_redeliver(struct service_consumer *consumer,
                                 const struct broker_entry_id *ids, size_t count);
-// Like service_consumer_redeliver, for entries with which an application has died, if the consumer
-// serves several applications.
+// Like service_consumer_redeliver, for a consumer that serves several applications: returns the
+// entries that one of them held when it died.
 void service_consumer_return_lost(struct service_consumer *consumer,
                                   const struct broker_entry_id *ids, size_t count);
 // Called when the client has dropped its credits and all entries that it got. The entries are

@@ -27,8 +27,8 @@ struct consumer_joining {
     bool has_created;          // the subscription did not exist when the consumer asked for it
     struct rt_list link;       // in `challengers` of the consumer that it conflicts with
     attachment_fn *retry;      // runs when that consumer has left
-    // Failover has chosen the active consumer before this one was ready. `ready` has to be reported
-    // first.
+    // An activation that Failover decided before this consumer was ready. It is reported after
+    // `ready`.
     bool has_activation, is_active;
 };
 

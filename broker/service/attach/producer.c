@@ -95,7 +95,8 @@ static void on_queued(struct broker_producer *core) {
     if (self->events->queued) self->events->queued(self->attachment.context);
 }
 
-// A topic that migrates is terminated. Its producers follow when its replicators have no backlog.
+// A migrating topic is terminated. Its producers are sent to the new cluster once its replicators
+// have no backlog.
 static void on_refused(struct broker_producer *core, const struct broker_refusal *refusal) {
     struct service_producer *self = producer_of_core(core);
     struct attachment *attachment = &self->attachment;
@@ -141,8 +142,8 @@ static void producer_probe(struct attachment *attachment) {
     service_producer_confirm_alive(self);
 }
 
-// Defers the probe, since the topic accepts the reply only after it has finished examining the new
-// producer.
+// Defers the probe, since the topic accepts the probe's result only after it has finished examining
+// the new producer.
 static void on_probe_asked(struct broker_producer *core) {
     struct attachment *attachment = &producer_of_core(core)->attachment;
     if (!attachment->deferred) attachment_defer(attachment, producer_probe);
@@ -159,7 +160,7 @@ void service_producer_confirm_alive(struct service_producer *producer) {
     broker_producer_lives(&producer->core);
 }
 
-// STEPS, from the last to the first
+// STEPS, in reverse order
 
 static void ask_admission(struct attachment *attachment) {
     struct service_producer *self = producer_of(attachment);
@@ -212,8 +213,8 @@ static struct broker_refusal replicator_refuse(struct broker_service *service,
     return (struct broker_refusal){BROKER_REASON_NOT_AUTHORIZED, why};
 }
 
-// Returns why the request is refused before its topic is loaded. If it is not, the producer is
-// charged to its role, and the name of its topic is parsed.
+// Returns the refusal, if the request fails before its topic is loaded. Otherwise charges the
+// producer to its role, and parses the topic's name.
 static struct broker_refusal check_request(struct attachment *attachment,
                                            const struct service_producer_options *options) {
     const struct service_attachment *common = &options->attachment;
@@ -256,7 +257,8 @@ static void set_name(struct service_producer *self, struct rt_bytes given) {
     replicator_name_normalize(&self->name, broker_service_cluster(service));
     self->core.name = rt_buf_bytes(&self->name);
     self->core.is_replicator = replicator_name_matches(self->core.name, NULL);
-    // A mover copies messages as they are, and the topic checks the encryption of each entry.
+    // A mover may send encrypted messages, since it copies them as they are. The topic still checks
+    // each entry's encryption.
     self->core.is_encrypted |= rt_bytes_starts_with(given, RT_BYTES_LITERAL(QUEUE_MOVER_PREFIX));
 }
 
@@ -304,7 +306,7 @@ static void copy_options(struct service_producer *self,
     setup->creates &=
         !only_completes && (self->partition >= 0 || !has_property(common, QUEUE_MOVER_PARTITIONED));
     setup->creates &= !has_property(common, REPLICATION_EXPECTS_TOPIC);
-    // A mover of delays creates a partition only within its partitioned topic.
+    // A mover of delayed messages may create a partition only if the partitioned topic includes it.
     const bool moves_delays =
         rt_bytes_starts_with(common->name,
                              RT_BYTES_LITERAL(QUEUE_MOVER_PREFIX QUEUE_MOVER_OF_DELAYS ".")) &&

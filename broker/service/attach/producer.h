@@ -83,7 +83,7 @@ struct service_producer_options {
     // The caller makes the entries with broker/forms/produced.h and SERVICE_ENTRY_HEADROOM, so they
     // are not checked again. The topic gets offsets.
     bool is_kafka;
-    // The topic is a partition, and is created if its partitioned topic counts it.
+    // The topic is a partition. It is created if its index is within its partitioned topic's count.
     bool completes_partitions;
 };
 

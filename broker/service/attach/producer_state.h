@@ -28,7 +28,7 @@ bool producer_replicates(const struct broker_topic *topic,
 // queue_search.c
 // A step as in attachment.h: gives an empty topic the subscriptions of the queues that read it.
 void producer_prepare_queues(struct attachment *attachment, attachment_fn *next);
-// The gate of a queue's replicator (broker/features/replication/queue_copies.h).
+// The `gate` (attachment.h) for a queue's replicator (broker/features/replication/queue_copies.h).
 void producer_find_queue(struct attachment *attachment);
 
 #endif

@@ -106,13 +106,13 @@ static const struct broker_refusal *refusal_of(const struct service_producer *at
                                                  "Checksum failed on the broker"};
     static const struct broker_refusal no_txn = {BROKER_REASON_NOT_ALLOWED,
                                                  "Transactions are not enabled on this topic"};
-    // Such an entry would not be replicated, or would move the positions that other clusters have
-    // stored here.
+    // From a client, an entry marked as replicated would not be replicated, or would move the
+    // positions that other clusters have stored here.
     static const struct broker_refusal foreign = {
         BROKER_REASON_NOT_ALLOWED,
         "Only replicators may publish markers and messages of other clusters"};
-    // After a crash, deduplication would attribute such an entry's sequence id to the broker's
-    // producer.
+    // If an entry named one of the broker's own producers, deduplication would credit its sequence
+    // id to that producer after a crash.
     static const struct broker_refusal forged = {BROKER_REASON_NOT_ALLOWED,
                                                  "The entry names a producer of the broker itself"};
     const struct broker_producer *producer = &attached->core;
@@ -129,8 +129,8 @@ static const struct broker_refusal *refusal_of(const struct service_producer *at
     return is_foreign && !producer->is_replicator ? &foreign : NULL;
 }
 
-// Only Kafka's listener and replicators may publish what Kafka's readers take for a producer's
-// batch.
+// Only Kafka's listener and replicators may publish an entry that Kafka's readers would treat as a
+// Kafka producer's batch.
 static const struct broker_refusal *form_refusal(const struct broker_entry_facts *facts,
                                                  struct broker_refusal *refusal) {
     const char *why =
@@ -153,8 +153,8 @@ static bool is_amqp_letter(struct broker_properties properties) {
     return has_died;
 }
 
-// Refuses a dead letter from another cluster until its origins are stored for this topic, since a
-// Deny on its source also applies to it. The replicator resends a refused entry.
+// Refuses a dead letter from another cluster until its source topics are recorded for this topic,
+// since a Deny on a source also applies to the dead letter. The replicator resends a refused entry.
 static const struct broker_refusal *letter_refusal(const struct service_producer *producer,
                                                    const struct broker_entry_facts *facts) {
     static const struct broker_refusal early = {
@@ -164,7 +164,8 @@ static const struct broker_refusal *letter_refusal(const struct service_producer
     const struct broker_properties properties = broker_entry_properties(&facts->parts);
     struct rt_bytes value;
     bool is_noted = true;
-    // Entries after a refused one are not stored, and their origins would escape the limit.
+    // Skips a stopped producer: its entries are not stored, and their origins would escape the
+    // limit.
     if (!auth || !topic->is_persistent || producer->core.is_stopped) return NULL;
     if (broker_property_find(properties, RT_BYTES_LITERAL(QUEUE_LETTER_TOPIC), &value)) {
         is_noted = broker_claimed_origin_record(auth, value, topic);
@@ -211,14 +212,14 @@ static struct rt_slice copy_with_txn(struct rt_loop *loop, struct broker_entry_f
 
 // PUBLISHING
 
-// Like a replicator, a mover gets nothing stored after a refused entry. It resends that entry,
-// which would otherwise be out of order, or count as a duplicate.
+// After a mover's entry is refused, its later entries are not stored, as for a replicator. It
+// resends the refused entry, which would otherwise be out of order, or count as a duplicate.
 static bool is_mover(const struct broker_producer *producer) {
     return rt_bytes_starts_with(producer->name, RT_BYTES_LITERAL(QUEUE_MOVER_PREFIX));
 }
 
-// Returns whether a replicated entry is converted from Kafka's form. Apache's brokers may take over
-// a topic only in a cluster that stores no entries in that form.
+// Whether to convert a replicated entry from Kafka's form. A cluster must store no entries in that
+// form if Apache's brokers are to take over its topics.
 static bool must_convert(const struct service_producer *producer,
                          const struct broker_entry_facts *facts) {
     return facts->needs_conversion && facts->is_replicated &&

@@ -36,7 +36,7 @@ void service_queue_searches_serve(struct broker_service *service, service_queue_
     broker_common_add(service->topics, &self->common, &searcher_kind);
 }
 
-// STEPS, from the last to the first
+// STEPS, in reverse order
 
 // A preparation does not hold the topic, which may be closed or deleted during the search.
 struct preparation {
@@ -143,7 +143,8 @@ void producer_prepare_queues(struct attachment *attachment, attachment_fn *next)
     rt_buf_fini(&path);
 }
 
-// THE REPLICATOR OF A QUEUE. Only the queue creates its topic, and replaces that of a predecessor.
+// THE REPLICATOR OF A QUEUE never creates the topic. Only the queue itself does, replacing a
+// predecessor's topic.
 
 static void on_copy_searched(struct service_queue_search *search, rt_err err) {
     struct preparation *self = rt_container_of(search, struct preparation, search);

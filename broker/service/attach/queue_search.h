@@ -1,4 +1,4 @@
-// A queue outlives the deletion of its topics, and with them it loses its subscriptions. So a
+// When a topic is deleted, the queues that read it survive but lose their subscriptions. So a
 // producer of an empty topic is admitted only after the listener that knows the queues was asked.
 //
 // Loop: the topic's.

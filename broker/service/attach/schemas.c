@@ -131,7 +131,7 @@ void service_schema_register(struct broker_service *service, struct broker_princ
     request_mark_started(&self->request);
 }
 
-// STORING. Only the rule comes from the topic's loop; the registry works on any.
+// STORING. Only the topic's rule is read on the topic's loop; the registry works on any loop.
 
 struct store_request {
     struct open_request request;

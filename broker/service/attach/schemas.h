@@ -32,9 +32,9 @@ void service_schema_register(struct broker_service *service, struct broker_princ
                              struct rt_bytes topic, const struct proto_pulsar_schema *schema,
                              struct service_schema_request *request);
 
-// For a client that has no producer, and names the version in its entries itself. Finds the version
-// of the schema, or stores it as a new one if the topic's rule permits that. Unlike
-// service_schema_register it stores every type, and never gives a version up for lost because of
+// For a client that has no producer, and puts the schema version into its entries itself. Finds the
+// version of the schema, or stores it as a new one if the topic's rule permits that. Unlike
+// service_schema_register it stores every type, and never treats a version as lost under
 // schemaLedgerForceRecovery. `topic` is a topic or partition of this broker. Refuses with
 // BROKER_REASON_NOT_READY if it cannot be loaded (topic_load.h). Both arguments are copied.
 void service_schema_store(struct broker_service *service, const struct broker_name *topic,

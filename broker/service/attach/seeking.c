@@ -72,8 +72,9 @@ void service_consumer_store_acks(struct service_consumer *consumer,
     request_mark_started(&self->request);
 }
 
-// SEEKING. The consumers are disconnected first, and attach again with new credits. They cannot do
-// so before the answer: clients drop all messages that they have received when it arrives.
+// SEEKING. The consumers are disconnected first, and attach again with new credits. They cannot
+// attach before the seek is answered, since clients drop all received messages when that answer
+// arrives.
 
 static void fence(struct store_request *self, struct broker_subscription *subscription) {
     self->has_fenced = subscription->is_fenced = true;
@@ -110,7 +111,7 @@ static void reset_to(struct broker_subscription *subscription, const struct brok
     if (subscription->is_filtered) broker_filters_seek(subscription, id);
 }
 
-// A SEEK INTO A BATCH of a topic that splits batches. The id may be that of a producer.
+// A SEEK INTO A BATCH on a topic that splits batches. The id may be from a producer's receipt.
 
 struct piece_request {
     struct store_request store;
@@ -240,7 +241,8 @@ static void last_retry_fire(struct rt_timer *timer) {
     last_entry_read(self, broker_topic_last_readable(self->request.topic));
 }
 
-// Returns how many messages of the entry the consumer gets, if it is the only one that gets any.
+// Returns how many messages of the entry the consumer gets. Filters count only if it is the sole
+// receiver.
 static uint32_t messages_delivered(const struct last_request *self,
                                    const struct managed_entry *entry,
                                    const struct broker_entry_facts *facts) {
@@ -279,7 +281,7 @@ static void on_last_read(struct managed_backward_read *read, const struct manage
     struct broker_subscription *subscription = request_find_subscription(&self->request);
     const uint32_t deleted =
         subscription ? broker_offsets_count_deleted(topic, subscription, entry, &facts) : 0;
-    // All earlier records are deleted, too.
+    // If this whole entry is deleted, so are all earlier records.
     if (deleted && deleted == facts.messages)
         return last_id_reply(self, (struct proto_ml_position){-1, -1}, -1);
     uint32_t messages = messages_delivered(self, entry, &facts);

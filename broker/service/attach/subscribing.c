@@ -125,7 +125,7 @@ static bool search_piece(struct attachment *attachment) {
     return true;
 }
 
-// STEPS, from the last to the first
+// STEPS, in reverse order
 
 static void join_when_opened(struct attachment *attachment) {
     struct broker_subscription *subscription = attachment->setup->wait.subscription;
@@ -167,8 +167,8 @@ static void subscribe(struct attachment *attachment) {
     struct broker_topic *topic = attachment->topic;
     struct broker_subscription *subscription = find_subscription(attachment);
     struct broker_refusal refusal;
-    // A reader reads compacted messages, since it has no backlog that would retain the log which a
-    // compaction has replaced.
+    // If compaction replaces the log, a reader always reads compacted messages, since it has no
+    // backlog that would retain the original log.
     if (!joining->is_durable && joining->type == BROKER_SUB_EXCLUSIVE &&
         broker_compaction_replaces_log(topic))
         self->core.reads_compacted = true;
@@ -287,8 +287,8 @@ static struct broker_refusal check_properties(struct attachment *attachment,
     return (struct broker_refusal){BROKER_REASON_NOT_ALLOWED, setup->why};
 }
 
-// Returns why the request is refused before its topic is loaded. If it is not, the name of the
-// topic is parsed, and the consumer is charged to its role.
+// Returns the refusal, if the request fails before its topic is loaded. Otherwise parses the
+// topic's name, and charges the consumer to its role.
 static struct broker_refusal check_request(struct attachment *attachment,
                                            const struct service_consumer_options *options) {
     const struct service_attachment *common = &options->attachment;

@@ -38,8 +38,8 @@ static bool is_setting(struct rt_bytes key) {
     return false;
 }
 
-// Of two pairs with the same key the last one counts. Pulsar's brokers keep state of their own in
-// internal properties, with ids of ledgers that they read and delete.
+// Of two pairs with the same key the last one counts. Internal properties are dropped: Pulsar's
+// brokers keep ids of ledgers there, which they read and delete.
 void subscription_properties_copy(struct subscription_properties *self,
                                   const struct proto_pulsar_property *pairs, size_t count) {
     struct key {

@@ -1,8 +1,8 @@
-// Appending. The producer joins with the first entry, and again after a quota has removed it.
+// Appending. The producer joins the topic with the first entry, and again after a quota has removed
+// it.
 //
-// Nothing is stored for deduplication beside the entries, which name their publishers and
-// identities. When the first repeat comes, the backlog *recalls* them by reading the end of the
-// log.
+// Deduplication stores no separate state: the entries name their publishers and identities. At the
+// first repeated append, the backlog *recalls* these by reading the end of the log.
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -58,7 +58,7 @@ static void on_published(struct broker_publish *publish, rt_err err) {
     struct append_head *head = &rt_container_of(publish, struct append, publish)->head;
     struct broker_backlog *self = backlog_of(publish->producer);
     head->err = err == RT_ETOOBIG ? RT_EREFUSED : err;
-    // A feature has held the entry back and refused it later, so what was recorded about it is
+    // A feature of the topic refused the entry after it was noted as stored, so that note is now
     // wrong.
     if (head->err == RT_EREFUSED && head->is_noted) head->err = err = RT_EAGAIN;
     head->is_over = true;
@@ -127,7 +127,8 @@ static void on_identities_read(void *context, const struct managed_read *read, r
         struct broker_entry_facts facts;
         uint64_t publisher;
         appends->recalled = read->entries[i].ordinal;
-        // A feed names publishers by positions, which mean other messages in another cluster.
+        // Skips replicated entries: a feed names publishers by positions, which differ in another
+        // cluster.
         if (broker_entry_facts(rt_slice_bytes(read->entries[i].payload), &facts) ||
             facts.is_replicated || !backlog_entry_publisher(&facts, &publisher))
             continue;
@@ -136,8 +137,8 @@ static void on_identities_read(void *context, const struct managed_read *read, r
     }
 }
 
-// Returns the last ordinal that is no longer on the bookies. All repeats wait for the recall, so it
-// must not depend on the object store.
+// Returns the last ordinal that is no longer on the bookies. All repeated appends wait for the
+// recall, so the recall must not depend on the object store.
 static uint64_t last_tiered_only(const struct broker_backlog *self) {
     const struct proto_ml_info *info = managed_ledger_info(self->topic->log);
     for (size_t i = info->ledger_count; i-- > 0;) {
@@ -194,8 +195,8 @@ static void on_offloaded_read(void *context, const struct managed_read *read, rt
     }
 }
 
-// Recalls the offloaded entries, which only a repeat with an identity needs. Appends wait for that
-// only once and briefly. Returns true when they need not wait any longer.
+// Recalls the offloaded entries, which only a repeated append with an identity needs. Appends wait
+// for that only once, and briefly. Returns true when their wait is over.
 static bool offloaded_advance(struct broker_backlog *self) {
     struct backlog_offloaded *offloaded = &self->appends.offloaded;
     if (offloaded->recalled >= offloaded->last) return true;
@@ -337,8 +338,8 @@ static bool is_stored(const struct backlog_appends *appends, const struct append
            duplicate_check(appends, &head->origin, facts.sequence) == BACKLOG_STORED;
 }
 
-// Fails the waiting appends, except repeats that are stored already, which need no producer. When a
-// repeat's recall has ended, the producer asks for admission again.
+// Fails the waiting appends, except repeats that are already stored and so need no producer. If a
+// repeat still waits for the recall, the producer asks for admission again afterwards.
 static void on_refused(struct broker_producer *producer, const struct broker_refusal *refusal) {
     struct broker_backlog *self = backlog_of(producer);
     if (refusal->reason == BROKER_REASON_NOT_READY) return backlog_fail(self, RT_EAGAIN);

@@ -1,4 +1,5 @@
-// The life of a backlog: it is placed, joins its subscription, opens, leaves, and is freed.
+// The life of a backlog: it sets up its topic (placing.h), joins its subscription, opens, leaves,
+// and is freed.
 #include "broker/features/queues/shared/parking.h"
 #include "broker/service/backlogs/placing.h"
 #include "broker/service/backlogs/state.h"
@@ -111,7 +112,7 @@ static void on_consumer_closed(struct broker_consumer *consumer) {
 static const struct broker_consumer_events consumer_events = {
     .deliver = on_delivery, .is_full = is_full, .closed = on_consumer_closed};
 
-// A stream has no consumer that the topic would close.
+// A stream has no consumer that a closing topic would notify, so it checks here.
 static void on_topic_changed(struct broker_watcher *watcher) {
     struct broker_backlog *self = rt_container_of(watcher, struct broker_backlog, watcher);
     if (backlog_is_stream(self) && self->topic->state != BROKER_TOPIC_READY)
@@ -193,7 +194,7 @@ struct broker_backlog *broker_backlog_open(struct broker_service *service,
                                     .opening_flush.done = on_opening_flushed};
     broker_service_ref(service);
     rt_flush_init(&self->advance, on_flush, "backlog.advance");
-    rt_timer_init(&self->timeout, self->loop, on_timeout, "backlog.patience");
+    rt_timer_init(&self->timeout, self->loop, on_timeout, "backlog.timeout");
     backlog_counter_init(self);
     backlog_checkpoint_init(self);
     backlog_horizon_init(self);

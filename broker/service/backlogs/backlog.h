@@ -80,8 +80,8 @@ struct broker_backlog_options {
     uint8_t priority_max;
     bool needs_bytes;  // see struct broker_backlog_counts
     bool needs_count;  // entries in tiered storage do not stay `unsure`
-    // Stores how far messages may have been taken. Otherwise all have `was_delivered` after a
-    // crash.
+    // Stores how far messages may have been taken (horizon.c). Without it, all messages have
+    // `was_delivered` set after a crash.
     bool keeps_horizon;
     // How many taken messages are at clients, for statistics; read until `closed`. NULL: all.
     const uint64_t *held;
@@ -119,8 +119,8 @@ enum { BROKER_BACKLOG_NAME_SIZE = sizeof(BROKER_BACKLOG_PRODUCER_PREFIX) - 1 + 1
 struct rt_bytes broker_backlog_producer_name(uint64_t publisher,
                                              char memory[BROKER_BACKLOG_NAME_SIZE]);
 
-// An entry with this property, which is appended with `is_urgent`, overtakes older ones in two of
-// three turns. A delayed entry does not.
+// An entry appended with `is_urgent` has this property. Unless it is delayed, it overtakes older
+// entries in two turns out of three.
 #define BROKER_BACKLOG_URGENT_PROPERTY "geminga.urgent"
 
 // The entry of a message with an identity has it in this property, in hexadecimal digits.
@@ -148,10 +148,10 @@ struct broker_backlog_counts {
     // The payload bytes of ready messages that had no delay. With `needs_bytes` it is exact, or too
     // low while entries are being counted. Otherwise it may be an estimate.
     uint64_t ready_bytes;
-    // Rises when others have acknowledged taken messages, which are then not taken any more.
+    // Rises when taken messages are acknowledged from outside the backlog, and so stop being taken.
     uint64_t withdrawals;
-    // There may be messages that no count includes: after an open transaction or acknowledged by
-    // one, in a batch that is being counted, or in chunks.
+    // Set if the counts may omit messages: those behind an open transaction or acknowledged by one,
+    // in a batch that is still being counted, or in chunks.
     bool has_withheld;
     bool may_have_more;  // though `ready` is 0, a peek may find a message that it has to read first
 };
@@ -177,8 +177,8 @@ uint32_t broker_backlog_raise_failures(struct broker_backlog *backlog, struct br
                                        uint32_t count);
 // These two ignore a message that is not taken.
 void broker_backlog_ack(struct broker_backlog *backlog, struct broker_backlog_id id);
-// A mark lasts until the acknowledgement. After an orderly end, the next owner has the oldest
-// marks.
+// Attaches a number to a message until it is acknowledged. After a clean close, the next owner gets
+// the oldest marks.
 void broker_backlog_set_mark(struct broker_backlog *backlog, struct broker_backlog_id id,
                              int64_t mark);
 // Stores the marks soon, and keeps storing them until none is left, so that they outlast a crash.
@@ -191,8 +191,9 @@ void broker_backlog_visit_marks(struct broker_backlog *backlog, broker_backlog_m
 // OTHER REGIONS. The messages and acknowledgements of a queue are replicated with its topic. What
 // a queue does by itself has to happen in one region only.
 
-// Whether another region decides that the message has expired or exceeds a limit. The message's own
-// region decides, until it counts as lost, which is sooner after broker_backlog_mark_has_clients.
+// broker_backlog_is_judged_elsewhere() tells whether another region decides if the message has
+// expired or exceeds a limit. The message's own region decides until it counts as lost, which
+// happens sooner after broker_backlog_mark_has_clients().
 void broker_backlog_mark_has_clients(struct broker_backlog *backlog);
 bool broker_backlog_is_judged_elsewhere(const struct broker_backlog *backlog,
                                         const struct broker_backlog_message *message);
@@ -219,8 +220,9 @@ bool broker_backlog_park(struct broker_backlog *backlog, struct broker_backlog_i
                          const char *reason, struct broker_backlog_op *op);
 // Completes when the acknowledgements so far are stored.
 void broker_backlog_flush(struct broker_backlog *backlog, struct broker_backlog_op *op);
-// Stores where the topic ends now, before an empty queue is deleted. If it has later entries when
-// the queue is removed (removal.h), it outlives the queue. The next opening forgets this end.
+// Stores the topic's current end, before an empty queue is deleted. If the topic has later entries
+// when the queue is removed (removal.h), the topic is kept. The next opening forgets the stored
+// end.
 void broker_backlog_store_end(struct broker_backlog *backlog, struct broker_backlog_op *op);
 // Acknowledges all ready messages, and flushes. No message can be taken meanwhile. It fails, and
 // removes nothing, if an entry that may be delayed cannot be read.

@@ -13,8 +13,8 @@ enum backlog_chunk_role {
     BACKLOG_CHUNK_STRAY  // a last chunk whose message is not known to have all the others
 };
 
-// A message is forgotten if its first chunk is in `acks`, or beyond BROKER_INCOMPLETE_MAX newer
-// ones.
+// An incomplete message is forgotten if its first chunk is in `acks`, or once more than
+// BROKER_INCOMPLETE_MAX newer ones exist.
 enum backlog_chunk_role backlog_chains_add(struct backlog_chain **chains,
                                            const struct broker_acks *acks, uint64_t ordinal,
                                            const struct broker_chunk *chunk);

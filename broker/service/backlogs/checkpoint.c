@@ -1,4 +1,5 @@
-// What a backlog leaves to its next owner, as numbers of the cursor. README.md has their meaning.
+// The state that a backlog leaves to its next owner, as numeric properties of the cursor. README.md
+// has their meaning.
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -163,8 +164,8 @@ static void values_fill(const struct broker_backlog *self, int64_t values[FIELDS
         values[FLAGS] |= EXACT_BYTES;
     if (counter->is_irregular) values[FLAGS] |= IRREGULAR;
     if (counter->has_delays && broker_delaying_count(self->topic)) values[FLAGS] |= DELAYS;
-    // With this flag every Geminga release counts the entries again, and OPEN_ENTRIES still shows a
-    // seek.
+    // DELAYS makes every Geminga release count the entries again, while OPEN_ENTRIES can still
+    // reveal a seek.
     if (backlog_counter_is_provisional(counter)) values[FLAGS] |= DELAYS;
     if (self->urgent.ordinals.count) values[FLAGS] |= URGENT;
     if (self->appends.recalls_early || rt_timer_is_armed(&self->appends.aging))
@@ -292,9 +293,9 @@ bool backlog_checkpoint_load(struct broker_backlog *self, bool is_new) {
     bool was_closed = values[FLAGS] & CLOSED;
     counter->counted = checkpoint->counted = position_decode(self, &values[COUNTED_LEDGER]);
     counter->sifted = checkpoint->sifted = position_decode(self, &values[SIFTED_LEDGER]);
-    // Release 0.3 stores no VAGUENESS, and counts entries that dispatch skips. Also, others may
-    // have acknowledged part of a batch meanwhile, which leaves the number of open entries
-    // unchanged.
+    // The count may be too high in two cases. Geminga 0.3 stores no VAGUENESS, and counts entries
+    // that dispatch skips. Or others have since acknowledged part of a batch, which leaves the
+    // number of open entries unchanged.
     counter->may_be_high = !is_new && (values[VAGUENESS] < 0 || backlog_acks(self)->batches);
     counter->surplus = values[SURPLUS];
     counter->bytes = (uint64_t)values[BYTES];
@@ -303,7 +304,7 @@ bool backlog_checkpoint_load(struct broker_backlog *self, bool is_new) {
     counter->is_irregular = values[FLAGS] & IRREGULAR;
     counter->has_delays = values[FLAGS] & DELAYS;
     counter->seeks_urgent = values[FLAGS] & URGENT;
-    // A broker of 0.3 does not set the flag.
+    // Also compares the counts: Geminga 0.3 sets no flag.
     bool was_rewound = values[FLAGS] & BROKER_QUEUE_WAS_REWOUND ||
                        unacked_entry_count(self) > values[OPEN_ENTRIES];
     checkpoint->note = values[NOTE];

@@ -1,6 +1,6 @@
-// Counts ready messages and their bytes. The cursor counts entries, and the message counter adds
-// what batches, chunks and delays change about that. It reads only entries that the backlog has not
-// appended itself. An entry that is not counted yet passes for one message without bytes.
+// Counts ready messages and their bytes. The cursor counts entries, and the message counter
+// corrects that for batches, chunks and delays. It reads only entries that the backlog has not
+// appended itself. Until an entry is counted, it is taken as one message of zero bytes.
 #include "broker/features/delayed/delaying.h"
 #include "broker/features/offsets/offsets.h"
 #include "broker/service/backlogs/state.h"
@@ -31,8 +31,8 @@ static bool withdrawals_update(struct broker_backlog *self) {
            now.foreign_entrusted != former.foreign_entrusted;
 }
 
-// Withdraws taken messages whose entry another region, an operator or dispatch has acknowledged, so
-// that they are not subtracted from the ready ones twice.
+// Drops taken messages whose entry was acknowledged by another region, an operator or dispatch, so
+// that they are not subtracted from the ready count twice.
 static void taken_remove_acked(struct broker_backlog *self) {
     uint64_t at = 1;
     while (at && (at = broker_ordinal_set_next(&self->taken.entries, at))) {
@@ -50,7 +50,7 @@ static void taken_remove_acked(struct broker_backlog *self) {
 
 // STARTING AGAIN
 
-// Until the entries are counted, batches and bytes would be missing from the counts.
+// Notes how far entries must be counted before the counts include all batches and bytes.
 static void recount_target_set(struct broker_backlog *self) {
     struct backlog_counter *counter = &self->counter;
     const uint64_t last = broker_topic_last_readable(self->topic);
@@ -78,7 +78,7 @@ void backlog_counter_restart(struct broker_backlog *self) {
     backlog_wake(self);
 }
 
-// Discards the count and restarts it. Claims may cause this with each message, so reading pauses if
+// Discards the count and restarts it. Each claim of a message may cause this, so reading pauses if
 // it happens often.
 static void counter_discard(struct broker_backlog *self) {
     struct backlog_counter *counter = &self->counter;
@@ -125,8 +125,8 @@ static bool needs_recount(const struct backlog_counter *counter) {
     return counter->may_be_high && (counter->needs_count || counter->needs_bytes);
 }
 
-// Restarts the count if necessary. That includes any backlog with delays, since the index of
-// delayed entries may not have been stored.
+// Restarts the count if necessary. A backlog with delayed entries always restarts, since their
+// index may not have been stored.
 void backlog_counter_begin(struct broker_backlog *self, bool is_current) {
     struct backlog_counter *counter = &self->counter;
     counter->weights.budget = rt_state_budget(self->loop, self->topic->account);
@@ -201,8 +201,8 @@ static void entry_drop_if_marker(struct broker_backlog *self, const struct manag
         entry_discard(self, entry->ordinal);
 }
 
-// Counts an entry, unless dispatch will skip it: a length limit would drop a message in its place.
-// Returns false if it is not known yet whether the entry will be delivered.
+// Counts an entry, unless dispatch will skip it: counting it would make a length limit drop a real
+// message. Returns false if it is not known yet whether the entry will be delivered.
 static bool entry_count(struct broker_backlog *self, const struct managed_entry *entry) {
     struct broker_entry_facts facts;
     if (broker_acks_has(backlog_acks(self), entry->ordinal)) return true;
@@ -241,7 +241,7 @@ static void entry_weigh(struct broker_backlog *self, const struct managed_entry 
 
 // READING
 
-// Dispatch reports entries that cannot be read.
+// Only retries after a read error: dispatch reports it.
 static void on_read(void *context, const struct managed_read *read, rt_err err) {
     struct broker_backlog *self = context;
     struct backlog_counter *counter = &self->counter;
@@ -276,7 +276,7 @@ bool backlog_counter_is_paused(const struct broker_backlog *self) {
 }
 
 // Skips a large stretch in tiered storage, since a count is not worth the download. Dispatch
-// discards the markers that this leaves.
+// discards the markers in that stretch later.
 static void sifting_skip_large(struct broker_backlog *self) {
     const struct managed_ledger *log = self->topic->log;
     const uint64_t sifted = self->counter.sifted;
@@ -287,8 +287,8 @@ static void sifting_skip_large(struct broker_backlog *self) {
 }
 
 // Returns the ordinal after which the counter reads next. Replication keeps adding markers, which
-// would be counted as messages. So a replicated queue reads unseen entries once, even while the
-// message counter rests.
+// would be counted as messages. So a replicated queue reads each new entry once to find them, even
+// while the message counter is paused.
 static uint64_t read_start_choose(struct broker_backlog *self, uint64_t last) {
     const uint64_t unweighed = backlog_weights_next_to_read(&self->counter.weights);
     if (unweighed && !is_paused_at(self, unweighed)) return unweighed - 1;
@@ -364,7 +364,7 @@ static void on_pause_over(struct rt_timer *timer) {
 }
 
 void backlog_counter_init(struct broker_backlog *self) {
-    rt_timer_init(&self->counter.pause, self->loop, on_pause_over, "backlog.census");
+    rt_timer_init(&self->counter.pause, self->loop, on_pause_over, "backlog.count");
     rt_timer_init(&self->counter.progress, self->loop, on_progress_due, "backlog.progress");
 }
 
@@ -383,7 +383,8 @@ static struct broker_backlog_counts stream_counts(struct broker_backlog *self) {
                                               managed_ledger_bytes_behind(self->topic->log, first)};
 }
 
-// An uncounted batch counts as one message, from which all its taken messages are subtracted.
+// An uncounted batch counts as one message, yet all its taken messages are subtracted, so the count
+// may be too low.
 static bool has_withheld(const struct broker_backlog *self, uint64_t last) {
     const uint64_t counted = self->counter.counted;
     if (last < broker_ledger_list_last(backlog_spans(self))) return true;

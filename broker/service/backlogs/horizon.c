@@ -1,6 +1,6 @@
-// The horizon is a stored position after which no message has been taken. After a crash, the
-// messages after it are known to be undelivered. It is raised in large steps before messages are
-// taken, given up while the consumer keeps up with the log, and lowered while messages wait.
+// The horizon is a stored position after which no message has been taken. So after a crash, later
+// messages are known to be undelivered. The horizon is raised in large steps before messages are
+// taken. It is dropped while the consumer keeps up with the log, and lowered while messages wait.
 #include "broker/service/backlogs/state.h"
 #include "broker/storage/log/managed_stats.h"
 
@@ -40,9 +40,9 @@ static bool horizon_is_too_far(const struct broker_backlog *self) {
            broker_ledger_list_last(backlog_spans(self)) > horizon->furthest;
 }
 
-// Lowers a horizon that is too far ahead, but first lets the cursor create its ledger without one.
-// So no take waits for the metadata service, and the cursor's record, which stands in for a lost
-// ledger, has no outdated horizon.
+// Lowers a horizon that is too far ahead, but first lets the cursor create its ledger while no
+// horizon is stored. So no take waits for the metadata service. And the cursor's metadata record,
+// the fallback for a lost ledger, never has an outdated horizon.
 static void review_fire(struct rt_timer *timer) {
     struct broker_backlog *self = rt_container_of(timer, struct broker_backlog, horizon.review);
     struct backlog_horizon *horizon = &self->horizon;

@@ -139,8 +139,8 @@ static size_t buffered_bytes(const struct broker_subscription *subscription) {
     return bytes;
 }
 
-// An empty intake does not count the entries that the subscription has read, or a very large one
-// would never fit.
+// If the intake is empty, ignores the entries buffered by the subscription. Otherwise a very large
+// entry would never fit.
 static bool lacks_memory(const struct broker_backlog *self) {
     if (self->intake.bytes + self->counter.mean_size <= SMALL_BYTES || !self->topic) return false;
     const struct rt_budget *budget = backlog_budget(self);
@@ -227,7 +227,7 @@ void backlog_intake_add(struct broker_backlog *self, const struct broker_deliver
                                  .was_delayed = facts->deliver_at_ms > 0,
                                  .was_delivered = may_be_repeated(self, delivery)};
     if (facts->is_chunk) chunks_attach(self, entry);
-    // A delayed batch was counted as one message.
+    // The count is stale, since it took this delayed batch for one message.
     if (entry->was_delayed && entry->id.batch_size && self->counter.may_be_low)
         self->counter.is_stale = true;
     entry_insert(self, entry);

@@ -1,4 +1,4 @@
-// What a replicated queue leaves to its copies in other clusters.
+// The decisions that a replicated queue leaves to its copies in other clusters.
 #include "broker/features/replication/queue_copies.h"
 #include "broker/service/backlogs/state.h"
 

@@ -12,7 +12,8 @@
 #include "broker/storage/log/shadow_record.h"
 
 #define FORMER_PROPERTY "geminga.queueFormer"  // the topic has outlived a queue of its own
-// The value of FORMER_PROPERTY from the restore of a queue's own topic until the next declaration.
+// The value of FORMER_PROPERTY after a queue's own topic is restored, until the queue is next
+// declared.
 #define FORMER_RESTORED "restored"
 
 enum { LOADS_MAX = 7 };
@@ -99,8 +100,8 @@ static bool mark_has_key(const struct backlog_placing *self, struct rt_bytes key
     return false;
 }
 
-// Replaces the mark only if it is still the one that was seen, since a deleted queue and its
-// successor may both be changing it.
+// Replaces the topic's queue id and related properties only if the id is unchanged, since a deleted
+// queue and its successor may both be editing them.
 static bool mark_edit(struct managed_op *op, struct managed_draft *draft) {
     const struct backlog_placing *self = rt_container_of(op, struct backlog_placing, op);
     struct proto_ml_info *record = &draft->next;
@@ -119,14 +120,14 @@ static bool mark_edit(struct managed_op *op, struct managed_draft *draft) {
     return true;
 }
 
-// Returns the value of BROKER_WIDE_PRIORITY_PROPERTY, which is empty for few priorities.
+// Returns the value of BROKER_WIDE_PRIORITY_PROPERTY: empty up to PRIORITY_MAX priorities.
 static const char *wide_priority_text(struct backlog_placing *self) {
     if (self->priority_max <= PRIORITY_MAX) return "";
     snprintf(self->wide_text, sizeof(self->wide_text), "%u", self->priority_max);
     return self->wide_text;
 }
 
-// The id 0 removes the mark.
+// The id 0 removes the queue's mark.
 static void mark_store(struct backlog_placing *self, uint64_t id) {
     const struct broker_topic *topic = self->topic;
     const bool is_restored = rt_bytes_equal(managed_ledger_property(topic->log, FORMER_PROPERTY),
@@ -145,7 +146,7 @@ static void mark_store(struct backlog_placing *self, uint64_t id) {
         property_if(ranks, broker_queue_settings[BROKER_QUEUE_PRIORITY_DEFAULT].property, "0");
     self->properties[4] = property_if(false, BROKER_QUEUE_STREAM_PROPERTY, "");
     self->properties[5] = self->properties[4];
-    // Release 0.4 has set this property to -1 on new streams. It is removed with the stream.
+    // Geminga 0.4 set this property to -1 on new streams. It is removed with the stream.
     if (!id && broker_topic_is_stream(topic) && !is_adopted(topic))
         self->properties[5] = property_if(false, BROKER_LOG_SOURCE_RETENTION, "");
     self->properties[6] = property_if(backlog_topic_is_of_queues(topic), FORMER_PROPERTY, "true");
@@ -213,8 +214,8 @@ static void on_records_deleted(struct broker_manage_request *request) {
     backlog_placing_start(self);
 }
 
-// Deletes schema, policies and grants before the topic, since only the topic's mark shows whose
-// they are.
+// Deletes schema, policies and grants before the topic, since only the topic's queue id shows which
+// queue they belong to.
 static void records_delete(struct backlog_placing *self) {
     struct broker_principal principal;
     broker_topic_drop(self->topic);
@@ -273,12 +274,12 @@ static void placing_continue(struct backlog_placing *self, rt_err err) {
     if (!self->found_id) return mark_store(self, self->queue_id);
     if (self->found_id != self->queue_id) return placing_end(self, RT_EEXIST);
     if (property_change(self, BACKLOG_END_PROPERTY, RT_BYTES(NULL, 0))) return;
-    // The source property is kept after the mark is removed, since the copied messages may remain,
-    // too.
+    // The source property stays even after the queue id is removed, since the copied messages may
+    // remain, too.
     if (self->source.size &&
         property_change(self, BROKER_QUEUE_SOURCE_PROPERTY, rt_buf_bytes(&self->source)))
         return;
-    // A queue that release 0.3 has made lacks this property.
+    // A queue made by Geminga 0.3 lacks this property.
     if (property_change(self, BROKER_WIDE_PRIORITY_PROPERTY, rt_bytes_of(wide_priority_text(self))))
         return;
     if (self->limits.size) return placing_end(self, RT_OK);

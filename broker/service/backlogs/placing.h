@@ -1,4 +1,4 @@
-// Makes a topic that of a queue, and undoes this. Private to this folder.
+// Assigns a topic to a queue, and undoes this. Private to this folder.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_SERVICE_BACKLOGS_PLACING_H

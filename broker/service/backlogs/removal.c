@@ -33,7 +33,8 @@ static void on_partition_loaded(struct broker_wait *wait, rt_err err) {
     if (!found && broker_topic_subscribing_count(wait->topic)) return visit_end(visit, RT_EBUSY);
     if (!found || !found->cursor || !broker_subscription_feeds_queue(found))
         return visit_end(visit, RT_OK);
-    // A consumer that is disconnected would create the subscription again.
+    // Waits for consumers to leave: one that was disconnected by force would recreate the
+    // subscription.
     if (found->is_fenced || found->consumer_count) return visit_end(visit, RT_EBUSY);
     visit->ending.done = on_unsubscribed;
     broker_topic_unsubscribe(found, &visit->ending);
@@ -46,7 +47,7 @@ static void unsubscribe_serve(struct broker_remote_request *request) {
     broker_topic_get(request->service->topics, request->topic, &visit->wait, false);
 }
 
-// BEFORE A STREAM IS DECLARED. A placing without ids only loads the topic.
+// BEFORE A STREAM IS DECLARED. A backlog_placing without queue ids only loads the topic.
 
 static bool has_foreign_messages(const struct broker_topic *topic) {
     const struct broker_ledger_list *spans = managed_ledger_spans(topic->log);

@@ -1,6 +1,6 @@
 // A replay reads the messages of a stream (backlog.h) in the order of their offsets, whatever form
-// their entries have. It has no cursor and keeps nothing from being trimmed: it goes on behind what
-// retention has removed. An entry that cannot be read now is waited for.
+// their entries have. It has no cursor and does not prevent trimming: it skips what retention has
+// removed. It waits for an entry that cannot be read now.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_SERVICE_BACKLOGS_REPLAY_H
@@ -16,8 +16,8 @@ enum broker_replay_origin {
     BROKER_REPLAY_LAST,
     BROKER_REPLAY_TIME,    // the first message from this wall time on, in ms
     BROKER_REPLAY_OFFSET,  // one behind the end is waited for
-    // An offset that the topic has reached. If it lies past the end, the topic was replaced, and is
-    // read from its first message on.
+    // An offset that the topic is known to have reached. If it now lies past the end, the topic was
+    // replaced, and is read from its first message.
     BROKER_REPLAY_REACHED,
     BROKER_REPLAY_ORIGINS
 };

@@ -15,25 +15,27 @@
 
 enum { BACKLOG_READ_COUNT = 1000, BACKLOG_READ_BYTES = 1 << 20 };
 
-// Counters of the subscription that show what others have done to it. Each is compared separately,
-// since changes of two can cancel out.
+// Counters that reveal changes made to the subscription from outside the backlog. Each is compared
+// separately, since changes in two can cancel out.
 struct backlog_withdrawals {
     uint64_t acked, partial_acks;  // these follow the backlog's own acknowledgements
     uint64_t foreign_unacked, foreign_entrusted;
 };
 
-// What the cursor does not tell about the unacknowledged entries up to the ordinal `counted`.
+// Corrections to the cursor's entry count, for the unacknowledged entries up to the ordinal
+// `counted`.
 struct backlog_counter {
     uint64_t counted;
-    // The furthest `counted` before a restart. The index has the delayed entries up to the higher
-    // of the two.
+    // The furthest `counted` before a restart. The index of delayed entries is complete up to the
+    // higher of `indexed` and `counted`.
     uint64_t indexed;
     uint64_t sifted;  // the search for markers goes on behind this; a restart keeps it
     int64_t surplus;  // their messages minus their number
     uint64_t bytes;   // of their ready messages, if has_exact_bytes
     uint64_t mean_size;
     bool has_exact_bytes, needs_bytes;
-    // Without these or `needs_bytes`, the counter stops before entries in tiered storage.
+    // Unless one of these or `needs_bytes` is set, the counter stops before entries in tiered
+    // storage.
     bool needs_count, seeks_urgent;
     bool is_irregular;  // an entry may be a batch or a chunk
     bool has_delays;
@@ -84,7 +86,8 @@ struct backlog_appends {
     struct rt_list waiting, submitted;
     size_t submitted_bytes;
     struct rt_timer pause;
-    // The publishers and identities of the entries that were stored before and after the opening.
+    // The publishers and identities of entries stored before the backlog opened (former) and since
+    // (present).
     struct backlog_publisher *former, *present;
     struct backlog_identities former_identities, present_identities;
     struct rt_timer aging;           // of the identities

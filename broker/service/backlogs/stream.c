@@ -24,7 +24,7 @@ void broker_backlog_set_limits(struct broker_backlog *backlog, struct broker_str
     backlog_wake(backlog);
 }
 
-// After an error the next owner of the topic stores the limits.
+// After an error the backlog fails, and the next owner of the topic stores the limits.
 static void on_saved(struct managed_op *op, rt_err err) {
     struct limits_save *save = rt_container_of(op, struct limits_save, op);
     if (err) backlog_fail(save->backlog, RT_EAGAIN);

@@ -1,6 +1,6 @@
-// Counts the messages of single entries. Once others have changed the subscription, the message
-// counter keeps the weights of its entries, and follows further changes without reading the log
-// again.
+// Counts the messages of single entries. After the first outside change to the subscription, the
+// message counter keeps each entry's weight (weights.h), and so follows further changes without
+// rereading the log.
 #include "broker/features/transactions/stats.h"
 #include "broker/service/backlogs/state.h"
 #include "broker/topic/chunks.h"
@@ -56,8 +56,8 @@ static uint32_t unheld_count(const struct broker_backlog *self, struct backlog_k
     return count;
 }
 
-// A chunked message counts with the chunk that completes it. Dispatch may have ended it with a
-// later copy of that chunk, which is then the taken one.
+// A chunked message is counted at the chunk that completes it. Dispatch may have completed it with
+// a later duplicate of that chunk, which is then the one that is taken.
 static uint32_t chunk_count(struct broker_backlog *self, struct backlog_weight *weight) {
     struct backlog_counter *counter = &self->counter;
     if (broker_chunk_is_spent(self->subscription, &weight->chunk, weight->ordinal))
@@ -70,8 +70,8 @@ static uint32_t chunk_count(struct broker_backlog *self, struct backlog_weight *
     return provisional_count(counter, weight, 0);
 }
 
-// Returns the number of messages that the entry adds to the count. For an entry that another
-// consumer holds, or a delayed batch, that is the number which is subtracted for it.
+// Returns the number of messages that the entry adds to the count. For a delayed batch, or an entry
+// that another consumer holds, this matches the number that is subtracted for it elsewhere.
 static uint32_t message_count(struct broker_backlog *self, struct backlog_weight *weight) {
     struct backlog_counter *counter = &self->counter;
     const uint64_t ordinal = weight->ordinal;
@@ -91,8 +91,8 @@ static uint32_t message_count(struct broker_backlog *self, struct backlog_weight
                                   weight->batch_size);
 }
 
-// Sets the entry's shares of the counts. Returns whether they may change without an acknowledgement
-// of the entry.
+// Sets what the entry adds to the counts. Returns whether that may change without an
+// acknowledgement of the entry.
 static bool weight_compute(struct broker_backlog *self, struct backlog_weight *weight) {
     weight->bytes = 0;
     weight->is_provisional = false;
@@ -131,7 +131,7 @@ void backlog_counter_take(struct backlog_counter *counter, uint64_t ordinal, siz
     if (weight) weight->bytes -= (int64_t)size;
 }
 
-// A copy of a last chunk can be left with a share, which the next revision takes back.
+// A duplicate last chunk may keep a nonzero weight, which backlog_weighing_revise() later removes.
 void backlog_counter_record_ack(struct backlog_counter *counter, uint64_t ordinal, uint32_t count,
                                 bool is_finished) {
     struct backlog_weight *weight = backlog_weights_find(&counter->weights, ordinal);

@@ -36,8 +36,8 @@ struct backlog_weight *backlog_weight_new(struct rt_loop *loop, const struct man
 // Like backlog_weight_new, for a message that the backlog has appended.
 struct backlog_weight *backlog_weight_of_own(uint64_t ordinal, size_t size, bool is_delayed);
 
-// Takes over the weight. An unsettled one is kept even beyond the budget; others are kept in the
-// order of the log.
+// Takes over the weight. An unsettled one, which may still change, is kept even beyond the budget;
+// others are kept in the order of the log.
 void backlog_weights_add(struct backlog_weights *self, struct backlog_weight *weight,
                          bool is_unsettled);
 // Returns NULL if the entry is not weighed.

@@ -51,17 +51,18 @@ static const struct broker_definition *user_record(const struct access *self) {
                             self->worker->key);
 }
 
-// Returns whether the record is of a later user with the same name. Users that the clusters had
-// before they shared them are only found, and do not count.
+// Whether the record is of a later user with the same name. Users from before the clusters shared
+// them have the form FOUND, and do not count.
 static bool is_later_user(const struct broker_definition *record, int64_t generation) {
     return record && record->form == BROKER_DEFINITION_SET &&
            broker_user_generation(record->value) > generation;
 }
 
-// Neither a change of a user here nor its removal undoes a namesake that has arrived.
+// A local change or removal of a user never overrides a later user of that name from another
+// cluster.
 //
 // A user whose removal has begun counts as absent. If a change from another cluster waits, the
-// removal is ended first, so that the name keeps no rights.
+// removal is completed first, so that the name keeps no rights.
 static void user_read_end(struct access *self) {
     struct broker_definition_worker *worker = self->worker;
     const struct broker_definition *record = user_record(self);
@@ -142,7 +143,7 @@ static void on_removed(struct broker_manage_request *request) {
     if (was_closed) access_free(self);
 }
 
-// Returns when another cluster has removed the user that this cluster has, or 0 if it has not.
+// Returns the time at which another cluster removed this cluster's user, or 0 if none did.
 static int64_t removal_ms_of(const struct access *self) {
     const struct broker_definition *record = user_record(self);
     if (record && !record->value) return record->changed_ms;
@@ -169,8 +170,8 @@ static void user_remove(struct access *self) {
     broker_principal_fini(&principal);
 }
 
-// A change of a user that was removed here is not applied. The worker then reads the new user of
-// that name as a change of this cluster, and sends it again.
+// Ignores a change to an earlier user of this name, which was removed here. The worker then reads
+// the current user as a local change, and sends it again.
 static void user_apply(struct broker_definition_worker *worker) {
     struct access *self = worker->state;
     const struct broker_definition *record = user_record(self);

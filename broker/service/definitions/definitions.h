@@ -1,11 +1,12 @@
-// Definitions of a replicated namespace, such as the configs of its topics, travel between its
-// clusters. A definition has a kind, a key and a JSON value. A kind is a row that lists, reads and
-// applies the local ones. Versions, origins, tombstones, retries and the transport are not its job.
+// Definitions of a replicated namespace, such as the configs of its topics, are copied between its
+// clusters. A definition has a kind, a key and a JSON value. A kind is a set of functions that
+// list, read and apply the local definitions. It need not handle versions, origins, tombstones,
+// retries or the transport.
 //
-// One broker of a cluster, the keeper, runs the kinds of a namespace. It compares what `read` gives
-// with what it gave before, so applying a definition never sends it back. Of two changes the later
-// one wins. If clusters had different values before they first shared a key, each keeps its own,
-// and that is reported.
+// One broker of a cluster, the keeper, runs the kinds of a namespace. It compares each result of
+// `read` with the previous one, so applying a definition never sends it back. Of two changes the
+// later one wins. If clusters had different values before they first shared a key, each keeps its
+// own, and that is reported.
 //
 // Loop: the broker's first.
 #ifndef GEMINGA_BROKER_SERVICE_DEFINITIONS_DEFINITIONS_H
@@ -30,8 +31,8 @@ struct broker_definition_worker {
     json_t *value;
     int64_t changed_ms;  // `apply`: when the change was made, by the clock of its cluster
     // `read` sets these if the definition belongs to a subject, such as a topic: when the subject
-    // was made here, and whether another cluster has made it. Without the subject, `read` ends with
-    // RT_ENOTFOUND.
+    // was created here, and whether another cluster created it. If the subject is missing, `read`
+    // ends with RT_ENOTFOUND.
     int64_t made_ms;
     bool is_copy;
     bool takes_back;  // `apply` of an event sets it if other clusters are to undo that, too
@@ -47,12 +48,12 @@ struct broker_definition_kind {
     // The kind is in the configuration store, so it is not replicated if the clusters share that
     // store.
     bool is_in_shared_store;
-    // Returns whether `read` may give another value than `apply` has got for this key. That value
-    // is then not sent, and is no conflict. If NULL, that never happens.
+    // Whether, for this key, `read` may return a different value than `apply` was given. That value
+    // is then not sent, and is no conflict. NULL means never.
     bool (*is_translated)(const char *key);
-    // If not NULL, the kind is guarded: a removal that was made while the clusters did not share is
-    // late, and is undone. So is one from before the adoption of a restored cluster, if this
-    // returns true for its key.
+    // If not NULL, the kind is "guarded": a removal made while the clusters did not share
+    // definitions counts as late, and is undone. If the function returns true for a key, so does a
+    // removal from before a restored cluster was adopted.
     bool (*has_messages)(const char *key);
 
     void (*open)(struct broker_definition_worker *worker);  // may be NULL
@@ -91,8 +92,8 @@ void broker_definition_rescan(struct broker_definition_worker *worker);
 struct broker_definition_state {
     bool exists;   // some cluster has a value
     bool is_late;  // its last change is, as described at `has_messages`
-    // The cluster whose value this cluster has got or is to get, valid during this turn. NULL if
-    // the value was here before, or that is not known yet.
+    // The cluster from which this one has got or will get the value; valid during this turn. NULL
+    // if the value was here before, or the source is not known yet.
     const char *source;
 };
 struct broker_definition_state broker_definition_state(struct broker_definition_worker *worker,

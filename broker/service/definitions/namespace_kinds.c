@@ -71,7 +71,7 @@ static void on_changed(void *owner, const struct meta_record_op *op) {
     json_decref(record);
 }
 
-// A missing namespace is an error: its definitions have not been removed one by one.
+// A missing namespace is an error. It must not look like a removal of each of its definitions.
 static void on_record(struct broker_steps *steps, rt_err err) {
     struct view *self = rt_container_of(steps, struct view, steps);
     if (err) return broker_steps_refuse_err(steps, err, "Namespace does not exist");

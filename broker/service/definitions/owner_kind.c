@@ -86,7 +86,8 @@ static void claims_list(struct broker_definition_worker *worker) {
     broker_definition_done(worker, err, NULL);
 }
 
-// A value stays when its last claim has ended, since a removal would not be applied.
+// After its last claim has ended, the value stays as an empty object, since a removal would not be
+// applied.
 static void own_read(struct claims *self) {
     struct broker_definition_worker *worker = self->worker;
     json_t *value = json_object();
@@ -129,7 +130,8 @@ static void item_add(struct claims *self, const char *key) {
         rt_bytes_of(rt_arena_text(&self->arena, rt_bytes_of(key)));
 }
 
-// A cluster gets its own claims back after a restore. They are only added; its sweeps end them.
+// After a restore, a cluster gets its own claims back. Those are only added here; its sweeps remove
+// them.
 static void differences_store(struct claims *self) {
     json_t *wanted = self->worker->value, *known = json_object(), *claim;
     const char *key;

@@ -110,7 +110,7 @@ static void on_timer(struct rt_timer *timer) {
 
 // COMPARING
 
-// Returns whether the terms have changed, so that refused records may be accepted now.
+// Whether the peer's "terms" have changed, so that it may now accept records that it has refused.
 static bool terms_update(struct peer *self, const json_t *answer) {
     json_t *terms = json_object_get(answer, "terms");
     bool have_changed = !json_equal(terms, self->terms);
@@ -124,9 +124,9 @@ static bool terms_update(struct peer *self, const json_t *answer) {
     return have_changed;
 }
 
-// A bucket stays different if the other cluster refuses records or does not send its own. So it is
-// not sent again while sending it has changed neither digest. Every reply is checked for that,
-// since a restore may bring a former digest back.
+// A bucket keeps differing if the other cluster refuses records or does not send its own. So a
+// bucket is sent again only once one of the two digests has changed. Every reply is checked for
+// such a change, since a restore may bring a former digest back.
 static void buckets_compare(struct peer *self, const json_t *buckets, bool repairs) {
     const struct definitions_table *table = &self->space->table;
     uint64_t differing = 0;

@@ -34,9 +34,9 @@ static enum definition_step keep_own(const struct comparison *c) {
     return DEFINITION_REST;
 }
 
-// Called when the subject is missing here. The record of a subject that no cluster has must not
-// stay for ever, so a cluster that loses the subject says so, and a cluster that still has it
-// replies with its value.
+// Called when the definition's subject, such as its topic, is missing here. A record must not stay
+// for ever if no cluster has its subject. So a cluster that loses the subject announces that, and
+// one that still has it replies with its value.
 static enum definition_step missing_subject_handle(const struct comparison *c) {
     struct broker_definition *record = c->record;
     bool has_lost = record->here.base && !record->here.is_pending && c->view->publishes;
@@ -47,8 +47,8 @@ static enum definition_step missing_subject_handle(const struct comparison *c) {
     return DEFINITION_WAIT;
 }
 
-// A value that was set right after its subject's creation may have been published as found, which
-// does not reach copies that were made in between.
+// Republishes a value as SET if a user has set it but it went out as FOUND, as can happen right
+// after its subject's creation. FOUND does not reach copies made in between.
 static enum definition_step match_handle(const struct comparison *c) {
     struct broker_definition *record = c->record;
     record->here.is_shared |= c->has_arrived || record->here.is_own;
@@ -59,8 +59,9 @@ static enum definition_step match_handle(const struct comparison *c) {
     return DEFINITION_REST;
 }
 
-// Whether the local value may be replaced: it is one that the changes began with or went through.
-// A change may overtake the first comparison, which would have found the values equal.
+// Whether the local value may be replaced, because the record's changes began with it or passed
+// through it. A change may arrive before the first comparison, which would have found the values
+// equal.
 static bool may_replace_local(const struct comparison *c) {
     const struct broker_definition *record = c->record;
     for (size_t i = 0; i < BROKER_DEFINITION_FORMER_MAX && c->view->is_recent; i++) {
@@ -70,8 +71,8 @@ static bool may_replace_local(const struct comparison *c) {
            record->first == c->local;
 }
 
-// Undoes a late removal. The clusters that have removed the value get it back as one from before
-// they shared it.
+// Undoes a late removal. The clusters that have removed the value get it back, as if it dated from
+// before they shared it.
 static enum definition_step removal_revert(const struct comparison *c) {
     const enum definition_step step = publish(c, BROKER_DEFINITION_FOUND);
     c->record->local_ms = 0;
@@ -108,7 +109,7 @@ static enum definition_step difference_resolve(const struct comparison *c) {
     return c->record->value ? values_reconcile(c) : value_announce(c);
 }
 
-// The value that a translating kind makes of a record counts as equal to it, even if `apply` was
+// If a kind translates values, its translation counts as equal to the record, even if `apply` was
 // interrupted.
 static bool translation_reconcile(const struct comparison *c) {
     struct broker_definition_here *here = &c->record->here;
@@ -128,7 +129,8 @@ enum definition_step definition_reconcile(struct broker_definition *record,
                            .is_fresh = !here->base || here->made_ms != view->made_ms,
                            .has_arrived = here->is_pending};
     if (view->lacks_subject) return missing_subject_handle(&c);
-    // Copying the metadata to other servers gives every subject a new creation time.
+    // An unchanged value means the same subject, even if a move of the metadata has changed its
+    // creation time.
     if (record->value && c.local == here->base) {
         here->made_ms = view->made_ms;
         c.is_fresh = false;

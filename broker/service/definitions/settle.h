@@ -31,7 +31,7 @@ enum definition_step {
 // the caller stores it.
 enum definition_step definition_reconcile(struct broker_definition *record,
                                           const struct definition_view *view);
-// Whether the local value is another one than the record's, and will stay so.
+// Whether the local value differs from the record's, and will continue to.
 bool definition_is_in_conflict(const struct broker_definition *record);
 
 #endif

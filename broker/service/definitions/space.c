@@ -1,5 +1,5 @@
-// A namespace whose definitions are replicated: which broker is its keeper, and what a changed
-// record triggers there.
+// A namespace whose definitions are replicated: which broker is its keeper, and what the keeper
+// does when a record changes.
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -18,8 +18,8 @@ struct definitions_space *definitions_space_find(const struct broker_definitions
     return space;
 }
 
-// Uses the latest of all times, since the list of clusters and the property for queues come from
-// two reads, of which either may be first.
+// Uses the latest of all times, since the list of clusters and the queue property come from two
+// reads that may finish in either order.
 int64_t definitions_period_ms(const struct definitions_space *self, bool since_adoption) {
     const json_t *options = definitions_json(&self->table, BROKER_DEFINITION_OPTIONS);
     const struct offload_storage *storage = self->all->service->topics->storage->offload;
@@ -38,8 +38,8 @@ static void review_schedule(struct definitions_space *self) {
 }
 
 // THE LOCK is an ephemeral record with the keeper's name and a token. A lock with this broker's
-// name and another token is from before a restart, whose session may last for a while. A broker
-// also takes the lock from one that has fewer kinds, because that lacks a listener.
+// name and another token is left from before a restart; its session may linger. A broker also takes
+// the lock from a keeper that has fewer kinds, since that keeper lacks a listener.
 
 static bool holds_lock(const struct definitions_space *self) {
     const json_t *lock = definitions_json(&self->table, DEFINITIONS_LOCK);

@@ -96,7 +96,7 @@ int64_t definitions_now_ms(const struct broker_service *service);
 bool definitions_has_expired(const struct definitions_table *self,
                              const struct broker_definition *record);
 
-// All edits of a write are made, or none: each record must still be as this broker knows it.
+// A write makes all its edits or none. It fails if a record differs from this broker's copy.
 struct definitions_write *definitions_write_new(struct definitions_table *self);
 // Takes `json`. NULL deletes the record, which has to exist.
 void definitions_write_add(struct definitions_write *write, const char *name, json_t *json);
@@ -109,8 +109,8 @@ void definitions_write_start(struct definitions_write *write, definitions_writte
 // workers.c
 
 const struct definitions_table *definitions_worker_table(struct broker_definition_worker *worker);
-// Declares that the value which `read` is about to give is older than the waiting record, even if
-// it is new here, and so is no change of this cluster.
+// Declares that the value `read` is about to return is older than the pending record. So even if
+// the value is new here, it is not a local change.
 void definitions_worker_yield(struct broker_definition_worker *worker);
 // Whether the keeper has a worker for the kind.
 bool definitions_kind_is_active(const struct definitions_space *space,

@@ -189,7 +189,7 @@ static void on_properties(struct broker_peer_request *request) {
     subject_end(self, RT_OK, NULL);
 }
 
-// Settings that were set before each partition had the subscription would be missing on some.
+// Waits until every partition has the subscription, or settings would be missing on some.
 static void on_status(struct broker_peer_request *request) {
     struct subject *self = reply_parse(request);
     size_t count = 0;
@@ -206,8 +206,8 @@ static void on_cursor(struct broker_steps *steps, rt_err err) {
     struct subject *self = subject_of(steps);
     if (err) return subject_end(self, err, NULL);
     self->worker->made_ms = steps->record.made_ms;
-    // Settings are reported even before the other cluster has the subscription. They are applied
-    // only to a confirmed one, so that none come from a separate subscription of that name.
+    // Settings are sent even before the other cluster has the subscription. They are applied only
+    // to a confirmed replicated subscription, so that none come from an unrelated one of that name.
     admin_call(self, "GET",
                self->applies ? "replicatedSubscriptionStatus?confirmed=true"
                              : "replicatedSubscriptionStatus",

@@ -1,5 +1,5 @@
-// Finds the namespaces that are replicated. While there is no other cluster, it follows only the
-// list of clusters, and of a tenant that may use one cluster only its record.
+// Finds the namespaces that are replicated. While there is no other cluster, it watches only the
+// list of clusters. For a tenant limited to one cluster, it watches only the tenant's record.
 #include <string.h>
 
 #include "broker/records/follower.h"

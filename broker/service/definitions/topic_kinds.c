@@ -92,7 +92,7 @@ static void on_deleted(struct subject *self) {
 }
 
 // Declines another cluster's deletion. The topic is then replicated again, unless its messages
-// could go to a successor of the same name there.
+// could end up in a new topic of the same name there.
 static void deletion_decline(struct subject *self) {
     struct broker_definition_worker *worker = self->worker;
     const struct broker_definition *configs =
@@ -104,8 +104,8 @@ static void deletion_decline(struct subject *self) {
         "created it again; save its messages, and delete it here with 'geminga admin topics'");
 }
 
-// A partitioned topic whose deletion was interrupted reads as missing. The request compares the
-// identity again when it marks the record.
+// Deletes even a topic that reads as missing, as a partitioned one does after an interrupted
+// deletion. The request checks the identity again when it marks the record.
 static void topic_delete(struct subject *self) {
     const char *cluster = broker_service_cluster(self->worker->service);
     self->scratch = broker_topic_identity(self->record.properties, self->record.made_ms, cluster);

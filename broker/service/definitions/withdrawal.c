@@ -1,7 +1,7 @@
-// Withdraws a shared right from a user that another cluster has removed. That cluster may since
-// have given the right to a new user of that name, in a record that has arrived or is still on its
-// way. So the change gets the lowest version that replaces the known record, and the keeper applies
-// it.
+// Withdraws a replicated permission from a user that another cluster has removed. That cluster may
+// since have granted it to a new user of that name, in a record that has arrived or is on its way.
+// So the withdrawal gets the lowest version that still replaces the known record, and the keeper
+// applies it.
 #include <string.h>
 
 #include "broker/service/definitions/state.h"

@@ -61,7 +61,7 @@ static void key_enqueue(struct worker *self, const char *key, bool is_explicit) 
 
 // ENDING THE WORK ON A KEY
 
-// Each key that is tried again lengthens the longest pause.
+// The more keys have failed, the longer the maximum pause.
 static void retry_later(struct worker *self) {
     const struct rt_backoff policy =
         rt_backoff_for_many(RT_RETRY_SHORT, json_object_size(self->failed));
@@ -196,7 +196,8 @@ static void event_record_update(struct worker *self) {
     record_store(self, stored);
 }
 
-// A restored cluster waits until it is adopted: the restore may be meant to undo a deletion.
+// A restored cluster reads no key until it is adopted, since the restore may be meant to undo a
+// deletion.
 static void read_start(struct worker *self) {
     if (offload_custody_state(self->face.service->topics->storage->offload) != OFFLOAD_CUSTODY_HELD)
         return key_end(self, true, NULL);
@@ -215,15 +216,15 @@ static bool is_late(const struct worker *self, const struct broker_definition *r
                definitions_period_ms(self->space, self->kind->has_messages(record->key));
 }
 
-// Whether a keeper has read all keys of the kind in this period.
+// Whether the namespace's keeper has read all keys of the kind in this period.
 static bool is_listing_stored(const struct worker *self) {
     const json_t *listing = definitions_json(&self->space->table, self->listing_name);
     return json_integer_value(json_object_get(listing, "periodMs")) ==
            definitions_period_ms(self->space, true);
 }
 
-// Records for the next keeper that all keys were read. A failed write is retried when the worker is
-// idle again.
+// Stores that all keys were read, so that the namespace's next keeper knows it. A failed write is
+// retried when the worker is idle again.
 static void listing_store(struct worker *self) {
     if (!self->knows_all || self->kind->has_messages || is_listing_stored(self)) return;
     const json_int_t period_ms = definitions_period_ms(self->space, true);
@@ -239,8 +240,8 @@ static bool is_creation(const struct worker *self, const json_t *value) {
            (self->knows_all || is_listing_stored(self));
 }
 
-// At the first read in a period, a change counts as made in that period only if the kind has
-// reported it since the period began.
+// A change that the period's first read finds may be older than the period. It counts as made in
+// the period only if the kind has reported it since the period began.
 static void value_reconcile(struct worker *self, json_t *value, bool lacks_subject) {
     const struct broker_definition *stored = record_load(self);
     const struct broker_definition_here former = self->record.here;
@@ -268,14 +269,15 @@ static void value_reconcile(struct worker *self, json_t *value, bool lacks_subje
     if (value &&
         json_dumpb(value, NULL, 0, JSON_COMPACT | JSON_ENCODE_ANY) > BROKER_DEFINITION_BYTES_MAX)
         return key_end(self, true, "its value is larger than 320 KiB");
-    // A value that differs from the applied one is a change of this cluster, and must not be
+    // A value that differs from the last applied one was changed in this cluster, and must not be
     // overwritten.
     if (self->applied) self->record.here.base = self->record.here.next = self->applied;
     if (self->yields) self->record.here.base = broker_definition_digest(value);
     self->step = definition_reconcile(&self->record, &view);
-    // Like a found value, a new one must not replace a value that another cluster has never shared.
+    // Treats a new value like one that was merely found: it must not replace another cluster's
+    // unshared value.
     if (is_created && !stored) self->record.first = self->record.digest;
-    // A change may have waited for the worker, and must not seem younger than it is.
+    // Dates a change from when it was reported, since it may have waited for the worker.
     const bool is_published = self->record.version != (stored ? stored->version : 0);
     if (is_published && self->is_noted && self->record.local_ms)
         self->record.local_ms = self->noted_ms;
@@ -435,7 +437,7 @@ static void worker_open(struct definitions_space *space, const struct registered
     self->noted = json_object();
     self->listed = json_object();
     self->failed = json_object();
-    rt_task_init(&self->task, worker_continue, "definitions.lane");
+    rt_task_init(&self->task, worker_continue, "definitions.worker");
     rt_timer_init(&self->retry, self->face.service->loop, retry_fire, "definitions.retry");
     rt_list_push_back(&space->workers, &self->link);
     broker_service_ref(self->face.service);

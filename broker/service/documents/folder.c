@@ -85,7 +85,8 @@ static struct meta_client *client_of(const struct broker_folder *self) {
     return self->service->topics->storage->access.meta;
 }
 
-// A session that is held back from the records (ledger_access_hold) counts as unreachable.
+// Returns false if the metadata service is unreachable, or if ledger_access_hold keeps the session
+// from the records.
 static bool connection_find(const struct broker_folder *self, struct connection *connection) {
     if (broker_service_lacks_metadata(self->service)) return false;
     connection->session = meta_client_session_id(client_of(self));
@@ -210,8 +211,8 @@ static void on_event(struct meta_client_watch *watch, const struct proto_zk_even
 
 // LOADING AND SYNCING
 
-// Marks the listed keys as stale before the known ones, so that a record is not reported as gone
-// before its replacement is known.
+// Marks the listed keys as stale first, then the keys already known. So a record is not reported as
+// gone before its replacement is known.
 static void listed_keys_mark(struct broker_folder *self) {
     struct meta_record_op *list = &self->listing;
     for (unsigned i = 0; i < MARKS_PER_TURN && list->name_count; i++, list->name_count--)
@@ -261,7 +262,8 @@ static void on_probed(const struct request *request, rt_err err) {
     self->phase = CATCHING_UP;
 }
 
-// The events of all earlier changes arrive before the reply to a read that follows a sync.
+// Sends a sync and then a read. The watch events of all earlier changes arrive before the read's
+// reply.
 static void sync_begin(struct broker_folder *self) {
     self->ticket_started = self->ticket_wanted;
     self->phase = SYNCING;
@@ -328,8 +330,8 @@ static void on_written(const struct request *request, rt_err err) {
     if (self->events) write->done(write, RT_OK);
 }
 
-// Errors are ignored: if the folder is still missing, the write that follows fails, and its sync
-// notices that.
+// Ignores errors. If the folder is still missing, the next write fails, and the sync after that
+// write notices it.
 static void folder_create(struct broker_folder *self) {
     for (size_t size = 1; size <= self->path_size; size++) {
         if (self->path.data[size] != '/') continue;

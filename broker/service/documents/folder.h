@@ -18,7 +18,8 @@ struct broker_folder_record {
     struct rt_bytes key, data;
     int32_t version;
     bool exists;
-    // The key's previous record was an ephemeral one of an earlier metadata session of this loop.
+    // The key's previous record was ephemeral, and belonged to an earlier metadata session of this
+    // loop.
     bool was_lost;
 };
 
@@ -34,7 +35,8 @@ struct broker_folder_events {
 struct broker_folder *broker_folder_open(struct broker_service *service, struct rt_bytes space,
                                          const char *prefix,
                                          const struct broker_folder_events *events, void *context);
-// No event follows, and no write completes. The caller does this before the service closes.
+// No callback runs afterwards, not even for a pending write. Must be called before the service
+// closes.
 void broker_folder_close(struct broker_folder *self);
 // Asks for every change that was committed before this call, and returns a ticket above 0. The sync
 // waits while the metadata service is unreachable.

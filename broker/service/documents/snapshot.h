@@ -30,26 +30,26 @@ struct broker_document_snapshot {
 rt_err broker_document_snapshot_parse(const json_t *value,
                                       struct broker_document_snapshot *snapshot);
 
-// A client's role, and the list of broker/types/roles.h. Empty: none.
+// A client's role, and its role list (broker/types/roles.h). Each is empty if absent.
 struct broker_role_names {
     struct rt_bytes role, list;
 };
-// Converts a text of roles, which may be NULL, to `list`. A list without roles is not the same as
-// no list.
+// Converts a role list, which may be NULL, to the form of the member `list`. An empty list stays
+// distinct from no list.
 static inline struct rt_bytes broker_role_list_bytes(const char *list) {
     return rt_bytes_of(!list ? "" : *list ? list : "\n");
 }
-// Takes the next role whose grants count out of `rest`. Returns false at the end.
+// Removes from `rest` the next role whose grants apply to the client. Returns false at the end.
 bool broker_role_names_next(struct broker_role_names *rest, struct rt_bytes *role);
 
-// Caches what the tables say about one client in one namespace, so that a message needs no search.
-// Zeroed at first.
+// Caches what the tables of users and rules say about one client in one namespace, so that no
+// lookup is needed per message. Starts zeroed.
 struct broker_access_cache {
     struct rt_ip host;     // set by the owner, like the next two
     uint64_t password_id;  // of the stored user that has logged in; 0: another login
     bool is_absent;        // it is asked again when it connects, from any host
-    // The last rule that has denied something, or else the first that has allowed it. It is valid
-    // in that turn, and the owner clears it.
+    // The last rule that denied a request, or else the first that allowed one. Valid only in the
+    // turn that set it. The cache's owner clears it.
     struct broker_ruling ruling;
 
     uint64_t generation;        // private from here
@@ -59,13 +59,13 @@ struct broker_access_cache {
 
 struct broker_auth;
 struct broker_identity;
-// Returns the `password_id` for an access cache. Call it in the process that has checked the login,
-// since no other can judge a password from that process's file.
+// Returns the `password_id` for an access cache. Must be called in the process that checked the
+// login, since the password may come from a file that only that process has.
 uint64_t broker_stored_password_id(const struct broker_auth *auth,
                                    const struct broker_identity *identity);
-// Succeeds if the user still has the access cache's password, or that is not known. Fails with
-// RT_EACCESS if it has another, and with RT_ENOTFOUND if it has none, so that its rules may have
-// been removed already.
+// Checks that the user's password is still the one in the cache; succeeds also if that is unknown.
+// Fails with RT_EACCESS if the password has changed. Fails with RT_ENOTFOUND if the user has none,
+// in which case its rules may be gone too.
 rt_err broker_access_cache_check_login(const struct broker_service *service,
                                        struct broker_access_cache *access_cache,
                                        struct rt_bytes role);
@@ -83,7 +83,8 @@ void broker_access_cache_audit(const struct broker_service *service,
 // off.
 bool broker_document_snapshot_is_superuser(const struct broker_document_snapshot *snapshot,
                                            struct broker_role_names names);
-// Returns `err`, the result of a check, unless the client is a superuser or may be one.
+// Returns RT_OK for a superuser, RT_EAGAIN if the users cannot be read, and otherwise `err`, the
+// result of a check.
 rt_err broker_document_snapshot_overrule(const struct broker_document_snapshot *snapshot,
                                          struct broker_role_names names,
                                          const struct broker_access_cache *access_cache,
@@ -92,8 +93,8 @@ rt_err broker_document_snapshot_overrule(const struct broker_document_snapshot *
 enum broker_verdict broker_document_snapshot_verdict(
     const struct broker_document_snapshot *snapshot, struct broker_role_names names,
     struct broker_access_cache *access_cache, const struct broker_access *access);
-// Checks the rules and grants for a client that is no superuser. No grant holds for a system topic,
-// or in a namespace that the snapshot lacks.
+// Checks the rules and grants for a client that is not a superuser. Grants never apply to a system
+// topic, or to a namespace that is missing from the snapshot.
 rt_err broker_document_snapshot_check(const struct broker_document_snapshot *snapshot,
                                       struct broker_role_names names,
                                       struct broker_access_cache *access_cache,

@@ -1,5 +1,5 @@
-// A follower reads the document, then the records of the tenants and namespaces that it names. One
-// watch of the metadata client is registered at all of them.
+// A follower reads the document, then the records of the tenants and namespaces that the document
+// names. It registers one metadata watch on all these records.
 #include "broker/service/documents/watch.h"
 
 #include <assert.h>
@@ -60,8 +60,8 @@ static void value_build(struct document_follower *self) {
     rt_list_splice(&self->waiting, &self->served);
 }
 
-// Discards the draft if a record has changed during the read, since it may show a state that never
-// existed. DISCARDS_MAX keeps constant changes from holding back a revocation.
+// Makes the draft the current snapshot, unless a record changed during the read: the draft may then
+// show a state that never existed. DISCARDS_MAX keeps constant changes from delaying a revocation.
 static void draft_adopt(struct document_follower *self) {
     if (self->is_stale && ++self->discards < DISCARDS_MAX) return;
     self->discards = 0;
@@ -162,10 +162,10 @@ static void read_begin(struct document_follower *self) {
         on_document);
 }
 
-// THE LIFE OF A FOLLOWER. Only its step calls watches and frees it.
+// THE LIFE OF A FOLLOWER. Only its `step` timer notifies watches and frees the follower.
 
-// While the session with the metadata service is being replaced, `change` cannot be cancelled. It
-// fires when the session ends, which runs this again.
+// The watch `change` cannot be cancelled while the metadata session is being replaced. It fires
+// when the old session ends, and this function then runs again.
 static void follower_end(struct document_follower *self) {
     struct broker_service *service = self->service;
     const struct rt_list *registrations = &self->change.registrations;
@@ -266,7 +266,8 @@ void broker_document_watch_start(struct broker_document_watch *watch,
                                  struct broker_service *service,
                                  const struct broker_document_kind *kind, struct rt_bytes space) {
     assert(!watch->follower);
-    // A name that JSON cannot hold never gets a value, like one with an invalid document.
+    // If JSON cannot hold the namespace's name, the watch never gets a value, as with an invalid
+    // document.
     if (service->is_closing || !broker_label_is_valid(space)) return;
     watch->follower = watch->is_fresh ? follower_new(service, kind, space)
                                       : follower_shared(service, kind, space);

@@ -26,7 +26,8 @@ struct broker_document_watch {
     // Called in a later turn with the first value, and then with each new one. The value is
     // borrowed during the call, which may end any watch.
     void (*changed)(struct broker_document_watch *watch, void *value);
-    // The watch has a reader of its own, so its first value has every change that was made before.
+    // Gives the watch its own reader, so that its first value includes all changes made before its
+    // start.
     bool is_fresh;
 
     struct document_follower *follower;  // private from here; zeroed at first

@@ -10,7 +10,8 @@
 #include "broker/service/resolve.h"
 #include "broker/storage/log/managed_proof.h"
 
-// The part of a run that belongs to the topic's loop from `start` until `result` is posted.
+// The state that the topic's loop owns, from the run's task `start` until its task `result` is
+// posted.
 struct visit {
     struct broker_service *service;
     struct broker_wait wait;
@@ -79,9 +80,9 @@ static void on_proved(struct managed_op *op, rt_err err) {
     broker_topic_drop(topic);
 }
 
-// Proves ownership, by a write of the topic's record, before reporting a position as out of range,
-// which makes the caller reset it. The topic may have another owner by now, and a broker that was
-// paused does not know that yet.
+// A caller resets a position that is out of range, so this broker first proves that it still owns
+// the topic, by writing the topic's record. A broker that was paused may not know yet that the
+// topic has a new owner.
 static void on_read(struct broker_topic_read *read) {
     struct visit *visit = rt_container_of(read, struct visit, read);
     if (read->is_out_of_range && broker_service_lacks_metadata(visit->service)) {
@@ -249,7 +250,7 @@ static void on_service_close(struct broker_service_hook *hook) {
 
 // STARTING
 
-// The refusal reaches the caller in a later turn, as one of the topic's loop does.
+// Delivers the refusal in a later turn, like a refusal from the topic's loop.
 static void start_refuse(struct broker_fetch_run *run, enum broker_reason reason, const char *why) {
     run->tasks++;
     run->visit.read.refusal = (struct broker_refusal){reason, why};

@@ -21,8 +21,8 @@ struct broker_handle_user;
 struct broker_principal;
 struct broker_service;
 
-// The owner of a topic, remembered from one fetch to the next until one is refused. Such fetches
-// need neither the first loop nor the metadata service. Zeroed at first.
+// Caches a topic's owner between fetches, until a fetch is refused. With a cached owner, a fetch
+// needs neither the first loop nor the metadata service. Starts zeroed.
 struct broker_fetch_place {  // private
     bool is_here;
     struct rt_buf urls;  // of another broker, without and with TLS; each ends with a NUL
@@ -33,9 +33,9 @@ void broker_fetch_place_fini(struct broker_fetch_place *place);
 struct broker_fetch {
     struct rt_bytes topic;  // a short or full name; of a partitioned topic, that of one partition
     struct broker_fetch_range range;
-    // The principal needs the permission to consume; a revocation ends the fetch. It is charged for
-    // bytes_min, and on the topic's own loop also for what is read, so the result may be smaller.
-    // Borrowed until `done`. NULL if the caller has checked the permission.
+    // Needs the permission to consume; a revocation ends the fetch. The principal is charged for
+    // bytes_min. If the caller runs on the topic's loop, it is also charged for what is read, which
+    // may shrink the result. Borrowed until `done`. NULL if the caller has checked the permission.
     struct broker_principal *principal;
     struct rt_bytes subscription;  // the name for which the permission is checked; "": any
     // The credentials that another broker is shown, borrowed until `done`. NULL: a topic of another

@@ -51,7 +51,7 @@ struct broker_fetched {
     uint64_t throttled_ns;  // a dispatch rate has ended the fetch, and permits more after this time
 };
 
-// Replaces defaults and values above the limits.
+// Fills in defaults, and clamps values to their limits.
 void broker_fetch_range_limit(struct broker_fetch_range *range);
 // Whether an entry of this size may still be added.
 bool broker_fetched_has_capacity(const struct broker_fetched *fetched,

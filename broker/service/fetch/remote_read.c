@@ -26,7 +26,7 @@ static struct broker_remote_read *read_of(struct client_fetch_owner *owner) {
     return rt_container_of(owner, struct broker_remote_read, owner);
 }
 
-// Entries that have arrived are dropped: only the summary says whether all of them have.
+// Entries received so far are dropped, since only the summary tells whether they are complete.
 static void read_refuse(struct broker_remote_read *self, enum broker_reason reason,
                         const char *why) {
     self->done(self->context, &self->fetched, &(struct broker_refusal){reason, why}, false);

@@ -6,7 +6,8 @@
 #include "broker/topic/allowance.h"
 
 enum { READ_COUNT_MAX = 100, READ_BYTES_MAX = 1 << 20 };
-// A read takes a turn of the loop, in which producers can add thousands of small entries.
+// Entries per read from the in-memory tail. A read takes a turn, in which producers can add
+// thousands.
 enum { TAIL_COUNT_MAX = 4096 };
 enum { MEMORY_TIMEOUT_MS = 1000 };
 // Polled because a budget does not report that it has become scarce. It runs while a fetch holds
@@ -200,8 +201,9 @@ static bool entries_read(struct broker_reader *reader) {
     return true;
 }
 
-// Returns whether a fetch that has waited in vain may use the last of its tenant's memory, which
-// nothing else uses. MQTT's requests keep their memory until its feed has read on.
+// Returns whether a fetch that has timed out without entries may use the last of its tenant's
+// memory, which is otherwise left free. MQTT's requests free their memory only after MQTT's feed
+// has read more.
 static bool may_exceed_budget(const struct broker_topic_read *self) {
     const struct rt_budget *budget = rt_flight_budget(self->topic->loop, self->topic->account);
     uint64_t now_ns = rt_loop_now(self->topic->loop);
@@ -209,8 +211,8 @@ static bool may_exceed_budget(const struct broker_topic_read *self) {
            rt_budget_used(budget) < rt_budget_room(budget);
 }
 
-// The features are asked before the start is known, since they decide where the topic ends, and
-// again for the entries after the start.
+// Asks the topic's features twice: before finding the start, since they decide where the topic
+// ends, and then for the entries after the start.
 static enum broker_reader_state read_prepare(struct broker_reader *reader) {
     struct broker_topic_read *self = read_of(reader);
     self->is_over |= reader->is_full || self->fetched.bytes >= self->range.bytes_max;
@@ -243,7 +245,8 @@ static void read_continue(struct rt_flush *flush) {
         return allowance_charge(self, self->storage.size_max);
     uint64_t now_ns = rt_loop_now(self->topic->loop);
     if (self->is_over || (fetched->is_at_end && self->is_replay)) return read_finish(self);
-    // A scan for chunks counts as a read of this fetch: the next fetch might have to begin it anew.
+    // Waits for a running scan for chunks, as for a read, since the next fetch might have to
+    // restart the scan.
     rt_err err = RT_OK;
     if (reader->is_blocked && !fetched->count && broker_cut_chunks_are_sought(self->topic, &err))
         return;

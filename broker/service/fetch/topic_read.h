@@ -44,7 +44,8 @@ void broker_topic_read_start(struct broker_topic *topic, struct broker_topic_rea
 void broker_topic_read_hurry(struct broker_topic_read *read);
 // The result is not needed: the read takes no further entries, and completes soon.
 void broker_topic_read_cancel(struct broker_topic_read *read);
-// Gives back what was charged to the allowance, and forgets it. May be called in any state.
+// Releases what the read has charged to `allowance`, and drops the pointer. May be called in any
+// state.
 void broker_topic_read_release(struct broker_topic_read *read);
 
 // Returns NULL if the topic has no compacted ledger, or it is not open.

@@ -8,7 +8,7 @@
 #include "broker/service/mirrors/commits.h"
 #include "broker/service/rpc/remote.h"
 
-// An offset that is used in another cluster is stored again after this time.
+// An offset that another cluster still uses is stored again once it is this old.
 enum { RENEWAL_MS = 30 * 60 * 1000 };
 
 struct arrival {
@@ -58,7 +58,7 @@ static void offset_change(struct arrival *self, struct coord_group *group,
         self->verdict = BROKER_MIRROR_ABSENT;
         return arrival_end(&self->write, NULL);
     }
-    // A commit of a client that is on its way must not be overwritten.
+    // Must not overwrite a client's commit that is still in flight.
     if (group->records[COORD_SECTION_PENDING] || group->appends > group->arrivals ||
         (!former &&
          !coord_group_has_memory(group, COORD_OFFSET_BYTES + group->key.size + offset.topic.size)))

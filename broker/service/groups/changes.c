@@ -212,9 +212,9 @@ rt_err coord_group_configs_append(struct coord_group *group, const struct broker
     return section_append(group, COORD_SECTION_CONFIGS, configs, count, write);
 }
 
-// Removes the records from before the deletion of the namespace; newer ones belong to the next
-// namespace of that name. Members cannot be told apart, and join again. Mirrors in other namespaces
-// are removed like any others.
+// Removes the group's records that predate the deletion of its namespace; newer ones belong to the
+// recreated namespace. Old members cannot be told from new ones, so all join again. Mirrors in
+// other namespaces are removed as usual.
 void coord_group_end_former(struct coord_group *group) {
     if (group->appends || group->holds) return;
     uint64_t end_ms = broker_space_end_ms(group->groups->service, group->space);

@@ -10,11 +10,12 @@ struct coord_changes;
 
 enum coord_isolation {
     COORD_CHANGES_EXCLUSIVE,  // no call of the group starts until they are applied
-    // Calls go on meanwhile, so the commits of a large group share their writes to the bookies.
+    // The group's calls keep running during the append, so a large group's commits share bookie
+    // writes.
     COORD_CHANGES_OVERLAPPING
 };
 
-// Whether other clusters remove an offset, too. They do if a client has asked for it.
+// Whether other clusters remove the offset, too. They do if a client requested the removal.
 enum coord_removal { COORD_REMOVAL_TRAVELS, COORD_REMOVAL_STAYS_HERE };
 
 struct coord_changes *coord_changes_begin(struct coord_group *group,
@@ -25,12 +26,13 @@ void coord_changes_remove(struct coord_changes *changes, enum coord_section sect
                           struct rt_bytes name);
 void coord_changes_put_offset(struct coord_changes *changes, enum coord_section section,
                               const struct coord_offset *offset);
-// What follows may go into another append, which is stored or refused by itself.
+// May end the current append. Later changes then go into another, which succeeds or fails
+// separately.
 void coord_changes_flush_if_large(struct coord_changes *changes);
-// These two divide after each offset or record.
+// Removals may begin a new append after any offset or record.
 void coord_changes_remove_offset(struct coord_changes *changes, const struct coord_offset *offset,
                                  enum coord_removal reach);
-// The group loses its owner when the changes are stored.
+// Releases the ownership of the group's name once the changes are stored.
 void coord_changes_release_name(struct coord_changes *changes);
 void coord_changes_remove_group(struct coord_changes *changes);  // all but its configs
 void coord_changes_remove_kinds(struct coord_changes *changes);  // the records of all kinds

@@ -49,7 +49,8 @@ static void unused_kind_close(struct coord_group *group) {
         coord_group_set_kind(group, NULL);
 }
 
-// MIRRORS. After a replay all offsets are sent. If mirrors are turned off, that removes them.
+// MIRRORS. After a replay all offsets are sent to their mirrors. If mirroring is off, this removes
+// the mirrors.
 
 void coord_stored_mirror_later(struct coord_stored *stored) {
     if (!rt_list_is_linked(&stored->mirror_link))
@@ -67,13 +68,14 @@ void coord_group_mirror_later(struct coord_group *group, uint64_t since_ms) {
     }
 }
 
-// A record takes its predecessor's place in the queue of unmirrored records, so that frequent
-// commits do not starve it.
+// Queues the record for mirroring. It inherits the queue position of the record that it replaces,
+// so frequent commits do not starve it.
 static void mirror_if_changed(struct coord_stored *stored, struct coord_stored *former) {
     const struct coord_group *group = stored->group;
     const int64_t offset = coord_stored_offset(stored, COORD_SECTION_OFFSETS).offset;
     const int64_t before = former ? coord_stored_offset(former, COORD_SECTION_OFFSETS).offset : -1;
-    // Other regions know only the groups that have a mirror. Without members, a commit is a reset.
+    // Hurries a first commit, since other regions know only mirrored groups, and a reset: a rewind
+    // or a commit without members.
     if (group->coordinator->is_started &&
         (!former || offset < before || !coord_group_has_members(group)))
         coord_mirroring_hurry(group->coordinator);
@@ -329,8 +331,8 @@ void coord_group_drop(struct coord_group *group) {
     coord_group_check_later(group);
 }
 
-// Keeps a group with a recent member: members that broadcast store nothing, and a group that is
-// freed loses its owner.
+// A group with a recent member is not freed, since it would lose its owner. Broadcasting members
+// store no records that would keep it.
 static bool has_recent_member(const struct coord_group *group) {
     return group->groups->protocol.presence_ms && group->called_ms &&
            coord_now_ms(group->groups) - group->called_ms < BROKER_OWNER_GRACE_MS;

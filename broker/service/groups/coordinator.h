@@ -56,9 +56,9 @@ struct coord_stored {
     uint8_t bytes[];
 };
 
-// Returns when a group that sends `count` calls now may send again: after the pause, and so that
-// all groups together make 50 calls a second. `*used_ms` is the coordinator's `refreshed_ms` or
-// `probed_ms`.
+// Reserves time for `count` calls, and returns when the group may send again: after `pause_ms` at
+// the earliest, and within the 50 calls a second that all groups share. `*used_ms` is the
+// coordinator's `refreshed_ms` or `probed_ms`.
 static inline uint64_t coord_turn_reserve(uint64_t *used_ms, uint64_t now_ms, size_t count,
                                           uint64_t pause_ms) {
     *used_ms = (*used_ms > now_ms ? *used_ms : now_ms) + count * COORD_CALL_MS;
@@ -89,12 +89,12 @@ void coord_group_mirror_later(struct coord_group *group, uint64_t since_ms);
 
 bool coord_group_has_kind_records(const struct coord_group *group);
 void coord_group_check_later(struct coord_group *group);
-// Closes the kind, and frees the group, if nothing keeps them.
+// Closes the group's kind if unused, then frees the group if that is unused too.
 void coord_group_free_if_unused(struct coord_group *group);
 void coord_group_free(struct coord_group *group);
 
-// Returns the `order` of a new commit. That of a group's first offset is the time, shifted left, so
-// the orders tell the group's age: a million commits make it a millisecond younger.
+// Returns the `order` of a new commit. A group's orders count up from the time of its first offset,
+// shifted left, so they also tell its age. The error is a millisecond per million commits.
 uint64_t coord_group_next_order(struct coord_group *group, uint64_t now_ms);
 
 #endif

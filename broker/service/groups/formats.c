@@ -31,7 +31,8 @@ bool coord_group_key_split(struct rt_bytes group_key, struct rt_bytes *space,
            group->size <= COORD_GROUP_NAME_MAX;
 }
 
-// The letter comes first, because machines reserve the keys that a tenant "geminga.x" would get.
+// The section's letter comes first, or the keys of a tenant "geminga.x" would have the prefix that
+// machines reserve.
 void coord_record_key_encode(const struct coord_record_key *key, struct rt_buf *out) {
     rt_buf_append(out, RT_BYTES(&section_letters[key->section], 1));
     rt_buf_append(out, key->space);

@@ -28,18 +28,19 @@ typedef void coord_assigned_fn(void *context, const struct coord_assigned *assig
 struct coord_group_kind {
     unsigned type;     // below COORD_GROUP_TYPES; it is stored
     const char *name;  // in lists of groups: "classic"
-    // A kind without offsets never takes over a group, is never taken over, and does not expire.
+    // If false, the kind never replaces another kind and is never replaced, and its groups do not
+    // expire.
     bool has_offsets;
 
     void *(*open)(struct coord_group *group);  // returns an empty `state`
     // As in broker_machine_kind, with the keys that coord_group_append() was given. The records of
     // a group that is deleted or expires arrive here with empty values, in any order.
     rt_err (*apply)(struct coord_group *group, const struct broker_record *record);
-    // Called when the replay has ended, or the kind has claimed the group: timers may start. May be
-    // NULL.
+    // Called when the replay has ended, or the group has been given this kind. Timers may start
+    // now. May be NULL.
     void (*start)(struct coord_group *group);
-    // Frees `state`: the machine stops, another kind takes over, or the kind has neither records
-    // nor members nor a hold. Its appends have completed. Calls must not be answered here.
+    // Frees `state`. Called when the machine stops, another kind takes over, or the kind has no
+    // records, members or holds left. Its appends have completed. Must not answer calls.
     void (*close)(struct coord_group *group);
 
     // Must run in constant time. This and `subscribes_to` are not called if the protocol has a
@@ -49,7 +50,8 @@ struct coord_group_kind {
     bool (*subscribes_to)(struct coord_group *group, struct rt_bytes topic);
     // Calls `each` for the partitions of all members, which are then probed. May be NULL.
     void (*list_assigned)(const struct coord_group *group, coord_assigned_fn *each, void *context);
-    // Appends a struct rt_bytes for each topic on which a deletion drops a backlog. May be NULL.
+    // Appends a struct rt_bytes for each topic that loses a backlog if the group is deleted. May be
+    // NULL.
     void (*list_topics)(const struct coord_group *group, struct rt_buf *names,
                         struct rt_arena *arena);
     const void *calls;  // what only the protocol asks of its kinds
@@ -106,14 +108,15 @@ struct rt_bytes coord_group_name_at(const char *space, uint32_t partition, uint3
 struct coord_group *coord_group_open(struct coord_machine *coordinator, struct rt_bytes key);
 // Whether clients know of it: it has a kind or offsets.
 bool coord_group_exists(const struct coord_group *group);
-// Returns when the group got its first offset; about 0 if release 0.3 stored that. For a kind
-// without offsets, the time of its oldest record. INT64_MAX if it has none.
+// Returns when the group got its first offset, or about 0 if Geminga 0.3 stored that offset. For a
+// kind without offsets, returns the time of its oldest record. INT64_MAX if there is none.
 int64_t coord_group_born_ms(const struct coord_group *group);
-// Whether the group has records of a namespace that was deleted (service/space_end.h). No client
-// may see it until they are removed. Also true while new records would be dated before the
+// Whether the group has records from a deleted namespace (service/space_end.h). Clients must not
+// see the group until they are removed. Also true while the clock is still before the time of the
 // deletion.
 bool coord_group_is_former(struct coord_group *group);
-// Begins to remove a group for which coord_group_is_former holds, unless it is busy.
+// Begins to remove a group of a deleted namespace (coord_group_is_former), unless it has appends or
+// holds.
 void coord_group_end_former(struct coord_group *group);
 // Gives the group this kind unless it has it. The group must have no records of another kind.
 void coord_group_set_kind(struct coord_group *group, const struct coord_group_kind *kind);
@@ -136,8 +139,8 @@ rt_err coord_group_convert(struct coord_group *group, unsigned type,
                            struct broker_machine_write *write);
 
 // LIMITS. A namespace has a budget of bytes at each coordinator, within its tenant's share of the
-// broker's memory. Stored records count by themselves. Appends never check it: a kind asks before
-// it takes a member or more metadata.
+// broker's memory. Stored records are charged automatically. Appends never check the budget, so a
+// kind must check it before it accepts a member or more metadata.
 
 bool coord_group_has_memory(struct coord_group *group, size_t more_bytes);
 // Sets the bytes that the kind has in memory beyond its records.

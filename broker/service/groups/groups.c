@@ -31,8 +31,7 @@ static void coordinator_start(void *state) {
     coordinator->is_started = true;
     rt_list_each (node, &coordinator->reviews) {
         struct coord_group *group = rt_container_of(node, struct coord_group, review_link);
-        // Members that are tracked elsewhere get `presence_ms` to show themselves to this
-        // coordinator.
+        // Members that the kind does not track get `presence_ms` to contact this new coordinator.
         if (!group->records[COORD_SECTION_EMPTINESS])
             group->present_ms = coord_now_ms(group->groups) + group->groups->protocol.presence_ms;
         if (group->kind && group->kind->start) group->kind->start(group);

@@ -23,8 +23,8 @@ struct coord_protocol {
     size_t space_bytes_max;       // the budget of a namespace at each coordinator
     const char *space_bytes_key;  // names that limit in the log
     int64_t retention_ms;         // of the offsets of a group without members; 0: for ever
-    // If 0, the members of a group are those of its kind. Otherwise they are tracked elsewhere, and
-    // the group counts as having some for this time after coord_group_mark_member_seen().
+    // If 0, the group's kind tracks its members. Otherwise the coordinator has no list of them, and
+    // a group counts as having members for this time after coord_group_mark_member_seen().
     uint64_t presence_ms;
     bool has_mirrors;         // otherwise existing mirrors are removed
     const bool *is_stopping;  // of this loop's listener: no further calls to other brokers begin
@@ -33,8 +33,8 @@ struct coord_protocol {
     void (*lookup_start)(struct coord_groups *groups, struct coord_lookup *lookup);
     void (*lookup_abandon)(struct coord_lookup *lookup);
 
-    // The remaining callbacks may be NULL. Returns whether a cache knows the topic by another id.
-    // For a kind with `list_assigned`.
+    // The remaining callbacks may be NULL. This one returns whether a cache has the topic under a
+    // different id. It is used for kinds with `list_assigned`.
     bool (*is_replaced)(struct coord_groups *groups, const char *space,
                         const struct coord_topic_key *key);
     void (*open)(struct coord_machine *coordinator);  // may set `own`

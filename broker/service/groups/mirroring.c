@@ -5,7 +5,7 @@
 #include "broker/service/mirrors/mirrors.h"
 #include "runtime/tick.h"
 
-// The pause after a round grows with its moves, which bounds their rate.
+// The pause after a round grows with the number of mirror moves in it, which limits their rate.
 enum { INTERVAL_MS = 1000, HURRIED_MS = 50, INTERVAL_PER_MOVE_MS = 2, SENDINGS_MAX = 16 };
 
 struct coord_mirroring {
@@ -40,8 +40,8 @@ static void sending_free(struct sending *sending) {
     rt_free(sending);
 }
 
-// Deletes the record of a removal, unless a newer one with the same name may be on its way to the
-// log. The group's review resends a record that stays.
+// Deletes the record of a mirrored removal, unless a newer removal with the same name may be in
+// flight to the log. If the record stays, the group's periodic review sends it again.
 static void removal_forget(const struct coord_stored *removal) {
     struct coord_group *group = removal->group;
     if (group->removals) return;

@@ -24,7 +24,8 @@ struct target {
     enum broker_probe_result result;
 };
 
-// When the members have left, the targets of the last round stay until their owners forget them.
+// After the members have left, the last round's targets stay until the partitions' owners forget
+// them.
 struct coord_probing {
     struct coord_group *group;
     struct rt_buf keys, targets;  // struct coord_topic_key, and struct target
@@ -130,8 +131,8 @@ static void all_partitions_add(struct coord_probing *self) {
     }
 }
 
-// Each round reserves the time slot of the next. The first round has no slot, so it is left out if
-// other groups wait.
+// Each round reserves the time slot of the next. The first round has no slot, so it sends no probes
+// if other groups are waiting.
 static void on_topics(struct coord_lookup *lookup) {
     struct coord_probing *self = rt_container_of(lookup, struct coord_probing, lookup);
     struct coord_group *group = self->group;
@@ -192,7 +193,8 @@ static bool has_offset(struct coord_group *group, const struct coord_offset *wan
     return !group->groups->protocol.is_replaced(group->groups, group->space, &key);
 }
 
-// A leader can assign any topic without a permission, so those of other namespaces are left out.
+// Skips topics of other namespaces, since a group's leader can assign any topic without a
+// permission.
 static void assigned_add(void *context, const struct coord_assigned *assigned) {
     struct coord_probing *self = context;
     const struct coord_offset wanted = {
@@ -278,7 +280,7 @@ static size_t targets_find(struct coord_group *group) {
     return seen;
 }
 
-// THE RECORD, for the next coordinator. It has the targets of members that have stalled or left.
+// THE RECORD passes the targets of stalled or departed members on to the next coordinator.
 
 static void targets_load(struct coord_group *group) {
     struct rt_reader reader = rt_reader_over(coord_group_config(group, COORD_PROBES_CONFIG));

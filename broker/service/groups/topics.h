@@ -19,7 +19,7 @@ struct coord_topic_id {
 struct coord_topic_key {
     struct rt_bytes name;  // as in struct coord_offset
     // A cached topic is not trusted if it has fewer partitions than `partitions_min`, or if `id` is
-    // not zero and differs.
+    // not zero and differs from the cached id.
     struct coord_topic_id id;
     uint32_t partitions_min;
 };
@@ -59,8 +59,8 @@ struct rt_bytes coord_topic_partition_name(const struct coord_topic *topic, uint
 // Returns the name under which the offsets of a topic are stored, which is a part of `given`. Pure.
 struct rt_bytes coord_offset_topic_name(const char *space, struct rt_bytes given);
 
-// The name of a group's mirror on a topic, which is named as in an offset. On a topic of another
-// namespace it has the group's namespace, too.
+// Returns the name of a group's mirror on `topic`, a name as stored in offsets. For a topic in
+// another namespace, the result includes the group's namespace.
 struct rt_bytes coord_mirror_name(enum broker_mirror_family family, const char *space,
                                   struct rt_bytes group, struct rt_bytes topic,
                                   struct rt_arena *arena);

@@ -10,7 +10,7 @@ enum {
     MS_PER_MINUTE = 60000,
     EXPIRY_CHECK_MS = MS_PER_MINUTE,
     BARE_GROUP_MS = 10 * MS_PER_MINUTE,  // an empty group without offsets is listed for this time
-    // A move is repeated for this time, in case the owner of its topic crashes before storing it.
+    // A mirror's move is resent for this long, in case the topic's owner crashes before storing it.
     MIRROR_REPEAT_MS = 5 * MS_PER_MINUTE,
     REVIEW_TICK_MS = 1000,
     REVIEW_RECORDS_MAX = 10000  // in one turn
@@ -134,11 +134,11 @@ static void group_expire(struct coord_group *group) {
 
 // REVIEWS
 
-// Resends the offsets of a group without members, which loads their partitions: one that has moved
-// has no metrics until then. The rate is low, so that commits need not wait.
+// Resends the offsets of a group without members. That loads their partitions, which have no
+// metrics after a move until they are loaded. The rate is low, so that commits need not wait.
 static void mirrors_refresh(struct coord_group *group, uint64_t now_ms) {
-    // A group keeps its reserved time, or one whose members come and go would reserve ever later
-    // ones.
+    // Keeps the reserved time slot. Otherwise a group whose members come and go would reserve ever
+    // later slots.
     if (now_ms < group->refresh_ms) return;
     if (coord_group_has_members(group)) {
         group->refresh_ms = 0;
@@ -219,7 +219,7 @@ void coord_upkeep_init(struct coord_machine *coordinator) {
 
 void coord_upkeep_start(struct coord_machine *coordinator) {
     group_check_fire(&coordinator->settle);  // deleted groups of the replay must not be listed
-    // Groups without records are unknown until their members have called.
+    // Delays the sweep: a group without records is unknown until one of its members calls.
     coordinator->sweep_ms =
         coord_now_ms(coordinator->groups) + coordinator->groups->protocol.presence_ms;
     rt_timer_after(&coordinator->review, REVIEW_TICK_MS * RT_NS_PER_MS);

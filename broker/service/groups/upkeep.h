@@ -12,7 +12,7 @@ void coord_upkeep_stop(struct coord_machine *coordinator);
 // Whether a member may need the offsets of this topic, so that they have to stay.
 bool coord_group_reads_topic(struct coord_group *group, struct rt_bytes topic);
 
-// Lets the group keep its offsets for at least this long, until it has none.
+// Makes the group keep its offsets for at least `retention_ms`, until it has no offsets left.
 void coord_retention_extend(struct coord_changes *changes, const struct coord_group *group,
                             int64_t retention_ms);
 

@@ -6,8 +6,7 @@
 #include "runtime/text/base64.h"
 #include "runtime/text/time_text.h"
 
-// Pulsar's clients keep a message from being replicated by naming this cluster, which does not
-// exist.
+// Pulsar's clients set this dummy cluster as the target of a message that must not be replicated.
 #define NO_CLUSTER RT_BYTES_LITERAL("__local__")
 
 // Returns the member, or NULL if it is missing or JSON null.

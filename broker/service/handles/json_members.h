@@ -6,7 +6,7 @@
 #include "broker/service/handles/message.h"
 #include "runtime/json/json.h"
 
-// Returns a copy of a string. Any other value stands for its JSON, and null for an empty text.
+// Returns a copy of a string value, an empty text for null, and the JSON text of any other value.
 struct rt_bytes broker_member_text(const json_t *value, struct rt_arena *arena);
 // Returns a whole number, which may be in quotes or have a fraction. Returns 0 if the member is no
 // number.

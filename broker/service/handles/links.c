@@ -43,8 +43,8 @@ struct broker_links {
 
 // THE TABLE
 
-// Disconnects all links. Only handles that wait for a reply to their closing are left, and a broker
-// that hangs must not delay this broker's stop.
+// Disconnects all links. The only handles left are waiting for the reply to a close, and a remote
+// broker that hangs must not delay this broker's stop.
 static void on_service_close(struct broker_service_hook *hook) {
     struct broker_links *links = rt_container_of(hook, struct broker_links, hook);
     struct broker_link *link, *next;
@@ -98,8 +98,8 @@ static void key_print(const struct broker_handle_user *user, bool is_remote, str
 
 // LINKS
 
-// Disconnects a link whose credentials have expired. All its producers and consumers then look
-// their topics up, which is refused.
+// Disconnects a link whose credentials have expired. Its producers and consumers then repeat their
+// lookups, which are refused.
 static void expiry_fire(struct rt_timer *timer) {
     struct broker_link *link = rt_container_of(timer, struct broker_link, expiry);
     uint64_t now_s = rt_machine_wall_ns(rt_loop_machine(timer->loop)) / RT_NS_PER_S;
@@ -148,7 +148,7 @@ static rt_err link_client_open(struct broker_link *link, const struct broker_han
         options.token = user->auth_data;
         options.auth_method = user->auth_method;
     }
-    // Many clients wait behind the broker itself, so it tries again sooner.
+    // The broker's own link retries sooner, since many clients wait for it.
     options.backoff_max_ms = user->is_broker ? RT_RETRY_CONNECT.max_ms : RT_RETRY_SHORT.max_ms;
     options.ends_when_denied = true;
     options.local = link->local ? broker_local_interface(link->local) : NULL;

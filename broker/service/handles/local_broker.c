@@ -30,8 +30,8 @@ static void order_send(struct broker_local *local, uint64_t consumer,
     rt_free(converted);
 }
 
-// Handles have no transactions, so a request id in an acknowledgement means that it is to be
-// stored.
+// Handles have no transactions, so a request id can only mean that the acknowledgement must be
+// stored before the reply.
 static void ack_send(struct broker_local *local, const struct proto_pulsar_ack *ack) {
     struct broker_relay_order order = {
         .kind = RELAY_ACK, .number = ack->request_id, .id_count = ack->message_id_count};
@@ -110,8 +110,8 @@ static void on_disconnected(struct client_local *interface) {
 
 // OPENING AND CLOSING
 
-// Returns whether the user can reach other brokers. Without credentials they would take it for the
-// anonymous role, and with those of a proxy's client they would not check the proxy.
+// Returns whether the user can reach other brokers. They would treat a user without credentials as
+// anonymous. For a proxy's client, they would check the client but not the proxy.
 static bool may_reach_other_brokers(const struct broker_service *service,
                                     const struct broker_handle_user *user) {
     const char *anonymous = service->config->anonymous_role;

@@ -1,7 +1,7 @@
-// This broker as the client of a link sees it (client/local.h). Lookups become queries of
-// service/resolve, and producers and consumers become relays. Nothing is encoded. So the code in
-// client/ for batching, resending and following a topic serves topics of this broker and of others.
-// Private to broker/service/handles.
+// The local broker: this broker's side of a link's client (client/local.h). Lookups become queries
+// of service/resolve, and producers and consumers become relays. Nothing is encoded. So the same
+// code in client/ batches, resends and follows topics of this broker and of others. Private to
+// broker/service/handles.
 #ifndef GEMINGA_BROKER_SERVICE_HANDLES_LOCAL_BROKER_H
 #define GEMINGA_BROKER_SERVICE_HANDLES_LOCAL_BROKER_H
 

@@ -45,7 +45,7 @@ static void on_refused(struct broker_local_member *member, const struct broker_r
     broker_local_send_error(member->local, member->request, refusal);
 }
 
-// For a user who cannot reach the other cluster, the topic is terminated.
+// A user who cannot reach the other cluster is told that the topic is terminated.
 static void on_migrated(struct broker_local_member *member, struct service_destination cluster) {
     static const struct broker_refusal terminated = {BROKER_REASON_TERMINATED,
                                                      "The topic has moved to another cluster"};

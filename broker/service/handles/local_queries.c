@@ -31,7 +31,7 @@ void broker_local_queries_abandon(struct broker_local *local) {
     }
 }
 
-// The client may disconnect while it handles an answer, so the query leaves the list before.
+// Unlinks the query first, since the client may disconnect while it handles the answer.
 static void query_reply(struct query *query, const struct proto_pulsar_command *answer) {
     rt_list_remove(&query->link);
     broker_local_send(query->local, answer);

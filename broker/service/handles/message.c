@@ -112,7 +112,7 @@ void broker_entry_decoder_drop_oldest(struct broker_entry_decoder *decoder) {
     decoder->assembly.incomplete_count--;
 }
 
-// The unpacking stays open only if this chunk completes a message.
+// Leaves `unpacking` open only if this chunk completes a message.
 static rt_err chunk_join(struct broker_entry_decoder *decoder) {
     struct client_unpacking *unpacking = &decoder->unpacking;
     const struct proto_pulsar_metadata *metadata = &unpacking->metadata;
@@ -120,7 +120,7 @@ static rt_err chunk_join(struct broker_entry_decoder *decoder) {
     enum proto_pulsar_validation_error fault;
     bool is_spare;
     if (decoder->refuses_chunks) return RT_EAGAIN;
-    // The assembly ignores later chunks without the first one.
+    // Checks only the first chunk: without it, later ones are ignored.
     if (metadata->chunk_id == 0 && metadata->total_chunk_msg_size > 0 &&
         (size_t)metadata->total_chunk_msg_size > unpacking->plain_max)
         return RT_ETOOBIG;

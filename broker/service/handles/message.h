@@ -71,8 +71,8 @@ struct broker_entry_header {
     // one before.
     uint64_t sequence_id;
     enum rt_codec compression;
-    // For a direct writer (writer.h), and a single message: deduplication does not count the entry
-    // for `producer_name` when it reads the topic after a crash.
+    // When deduplication replays the topic after a crash, it does not count this entry for
+    // `producer_name`. Only for a single message of a direct writer (writer.h).
     bool is_unnumbered;
 };
 

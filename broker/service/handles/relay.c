@@ -100,7 +100,7 @@ void broker_relay_release(struct broker_relay *relay) {
 // THE NEAR END
 
 // Returns the service on the topic's loop. For an invalid name it returns `near`, since any loop
-// can refuse that.
+// can refuse the name.
 static struct broker_service *far_service_of(struct broker_service *near, struct rt_bytes topic) {
     struct rt_buf full = {0};
     struct broker_name name;

@@ -4,7 +4,7 @@
 
 #include "broker/service/handles/relay.h"
 
-// All but `relay`, `options` and `start` belongs to the far loop.
+// The far loop owns all members except `relay`, `options` and `start`.
 struct relay_consumer {
     struct broker_relay relay;
     struct service_consumer_options options;
@@ -111,7 +111,7 @@ static rt_err acks_apply(struct service_consumer *consumer,
     return err;
 }
 
-// Starts the order's request. Returns a refusal without `why` if it is under way.
+// Starts the order's request. On success the returned refusal has no `why`.
 static struct broker_refusal request_start(struct posted_order *posted, bool is_ready) {
     struct relay_consumer *self = posted->consumer;
     if (!is_ready)

@@ -15,7 +15,7 @@ struct publish {
     bool has_result;
 };
 
-// All but `relay` and `options` belongs to the far loop.
+// The far loop owns all members except `relay` and `options`.
 struct relay_producer {
     struct broker_relay relay;
     struct service_producer_options options;
@@ -124,15 +124,16 @@ static void on_queued(void *context) {
     broker_relay_event_post(broker_relay_event_new(context, RELAY_QUEUED));
 }
 
-// Entries that are stored before the topic has closed get their receipts, and are not sent again.
+// Holds back the event until the pending publishes have their receipts, so that stored entries are
+// not sent again.
 static void on_closed(void *context, const struct service_closure *closure) {
     struct relay_producer *self = context;
     self->closed = broker_relay_event_closed(&self->relay, closure);
     publishes_advance(self);
 }
 
-// The result belongs to the first publish under way, since those that were refused at once do not
-// stay at the front.
+// The receipt is for the first publish under way: a publish that was refused at once never stays at
+// the front of the list.
 static void on_published(void *context, const struct service_receipt *receipt) {
     struct relay_producer *self = context;
     struct publish *publish = publish_first(&self->under_way);

@@ -149,7 +149,7 @@ struct broker_subscriber *broker_subscriber_open(struct broker_service *service,
 
 void broker_subscriber_close(struct broker_subscriber *subscriber, struct rt_task *closed) {
     struct rt_task *released = broker_handle_end(&subscriber->lifetime, closed);
-    // The consumer may outlive the owner's counter.
+    // Stops using the owner's counter, which may be freed first.
     *subscriber->holding.all_bytes -= subscriber->holding.held_bytes;
     subscriber->own_bytes = subscriber->holding.held_bytes;
     subscriber->holding.all_bytes = &subscriber->own_bytes;

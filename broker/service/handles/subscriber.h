@@ -39,8 +39,8 @@ enum broker_subscriber_start {
 struct broker_subscriber_options {
     const char *const *topics;  // "t" stands for persistent://public/default/t
     size_t topic_count;
-    // Instead of topics: tenant/namespace/regex, checked every minute. It matches persistent
-    // topics, or with non-persistent:// before it the others.
+    // Replaces `topics`: tenant/namespace/regex, checked every minute. It matches persistent
+    // topics, or non-persistent ones if it begins with non-persistent://.
     const char *pattern;
     // NULL makes a reader, which acknowledges nothing, and continues after its last message when
     // the topic moves.
@@ -79,14 +79,14 @@ struct broker_subscriber *broker_subscriber_open(struct broker_service *service,
 // Sends gathered acknowledgements and leaves. Calls without a result complete with
 // BROKER_HANDLE_CLOSED, during this call. `closed`, or NULL, is posted when it is freed.
 void broker_subscriber_close(struct broker_subscriber *subscriber, struct rt_task *closed);
-// Like broker_subscriber_close, for a client that is gone without closing, as after a crash.
-// Subscriptions with retries then look for a message that kills its consumers.
+// Like broker_subscriber_close, for a client that vanished without closing, as after a crash.
+// Subscriptions with retries then look for a poison message.
 void broker_subscriber_close_lost(struct broker_subscriber *subscriber, struct rt_task *closed);
 
 // Returns the next message, valid until the next call for this subscriber, or NULL.
 const struct broker_message *broker_subscriber_pop(struct broker_subscriber *subscriber);
-// Frees the message that was just popped, for an owner that may not pop again soon. If its entry
-// has further messages, it is kept, and its size is returned.
+// Frees the message that was just popped, for an owner that may not pop again soon. If the entry
+// has further messages, keeps the entry and returns its size.
 size_t broker_subscriber_release(struct broker_subscriber *subscriber);
 
 // `stored` may be NULL. Otherwise it succeeds once the acknowledgement is on a quorum of disks, so
@@ -113,7 +113,8 @@ void broker_subscriber_unsubscribe(struct broker_subscriber *subscriber,
 
 // Whether all topics are terminated and nothing is left to deliver.
 bool broker_subscriber_is_at_end(const struct broker_subscriber *subscriber);
-// The memory of messages that were sent ahead, expanded or joined. It is charged to the machine.
+// Returns the bytes of prefetched, decompressed or joined messages. They are charged to the
+// machine.
 size_t broker_subscriber_held_bytes(const struct broker_subscriber *subscriber);
 // Changes queue_bytes. With 0 each topic sends one message ahead.
 void broker_subscriber_set_queue_bytes(struct broker_subscriber *subscriber, size_t queue_bytes);

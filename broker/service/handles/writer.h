@@ -52,22 +52,22 @@ struct broker_writer_options {
     bool adopts_schema;                        // instead, it uses the topic's latest schema
     const struct proto_pulsar_property *properties;  // shown in statistics
     size_t properties_count;
-    // Results have the message index also if the topic is on another broker of this release.
+    // Results include the message index even if another broker owns the topic, provided that it
+    // runs this release.
     bool needs_index;
-    // An alternative to `needs_index`: the topic exists, and gets offsets as for Kafka's clients.
-    // The index of a result is the message's offset. It has none if the owner is a broker of Apache
-    // Pulsar.
+    // An alternative to `needs_index` for an existing topic, which then gets offsets as for Kafka's
+    // clients. A result's index is the message's offset. Results have no index if a broker of
+    // Apache Pulsar owns the topic.
     bool needs_offsets;
-    // `topic` is a partition, or is not partitioned, as with needs_offsets. So the writer of a
-    // loaded topic opens even while the metadata service is unreachable.
+    // Promises that `topic` is a partition or is not partitioned, as needs_offsets also does. The
+    // writer of a loaded topic then opens even while the metadata service is unreachable.
     bool has_no_partitions;
     bool expects_topic;  // with has_no_partitions: a missing topic is not created
     bool ends_at_quota;  // a backlog quota with producer_request_hold ends it [it waits]
     // A writer for one request. `topic` is an existing topic or partition of this broker. The
-    // writer makes one attempt, never sends a message again, and publishes only with
-    // broker_writer_publish_entry(). It has no limit of messages without a result.
-    // Of the other options only name, properties and timeout_ms apply, which is the time without
-    // any result.
+    // writer makes one attempt, never resends a message, and publishes only with
+    // broker_writer_publish_entry(). Pending messages are not limited. Of the other options only
+    // name, properties and timeout_ms apply; timeout_ms limits the time in which no result arrives.
     bool is_direct;
 };
 

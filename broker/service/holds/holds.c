@@ -75,7 +75,7 @@ static void subscription_delete(struct visit *visit, struct broker_subscription 
 
 // DEPENDENTS
 
-// Returns the first dependent from this subscription on, or NULL.
+// Returns the first dependent at or after `at` in the table, or NULL.
 static struct broker_subscription *dependent_next(const struct visit *visit,
                                                   struct broker_subscription *at) {
     const struct rt_bytes hold = visit->report.name;
@@ -132,7 +132,8 @@ static bool dependents_have_passed(const struct visit *visit, uint64_t ordinal) 
 
 // THE HOLD
 
-// After a restore a holder may name a later ledger than the topic has. That releases no entry.
+// After a restore a holder may report a ledger beyond the topic's last one. Such a position
+// releases no entry.
 static uint64_t reported_ordinal(const struct visit *visit) {
     const struct broker_ledger_list *spans = spans_of(visit);
     const struct proto_ml_position position = visit->report.position;
@@ -181,7 +182,8 @@ static void hold_create(struct visit *visit) {
                                                    .ticket = ticket});
 }
 
-// Dependents are created before the report counts, so the hold cannot pass entries that they need.
+// Creates missing dependents before it applies the report, so the hold cannot move past entries
+// that they need.
 static void visit_continue(struct visit *visit) {
     const struct broker_hold_report *report = &visit->report;
     if (visit->topic->state != BROKER_TOPIC_READY)
@@ -193,8 +195,8 @@ static void visit_continue(struct visit *visit) {
     if (!hold->is_over && missing_dependent_create(visit, broker_subscription_acks(own)->done))
         return;
     hold_move(visit, own, hold);
-    // Stores the cursor before the deletion: holders forget their positions once it has begun, and
-    // a crash may undo it.
+    // Stores the cursor before deleting the hold. Holders forget their positions once the deletion
+    // has begun, and a crash may undo the deletion.
     if (hold->is_over && !visit->has_flushed)
         return managed_cursor_flush(own->cursor, &visit->flush, on_flushed);
     struct broker_subscription *spare =
@@ -217,7 +219,7 @@ static void on_topic_loaded(struct broker_wait *wait, rt_err err) {
     visit_continue(visit);
 }
 
-// A partition is created if its partitioned topic counts it, and never without one.
+// A missing topic is created only if it is a partition that its partitioned topic includes.
 static void report_serve(struct broker_remote_request *request) {
     struct visit *visit = RT_NEW(struct visit);
     visit->request = request;

@@ -1,6 +1,6 @@
-// A hold is a durable subscription without consumers. It keeps the entries of a partition for a
-// fixed number of holders, which read by fetches and store their positions elsewhere. It stands at
-// the lowest position that they have reported, and does not move while one of them is silent.
+// A hold is a durable subscription without consumers. It retains a partition's entries for a fixed
+// number of holders: readers that use fetches and store their own positions. The hold stays at the
+// lowest position that they have reported, and does not move while a holder's report is missing.
 //
 // Loop: that of any service. The partition may belong to any broker.
 #ifndef GEMINGA_BROKER_SERVICE_HOLDS_HOLDS_H
@@ -24,15 +24,17 @@ struct broker_hold_report {
     uint32_t holder, holders;
     struct proto_ml_position position;  // the holder needs no entry up to this one; -1:-1: all
     bool starts_at_position;            // if the hold is missing; otherwise it starts at the end
-    // The holder wants the hold to end. When all do, it is deleted as soon as they and the
-    // dependents have passed the entries of that moment. Such a report creates no hold.
+    // The holder wants to end the hold. Once all holders do, the hold is deleted when they and the
+    // dependents have passed the entries that existed at that moment. Such a report never creates a
+    // hold.
     bool is_leaving;
     bool delays_end;  // a holder that is leaving does not count as such yet
-    // A missing hold is created only with the partition's current ticket, which a reply has given.
-    // Each leaving report invalidates that ticket, so a late report brings no hold back.
+    // A report creates a missing hold only if it has the partition's current ticket, from an
+    // earlier reply. Each report with `is_leaving` invalidates the ticket, so a delayed report
+    // cannot recreate the hold.
     uint64_t ticket;
-    // At most one holder lists dependents, by ascending number. Unlisted ones whose number is below
-    // `dependent_limit` are deleted, so a late report deletes no newer one.
+    // At most one holder lists dependents, by ascending number. An unlisted dependent is deleted
+    // only if its number is below `dependent_limit`, so a delayed report cannot delete a newer one.
     const struct broker_dependent *dependents;
     size_t dependent_count;
     uint64_t dependent_limit;
@@ -40,8 +42,8 @@ struct broker_hold_report {
 
 struct broker_hold_answer {
     bool exists;  // false: the partition does not exist, or the hold has ended
-    // The holder with the next number, or the first after the last, has not reported to this owner
-    // of the partition.
+    // The next holder by number, wrapping around, has not yet reported to the partition's current
+    // owner.
     bool is_next_silent;
     struct proto_ml_position position;  // the hold keeps all entries behind this one
     // If not 0, the hold is missing, and a report with this ticket would have created it at

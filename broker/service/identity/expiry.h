@@ -1,7 +1,7 @@
-// The end of a connection's credentials: they expire, or their user changes. A principal has one; a
-// connection without a principal embeds its own.
+// Detects when a connection's credentials end: they expire, or their user changes. A principal has
+// a broker_expiry; a connection without a principal embeds its own.
 //
-// Loop: that of the init.
+// Loop: the one that initialized it.
 #ifndef GEMINGA_BROKER_SERVICE_IDENTITY_EXPIRY_H
 #define GEMINGA_BROKER_SERVICE_IDENTITY_EXPIRY_H
 
@@ -11,7 +11,8 @@ struct broker_auth;
 struct broker_expiry;
 struct broker_user_watch;
 // Called at each check that finds the credentials expired, until they are replaced or the timer is
-// stopped. So an owner that waits for new credentials just returns. It may also stop and free.
+// stopped. So an owner that waits for new credentials just returns. The callback may also stop and
+// free the expiry.
 typedef void broker_expired_fn(struct broker_expiry *expiry);
 
 enum broker_expiry_party { BROKER_EXPIRY_CLIENT, BROKER_EXPIRY_PROXY, BROKER_EXPIRY_PARTIES };
@@ -33,8 +34,9 @@ void broker_expiry_init(struct broker_expiry *expiry, struct rt_loop *loop,
 // authenticationRefreshCheckSeconds (0: no checks), as in Pulsar. If `is_prompt`, the first check
 // is at `expires_s` plus the permitted skew of clocks, and the others follow each second.
 void broker_expiry_set(struct broker_expiry *expiry, uint64_t expires_s, bool is_prompt);
-// The credentials are revoked when the user `role` loses this password (0: none was used) or stops
-// being a superuser. `role` is copied and may be NULL. A second call replaces only the password.
+// Revokes the credentials when the user `role` loses the password `password_id` (0: none was used)
+// or stops being a superuser. `role` is copied and may be NULL. A second call replaces only the
+// password.
 void broker_expiry_watch(struct broker_expiry *expiry, enum broker_expiry_party party,
                          const char *role, uint64_t password_id);
 // Returns why `expired` is called, for the client.

@@ -10,11 +10,12 @@
 rt_err broker_permission_decide_further(const struct broker_permission *permission,
                                         const struct broker_principal *principal,
                                         const struct broker_access *access);
-// See broker/auth/copies.h. The result holds until broker_rules_generation changes.
+// Whether the rules permit a copy (broker/auth/copies.h). Valid until broker_rules_generation
+// changes.
 bool broker_rules_permit_copy(const struct broker_service *service, struct rt_bytes source,
                               struct rt_bytes target);
-// For AMQP's dead letters; see broker_origin_record. True holds until the generation changes. After
-// false, the caller waits with broker_origins_await.
+// broker_origin_record for AMQP's dead letters. A true result stays valid until the generation
+// changes. After false, the caller waits with broker_origins_await.
 bool broker_letter_origin_record(const struct broker_service *service, struct rt_bytes source,
                                  struct rt_bytes target);
 

@@ -15,11 +15,12 @@
 #include "broker/topic/topic.h"
 #include "runtime/backoff.h"
 
-// The pause between two sweeps keeps a stream of changes from holding a loop with many grants.
+// Sweeps are separated by a pause, so that frequent changes cannot monopolize a loop with many
+// grants.
 enum { REST_NS_PER_GRANT = 2000, REST_NS_MAX = 500 * 1000 * 1000 };
 enum { PERMITS_MAX = 1000, SWEEP_DELAY_MS = 200 };  // for the sources of shadows, in one sweep
 
-// A watch ends when it has no grants after a read, or with the service.
+// A watch ends when a read finishes and it has no grants, or when the service closes.
 struct broker_grant_watch {
     struct broker_service *service;
     struct broker_service_hook hook;
@@ -115,8 +116,8 @@ static void on_source_checked(struct broker_permission *permission, rt_err err) 
     sweep_schedule(service->rule_changes, SWEEP_DELAY_MS);
 }
 
-// Starts a permission check if one is needed, since only that finds out whether the topic is a
-// shadow of a denied one. Returns whether it has started one.
+// Starts a permission check if the topic could be a shadow of a denied topic, since only a check
+// can tell. Returns whether it started one.
 static bool source_check(struct broker_grant_entry *entry) {
     struct broker_name name;
     const struct broker_tables *tables = broker_auth_tables(entry->principal->service->auth);
@@ -151,7 +152,8 @@ static bool can_be_claimed(const struct broker_grant_entry *entry) {
            access.query.resource == BROKER_ON_GROUP || broker_owned_of(&access_request, &owned);
 }
 
-// An owner, or the ACL of any principal, may take a group or a transactional id from other roles.
+// A new owner, or a new ACL for any principal, can take a group or transactional id away from other
+// roles.
 static bool is_affected(const struct broker_grant_entry *entry, const struct change_set *set) {
     const struct broker_principal *principal = entry->principal;
     return (set->has_claims && can_be_claimed(entry)) ||
@@ -159,8 +161,8 @@ static bool is_affected(const struct broker_grant_entry *entry, const struct cha
            has_changed(set, principal->proxy, principal->lists.proxy);
 }
 
-// Checks the grants that the changes affect, or with NULL all. A callback may end any other grant,
-// so the revoked ones wait in a list of their own.
+// Checks the grants that `set` affects, or all if it is NULL. Revoked grants are first moved to a
+// separate list, since a callback may end any other grant.
 static void grants_check(struct broker_grant_watch *watch, struct change_set *set) {
     const bool concerns_all = !set || set->concerns_all || is_in_change_set(set, tenant_of(watch));
     struct rt_list revoked;
@@ -197,8 +199,8 @@ static void changes_sweep(struct rt_timer *timer) {
     if (set.permit_count == PERMITS_MAX) sweep_schedule(changes, SWEEP_DELAY_MS);
 }
 
-// The namespace of a changed rule does not narrow the sweep, since a Deny also holds for shadows in
-// other namespaces.
+// Does not limit the sweep to the changed rule's namespace, since a Deny also applies to shadow
+// topics in other namespaces.
 static void on_table_change(struct broker_tables_watch *watch, enum broker_table_kind kind,
                             struct rt_bytes space, struct rt_bytes key) {
     struct broker_rule_changes *changes = rt_container_of(watch, struct broker_rule_changes, watch);
@@ -245,8 +247,8 @@ static void changes_end(struct broker_service *service) {
 
 // READING
 
-// While the session with the metadata service is being replaced, the old one still refers to
-// `change`, until it has reported its end to on_change.
+// Returns early while the metadata session is being replaced: the old session refers to `change`
+// until it has reported its end to on_change.
 static void watch_free(struct broker_grant_watch *watch) {
     struct broker_service *service = watch->service;
     const struct rt_list *registrations = &watch->change.registrations;
@@ -325,7 +327,7 @@ static void on_change(struct meta_client_watch *change, const struct proto_zk_ev
     if (!watch->is_reading) rt_timer_after(&watch->again, 0);
 }
 
-// The records are read again, since they may be older than the permission of a new role.
+// Rereads the records, since the cached ones may predate the permission of a new role.
 void grant_watch_recheck(const struct broker_principal *principal) {
     struct broker_grant_watch *watch, *next;
     HASH_ITER (hh, principal->service->grant_watches, watch, next) {
@@ -391,8 +393,8 @@ static struct broker_grant_entry *entry_new(const struct broker_access *access) 
     return entry;
 }
 
-// If the records are being read, all grants are checked after that. If the known records do not
-// give the new grant, they may be older than its permission, and are read again.
+// If a read of the records is under way, all grants are checked when it ends. If the cached records
+// refuse the new grant, they may be stale, and are read again.
 void broker_grant_watch(struct broker_grant *grant, struct broker_principal *principal,
                         const struct broker_access *access) {
     assert(grant->revoked || principal->lost);

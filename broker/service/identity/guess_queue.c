@@ -8,8 +8,8 @@
 #include "runtime/mem.h"
 #include "runtime/sort.h"
 
-// Each loop has a queue, so the pause grows with their number: up to INTERVAL_LOOPS_MAX loops
-// together judge one guess in INTERVAL_MS.
+// Each loop has its own queue, so the pause is scaled by the number of loops, up to
+// INTERVAL_LOOPS_MAX. Together they check one guess per INTERVAL_MS.
 enum { INTERVAL_MS = 100, INTERVAL_LOOPS_MAX = 10, WAIT_MAX_S = 5, SLOTS = 1024 };
 
 // The logins of one host for one user. It exists while its timer runs.

@@ -1,11 +1,11 @@
 // Limits the rate at which a host can try passwords of one user, on any number of connections.
 //
-// A login waits for its turn before its password is judged. A turn that may be a wrong guess is
-// followed by a pause; one with the right password is not. The order must not show which password
-// is right. So the password in clear that most logins wait with goes first, with all of them, which
-// lets a fleet of the user's own clients in. Otherwise the oldest login goes first.
+// A login waits for its turn before its password is checked. A pause follows each turn that may be
+// a wrong guess, but not one with the right password. The order must not reveal which password is
+// right. So the largest group of logins with the same cleartext password goes first, which lets a
+// fleet of the user's own clients in. Without such a group, the oldest login goes first.
 //
-// Loop: that of the open. Private to broker/service/identity.
+// Loop: the one that opened it. Private to broker/service/identity.
 #ifndef GEMINGA_BROKER_SERVICE_IDENTITY_GUESS_QUEUE_H
 #define GEMINGA_BROKER_SERVICE_IDENTITY_GUESS_QUEUE_H
 

@@ -15,7 +15,7 @@ struct known_access {
     uint8_t key[];
 };
 
-// Leaves the key of the access in `all`.
+// Also builds the access's key in `all->key`.
 bool broker_access_is_known(struct broker_known_accesses *all, const struct broker_access *access) {
     struct rt_bytes object = access->topic ? access->topic->full : access->space;
     struct rt_writer writer = rt_writer_into(&all->key);

@@ -1,5 +1,5 @@
-// What a connection is known to be permitted, for protocols that name their topic in each request.
-// An access stays known until it is revoked, or until newer ones need its memory.
+// A cache of the accesses that a connection has been permitted, for protocols that name their topic
+// in each request. An access stays cached until it is revoked, or evicted by newer ones.
 //
 // Loop: that of the principal.
 #ifndef GEMINGA_BROKER_SERVICE_IDENTITY_KNOWN_ACCESSES_H
@@ -19,8 +19,8 @@ void broker_access_remember(struct broker_known_accesses *all, struct broker_pri
                             const struct broker_access *access);
 void broker_known_accesses_fini(struct broker_known_accesses *all);  // before that of the principal
 
-// REQUESTS of such protocols. Each asks the ACLs for an operation, and names the grant that
-// permits it, too.
+// REQUESTS of these protocols. Each access names an operation for the ACLs, and a grant that also
+// permits it.
 
 // The grant is `consume` for Read and for a group, `produce` for Write and for a transactional id,
 // and either for describing. The other operations are for administrators of the tenant.

@@ -8,8 +8,8 @@
 #include "proto/decimal.h"
 
 enum { CHECKS_A_TURN = 32, ARENA_BYTES = 256 };
-// A wrong password is refused no sooner than the slowest hash ends, so the time does not show
-// whether the user exists. A guess is not checked before its delay has passed.
+// A wrong password is refused no sooner than the slowest hash would finish, so timing does not
+// reveal whether the user exists. A suspected guess is checked only after its delay.
 enum { REFUSAL_DELAY_MS = 300, GUESS_DELAY_MS = 1000, GUESS_DELAYS_MAX = 5 };
 
 struct broker_logins {
@@ -91,8 +91,7 @@ static rt_err password_conclude(struct proof *proof, rt_err err) {
     return RT_OK;
 }
 
-// Finds what is known of the user. RT_EAGAIN means that `password` of the proof is ready for its
-// queue.
+// Looks up the user's password hash. RT_EAGAIN means that `proof->password` is ready to be queued.
 static rt_err password_prepare(struct proof *proof, struct rt_bytes user,
                                struct rt_bytes password) {
     struct broker_logins *logins = proof->logins;
@@ -140,7 +139,7 @@ static rt_err proof_begin(struct proof *proof) {
     return password_prove(proof, user, password);
 }
 
-// The role of a proxy may only act for another role.
+// A proxy's role may log in only on behalf of another role.
 static rt_err role_check(const struct proof *proof, rt_err err) {
     const struct broker_login *login = proof->login;
     const char *role = err ? NULL : proof->identity->role;

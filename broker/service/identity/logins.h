@@ -43,7 +43,7 @@ struct broker_login {
     // The client follows redirects, so the principal need not keep `method` and `data`.
     bool forgets_credentials;
     // Gets the result after RT_EAGAIN, and may end the principal. If NULL, the login does not wait:
-    // it uses the keys that are known, and a password may fail with RT_EBUSY.
+    // tokens are checked with the keys already fetched, and a password may fail with RT_EBUSY.
     void (*done)(struct broker_principal *principal, rt_err err, const char *why);
 };
 // The credentials of a request, in its arena. A WebSocket may have its token in the query.

@@ -33,8 +33,8 @@ static uint64_t wall_ms(const struct broker_service *service) {
     return rt_machine_wall_ns(rt_loop_machine(service->loop)) / RT_NS_PER_MS;
 }
 
-// ROOM. The names of one role and kind get a quarter of the free capacity of a bucket, so a role
-// that keeps taking new names leaves capacity for other roles.
+// ROOM. In a bucket, a role's names of one kind may use a quarter of the free capacity. So a role
+// that keeps claiming new names leaves room for other roles.
 
 // The names of one role and kind in a bucket.
 struct holding {
@@ -64,8 +64,8 @@ static bool has_capacity(const struct holding *holding, size_t more_bytes) {
     return holding->bucket_bytes + 4 * (holding->bytes + more_bytes) <= BROKER_OWNERS_BUCKET_BYTES;
 }
 
-// Returns whether an idle name is released to free capacity before its role is refused a new one.
-// Some applications take a new transactional id for each checkpoint, and it stays for days.
+// Returns whether to release an idle name now, before its role runs out of capacity for new ones.
+// Some applications use a new transactional id for each checkpoint, and each id stays for days.
 static bool should_evict(const struct broker_table *table, const struct broker_entry *entry,
                          uint64_t idle_since_ms, uint64_t now_ms) {
     const struct broker_name_owner *owner = entry->value;
@@ -219,7 +219,8 @@ bool broker_owner_claim(const struct broker_permission *permission,
     return true;
 }
 
-// RELEASING. Each cluster removes only its own claims, since only it knows its state of a name.
+// RELEASING. Each cluster removes only its own claims, since only it knows whether it still has
+// state for a name.
 
 void broker_owner_release(struct broker_service *service, enum broker_owned_kind kind,
                           struct rt_bytes space, struct rt_bytes name) {
@@ -233,7 +234,7 @@ void broker_owner_release(struct broker_service *service, enum broker_owned_kind
     edit_post(self);
 }
 
-// Returns how many entries it has looked at. At the end of the table it forgets its key.
+// Returns the number of entries examined. Clears the sweep's key at the end of the table.
 static size_t table_sweep(struct broker_owner_sweep *sweep, struct broker_service *service,
                           const char *space, const struct broker_table *table, size_t count_max) {
     const uint64_t now_ms = wall_ms(service);

@@ -1,8 +1,8 @@
 // Stores and removes the owners of groups and transactional ids (broker/auth/owners.h).
 //
-// A listener asks at each use of a name whether it lacks an owner. If so, it checks the permission
-// anew, and claims the name before it goes on. Whoever keeps the state of such names releases those
-// that have ended.
+// At each use of such a name, a listener asks whether the name lacks an owner. If so, the listener
+// checks the permission again, and claims the name before it continues. The module that keeps a
+// name's state releases the name when the state is gone.
 //
 // Loop: the service's.
 #ifndef GEMINGA_BROKER_SERVICE_IDENTITY_OWNERSHIP_H
@@ -18,25 +18,25 @@
 
 // CLAIMING
 
-// Whether the access uses a name that has no owner, and that no ACL gives to a principal. False
-// while the metadata service is unreachable, so that clients go on.
+// Whether the access uses a name that has no owner and is not given to a principal by an ACL. False
+// while the metadata service is unreachable, so that clients are not blocked.
 bool broker_access_lacks_owner(const struct broker_principal *principal,
                                const struct broker_access *access);
 
 // Gets RT_EAGAIN if another role was faster, and RT_ETOOBIG if the role owns too many names. After
 // an error the client may try again.
 typedef void broker_claim_fn(void *context, rt_err err);
-// Claims a name without an owner. Called within the `done` of a check that has permitted the
-// access. Unless the client `joins`, as a member or producer does, only the holder of a grant
-// becomes the owner: an operator may set the offsets of a group before its application starts.
-// Returns false if nothing is to be stored. Otherwise `done` is called once, in a later turn.
+// Claims a name that has no owner. Called within the `done` of a check that permitted the access. A
+// client that `joins`, as a member or producer does, becomes the owner. Any other does so only if
+// it holds a grant, since an operator may set a group's offsets before its application starts.
+// Returns false if there is nothing to store. Otherwise `done` is called once, in a later turn.
 bool broker_owner_claim(const struct broker_permission *permission,
                         const struct broker_principal *principal,
                         const struct broker_access *access, bool joins, broker_claim_fn *done,
                         void *context);
 
-// RELEASING. A name loses its owner when no cluster has state of it. A failure is made up for by a
-// sweep.
+// RELEASING. A name loses its owner when no cluster has state for it. A sweep repeats failed
+// releases.
 
 void broker_owner_release(struct broker_service *service, enum broker_owned_kind kind,
                           struct rt_bytes space, struct rt_bytes name);
@@ -60,10 +60,10 @@ struct broker_owner_sweep {
     size_t space_number, key_size;  // private from here; zeroed at first
     uint8_t key[BROKER_OWNED_KEY_MAX];
 };
-// Examines some owners after those of the last step. Releases the names that have ended, and claims
-// for their owners the names that live here and that only other clusters have claimed. A role that
-// has used half of its capacity also loses its older names that are idle for longer than they were
-// in use.
+// Examines the next few owners, from where the last step stopped. Releases names whose state is
+// gone. If a name has state in this cluster but only other clusters have claimed it, claims it for
+// its owner. A role that has used half of its capacity also loses older names that have been idle
+// for longer than they were in use.
 void broker_owner_sweep_continue(struct broker_owner_sweep *sweep, struct broker_service *service);
 
 #endif

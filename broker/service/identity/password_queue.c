@@ -7,7 +7,7 @@
 
 enum { SLOTS = 1024, RANKS = 3, SUSPICION_S = 60, LAST_RANK_MAX = 128 };
 enum { WAIT_MAX_S = 60, SUSPECT_WAIT_MAX_S = 5 };
-// A tally forgets one miss every MISS_S, and holds at most MISSES_MAX.
+// A tally counts misses (wrong passwords), up to MISSES_MAX. It forgets one every MISS_S.
 enum { TALLIES = 4096, MISS_S = 6, FREE_MISSES = 10, MISSES_MAX = 12, LOCKOUT_S = 1 };
 
 // No password has this hash, which is as costly as the hash of a new password.
@@ -15,15 +15,15 @@ static const char first_decoy[] =
     "SCRAM-SHA-256$4096:AAAA$"  //
     "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=:AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=";
 
-// The misses of a host, or of a host for one user. A password that is sent again counts once.
+// Counts the wrong passwords of a host, or of a host for one user. A repeated password counts once.
 struct tally {
     uint64_t key, last_miss;
     uint64_t empty_ns;      // when all its misses are forgotten
     uint64_t pause_end_ns;  // of a host
 };
 
-// A result or tally replaces the one in its slot. Wrong passwords have their own table, so that
-// they cannot displace right ones.
+// A new result or tally overwrites the one in its hash slot. Wrong passwords have their own table,
+// so that they cannot evict right ones.
 struct password_queue {
     struct rt_loop *loop;
     uint8_t key[RT_SHA256_SIZE];
@@ -57,7 +57,7 @@ static void digest_extend(uint8_t digest[RT_SHA256_SIZE], struct rt_bytes more) 
     rt_hmac_sha256_of(RT_BYTES(key, sizeof(key)), more, digest);
 }
 
-// Leaves the digest of host and user in the check.
+// Also leaves the digest of host and user in `check->digest`.
 static void keys_derive(const struct password_queue *queue, struct password_check *check) {
     const struct rt_bytes secret = RT_BYTES(queue->key, sizeof(queue->key));
     const char *peer = check->peer ? check->peer : "", *port = strrchr(peer, ':');
@@ -99,8 +99,8 @@ bool password_queue_is_paused(const struct password_queue *queue,
     return tally->key == check->host_key && tally->pause_end_ns > rt_loop_now(queue->loop);
 }
 
-// Pairs of one slot share their tally, so that other names cannot displace it. That costs a pair
-// little, since it has a queue of its own.
+// Host-user pairs with the same slot share one tally, so that other names cannot evict it. Sharing
+// costs a pair little, since each has its own queue.
 static uint64_t pair_slot(const struct password_check *check) {
     return check->pair_key % TALLIES;
 }
@@ -130,8 +130,8 @@ static void result_remember(struct password_queue *queue, const struct password_
     miss_count(queue, queue->hosts, check->host_key, number_of(check->digest));
 }
 
-// A password that is not cached counts as a miss for its user at once, since a client that knows
-// that the right one is cached need not wait for the hash.
+// An uncached password counts as a miss for its user at once. A client that knows that the right
+// password is cached can tell that this one is wrong, without waiting for the hash.
 rt_err password_queue_recall(struct password_queue *queue, struct password_check *check) {
     keys_derive(queue, check);
     digest_extend(check->digest, check->hash);
@@ -166,8 +166,8 @@ static unsigned rank_of(const struct password_queue *queue, const struct passwor
            (unsigned)(queue->user_suspect_ns[check->user_key % SLOTS] > now_ns);
 }
 
-// Ends the checks at the front that need no hash any more, and moves checks down that have become
-// suspect.
+// Completes the checks at the front of a rank that no longer need a hash, and demotes those that
+// have become suspect.
 static void rank_review(struct password_queue *queue, unsigned rank) {
     const uint64_t wait_max_ns = (rank ? SUSPECT_WAIT_MAX_S : WAIT_MAX_S) * RT_NS_PER_S;
     while (!rt_list_is_empty(&queue->waiting[rank])) {

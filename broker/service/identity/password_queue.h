@@ -1,15 +1,15 @@
-// Hashes the passwords of one loop on another thread, one at a time, and notices guessing.
+// Hashes the passwords of one loop on another thread, one at a time, and detects guessing.
 //
-// A storm of wrong passwords must not keep other clients out. So recent results are remembered for
-// each host, as keyed digests that include the hash, and the same password of the same host is not
-// hashed again. And a password waits behind others if its host, or its user, has had a wrong one in
-// the last minute. A name without a hash is treated like any other, and costs a hash too.
+// A storm of wrong passwords must not lock other clients out. So recent results are cached per
+// host, as keyed digests that include the stored hash, and a host's repeated password is not hashed
+// again. Also, a password gets a lower priority if its host or its user had a wrong one in the last
+// minute. A user name without a stored hash is treated like any other, and also costs a hash.
 //
-// A host that guesses has a pause after each wrong password. During it, only its remembered
-// passwords are judged, so more connections give it no more guesses. A remembered password would
-// still show at once, so a host that guesses for one user also waits in guess_queue.h.
+// A guessing host is paused after each wrong password. During the pause only its cached passwords
+// are judged, so more connections give it no more guesses. A cached password would still be
+// answered at once, so a host that guesses for one user also waits in guess_queue.h.
 //
-// Loop: that of the open. Private to broker/service/identity.
+// Loop: the one that opened it. Private to broker/service/identity.
 #ifndef GEMINGA_BROKER_SERVICE_IDENTITY_PASSWORD_QUEUE_H
 #define GEMINGA_BROKER_SERVICE_IDENTITY_PASSWORD_QUEUE_H
 
@@ -25,11 +25,11 @@ struct password_check {                    // zeroed at first
     // many suspects, and RT_EAGAIN if it was not checked because its host is paused. May free the
     // check.
     void (*done)(struct password_check *check, rt_err err);
-    // The host is guessing. The result has to be held back even if the password is right, since a
-    // client that gets no prompt answer would know that it is wrong.
+    // The host is guessing. The result must be delayed even for the right password, or a slow
+    // answer would tell the client that its password is wrong.
     bool is_guess;
-    // The host is guessing for this user, and may learn the result only after a turn with these
-    // keys (guess_queue.h).
+    // The host is guessing this user's password. It gets the result only after its turn in
+    // guess_queue.h, under the two keys below.
     bool needs_turn;
     uint64_t pair_key, password_key;
 

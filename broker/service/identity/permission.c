@@ -23,9 +23,9 @@ struct broker_permission_check {
     bool reads;
 };
 
-// Returns whether the principal's login has ended. A broker that has lagged sees the removal of a
-// user and of its rules together, before it closes the user's connections. Without the rules the
-// role's grants would decide.
+// Returns whether the principal's login has ended. A lagging broker sees a user and its rules
+// removed together, before it closes the user's connections. Meanwhile the role's grants would
+// wrongly decide in place of the rules.
 static bool login_has_ended(const struct broker_principal *principal) {
     return principal->has_expired ||
            broker_user_watch_has_no_login(principal->expiry.users[BROKER_EXPIRY_CLIENT]);

@@ -45,7 +45,7 @@ void broker_principal_set_role_lists(struct broker_principal *principal,
     if (principal->has_grants) grant_watch_recheck(principal);
 }
 
-// EXPIRY. A client that can renew its credentials gets one more check to do so.
+// EXPIRY. A client that can renew its credentials has until the next check to do so.
 
 static void on_expired(struct broker_expiry *expiry) {
     struct broker_principal *principal = rt_container_of(expiry, struct broker_principal, expiry);
@@ -71,7 +71,8 @@ struct broker_login_attempt {
     struct rt_arena arena;
 };
 
-// A client that can be asked for new credentials is asked before the leeway begins.
+// A client that can renew its credentials is asked at their expiry, without the leeway for clock
+// skew.
 static void identity_accept(const struct broker_login_attempt *attempt,
                             const struct broker_identity *identity) {
     struct broker_principal *principal = attempt->principal;
@@ -94,8 +95,8 @@ static bool is_fixed_superuser(const struct broker_auth *auth, const char *role,
     return !broker_auth_authorizes(auth) || !broker_superuser_find(&by, role, list, false, &found);
 }
 
-// A superuser by the configuration must stay one, since what it has opened holds no grant that
-// could be revoked.
+// A configured superuser must remain one after a renewal, since what it has opened has no grants
+// that could be revoked.
 static rt_err renewal_accept(const struct broker_login_attempt *attempt,
                              const struct broker_identity *identity, struct rt_why *why) {
     struct broker_principal *principal = attempt->principal;

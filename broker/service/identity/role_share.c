@@ -20,8 +20,8 @@ struct broker_role_share {
     char role[];
 };
 
-// Decided once for a principal, so that it releases what it has charged even if superUserRoles
-// changes.
+// A principal's share is chosen only once, so its charges are released correctly even if
+// superUserRoles changes.
 static struct broker_role_share *share_get_or_add(struct broker_principal *principal) {
     struct broker_service *service = principal->service;
     const char *role = principal->role ? principal->role : "";

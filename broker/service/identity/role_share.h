@@ -4,8 +4,7 @@
 
 #include "broker/service/identity.h"
 
-// For memory in flight that the caller charges to the tenant itself: only the role's share counts
-// it.
+// Charges memory in flight to the role's share only. The caller has to charge the tenant.
 void broker_principal_count_flight(struct broker_principal *principal, ptrdiff_t more);
 bool broker_principal_role_is_full(struct broker_principal *principal);
 

@@ -45,7 +45,7 @@ struct rt_bytes broker_sasl_bearer_value(struct rt_bytes message, const char *pr
     return message;
 }
 
-// An authorization id with a stray "=" was not escaped by its client, and counts as it is.
+// An authorization id with a stray "=" was not escaped by its client, and is taken literally.
 bool broker_sasl_bearer_read(struct rt_bytes message, struct rt_arena *arena,
                              struct broker_login *login) {
     if (!rt_bytes_strip(&message, "n,")) return false;

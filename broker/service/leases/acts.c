@@ -15,8 +15,8 @@
 #include "broker/topic/log_rules.h"
 #include "broker/topic/mirror.h"
 
-// An act of durable leases checks every STEP_MS, at most STEPS_MAX times, whether the backlog has
-// been read.
+// An operation on durable leases checks every READ_POLL_MS, at most STEPS_MAX times, whether the
+// backlog has been read.
 enum { STEPS_MAX = 400 };
 // Polled because a queue wakes its waiters for free messages, not when its reading has reached an
 // offset or the end.
@@ -171,8 +171,8 @@ static void messages_settle(struct lease_act *self, struct lease_queue *queue) {
     settlement_store(self, queue);
 }
 
-// Settles a durable lease. After the topic has moved, the message has to be read again first; if it
-// does not come, it was already finished.
+// Settles a durable lease. After the topic has moved, the message must first be read again. If the
+// read does not deliver it, it was already finished.
 static void single_settle(struct lease_act *self, struct broker_subscription *subscription,
                           struct lease_queue *queue) {
     const struct broker_lease_order *order = &self->order;
@@ -195,7 +195,7 @@ static void single_settle(struct lease_act *self, struct broker_subscription *su
     rt_timer_after(&self->timer, READ_POLL_MS * RT_NS_PER_MS);
 }
 
-// THE START, from the last step to the first
+// THE START POSITION. The steps appear in reverse order.
 
 // A compaction may also end while the cursor is being created.
 static bool starts_in_compacted(const struct lease_act *self) {
@@ -357,8 +357,8 @@ static void subscription_delete(struct lease_act *self, struct broker_subscripti
 
 // STARTING
 
-// Returns whether the queue must be replaced, because it may have entries in another form, or
-// uncommitted ones which this holder must not get.
+// Returns whether the queue must be replaced: its entries may be in the wrong form for this order,
+// or be uncommitted ones that this holder must not get.
 static bool needs_new_queue(const struct broker_lease_order *order,
                             const struct lease_queue *queue) {
     bool reads = order->act == BROKER_LEASE_AWAIT || order->act == BROKER_LEASE_TAKE;

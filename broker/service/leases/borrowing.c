@@ -1,6 +1,5 @@
-// Waits for all partitions at the same time, and takes from those with messages in turn. A wait at
-// another broker cannot be cancelled, so each is only a few times as long as the borrowing has
-// lasted.
+// Waits on all partitions at once, and takes in turn from those that have messages. A wait at
+// another broker cannot be cancelled, so each wait is limited to a few times the borrowing's age.
 #include "broker/service/leases/borrowing.h"
 
 #include "broker/service/leases/wire.h"
@@ -57,7 +56,7 @@ static void partition_mark_queried(struct part *part) {
     part->is_surveyed = true;
 }
 
-// A temporary refusal only ends this partition's share in the round.
+// A temporary refusal only takes this partition out of the round.
 static void partition_refuse(struct part *part, const struct broker_refusal *refusal) {
     struct lease_round *round = part->round;
     partition_mark_queried(part);

@@ -1,5 +1,5 @@
-// A long poll for durable leases (terms.h) on partitions of any brokers. One that is chosen at
-// random is asked first, so that none starves. A partition that moves holds up no other one.
+// A borrowing is a long poll for durable leases (terms.h) on partitions of any brokers. It asks a
+// random partition first, so that none starves. A moving partition does not delay the others.
 //
 // Loop: that of any service.
 #ifndef GEMINGA_BROKER_SERVICE_LEASES_BORROWING_H
@@ -21,15 +21,17 @@ struct broker_loan {
 struct broker_borrowing {
     const struct rt_bytes *topics;  // full names
     size_t topic_count;             // at least 1
-    // The caller sets subscription, terms, start, filter and appetite. The borrowing sets the
-    // holder, and subtracts what it takes from the appetite.
+    // The caller sets subscription, terms, start, filter and `appetite` (how much to take). The
+    // borrowing sets the holder, and subtracts what it takes from `appetite`.
     struct broker_lease_order order;
     uint64_t wait_ms;
     struct rt_arena *arena;  // of the results
-    // Runs once, in a later turn. There is a refusal only without loans, and it is not temporary.
+    // Runs once, in a later turn. `refusal` is set only if there are no loans, and is never
+    // temporary.
     void (*done)(struct broker_borrowing *borrowing, const struct broker_refusal *refusal);
 
-    // Results. The loans of a topic are adjacent, and ascend. Either all are spent, or none.
+    // Results. A topic's loans are adjacent, in ascending order. Either all are spent (terms.h), or
+    // none.
     struct broker_loan *loans;
     size_t loan_count;
     int64_t rest;  // of the messages that were seen to be free

@@ -1,6 +1,7 @@
-// The compacted messages that a subscription has to lend before its log. They have no ordinals, so
-// the cursor stores the offset of the first unfinished entry, and failures.h the finished messages
-// behind it. They are read as a poll reads them, up to the offset at which the cursor begins.
+// The messages of the compacted ledger, which a subscription lends before those of its log. They
+// have no ordinals, so the cursor stores the offset of the first unfinished entry, and failures.h
+// stores which later messages are finished. They are read as by a poll, up to the offset at which
+// the cursor begins.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_SERVICE_LEASES_COMPACTED_H
@@ -9,13 +10,13 @@
 #include "broker/service/leases/intake.h"
 #include "broker/service/service.h"
 
-// The cursor number with that offset. -1 means from the log start on.
+// The cursor property that holds this offset. -1 means from the log start on.
 #define LEASE_COMPACTED_OFFSET "geminga.compactedOffset"
 
 struct lease_compacted;
 
-// Returns NULL if the cursor names no such messages. `wake` is called, in a turn of its own, when
-// there is more to do.
+// Returns NULL if the cursor has no compacted messages to lend. `wake` is called, in a turn of its
+// own, when there is more to do.
 struct lease_compacted *lease_compacted_open(struct broker_service *service,
                                              struct lease_intake *intake,
                                              void (*wake)(struct lease_intake *intake));

@@ -1,7 +1,7 @@
-// How often messages have come back, stored with the position of the cursor. The number
-// "geminga.failures.OFFSET" is for a run of messages in one entry: 256 times their count, plus
-// their failures. Runs beyond a limit are not stored, so that these messages get more deliveries.
-// Runs of finished messages of the compacted ledger are always stored.
+// Counts the failed deliveries of messages, and stores them with the cursor's position. The cursor
+// property "geminga.failures.OFFSET" describes a run of messages in one entry. Its value is 256
+// times their count, plus their failures. Runs beyond a limit are not stored, so those messages get
+// extra deliveries. Runs of finished messages of the compacted ledger are always stored.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_SERVICE_LEASES_FAILURES_H
@@ -18,7 +18,7 @@ struct lease_failures {
 
 void lease_failures_load(struct lease_failures *failures, const struct managed_cursor *cursor);
 void lease_failures_fini(struct lease_failures *failures);
-// Gives the entry its failures, and forgets those of earlier entries.
+// Restores the entry's failure counts, and drops the stored runs of earlier entries.
 void lease_failures_restore(struct lease_failures *failures, struct lease_entry *entry);
 void lease_failures_store(const struct lease_failures *failures, const struct lease_table *table,
                           struct managed_cursor *cursor);

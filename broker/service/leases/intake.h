@@ -13,8 +13,8 @@
 struct lease_intake {
     struct broker_subscription *subscription;
     struct lease_table *table;
-    // Called when the search for the offset of an entry without a stamp has ended. After an error
-    // the entry is missing from the table.
+    // Called when the search for an entry's offset has ended; only entries without a stamped offset
+    // need one. After an error the entry is missing from the table.
     void (*searched)(struct lease_intake *intake, rt_err err);
     struct lease_failures failures;
     struct lease_stored stored;

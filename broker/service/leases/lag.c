@@ -6,7 +6,8 @@
 #include "broker/topic/batch_front.h"
 #include "broker/topic/topic.h"
 
-// Returns `bound` unless the queue has all unacknowledged entries up to its latest.
+// Returns the lag by the queue's table, or `bound` if the table lacks an earlier unacknowledged
+// entry.
 static int64_t queue_count(const struct broker_subscription *subscription, int64_t end,
                            int64_t bound) {
     const struct lease_queue *queue = lease_queue_of(subscription);

@@ -7,7 +7,7 @@
 #include "broker/features/offsets/request.h"
 #include "broker/topic/subscription.h"
 
-// On entry `*offset` is the offset after the entry `done`, which is or was the mark-delete
+// `*offset` comes in as the offset after the entry `done`, the current or a former mark-delete
 // position. It is set to the group's start offset.
 int64_t lease_lag_count(const struct broker_subscription *subscription,
                         const struct broker_offset_bounds *bounds, uint64_t done, int64_t *offset);

@@ -16,10 +16,10 @@ enum broker_lease_act {
     // ends after `wait_ms`, once the backlog is read.
     BROKER_LEASE_AWAIT,
     BROKER_LEASE_TAKE,  // does not wait, and may get nothing
-    // Ends when the result is stored. Refused with BROKER_REASON_NO_CONSUMER, and nothing changes,
-    // if the holder lacks one of the leases. With durable leases there is one settlement, of one
-    // message, which is finished or renewed. It counts unless a later holder has got the message or
-    // the subscription was reset.
+    // Ends when the result is stored. If the holder lacks one of the leases, nothing changes, and
+    // the refusal is BROKER_REASON_NO_CONSUMER. With durable leases, a call finishes or renews
+    // exactly one message. It succeeds unless a later holder has got the message or the
+    // subscription was reset.
     BROKER_LEASE_SETTLE,
     BROKER_LEASE_DESCRIBE,
     BROKER_LEASE_RESET,  // creates or moves the subscription, and ends all leases
@@ -29,10 +29,10 @@ enum broker_lease_act {
 struct broker_lease_start {
     bool is_time;
     int64_t value;  // milliseconds since 1970, or an offset. 0 is the start, INT64_MAX the end.
-    // If not 0, and the value is INT64_MAX: a log that was never trimmed and has at most this many
-    // messages is read from its start, and any other from its last message.
+    // Applies if not 0 and `value` is INT64_MAX. A log that was never trimmed and has at most this
+    // many messages is read from its start. Any other log is read from its last message.
     int64_t small_max;
-    // If not empty, and a subscription has this name, its position is used instead.
+    // If a subscription with this name exists, its position is used as the start. May be empty.
     struct rt_bytes heir_of;
     bool only_moves;  // RESET: a missing subscription is not created
 };

@@ -64,8 +64,8 @@ void lease_memory_count(struct lease_memory *memory, size_t fresh_bytes, size_t 
 
 // ROOM
 
-// Leases leave half of the tenant's budget for state to its other uses, but a group that keeps
-// little still gets more.
+// Leases may use half of the tenant's state budget. Beyond that, only a group that keeps little
+// gets more.
 static bool may_keep_more(const struct lease_group *group) {
     const struct lease_pool *pool = group->pool;
     const struct rt_budget *state = rt_state_budget(pool->loop, pool->account);
@@ -73,7 +73,8 @@ static bool may_keep_more(const struct lease_group *group) {
            (group->usage.kept_bytes < rt_budget_room(state) / 64 && rt_budget_admits(state, 0));
 }
 
-// A group that holds nothing may exceed the limit, which large entries of others may have filled.
+// A group that holds nothing may exceed the limit, since large entries of other groups may have
+// used it up.
 static bool has_memory(const struct lease_group *group) {
     const struct lease_pool *pool = group->pool;
     const struct rt_budget *flight = flight_budget_of(pool);

@@ -1,7 +1,7 @@
-// The memory of lease queues. Entries that were only read ahead are the tenant's data in flight.
-// All its queues together keep to an eighth of that room, which their groups share, and the queues
-// of a group take turns. Entries that were leased have to stay, so they count as the tenant's
-// state.
+// The memory of lease queues. Entries that were only read ahead count as the tenant's data in
+// flight. All of a tenant's queues together use at most an eighth of that budget. Their groups
+// share this amount, and the queues of a group take turns. Leased entries have to stay, so they
+// count as the tenant's state.
 //
 // A group is the queues of one tenant on one loop whose subscriptions have the same name.
 //
@@ -34,7 +34,8 @@ void lease_memory_fini(struct lease_memory *memory);
 void lease_memory_count(struct lease_memory *memory, size_t fresh_bytes, size_t kept_bytes);
 // Asks for a turn to read ahead, or ends it. `has_backlog`: entries would come at once.
 void lease_memory_request(struct lease_memory *memory, bool wants_more, bool has_backlog);
-// Whether the queue must take no entry now. lease_memory_request() has to follow unless it waits.
+// Whether the queue must not take entries now. If so, call lease_memory_request() unless the queue
+// already waits.
 bool lease_memory_is_short(const struct lease_memory *memory);
 static inline bool lease_memory_waits(const struct lease_memory *memory) {
     return rt_list_is_linked(&memory->link);

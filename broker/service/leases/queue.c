@@ -158,9 +158,9 @@ static bool is_pending_here(const struct lease_queue *self, const struct lease_e
     return pending && pending->consumer == &self->consumer;
 }
 
-// Returns the entries that were only read ahead; the queue reads again when a holder waits. With
-// durable leases, which may be ordered, not while a read is under way or held: its entries would
-// overtake the returned ones.
+// Gives the read-ahead entries back to the subscription; the queue reads again when a holder waits.
+// For durable leases, which may be ordered, does nothing while a read is under way or held: that
+// read's entries would overtake the returned ones.
 static void fresh_entries_return(struct lease_queue *self) {
     struct broker_subscription *subscription = self->consumer.subscription;
     if (self->table.terms.is_durable && subscription->reading) return;
@@ -277,7 +277,7 @@ void lease_queue_prepare(struct lease_queue *queue, const struct broker_lease_te
     if (queue->table.counts[LEASE_FREE]) stale_entries_drop(queue);
 }
 
-// A message that was leased has few free ones before it, so the search is short.
+// The search is short, since few free messages precede one that was leased.
 bool lease_queue_reaches(struct lease_queue *queue, int64_t offset) {
     const struct lease_table *table = &queue->table;
     if (lease_queue_is_drained(queue) ||

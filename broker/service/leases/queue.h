@@ -1,5 +1,5 @@
-// The one consumer through which all holders of leases use a Shared subscription. It leaves when it
-// is unused, and its leases end when the subscription closes it.
+// A queue is the single consumer through which all lease holders use a Shared subscription. It
+// detaches when unused. Its leases end when the subscription closes it.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_SERVICE_LEASES_QUEUE_H

@@ -1,5 +1,6 @@
-// Calls (leases.h) for durable leases on a topic of any broker. The caller sends them by a means of
-// broker/service/rpc. Each may be repeated, but a repeated TAKE hides further messages.
+// Calls (leases.h) for durable leases on a topic of any broker. The caller sends them through
+// broker/service/rpc. Each may be retried, but a retried TAKE leases further messages, which hides
+// them from other holders.
 //
 // Loop: that of any service.
 #ifndef GEMINGA_BROKER_SERVICE_LEASES_REMOTE_H
@@ -14,8 +15,8 @@ void broker_leases_serve(struct broker_service *service);  // on every loop
 // limit of leases is the service's own.
 void broker_lease_call_prepare(struct rt_bytes topic, const struct broker_lease_order *order,
                                struct rt_arena *arena, struct broker_remote_call *call);
-// Takes the arguments of a completion. Returns a refusal, or NULL with a result that borrows from
-// `answer` and the arena, and has no appetite.
+// Decodes the arguments of a call's completion. Returns a refusal, or NULL after filling `result`,
+// which borrows from `answer` and the arena. Its `appetite` is not set.
 const struct broker_refusal *broker_lease_answer_read(const struct broker_refusal *refusal,
                                                       struct rt_bytes answer,
                                                       struct rt_arena *arena,

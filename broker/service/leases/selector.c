@@ -25,7 +25,7 @@ rt_err lease_selector_prepare(struct lease_selector *selector,
     return RT_OK;
 }
 
-// A message that could not be read, or alone takes too much work, is delivered, since nothing may
+// Passes a message that cannot be read, or that alone exceeds the work limit, since no message may
 // be dropped in doubt.
 enum lease_passage lease_selector_passes(void *selector, struct rt_bytes single) {
     struct lease_selector *self = selector;

@@ -15,7 +15,7 @@ struct lease_selector {
     int64_t work;  // that is left for this taking
 };
 
-// Begins a taking.
+// Called for each TAKE.
 rt_err lease_selector_prepare(struct lease_selector *selector,
                               const struct broker_lease_filter *filter, struct rt_why *why);
 enum lease_passage lease_selector_passes(void *selector, struct rt_bytes single);

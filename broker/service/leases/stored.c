@@ -79,7 +79,7 @@ static bool are_alike(const struct lease_message *a, const struct lease_message 
            (a->state == LEASE_FREE || a->end_ns == b->end_ns);
 }
 
-// Returns the number of runs. They reach across entries and finished messages.
+// Returns the number of runs. A run may span entries and finished messages.
 static size_t runs_list(const struct lease_table *table, struct lease_stored_run *runs) {
     struct lease_stored_run *open = NULL;
     size_t count = 0;

@@ -1,9 +1,10 @@
-// Durable leases, stored with the position of the cursor. The number
-// "geminga.lease.FIRST.LAST.HOLDER.FAILURES" is for the unfinished messages with these offsets. Its
-// value is the end of their lease in milliseconds since 1970, or 0 if they are free. Runs beyond a
-// limit are not stored, so that these messages come back early and get more deliveries.
+// Durable leases, stored with the cursor's position. The cursor property
+// "geminga.lease.FIRST.LAST.HOLDER.FAILURES" describes the unfinished messages from offset FIRST to
+// LAST. Its value is the end of their lease in milliseconds since 1970, or 0 if they are free. Runs
+// beyond a limit are not stored, so those messages come back early and get extra deliveries.
 //
-// "geminga.leasesSince" is the earliest holder after the latest reset.
+// "geminga.leasesSince" is the earliest holder after the latest reset; a holder is a time
+// (terms.h).
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_SERVICE_LEASES_STORED_H
@@ -22,15 +23,16 @@ struct lease_stored {
 void lease_stored_load(struct lease_stored *stored, struct rt_loop *loop,
                        const struct managed_cursor *cursor);
 void lease_stored_fini(struct lease_stored *stored);
-// Gives the entry its leases and failures, and forgets those of earlier entries.
+// Restores the entry's leases and failure counts, and drops the stored runs of earlier entries.
 void lease_stored_restore(struct lease_stored *stored, struct lease_entry *entry);
-// Need not be called when a lease or a message ends, since both can be derived from what is stored.
+// Need not be called when a lease expires or a message is finished, since both follow from what is
+// stored.
 void lease_stored_save(const struct lease_stored *stored, const struct lease_table *table,
                        struct managed_cursor *cursor);
 void lease_stored_erase(struct managed_cursor *cursor);
 
-// Returns true if the cursor has to be stored, because a crash would otherwise leave the holder
-// unable to settle.
+// Admits a holder. Returns true if the cursor must be stored, or the holder could not settle after
+// a crash.
 bool lease_stored_admit(struct managed_cursor *cursor, uint64_t holder);
 int64_t lease_stored_since(const struct managed_cursor *cursor);  // INT64_MAX: none is admitted
 // Returns false if the holder is from before a reset, or from an earlier subscription of this name.

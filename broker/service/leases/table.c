@@ -282,8 +282,8 @@ static bool single_lease(struct lease_table *table, struct lease_entry *entry, u
     self->takes_spent = is_spent;
     appetite->has_taken = true;
     appetite->bytes -= (int64_t)single.size;
-    // Ordered leases stop after a stand-in: no consumer gets it, so none could get the messages
-    // that are leased after it.
+    // Ordered leases stop after a placeholder: no consumer gets it, so none could get the messages
+    // leased after it.
     return --appetite->messages > 0 && table->counts[LEASE_LEASED] < table->terms.leases_max &&
            !(table->terms.is_ordered && lease_single_is_placeholder(single));
 }
@@ -301,7 +301,8 @@ void lease_table_take_singles(struct lease_table *table, const struct lease_taki
     }
 }
 
-// A holder that is later than the known one got its lease from a broker that failed to store it.
+// Accepts a holder that is newer than the recorded one: its lease came from a broker that failed to
+// store it.
 rt_err lease_table_settle_single(struct lease_table *table, const struct lease_claim *claim) {
     struct rt_list *node = table->entries.next;
     struct lease_message *message = message_seek(table, &node, claim->offset);

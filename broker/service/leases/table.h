@@ -34,8 +34,8 @@ struct lease_entry {
     uint64_t ordinal;              // 0: it is from the compacted ledger
     struct rt_buf earlier_chunks;  // their ordinals
     struct rt_slice original;      // of a compacted entry that may have to be parked
-    // The subscription could not simply deliver the entry again: it was leased, has failures or
-    // chunks, or is compacted.
+    // The entry must stay in the table, since the subscription cannot simply redeliver it: it was
+    // leased, has failures or chunks, or is compacted.
     bool is_kept;
     struct rt_list link, changed_link;
     struct lease_message messages[];
@@ -47,10 +47,11 @@ struct lease_table {
     uint64_t entry_count, bytes, counts[LEASE_STATES];
     uint64_t free_bytes;   // of entries with a free message
     uint64_t fresh_bytes;  // of entries that are not kept
-    // Is charged for a batch that a holder still has when its entry is removed. May be NULL.
+    // Charged for a batch that a holder still references after its entry was removed. May be NULL.
     struct rt_budget *budget;
     uint64_t first_end_ns;  // no lease ends earlier; UINT64_MAX: there is none
-    // What the caller has to store, and then resets: entries with newly finished messages.
+    // Changes that the caller must store and then reset. `changed` lists entries with newly
+    // finished messages.
     struct rt_list changed;
     bool have_failures_changed, have_leases_changed;
 };
@@ -78,7 +79,8 @@ struct lease_taking {
 };
 // Leases free messages, the lowest offsets first.
 void lease_table_take(struct lease_table *table, const struct lease_taking *taking);
-// The settlements ascend. Returns false, and changes nothing, unless the holder has all messages.
+// `settlements` is in ascending order. Returns false, and changes nothing, unless `holder` has
+// leased all their messages.
 bool lease_table_settle(struct lease_table *table, uint64_t holder,
                         const struct broker_lease_settlement *settlements, size_t count,
                         uint64_t now_ns);
@@ -106,9 +108,9 @@ void lease_table_park_spent(struct lease_table *table, lease_parks_fn *parks, vo
 void lease_table_finish_parked(struct lease_table *table, int64_t offset);
 void lease_table_finish_free_below(struct lease_table *table, struct lease_entry *entry,
                                    int64_t offset);
-// Appends a struct broker_lease_run for each run of unfinished messages with equal failures,
-// unless leases are durable, and with LEASE_FINISHED_MARK for each run of finished messages of the
-// compacted ledger.
+// Appends a struct broker_lease_run for each run of unfinished messages with equal failure counts,
+// unless leases are durable. Also appends one with LEASE_FINISHED_MARK for each run of finished
+// messages of the compacted ledger.
 void lease_table_list_failures(const struct lease_table *table, struct rt_buf *runs);
 
 #endif

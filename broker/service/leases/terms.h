@@ -12,10 +12,10 @@ struct broker_lease_terms {
     uint32_t deliveries_max;  // a message that comes back this often is parked
     uint32_t leases_max;      // of the subscription
     bool reads_uncommitted;   // only while the subscription has no ordinary consumer
-    // Durable leases are stored with the cursor, and their messages are leased singly (singles.h).
-    // Their holder is a time in milliseconds since 1970, so it means the same to every broker. A
-    // message that has come back `deliveries_max` times is spent: instead of being parked it is
-    // leased apart from other messages, and its holder has to put it elsewhere.
+    // Durable leases are stored with the cursor, and each covers one message (singles.h). Their
+    // holder id is a time in milliseconds since 1970, so it means the same to every broker. A
+    // message that has come back `deliveries_max` times is "spent". It is not parked, but leased
+    // separately from other messages, and its holder has to store it elsewhere.
     bool is_durable;
     bool is_ordered;  // durable: nothing is lent while a lease lasts
 };

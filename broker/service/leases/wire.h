@@ -12,8 +12,8 @@ enum {
     LEASE_WIRE_WAIT_MAX_MS = BROKER_REMOTE_TIMEOUT_MS / 2
 };
 
-// Decoded values borrow from `bytes` and the arena. A decoded order is one for durable leases, and
-// keeps the limits above.
+// Decoded values borrow from `bytes` and the arena. A decoded order is always for durable leases,
+// and is within the limits above.
 void lease_order_encode(const struct broker_lease_order *order, struct rt_buf *out);
 bool lease_order_decode(struct rt_bytes bytes, struct rt_arena *arena,
                         struct broker_lease_order *order);

@@ -110,8 +110,8 @@ static void stop_continue(struct broker_machine *self) {
     struct broker_machine_route *route;
     while ((route = route_pop(&self->waiting))) broker_machine_route_return(route, &self->stop);
     broker_topic_produced(&self->producer);
-    // Closes the topic, so that the next machine begins with it as it is stored, after all appends
-    // of this one.
+    // Closes the topic, so that the next machine loads it from storage, with all appends of this
+    // machine.
     if (self->sequence) broker_topic_close(self->topic);
     if (self->operations && !machines->kind.own_log) return;
     assert(!self->busy_keys);
@@ -357,8 +357,8 @@ static void on_topic_loaded(struct broker_wait *wait, rt_err err) {
     struct broker_topic *topic = self->topic = wait->topic;
     broker_topic_hold(topic);
     if (compaction_cursor(topic)) return log_open(self);
-    // The cursor is created before the first epoch, so here it was deleted, and records may have
-    // been trimmed.
+    // The cursor is created before the first epoch. So if there is an epoch, the cursor was
+    // deleted, and records may have been trimmed.
     if (topic->admission.has_epoch)
         return broker_machine_fail(self, "The subscription __compaction of the topic was deleted");
     self->operations++;

@@ -108,8 +108,8 @@ static void on_owner(struct broker_owner_query *query, rt_err err) {
     route_complete(route, &elsewhere, &query->location);
 }
 
-// Only the first loop knows the bundles of this broker. Machines with their own log get too many
-// calls to ask it each time; they stop when their topic is unloaded.
+// Only the first loop knows this broker's bundles. Machines with their own log get too many calls
+// to ask that loop each time. A loaded one is trusted, since it stops when its topic is unloaded.
 static bool route_stays_here(const struct broker_machine_route *route) {
     const struct broker_machines *origin = route->origin;
     if (route->call->place == BROKER_MACHINE_HERE) return true;
@@ -202,7 +202,7 @@ void broker_machine_call_start(struct broker_machines *machines, struct broker_m
     count_read(machines);
 }
 
-// THE PATROL makes sure that each partition of this loop has a machine, here or elsewhere.
+// THE PATROL makes sure that each partition of this loop has a machine on some broker.
 
 struct patrol_call {
     struct broker_machine_call call;

@@ -81,13 +81,13 @@ struct broker_machine_call {
     // broker has the machine. Both are valid during the call.
     void (*done)(struct broker_machine_call *call, const struct broker_refusal *refusal,
                  const struct broker_location *owner);
-    // Results, unless the metadata service could not be asked. With `names_partition` the caller
-    // sets `partition`, and the key does not select the machine.
+    // Results; not set if the metadata service was unreachable. With `names_partition`, `partition`
+    // is an input that selects the machine instead of the key.
     uint32_t partition, partitions;
     bool names_partition;
-    // Any value other than ANYWHERE saves the search for the owner. With HERE the call is refused
-    // unless this broker has the machine loaded. With ELSEWHERE it only gets its results and an
-    // empty `owner`.
+    // Any value other than ANYWHERE skips the lookup of the owner. With HERE the call is refused
+    // unless this broker has the machine loaded. With ELSEWHERE the call does not run, and gets
+    // only its results and an empty `owner`.
     enum broker_machine_place place;
 
     struct broker_machine_route *route;  // private
@@ -106,13 +106,13 @@ struct broker_machine_write {
     void (*done)(struct broker_machine_write *write, const struct broker_refusal *refusal);
 };
 enum { BROKER_MACHINE_PENDING_BYTES_MAX = 16 << 20 };
-// Stores the records for a key, all or none, then applies them. They are copied. Without records it
-// proves that this broker still owns the partition: an answer without an append may come from a
-// broker that has lost it, until that broker's session with the metadata service expires.
+// Copies the records for a key, stores all or none, then applies them. An append without records
+// proves that this broker still owns the partition. Without an append, an answer may come from a
+// former owner whose metadata session has not expired yet.
 //
-// After an error `done` is not called. RT_EINVAL: a record has an invalid key. RT_ETOOBIG: they are
-// larger than a message may be. RT_EBUSY: too many bytes are being stored. RT_ECLOSED: the machine
-// is not serving.
+// After an error `done` is not called. RT_EINVAL: a record has an invalid key. RT_ETOOBIG: the
+// records exceed the maximum message size. RT_EBUSY: too many bytes are being stored. RT_ECLOSED:
+// the machine is not serving.
 rt_err broker_machine_append(struct broker_machine *machine, struct rt_bytes key,
                              const struct broker_record *records, size_t count,
                              struct broker_machine_write *write);

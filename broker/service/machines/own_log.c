@@ -1,6 +1,6 @@
-// An entry is a message of Pulsar whose sequence id is its number. Nothing else writes to the
-// topic, so numbers and ordinals differ by a constant, which the last entry tells and each read
-// checks.
+// Each entry is a Pulsar message whose sequence id is the entry's number. Nothing else writes to
+// the topic, so numbers and ordinals differ by a constant. The constant is taken from the last
+// entry, and each read checks it.
 #include "broker/service/machines/own_log.h"
 
 #include <assert.h>
@@ -204,7 +204,7 @@ void broker_own_log_roll(struct broker_machine *machine) {
     if (is_running(machine)) managed_ledger_roll(machine->topic->log);
 }
 
-// The cursor stays before the start of the log, since moving it would give it a ledger of its own.
+// The cursor is left before the start of the log, since moving it would create a cursor ledger.
 static void on_trimmed(struct managed_op *op, rt_err err) {
     struct broker_machine *machine = rt_container_of(op, struct broker_machine, own.trimming);
     machine->own.is_trimming = false;

@@ -1,12 +1,12 @@
-// The log of a machine whose kind has `own_log`: opaque entries with lasting numbers from 1 on,
-// which the kind appends, reads and trims itself. Nothing else deletes or adds an entry, if
-// broker/names/state_topics.h has the topic.
+// The log of a machine whose kind has `own_log`. Its entries are opaque, and have permanent numbers
+// from 1 on. The kind appends, reads and trims them itself. If broker/names/state_topics.h lists
+// the topic, nothing else adds or deletes an entry.
 //
-// The key of a call to such a machine is a number in 4 bytes, big-endian, and selects the partition
-// modulo their count.
+// A call's key is a big-endian number of 4 bytes. That number modulo the partition count selects
+// the partition.
 //
-// Loop: the machine's. Once the machine stops, these functions do nothing, and no callback runs but
-// the kind's `close`, which does not wait for appends or reads.
+// Loop: the machine's. Once the machine stops, these functions do nothing. Only the kind's `close`
+// still runs, without waiting for appends or reads.
 #ifndef GEMINGA_BROKER_SERVICE_MACHINES_OWN_LOG_H
 #define GEMINGA_BROKER_SERVICE_MACHINES_OWN_LOG_H
 
@@ -23,8 +23,8 @@ void broker_own_log_serve(struct broker_machine *machine);  // calls the kind's 
 // Stops the machine and logs `why`. It is loaded again while this broker owns the partition.
 void broker_own_log_fail(struct broker_machine *machine, const char *why);
 
-// Returns the loop time at which the newest stored entry of this machine was appended. A next owner
-// had not begun at that time, since it fences the log before it replays.
+// Returns the loop time at which this machine appended its newest stored entry. No later owner had
+// started by then, since a new owner fences the log before it replays.
 uint64_t broker_own_log_owned_ns(const struct broker_machine *machine);
 
 // The oldest and the newest entry that is stored. An empty log has 1 and 0.
@@ -50,7 +50,7 @@ void broker_own_log_read(struct broker_machine *machine, uint64_t first, size_t 
 struct broker_own_log_extent {
     uint64_t bytes, ledgers;
 };
-// The ledgers that have to stay as long as the entry with this number does.
+// Measures the ledgers that must be kept as long as the entry with this number is kept.
 struct broker_own_log_extent broker_own_log_extent(const struct broker_machine *machine,
                                                    uint64_t number);
 // Begins a new ledger, so that the entries so far can be deleted without the later ones.

@@ -19,8 +19,9 @@ static void count_finish(struct broker_partition_count *self, rt_err err) {
     self->done(self, err);
 }
 
-// Reads the number of partitions from the record's property. A topic that an operator has created
-// lacks it; then `completed` gets the record with the property, and `partitions` is not set.
+// Reads the number of partitions from the record's property. A topic created by an operator lacks
+// the property. Then `completed` gets the record with the property added, and `partitions` is not
+// set.
 static rt_err record_parse(struct rt_bytes record, uint32_t *partitions, struct rt_buf *completed) {
     const struct broker_partitions whole = broker_partitions_read(record);
     json_t *value = NULL;

@@ -6,8 +6,8 @@
 
 enum {
     SIDE_BY_SIDE = 64,
-    // While this broker has so many branches, each request gets only one. A branch may send a
-    // request to another broker, where it counts towards the 256 that the client's role may have.
+    // While this broker runs this many branches, each request gets only one. A branch may send a
+    // request to another broker, where it counts towards the role's limit of 256 requests.
     OF_BROKER_MAX = 128,
     ARENA_CHUNK_SIZE = 16 << 10
 };

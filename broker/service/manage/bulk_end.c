@@ -42,8 +42,8 @@ enum broker_manage_error bulk_end_error(rt_err err) {
 static void on_returned(struct rt_task *task) {
     struct worker *worker = rt_container_of(task, struct worker, travel);
     struct bulk_end *bulk = worker->bulk;
-    // A namespace that is being deleted has no owners, but a topic's former owner may still be
-    // storing its cursors.
+    // Retries after a fencing: a namespace that is being deleted has no owners, but a topic's
+    // former owner may still be storing its cursors.
     if (worker->err == RT_ELOCKED && bulk->deletes && ++worker->fencings < FENCINGS_MAX)
         return owner_find(worker);
     bulk->is_done[worker->index] = !worker->err;

@@ -71,9 +71,9 @@ static void non_persistent_create(struct manage_job *job) {
     topic_walk_start(job, &plan);
 }
 
-// The name must not be that of a partitioned topic. The name of a partition is allowed only if its
-// partitioned topic has this partition, or if the replicator of another cluster copies a topic that
-// only has such a name.
+// Refuses the name of an existing partitioned topic. A partition's name is allowed only if the
+// partitioned topic has that partition, or if another cluster's replicator copies a topic whose
+// name merely looks like a partition's.
 static void on_partitioned_topic(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     const struct broker_name *name = &job->name;
@@ -122,7 +122,8 @@ const struct manage_operation manage_create = {plain_create_run, sizeof(struct n
 
 static void missing_logs_create(struct manage_job *job, manage_fn *next);
 
-// If another cluster passes the request on, it may have made the record in a store that both use.
+// If another cluster forwarded the request, that cluster may already have created the record in a
+// shared store.
 static void on_record_created(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     if (err == RT_EEXIST && job->request->is_local)

@@ -1,7 +1,7 @@
-// Deletes topics. For a partitioned topic the owners of all partitions are asked first whether a
-// client uses one, so that nothing has changed if the request is refused for this. Its record is
-// marked as deleted before the partitions are, so that clients cannot create them again meanwhile.
-// The partitions that a failed growth has prepared are deleted, too.
+// Deletes topics. For a partitioned topic, it first asks the owners whether a client uses any
+// partition, so such a refusal changes nothing. It marks the topic's record as deleted before it
+// deletes the partitions, so that clients cannot recreate them meanwhile. Partitions that a failed
+// growth has prepared are deleted, too.
 #include <inttypes.h>
 #include <string.h>
 
@@ -107,7 +107,8 @@ static void plain_hand_over(struct manage_job *job) {
 static const struct topic_walk_plan plain_plan = {
     .each = plain_delete, .elsewhere = plain_hand_over, .last = topic_cleanup_run, .deletes = true};
 
-// Whether the record that was read is that of a topic with offsets, which still has the partition.
+// Whether the record just read is of a partitioned topic that has offsets and still includes this
+// partition.
 static bool whole_needs_partition(const struct manage_job *job) {
     const struct broker_partitions whole = broker_partitions_read(job->steps.record.data);
     json_t *record = NULL;
@@ -135,7 +136,8 @@ static void on_partitions_read(struct broker_steps *steps, rt_err err) {
     broker_steps_read_current(steps, on_partitions_read);
 }
 
-// With `only_if_empty` the owner announces the deletion, as the mark of a partitioned topic does.
+// With `only_if_empty` the owner announces the deletion; for a partitioned topic the deletion mark
+// does that.
 
 static void on_refused(struct manage_job *job);
 
@@ -199,7 +201,7 @@ static void local_partition_delete(struct manage_job *job) {
     if (has_no_copies(job)) topic_walk_delete(job);
 }
 
-// A broker that lacks the path ifEmpty answers 404, too, but names no topic.
+// A broker without the route ifEmpty also answers 404, but its reason does not name the topic.
 static void on_remote_deleted(struct manage_job *job) {
     const char *why = "";
     const bool is_missing = job->peer.status == 404 &&
@@ -287,8 +289,8 @@ static bool mark_clear(struct broker_steps *steps, json_t *record) {
     return true;
 }
 
-// The refusal is reported even if the mark stays, since a topic that is left marked as deleted can
-// be deleted again.
+// Reports the original refusal even if removing the mark failed, since a topic left marked as
+// deleted can be deleted again.
 static void on_unmarked(struct broker_steps *steps, rt_err err) {
     (void)err;
     manage_finish(manage_job_of(steps));
@@ -446,9 +448,9 @@ static void on_shared_record(struct broker_steps *steps, rt_err err) {
     (job->partitions ? partitions_delete : manage_finish)(job);
 }
 
-// While a shared store is unreachable, its copy lacks the partitioned topics that others have
-// created. A deletion from another cluster may arrive long after it was made, so it leaves the
-// policies and grants of a missing topic alone.
+// While a shared store is unreachable, "not found" is not trusted: the local copy lacks partitioned
+// topics that others have created. A deletion from another cluster may arrive very late, so it does
+// not clean up the policies and grants of a missing topic.
 static void on_refused(struct manage_job *job) {
     const bool is_doubtful = deletion_of(job)->doubts_absence ||
                              !broker_partitions_are_current(broker_service_records(job->service));
@@ -470,8 +472,8 @@ static void deletion_begin(struct manage_job *job) {
     if (manage_partitions_path(job)) broker_steps_read(&job->steps, on_record);
 }
 
-// System topics hold what only superusers may change, such as the resource groups of topics. A
-// forced deletion also removes a record whose number of partitions is invalid.
+// Only superusers may delete system topics, which hold protected data such as the resource groups
+// of topics. A forced deletion also removes a record whose number of partitions is invalid.
 static void delete_run(struct manage_job *job) {
     const struct broker_manage_request *request = job->request;
     if (broker_name_is_system(&job->name) && !job->is_superuser)

@@ -93,8 +93,9 @@ void emptiness_check_staging_topics(struct manage_job *job, manage_fn *next) {
         broker_steps_read_current(&job->steps, on_current);
 }
 
-// THE RECORD OF A DELETION. It is made before the staging topics are listed, and a staging topic
-// looks for it after it is listed itself. So at least one of them sees the other.
+// THE RECORD OF A DELETION. The deletion writes it and then lists the staging topics. A staging
+// topic adds itself to that list and then looks for the record. So at least one of the two sees the
+// other.
 
 static bool announcement_path(struct manage_job *job) {
     struct rt_buf encoded = {0};
@@ -109,9 +110,9 @@ void emptiness_announce(struct manage_job *job, broker_step_fn *next) {
     if (announcement_path(job)) broker_steps_create_ephemeral(&job->steps, next);
 }
 
-// A removal of the deletion's record that goes on without the job and its deadline, since the
-// session may outlast an outage. If the session has expired, the record may be that of the topic's
-// next owner.
+// After a timeout, keeps removing the deletion's record in the background, since the session may
+// survive an outage. Removes only this session's record: after an expiry it may belong to the
+// topic's next owner.
 static void on_withdrawn(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     if (err == RT_ETIMEDOUT)

@@ -11,8 +11,8 @@ bool emptiness_verify(struct manage_job *job);
 void emptiness_check_partitions(struct manage_job *job, manage_fn *next);
 // Refuses a topic that has a staging topic (broker/names/staging_topics.h).
 void emptiness_check_staging_topics(struct manage_job *job, manage_fn *next);
-// Between these two calls no new staging topic with delayed messages is bound to the topic, which
-// has no partitions. `next` gets RT_EEXIST if another deletion is announced.
+// For a topic without partitions. Between these two calls, no new staging topic for delayed
+// messages can be bound to it. `next` gets RT_EEXIST if another deletion is announced.
 void emptiness_announce(struct manage_job *job, broker_step_fn *next);
 void emptiness_withdraw(struct manage_job *job, manage_fn *next);
 

@@ -1,14 +1,14 @@
-// Adds partitions to a topic. The subscriptions of the first partition are created on all others
-// with their properties, from their first message on, so that consumers miss no message that is
-// published before they know the new partitions. job->scratch lists these subscriptions as
-// {"name", "properties", "replicated"}.
+// Adds partitions to a topic. The first partition's subscriptions are created on all others, with
+// their properties and at the first message. So consumers miss no message that is published before
+// they learn of the new partitions. job->scratch lists these subscriptions as {"name",
+// "properties", "replicated"}.
 //
-// The new partitions are prepared before their number is stored: they get their logs and
-// subscriptions. So no client knows them after a failure, and the replicators of other clusters
-// repeat the request. A second walk copies what has changed meanwhile, and visits the older ones.
+// New partitions get their logs and subscriptions before the new count is stored. So after a
+// failure no client knows them, and the replicators of other clusters repeat the request. A second
+// walk copies what has changed meanwhile, and also visits the old partitions.
 //
-// Clusters that share a configuration store have one number, so all of them prepare first. Their
-// request has the creation time of the record as its `key`, and ends after the preparation.
+// Clusters that share a configuration store share the count, so all of them prepare first. The
+// request to them has the record's creation time as its `key`, and ends after the preparation.
 #include "broker/topic/properties.h"
 #include <string.h>
 
@@ -56,14 +56,14 @@ static void first_partition_done(struct manage_job *job) {
     topic_walk_next(job);
 }
 
-// Returns whether new partitions get a copy of the subscription. A hold is copied, since its
-// holders may be switched off; they create its dependents themselves.
+// Returns whether new partitions get a copy of the subscription. A hold (broker/service/holds) is
+// copied, since its holders may be switched off. Its dependents are not: the holders create them.
 static bool is_copied(const char *name) {
     return !broker_label_is_own(rt_bytes_of(name)) || broker_label_is_hold(rt_bytes_of(name));
 }
 
-// Returns the next subscription for the current partition, or NULL. An older partition that lacks a
-// hold gets none, or its holders would read its history.
+// Returns the next subscription for the current partition, or NULL. Holds are not added to old
+// partitions, or the holders would read those partitions' history.
 static const json_t *subscription_next(struct manage_job *job) {
     struct growth *growth = growth_of(job);
     while (growth->subscribed < json_array_size(job->scratch)) {
@@ -78,9 +78,9 @@ static bool is_on_new_partition(struct manage_job *job) {
     return growth_of(job)->first_new && job->at >= growth_of(job)->first_new;
 }
 
-// Returns whether an existing subscription needs its properties set. A consumer may have created it
-// on a new partition without its filter and other properties, or a failed growth with outdated
-// ones.
+// Returns whether an existing subscription needs its properties set. On a new partition, a consumer
+// may have created it without its filter and other properties, or a failed growth may have left
+// outdated ones.
 static bool needs_properties(struct manage_job *job, const json_t *item) {
     const char *name = json_string_value(json_object_get(item, "name"));
     return is_on_new_partition(job) && !broker_label_is_own(rt_bytes_of(name));
@@ -218,7 +218,8 @@ static bool reply_contains(const struct broker_peer_request *peer, const char *t
 
 static void on_remote_subscribed(struct manage_job *job) {
     const struct broker_peer_request *peer = &job->peer;
-    // Apache's brokers load no partition beyond the stored number, so the second walk visits all.
+    // Apache's brokers load no partition beyond the stored count, so the second walk has to visit
+    // all partitions.
     if (growth_of(job)->is_preparing && reply_contains(peer, "Illegal topic partition name")) {
         growth_of(job)->prepared.size = 0;
         return topic_walk_next(job);
@@ -290,8 +291,8 @@ static void new_partitions_prepare(struct manage_job *job) {
     partitions_walk(job, first_partition_read);
 }
 
-// A first partition that cannot be loaded leaves no logs behind. The rounds are limited, so that a
-// topic whose subscriptions keep changing can grow.
+// Creates logs only after the first partition has loaded, so a failed load leaves none behind. The
+// rounds are limited, so that a topic can grow even if its subscriptions keep changing.
 static void on_first_partition(struct manage_job *job) {
     enum { ROUNDS_MAX = 3 };
     struct growth *growth = growth_of(job);
@@ -313,8 +314,9 @@ static void subscriptions_copy(struct manage_job *job) {
     partitions_walk(job, on_copied);
 }
 
-// Records the growth in the record, so that added partitions take missing subscriptions themselves
-// (broker/features/added_partition.c), and a deletion finds the partitions of a failed growth.
+// Notes the growth in the topic's record. Added partitions then create missing subscriptions
+// themselves (broker/features/added_partition.c), and a deletion finds the partitions of a failed
+// growth.
 static void preparation_record(json_t *record, struct broker_partitions whole, json_int_t wanted) {
     if (!whole.added_from)
         json_object_set_new(record, BROKER_PARTITIONS_ADDED_FROM, json_integer(whole.count));
@@ -322,8 +324,8 @@ static void preparation_record(json_t *record, struct broker_partitions whole, j
         json_object_set_new(record, BROKER_PARTITIONS_PREPARED, json_integer(wanted));
 }
 
-// Before the preparation the record is written with its former number of partitions. That shows
-// that the number is current, and that it may be changed.
+// Before the preparation, writes the record with its old number of partitions. A successful write
+// proves that the number is current and that the record may be changed.
 static bool count_change(struct broker_steps *steps, json_t *record) {
     struct manage_job *job = manage_job_of(steps);
     json_int_t wanted = job->request->partitions;
@@ -381,9 +383,9 @@ static void on_new_log(struct broker_steps *steps, rt_err err) {
     if (manage_log_path(job, job->at)) broker_steps_read(steps, on_new_log);
 }
 
-// Returns whether GROWTHS_MAX growths of the topic are already running. The replicator of each new
-// partition in another cluster asks until it sees the number; if all these requests ran, the work
-// would grow with the square of the partitions.
+// Returns whether GROWTHS_MAX growths of the topic are already running. In another cluster, the
+// replicator of each new partition requests the growth until it sees the new count. Running all
+// these requests would take work quadratic in the partitions.
 static bool has_too_many_growths(const struct manage_job *job) {
     enum { GROWTHS_MAX = 4 };
     unsigned count = 0;

@@ -62,8 +62,8 @@ static void on_returned(struct rt_task *task) {
     broker_service_unref(caller);
 }
 
-// Reports the job's change for replication. A replicator that sets its source's retention on a copy
-// does not count as a user's change.
+// Reports the job's change for replication. When a replicator copies the source topic's retention,
+// that does not count as a user's change.
 static void change_notify(struct manage_job *job) {
     const struct broker_manage_request *request = job->request;
     const enum broker_manage_action action = request->action;

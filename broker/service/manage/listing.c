@@ -5,7 +5,7 @@
 #include "broker/records/topic_identity.h"
 #include "broker/service/manage/operations.h"
 
-// LISTS of managed ledgers, where each partition has one, or of records of partitioned topics
+// LISTS, either of managed ledgers (one for each partition) or of the records of partitioned topics
 
 static bool is_wanted(const struct manage_job *job, struct rt_bytes local) {
     return job->request->lists_system || !manage_is_system(job, local);
@@ -72,7 +72,7 @@ static void list_run(struct manage_job *job) {
 
 const struct manage_operation manage_list = {.run = list_run};
 
-// ONE TOPIC. Without the record of a partitioned topic it is an ordinary one, or does not exist.
+// ONE TOPIC. A topic without a partitioned-topic record is not partitioned, or does not exist.
 
 static void on_log(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);

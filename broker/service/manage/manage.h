@@ -132,8 +132,8 @@ struct broker_manage_request {
     bool only_if_empty;  // a deletion that is not forced refuses a topic with messages
     void (*done)(struct broker_manage_request *request);  // called once, in a later turn
 
-    // The caller has checked a right of its protocol that the admin API does not ask for. No
-    // permission is checked, and other brokers get this broker's rights instead of the caller's.
+    // The caller has already authorized the request by its own protocol's rules. No permission is
+    // checked, and requests to other brokers carry this broker's rights instead of the caller's.
     bool is_vouched;
 
     // For the admin API over HTTP.

@@ -18,8 +18,8 @@ void broker_management_start(struct broker_management *management, struct broker
     struct broker_peer_client *peers = &management->peers;
     const char *plugin = config->client_auth_plugin, *params = config->client_auth_params;
     broker_peer_credentials_open(config, &peers->credentials);
-    // The own secret is used only if brokers share it. One that only this process knows would
-    // displace the credentials of the client.
+    // Uses the broker's own secret only if all brokers share it. A secret that only this process
+    // knows would be sent in place of the client's credentials.
     if (config->process.shares_secrets && !broker_has_client_plugin(config)) {
         plugin = "token";
         params = rt_arena_text(&peers->credentials.arena, broker_own_secret(config));

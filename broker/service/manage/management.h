@@ -12,7 +12,7 @@
 #define BROKER_KIND_RULES "rules"
 #define BROKER_KIND_MQTT_PERMISSIONS "mqtt-permissions"
 
-// A right of a user that another cluster has removed, as a definition
+// A right to withdraw because another cluster has removed its user. It is a definition
 // (broker/records/definition.h).
 struct broker_withdrawal {
     const char *space, *kind, *key;
@@ -29,9 +29,9 @@ struct broker_management {
     struct broker_definitions *definitions;
     void (*note)(struct broker_service *service, struct rt_bytes space, const char *kind,
                  const char *key, bool is_explicit);
-    // Called on the first loop. With RT_OK the caller removes the right. With RT_EEXIST it stays,
-    // since another cluster has given it after the removal. With RT_EAGAIN the caller reads the
-    // right again later.
+    // Called on the first loop. RT_OK: the caller removes the right. RT_EEXIST: the right stays,
+    // since another cluster granted it after the removal. RT_EAGAIN: the caller reads the right
+    // again later.
     rt_err (*withdraw)(struct broker_service *service, const struct broker_withdrawal *withdrawal);
 
     struct rt_list jobs;     // private from here

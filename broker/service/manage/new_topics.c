@@ -127,9 +127,9 @@ void new_topics_create_log(struct manage_job *job, struct proto_ml_property *pro
 
 static void next_log_create(struct manage_job *job);
 
-// The logs after that of a step are created along with it, so that they share a sync of the
-// metadata service. Their requests are sent first, and canceled when the step ends. The next step
-// takes the first log that was not created.
+// Each step creates one log and up to WINDOW_LOGS following ones, so that they share a sync of the
+// metadata service. The extra requests are sent first, and canceled when the step ends. The next
+// step starts at the first log that was not created.
 enum { WINDOW_LOGS = 63 };
 
 struct log_window {
@@ -167,8 +167,8 @@ static void on_log(struct broker_steps *steps, rt_err err) {
     window_advance(job);
 }
 
-// The path of the steps is that of the partition job->at. The first step runs alone, since it
-// creates the parents.
+// `steps.path` is the path of partition job->at. The first log is created alone, since that also
+// creates the parent nodes.
 static void window_open(struct manage_job *job) {
     struct log_window *window = new_topics_of(job)->window;
     bool is_alone = !job->at || new_topics_of(job)->shadow_source || *job->steps.is_stopping;

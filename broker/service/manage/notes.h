@@ -1,5 +1,5 @@
-// Tells broker/service/definitions, which stands on this folder, of changes that may travel to
-// other clusters. See broker_definitions_notify.
+// Notifies broker/service/definitions, a layer above this folder, of changes that may be replicated
+// to other clusters. See broker_definitions_notify.
 //
 // Loop: that of any service.
 #ifndef GEMINGA_BROKER_SERVICE_MANAGE_NOTES_H

@@ -45,8 +45,8 @@ static bool members_normalize(struct manage_job *job, json_t *policy) {
     return true;
 }
 
-// Converts the read priority to the enum name that the events of topic policies have, since they do
-// not take the spelling of broker.conf.
+// Converts the read priority to its enum name, since topic policy events do not accept the spelling
+// of broker.conf.
 static bool priority_normalize(struct manage_job *job, json_t *policy) {
     static const char member[] = "managedLedgerOffloadedReadPriority";
     static const char *const names[][2] = {{"BOOKKEEPER_FIRST", "bookkeeper-first"},
@@ -63,8 +63,8 @@ static bool priority_normalize(struct manage_job *job, json_t *policy) {
     return false;
 }
 
-// The threshold may have the name that it has in broker.conf. Clients written in Go send 0 or -1
-// there if they do not set it.
+// Also accepts the threshold under its name in broker.conf. Go clients send 0 or -1 under that name
+// when it is not set.
 static void threshold_normalize(json_t *policy) {
     static const char member[] = "managedLedgerOffloadThresholdInBytes";
     json_t *given = json_object_get(policy, "managedLedgerOffloadAutoTriggerSizeThresholdBytes");

@@ -54,8 +54,8 @@ const char *manage_encode_subscription(const struct manage_job *job, const char 
     return manage_encode(job, manage_encode(job, name));
 }
 
-// The path is made from the parsed name, since requests have this broker's credentials. A name with
-// a cluster in it belongs to Pulsar's first API.
+// Builds the path from the parsed name, not the client's text, since requests carry this broker's
+// credentials. A name that includes a cluster uses Pulsar's v1 API.
 const char *manage_admin_path(const struct manage_job *job) {
     if (!job->name.local.size)
         return rt_arena_print(job->arena, "/admin/v2/namespaces/%s/%s",

@@ -11,8 +11,8 @@
 #include "client/credentials.h"
 #include "runtime/http/http_client.h"
 
-// Names the role for which a broker asks another one. Only a superuser's request is narrowed to
-// that role; Apache's brokers ignore the header.
+// Names the role on whose behalf a broker asks another broker. It narrows only a superuser's
+// request to that role's rights. Apache's brokers ignore the header.
 #define BROKER_CLIENT_ROLE_HEADER "X-Geminga-Client-Role"
 #define BROKER_CLIENT_ROLE_LIST_HEADER "X-Geminga-Client-Role-List"  // as in broker/types/roles.h
 #define BROKER_CLIENT_HOST_HEADER "X-Geminga-Client-Host"            // absent: the host is unknown
@@ -71,8 +71,8 @@ static inline bool broker_peer_is_ok(const struct broker_peer_request *request) 
 bool broker_peer_lacks_subject(const struct broker_peer_request *request);
 // Returns the status with which to pass a failed request on, and its reason in the arena.
 int broker_peer_refusal(const struct broker_peer_request *request, const char **why);
-// Sets `client_role` and its list for a client that is no superuser, or whose proxy is none. Both
-// had the permission for the request; for its parts, the one that is no superuser counts.
+// Sets `client_role` and its list unless both the client and its proxy are superusers. Both were
+// permitted the whole request; its parts run with the rights of the one that is not a superuser.
 void broker_peer_request_narrow(struct broker_peer_request *request, const struct broker_auth *auth,
                                 const char *role, const char *proxy,
                                 struct broker_role_lists lists);

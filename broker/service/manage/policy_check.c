@@ -9,8 +9,8 @@
 
 enum policy_way { POLICY_OF_NAMESPACE, POLICY_OF_TOPIC, POLICY_IN_RECORD };
 
-// The things that the values name, which are looked up after the values were checked. Borrows from
-// the request's value.
+// What the policy values refer to, such as clusters. These are looked up after the values are
+// checked. Borrows from the request's value.
 struct policy_check {
     enum policy_way way;
     const json_t *clusters[2];  // of replication, and those allowed for it
@@ -129,8 +129,8 @@ static json_t *value_check(struct manage_job *job, const struct broker_policy *p
     return value;
 }
 
-// NAMES in the values: the tenant's clusters, existing clusters, the resource group, and for a
-// topic what its namespace allows
+// NAMES in the values are checked against the tenant's clusters, the existing clusters and resource
+// groups, and for a topic its namespace's rules
 
 static void on_namespace(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);

@@ -14,8 +14,8 @@ const struct broker_policy *broker_topic_policy_find(const char *name, bool is_o
 // Returns the kind of backlog quota with this name, or NULL if it is unknown. A NULL name means the
 // quota for the size.
 const char *broker_quota_kind(const char *name);
-// Whether retention exceeds the quota for the size of backlogs, as Pulsar demands: a larger quota
-// is never reached. `quotas` maps kinds to quotas.
+// Whether retention exceeds the backlog's size quota, as Pulsar demands: a quota above retention
+// would never be reached. `quotas` maps kinds to quotas.
 bool broker_retention_fits(const json_t *retention, const json_t *quotas);
 // Returns a text of `list` that `allowed` does not have. NULL: there is none.
 const char *broker_first_not_allowed(const json_t *list, const json_t *allowed);

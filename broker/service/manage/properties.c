@@ -24,7 +24,8 @@ static const char *key_of(const struct manage_job *job) {
     return job->request->key ? job->request->key : "";
 }
 
-// Configs are set and removed in one step, so that no mix of old and new ones ever deletes data.
+// A null value removes a config. One request thus both sets and removes configs, so no mix of old
+// and new ones can delete data.
 static bool is_removed_config(const char *key, const json_t *value) {
     return json_is_null(value) &&
            (rt_bytes_starts_with(rt_bytes_of(key), RT_BYTES_LITERAL(BROKER_LOG_CONFIG_PREFIX)) ||
@@ -76,9 +77,9 @@ bool manage_settings_are_valid(struct manage_job *job) {
     return false;
 }
 
-// Returns a property of the broker that the job would change, or NULL. One that keeps its value
-// passes, so that clients can write back what they have read. The source of a shadow topic never
-// changes: new partitions would have messages of another topic, and existing ones would lose
+// Returns an internal property that the job would change, or NULL. Setting one to its current value
+// is allowed, so that clients can write back what they have read. A shadow topic's source must
+// never change: new partitions would show another topic's messages, and existing ones would lose
 // theirs.
 static const char *internal_changed(const struct manage_job *job, const json_t *properties) {
     const char *key;

@@ -102,7 +102,7 @@ static void on_reply(struct replication_web_request *request) {
     request_end(remote->all);
 }
 
-// Without the query the other cluster would pass the request back.
+// Without LocalTopicOnly the other cluster would forward the request back.
 static const char *path_of(const struct remote_partitions *all) {
     return rt_arena_print(all->job->arena, "%s/partitions?%sLocalTopicOnly=true%s",
                           manage_admin_path(all->job), all->grows ? "update" : "create",

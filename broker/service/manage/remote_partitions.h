@@ -7,18 +7,19 @@
 
 #include "broker/service/manage/job.h"
 
-// Last steps of a job that has given the topic job->partitions here. They finish it when the other
-// clusters have answered, or after a few seconds. A cluster that fails is only logged, because the
-// replicators of the topic ask it again.
+// The last step of a job that has given the topic job->partitions in this cluster. The job finishes
+// when the other clusters have answered, or after a few seconds. A cluster's failure is only
+// logged, because the topic's replicators ask that cluster again.
 void remote_partitions_create(struct manage_job *job);
 void remote_partitions_grow(struct manage_job *job);
-// A step of a growth whose record, made at `made_ms`, is in a shared configuration store. Continues
-// with `next` when the clusters that share it have prepared job->partitions. Refuses the job if one
-// fails, unless the request is forced.
+// A step of a growth, for a topic whose record (created at `made_ms`) is in a shared configuration
+// store. Continues with `next` when the clusters that share the store have prepared
+// job->partitions. Refuses the job if one fails, unless the request is forced.
 void remote_partitions_prepare(struct manage_job *job, const char *made_ms, manage_fn *next);
-// A step of a deletion whose record, made at `made_ms`, is marked in a shared configuration store.
-// Continues with `next` when the clusters that share it have deleted their partitions. Refuses the
-// job if one does not answer, since nothing could find its partitions after the record is gone.
+// A step of a deletion, after the topic's record (created at `made_ms`) was marked as deleted in a
+// shared configuration store. Continues with `next` when the clusters that share the store have
+// deleted their partitions. Refuses the job if one does not answer, since its partitions could not
+// be found once the record is gone.
 void remote_partitions_delete(struct manage_job *job, const char *made_ms, manage_fn *next);
 
 #endif

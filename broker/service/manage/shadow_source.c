@@ -8,7 +8,7 @@
 #include "broker/config/log_configs.h"
 #include "broker/storage/log/shadow_record.h"
 
-// Of several roles, the one that has the permission is noted.
+// If the client has several roles, stores the one that has the permission.
 static void role_record(struct manage_job *job) {
     struct rt_bytes role = job->steps.decision.role;
     if (rt_bytes_equal(job->source.tenant, job->name.tenant) ||
@@ -47,7 +47,7 @@ void shadow_source_check(struct manage_job *job, json_t *properties, manage_fn *
     struct rt_buf full = {0};
     if (!properties_are_open(job, properties)) return;
     if (!value) return next(job);
-    // Brokers would act on the messages of the source, for example as policies.
+    // Brokers would act on the source's messages, for example apply them as policies.
     if (broker_topic_is_internal(&job->name))
         return manage_refuse(job, BROKER_MANAGE_INVALID, "A system topic cannot be a shadow topic");
     broker_name_complete(rt_bytes_of(given ? given : ""), &full);

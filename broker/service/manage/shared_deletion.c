@@ -26,7 +26,8 @@ static void definition_path_set(struct manage_job *job, const char *kind) {
     rt_buf_fini(&path);
 }
 
-// THE RECORDS: the deletion, then the end of the configs, which a successor must not get
+// THE RECORDS: first the deletion, then the removal of the configs, which a new topic of this name
+// must not inherit
 
 static bool record_change(struct manage_job *job, json_t *stored, const char *kind,
                           enum broker_definition_form form) {
@@ -106,7 +107,8 @@ static bool record_parse(struct broker_steps *steps, rt_err err, json_t **record
     return err ? !has_failed(steps, err) : *record != NULL;
 }
 
-// The deletion of a topic with shadow topics is refused here, so it must not begin elsewhere.
+// This cluster will refuse to delete a topic that has shadow topics, so other clusters must not
+// begin to.
 static void policies_check(struct broker_steps *steps, rt_err err, broker_step_fn *on_global) {
     struct manage_job *job = manage_job_of(steps);
     json_t *policies;

@@ -267,9 +267,9 @@ static struct meta_records *step_begin(struct broker_steps *steps, broker_step_f
     return broker_service_records(steps->service);
 }
 
-// Operators create a cluster, a tenant and a namespace one right after the other, and a load
-// balancer sends each call to another broker, whose metadata server may lag. So lists of these
-// records sync first, and so does a read that finds none.
+// Operators create a cluster, a tenant and a namespace in quick succession, and a load balancer may
+// send each call to a different broker, whose metadata server may lag. So listing these records
+// syncs first, and so does a read that finds no record.
 static bool is_prerequisite(const char *path) {
     return meta_path_is_within(rt_bytes_of(path), RT_BYTES_LITERAL("/admin/policies")) ||
            meta_path_is_within(rt_bytes_of(path), RT_BYTES_LITERAL("/admin/clusters"));
@@ -332,8 +332,8 @@ static bool can_be_frozen(const char *path) {
            !meta_path_is_within(bytes, RT_BYTES_LITERAL("/admin/partitioned-topics"));
 }
 
-// Turns RT_EEXIST into RT_ETIMEDOUT. While a shared store is unreachable, its copy refuses to
-// create a record that it has, but another broker may have deleted that record since.
+// Turns RT_EEXIST into RT_ETIMEDOUT. While a shared store is unreachable, RT_EEXIST comes from the
+// local copy, and another broker may have deleted the record since.
 static void on_doubtful_change(struct meta_record_op *op, rt_err err) {
     on_record(op, err == RT_EEXIST ? RT_ETIMEDOUT : err);
 }

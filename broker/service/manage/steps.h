@@ -68,7 +68,8 @@ void broker_steps_end(struct broker_steps *steps);
 // Calls `expired` as a broker_deadline does, unless the request has ended by then.
 void broker_steps_set_deadline(struct broker_steps *steps, uint64_t limit_ms,
                                broker_step_fn *expired);
-// Makes the request that of `call`: a refusal is its reply, and abandoning it ends the request.
+// Binds the request to `call`: a refusal becomes the call's reply, and abandoning the call ends the
+// request.
 void broker_steps_serve(struct broker_steps *steps, struct broker_operator_call *call);
 // Ends such a request, and completes its call. Takes `answer`, which may be NULL.
 void broker_steps_reply(struct broker_steps *steps, enum broker_manage_error error, const char *why,
@@ -81,14 +82,15 @@ void broker_steps_refuse_err(struct broker_steps *steps, rt_err err, const char 
 
 // STEPS THAT WAIT
 
-// For operations that cannot be abandoned. Each await needs one arrival, and the request is not
-// freed before. `next` runs in the turn after the last arrival.
+// For operations that cannot be abandoned. Each broker_steps_await needs one broker_steps_arrive,
+// and keeps the request alive until then. `next` runs in the turn after the last arrival.
 void broker_steps_await(struct broker_steps *steps, broker_step_fn *next);
 void broker_steps_arrive(struct broker_steps *steps);
 // Runs `job` on a worker thread, as one awaited operation.
 void broker_steps_work(struct broker_steps *steps, broker_steps_fn *job, broker_step_fn *next);
 // For an operation that can be abandoned. `next` gets RT_OK from broker_steps_resume, or
-// RT_ETIMEDOUT after `limit_ms`; then it abandons the operation or ends the request.
+// RT_ETIMEDOUT after `limit_ms`. After a timeout `next` must abandon the operation or end the
+// request.
 void broker_steps_wait(struct broker_steps *steps, uint64_t limit_ms, broker_step_fn *next);
 void broker_steps_resume(struct broker_steps *steps);
 // Runs `again` after a pause, with backoff. Returns false instead if `end_ns` has passed.

@@ -43,9 +43,9 @@ static void events_query(struct stored_policies *state,
     topic_policies_get(events_of(state), job->service->loop, &job->name, &state->ask);
 }
 
-// CHANGING. A change makes a record that was moved obsolete, so the record keeps only its mark. It
-// must not be deleted: a broker that is still moving it would take the topic for deleted, and
-// remove the policies.
+// CHANGING. After a change, a record that was moved to __change_events is obsolete, and keeps only
+// its "moved" mark. It must not be deleted: a broker that is still moving it would conclude that
+// the topic was deleted, and remove the policies.
 
 static bool record_empty(struct broker_steps *steps, json_t *record) {
     json_object_clear(record);

@@ -155,8 +155,8 @@ static void quotas_run(struct manage_job *job) {
 
 const struct manage_operation manage_edit_quotas = {quotas_run, sizeof(struct edit_job), NULL};
 
-// RULES. All edits of a principal are one item of the table's edit, so that its rules are checked
-// and printed once. That item has the place of the first edit.
+// RULES. All edits of one principal form a single item of the table's edit, so that its rules are
+// checked and serialized once. The item has the index of the first of these edits.
 
 static rt_err kinds_check(const json_t *kinds, struct rt_why *why) {
     size_t known = 0;
@@ -233,7 +233,7 @@ static rt_err rules_merge(struct broker_table_edit *edit, size_t item, json_t **
     return RT_OK;
 }
 
-// The edits that have changed something share the result of their principal.
+// Each edit that changed something gets the result of its principal's item.
 static void on_rules_edited(struct broker_table_edit *edit, rt_err err) {
     struct edit_job *self = edit_job_of_edit(edit);
     for (size_t first = 0; first < self->count; first++) {
@@ -351,7 +351,8 @@ static rt_err user_merge(struct broker_table_edit *edit, size_t item, json_t **u
     bool is_own = !self->job.is_superuser && !self->job.request->is_permitted;
     const char *fault = *user ? NULL : broker_user_name_fault(edit->items[item].key);
     if (*user && has_action(given, "remove")) return removal_mark(*user);
-    // A broker that does not know the removal mark may have set a password beside it.
+    // A broker that does not know the removal mark may have set a password and left the mark in
+    // place.
     if (json_object_get(*user, "password")) json_object_del(*user, BROKER_REMOVAL_MARK);
     if (json_object_get(*user, BROKER_REMOVAL_MARK))
         return deletes_verifiers(given)
@@ -394,8 +395,8 @@ static bool may_be_demoted(const struct edit_job *self, struct rt_bytes name) {
     return false;
 }
 
-// Finds a superuser that stays after the request, or fails with RT_ENOTFOUND. If it is a stored
-// one, the write is made to rely on it, since a request at another broker may be removing it.
+// Finds a superuser that remains after the request, or fails with RT_ENOTFOUND. If it is a stored
+// user, the write is made conditional on it, since another broker may be removing it.
 static rt_err other_superuser_find(struct edit_job *self) {
     const struct broker_table *users;
     const struct broker_entry *entry = NULL;
@@ -415,9 +416,9 @@ static rt_err other_superuser_find(struct edit_job *self) {
     return err;
 }
 
-// Whether the acting role may depend on this entry to leave a superuser behind. A role in
-// superUserRoles keeps its rights, but may need its password to use them. Any other role may have
-// lost its own rights since the request began, so each stored superuser counts.
+// Whether changing this user could leave the cluster without a superuser. If the acting role is in
+// superUserRoles, it keeps its rights, but may need its own password to use them. Any other role
+// may have lost its rights since the request began, so each stored superuser counts.
 static bool gives_superuser(const struct manage_job *job, struct rt_bytes name,
                             const json_t *user) {
     if (!job->role || !job->service->config->authorizes) return false;
@@ -530,7 +531,8 @@ static bool changes_own_password(const struct manage_job *job) {
                2u + (has_action(given, "change") || has_action(given, "put"));
 }
 
-// Limits the requests that change an own password, since each has a thread while it hashes.
+// Limits the requests in which users change their own password, since each occupies a thread while
+// it hashes.
 static bool own_passwords_are_many(const struct manage_job *job) {
     size_t count = 0;
     rt_list_each (link, &job->management->jobs) {

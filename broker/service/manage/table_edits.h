@@ -37,8 +37,8 @@
 
 enum { BROKER_EDITS_MAX = 10000 };
 
-// A user whose removal has begun has only this member and its generation (broker/auth/removals.h).
-// Until the removal ends, the name is not given again.
+// While a user is being removed, its entry has only this member and its generation
+// (broker/auth/removals.h). The name cannot be reused until the removal ends.
 #define BROKER_REMOVAL_MARK "removing"
 
 // For reading and watching, on the service's loop. Nothing there checks a permission.

@@ -69,7 +69,8 @@ void topic_cleanup_run(struct manage_job *job) {
     if (job->name.partition >= 0) return manage_finish(job);
     struct cleanup *cleanup = RT_NEW(struct cleanup);
     cleanup->job = job;
-    // A queue's topic still has its messages, and takes note of its origins if it is kept.
+    // With DELETE_RECORDS a queue's topic still has its messages, and notes their origins if it is
+    // kept.
     if (job->request->action != BROKER_MANAGE_DELETE_RECORDS)
         broker_origins_forget(job->service->auth, &job->name);
     job->then = manage_finish;
@@ -77,8 +78,8 @@ void topic_cleanup_run(struct manage_job *job) {
                            on_schema_deleted);
 }
 
-// AFTER AN INTERRUPTED DELETION. The refusal is put aside, so that a failure here is reported
-// instead and the caller tries again.
+// AFTER AN INTERRUPTED DELETION. The "not found" refusal is postponed, so that a failed cleanup is
+// reported instead and the caller retries.
 
 static void refuse_missing(struct manage_job *job) {
     manage_refuse(job, BROKER_MANAGE_NOT_FOUND, "%s", job->result->why);

@@ -24,8 +24,7 @@ struct policy_job {
     bool changes;
     bool reads_global;  // the topic has no such policy for this cluster
     size_t checked;  // how many of the shadow topics in `value` were checked
-    // The name of the shadow topic that is checked next, and later of the topic whose owner has to
-    // reply.
+    // First the next shadow topic to check; later the topic whose owner has to reply.
     struct broker_name name;
 };
 
@@ -263,9 +262,9 @@ static void policy_write(struct manage_job *job) {
     stored_policies_update(job, job->request->is_global, policy_change, on_policy_changed);
 }
 
-// Checks that retention exceeds the backlog quota. Whichever of the two the job does not set comes
-// from the topic, or else from the namespace. Returns false if the record does not have it;
-// otherwise the job has gone on.
+// Checks that retention exceeds the backlog quota. The job sets one of the two; the other comes
+// from the topic's record, or else the namespace's. Returns false if the record just read lacks it.
+// Otherwise the job has been continued or refused.
 static bool counterpart_compare(struct manage_job *job, rt_err err, bool is_of_topic) {
     const struct policy_job *own = policy_job_of(job);
     bool sets_quota = own->policy->value == &broker_value_quota;
@@ -318,8 +317,8 @@ static void policy_execute(struct manage_job *job) {
         stored_policies_read(job, job->request->is_global, on_policies_read);
 }
 
-// THE OWNER of a topic, or of its first partition, answers. Otherwise two brokers could change
-// different policies of the topic at the same moment, and one change would be lost.
+// THE OWNER of the topic, or of its first partition, handles the request. Otherwise two brokers
+// could change different policies of the topic at once, and one change would be lost.
 
 static const char *method_of(struct manage_job *job) {
     if (!policy_job_of(job)->changes) return "GET";

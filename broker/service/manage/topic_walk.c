@@ -66,8 +66,9 @@ static void topic_load(struct manage_job *job) {
     // Non-persistent topics exist only while they are used.
     if (!topic && !walk->name.is_persistent && !walk->plan.creates)
         return job->partitions ? topic_walk_next(job) : load_error_handle(job, RT_ENOTFOUND);
-    // A dry run must not take the topic away from the deletion of its namespace. With force it may
-    // open a damaged log, which then refuses all changes and is closed again.
+    // A dry run does not set `deletes`, which would take the topic away from the deletion of its
+    // namespace. With force it may open a damaged log, which then refuses all changes and is closed
+    // again.
     walk->wait = (struct broker_wait){.done = on_loaded,
                                       .is_explicit = walk->plan.creates,
                                       .deletes = walk->plan.deletes && !job->request->is_dry_run,
@@ -105,8 +106,8 @@ static void owner_find(struct manage_job *job) {
     manage_owner_find(job, &walk->name, false, loop_enter, walk->plan.elsewhere);
 }
 
-// SIDE BY SIDE. A branch has its own copy of the request, whose result takes its refusal. It is in
-// the list of jobs, so a stopping broker cancels its steps.
+// SIDE BY SIDE. A branch has its own copy of the request, and stores a refusal in that copy's
+// result. Branches are in the list of jobs, so a stopping broker cancels their steps.
 
 static void walk_new(struct manage_job *job, const struct topic_walk_plan *plan) {
     job->walk = rt_arena_zero(job->arena, 1, sizeof(*job->walk));

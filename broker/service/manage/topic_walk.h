@@ -6,9 +6,9 @@
 #include "broker/service/manage/job.h"
 
 struct topic_walk_plan {
-    // `each` and `elsewhere` handle the topic with the number job->at. They end the job, or call a
-    // function below, at once or later. `each` runs on the topic's loop with job->topic,
-    // `elsewhere` as in owner.h.
+    // `each` and `elsewhere` handle partition job->at. They must end the job or call a function
+    // below, at once or later. `each` runs on the topic's loop with job->topic set. `elsewhere`
+    // runs if another broker owns the topic (owner.h).
     manage_fn *each, *elsewhere;
     manage_fn *last;      // runs on the first loop after the last topic
     const bool *is_done;  // partitions that are skipped; NULL: none

@@ -43,8 +43,8 @@ static bool is_removed(const struct edit_job *self, const char *role) {
     return role && json_object_get(self->job.scratch, role);
 }
 
-// WAITING. An MQTT shard does not know the password of a device at another broker or gateway, and
-// would judge the device without its rules and patterns.
+// WAITING for the user's connections to close. An MQTT shard does not know the password of a device
+// at another broker or gateway, and would authorize it without its rules and patterns.
 
 // The wait has steps, so that it does not delay a stop.
 static void closing_fire(struct rt_timer *timer) {
@@ -72,10 +72,10 @@ static void closing_await(struct edit_job *self, manage_fn *closed) {
     rt_timer_after(&self->closing, STOP_POLL_MS * RT_NS_PER_MS);
 }
 
-// SHARED RIGHTS. If another cluster has removed the user, a new user of that name may have rights
-// already.
+// SHARED RIGHTS. If the removal comes from another cluster, a new user of the same name may already
+// have rights.
 
-// Returns whether this job replaces the definition by `rest`.
+// Returns whether this job may replace the definition's value by `rest`.
 static bool right_withdraw(struct edit_job *self, const char *space, const char *kind,
                            const char *key, json_t *rest) {
     if (!self->removal_ms) return true;
@@ -123,7 +123,7 @@ bool edit_job_is_marked(const struct edit_job *self, struct rt_bytes user) {
     return marked_generation(self, user) >= 0;
 }
 
-// Another request may have ended the removal, and a new user may have the name.
+// Keeps a real user's entry, since another request may have ended the removal and reused the name.
 static rt_err entry_remove(struct broker_table_edit *edit, size_t item, json_t **value,
                            struct rt_why *why) {
     (void)edit, (void)item, (void)why;
@@ -153,10 +153,11 @@ static void namespaces_list(struct edit_job *self, enum broker_table_kind kind) 
             rt_arena_text(self->job.arena, broker_tables_namespace_at(tables, kind, i));
 }
 
-// GROUPS AND TRANSACTIONAL IDS. They are handled after the grants, without which the role can claim
-// no more.
+// GROUPS AND TRANSACTIONAL IDS. They are handled after the grants are gone, when the role can no
+// longer claim new ones.
 
-// A name without an owner is open to all grants, so it passes to a role that no client has.
+// Transfers the name to a role that no client has, since any role with a grant could use an
+// ownerless name.
 static rt_err owner_replace(struct broker_table_edit *edit, size_t item, json_t **value,
                             struct rt_why *why) {
     (void)item, (void)why;
@@ -240,8 +241,9 @@ static bool map_strip(struct edit_job *self, json_t *roles, const char *topic) {
     return has_changed;
 }
 
-// A subscription without roles is open to all consumers, so one that would lose its last role gets
-// a role that no client has. That role is stored before a keeper can remove the last other one.
+// A subscription without roles is open to all consumers, so its last role is replaced by one that
+// no client has. The replacement is stored before the keeper of replicated rights can remove the
+// last real role.
 static bool subscription_strip(struct edit_job *self, const char *name, json_t *roles) {
     size_t count = 0;
     for (size_t i = 0; i < json_array_size(roles); i++)
@@ -288,7 +290,8 @@ static bool patterns_strip(const struct edit_job *self, json_t *patterns) {
     return has_changed;
 }
 
-// THE WALK over tenants and namespaces. Each list syncs, so no read after it is outdated.
+// THE WALK over tenants and namespaces. Each listing syncs first, so the reads after it are
+// current.
 
 static void place_begin(struct manage_job *job);
 
@@ -449,8 +452,8 @@ static void namespace_strip_next(struct manage_job *job) {
                                                     .merge = rules_strip, .done = on_stripped});
 }
 
-// THE NOTE OF THE REMOVAL (broker/auth/removals.h). The items after those of the users are old
-// notes.
+// THE NOTE OF THE REMOVAL (broker/auth/removals.h). The edit has an item for each user, then old
+// notes that may expire.
 
 static int64_t wall_ms(const struct edit_job *self) {
     return (int64_t)(rt_machine_wall_ns(rt_loop_machine(self->job.service->loop)) / RT_NS_PER_MS);
@@ -489,8 +492,8 @@ static void on_recorded(struct broker_table_edit *edit, rt_err err) {
     namespace_strip_next(job);
 }
 
-// Appends some notes of the bucket of `key`, if that is crowded. They are chosen at random
-// among its first ones, whose places the later ones then take.
+// If the bucket of `key` is crowded, appends some of its notes as candidates for expiry. They are
+// sampled from its first entries; later entries move up as these are removed.
 static void neighbours_add(struct edit_job *self, struct rt_bytes key, struct rt_buf *items) {
     enum { SAMPLES = 8 };
     const unsigned bucket = broker_table_bucket_of(BROKER_TABLE_ENDS, key);
@@ -534,7 +537,8 @@ void edit_job_remove_users(struct edit_job *self) {
     job->scratch = json_object();
     for (size_t i = 0; i < self->removal_count; i++)
         json_object_set_new(job->scratch, self->removed[i], json_true());
-    // Users of earlier releases may have these names, whose rights belong to other clients.
+    // Earlier releases allowed users with these names. Their rights apply to other clients, and
+    // must stay.
     json_object_del(job->scratch, "*");
     json_object_del(job->scratch, "ANONYMOUS");
     removals_record(self);

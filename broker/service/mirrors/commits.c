@@ -1,5 +1,5 @@
-// A commit is encoded as a byte for the act, a byte that is ignored, be64 shown offset, be64
-// offset, be64 earliest birth, be32 partition, and the topic's name.
+// A commit is encoded as a byte for the act, an ignored byte, be64 `shown`, be64 `offset`, be64
+// `born_min_ms`, be32 partition, and the topic's name.
 #include "broker/service/mirrors/commits.h"
 
 #include "broker/features/offsets/offsets.h"
@@ -103,7 +103,8 @@ struct committing {
     bool settles;      // nothing is left to commit, if the mirror shows the coordinator's offset
     bool is_undoing;   // a reset or deletion had arrived before it began
     bool is_earlier;   // it repeats an earlier commit, and the latest one has to follow
-    // The offset of the mirror's position, and the end of the offsets between it and the commit.
+    // The offset of the mirror's position, and the end of the range between that and the group's
+    // commit.
     int64_t target, passed_end;
     struct broker_offset_query query;
     struct managed_op flush;
@@ -146,8 +147,8 @@ static void on_verdict(struct broker_remote_call *call, const struct broker_refu
             group.arrived = -1;
         replication_group_store(mirror, &group);
     }
-    // The mirror has shown the group's offset since the reset or deletion, so any other offset is
-    // newer.
+    // The mirror has shown the group's current offset since the reset or deletion, so any other
+    // offset must be a newer commit.
     if (verdict == BROKER_MIRROR_UNCHANGED && group.epoch == self->epoch && self->is_undoing &&
         (group.flags & UNDOING))
         replication_group_flag(mirror, REPLICATION_GROUP_HAS_WAITED, true);
@@ -172,7 +173,8 @@ static void coordinator_call(struct committing *self, const struct broker_subscr
     commit_send(self->service, &self->call, &topic->name, mirror->name, false, &commit);
 }
 
-// Before the log there may be compacted records, none of which is known to be consumed.
+// A mirror at the start of the log gets the first offset, since compacted records before the log
+// may be unconsumed.
 static int64_t offset_of(const struct broker_subscription *mirror,
                          const struct broker_offset_answer *answer) {
     const struct broker_acks *acks = broker_subscription_acks(mirror);
@@ -196,9 +198,9 @@ static void on_flushed(struct managed_op *op, rt_err err) {
     broker_topic_drop(topic);
 }
 
-// Stores the cursor, since the next owner of the topic has to recognize the move for this commit,
-// too. It would otherwise take the offset for a client's, and tell other clusters that the records
-// up to it are consumed.
+// Stores the cursor, so that the topic's next owner also recognizes the move that this commit
+// causes. It would otherwise take the offset for a client's commit, and tell other clusters that
+// the records up to it are consumed.
 static void arrived_store(struct committing *self, struct broker_subscription *mirror) {
     self->held = mirror->topic;
     broker_topic_hold(self->held);
@@ -212,7 +214,7 @@ static void commit_keep(struct committing *self, const struct broker_subscriptio
 
 static void commit_replace(struct committing *self, struct broker_subscription *mirror) {
     struct replication_group group = replication_group_load(mirror);
-    // The move for the last commit has not come yet, and has to be recognized.
+    // Repeats the previous commit if its move is outstanding, since that move must be recognized.
     self->is_earlier = group.arrived >= 0 && group.arrived < self->target;
     self->commit.act = BROKER_MIRROR_COMMITS;
     self->commit.offset = group.arrived = self->is_earlier ? group.arrived : self->target;
@@ -222,9 +224,9 @@ static void commit_replace(struct committing *self, struct broker_subscription *
 
 static void on_record(struct broker_offset_query *query, rt_err err);
 
-// Looks for a record among the passed offsets. A cursor passes markers and aborted records by
-// itself, and a position may return from another cluster. So a commit, which has a client's
-// metadata, is replaced only if a record is passed.
+// Looks for a record among the offsets that the mirror has passed. The group's commit has a
+// client's metadata, so it is replaced only if there is one. A cursor passes markers and aborted
+// records by itself, and a position may be echoed by another cluster.
 static void record_seek(struct committing *self, const struct broker_subscription *mirror,
                         int64_t from) {
     if (from >= self->passed_end) return commit_keep(self, mirror);
@@ -260,7 +262,8 @@ static void on_offset(struct broker_offset_query *query, rt_err err) {
     self->target = offset;
     if (shown < 0) return commit_replace(self, mirror);
     const bool goes_back = group.flags & REPLICATION_GROUP_GOES_BACK;
-    // The offset is at least the log start, but the cursor may lie before deleted records.
+    // `offset` is raised to the log start, but `consumed` is not: the cursor may lie before deleted
+    // records.
     const int64_t consumed = query->answer.offset + self->partial;
     const int64_t start = query->answer.bounds.start;
     // A commit below the log start would make a consumer reset its offset, by default to the end.
@@ -276,8 +279,8 @@ static void on_offset(struct broker_offset_query *query, rt_err err) {
 static bool commit_start(void *service, struct broker_subscription *mirror,
                          enum replication_commit reason) {
     if (broker_mirror_is_of_log_start(mirror)) return broker_log_start_follow(service, mirror);
-    // Without its listener the group has no coordinator. A broker that stops has no handlers
-    // either, but its commits are still due.
+    // Without its listener the group has no coordinator. A stopping broker also has no handlers,
+    // but must still make its commits.
     const struct broker_mirror_traits *traits = broker_mirror_traits_of(rt_bytes_of(mirror->name));
     if (!traits || !(broker_service_is_stopping(service) ||
                      broker_remote_has_handler(service, traits->commit_handler)))
@@ -333,7 +336,8 @@ static void awaited_end(struct awaited *self, rt_err err, int64_t offset) {
     rt_free(self);
 }
 
-// A tentative mirror may show another group, and a displaced one does not say what was consumed.
+// Answers the log start if the mirror is tentative (it may show another group) or displaced (it
+// does not show consumption).
 static void on_awaited_offset(struct broker_offset_query *query, rt_err err) {
     struct awaited *self = rt_container_of(query, struct awaited, query);
     if (err) return awaited_end(self, err, -1);
@@ -350,7 +354,8 @@ static void on_awaited_offset(struct broker_offset_query *query, rt_err err) {
     awaited_end(self, offset < 0 ? RT_EAGAIN : RT_OK, offset);
 }
 
-// Once the coordinator has stored an offset, only it can tell whether the offset was deleted since.
+// False once the coordinator has stored an offset: only the coordinator knows whether it was
+// deleted since.
 static bool awaits_first_commit(const struct broker_subscription *mirror) {
     const int64_t flags = replication_group_load(mirror).flags;
     return (flags & PENDING) && broker_mirror_state(mirror).offset < 0 &&

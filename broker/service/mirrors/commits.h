@@ -1,5 +1,5 @@
-// The way back: a position that another cluster has sent to a mirror becomes an offset of this
-// cluster, and the coordinator of the group commits it.
+// The reverse of mirroring: converts a position that another cluster has sent to a mirror into an
+// offset of this cluster, and has the group's coordinator commit it.
 //
 // Loop: that of any service.
 #ifndef GEMINGA_BROKER_SERVICE_MIRRORS_COMMITS_H
@@ -18,7 +18,7 @@ enum broker_mirror_act {
     BROKER_MIRROR_REMOVES,  // likewise
     BROKER_MIRROR_RECALLS   // see broker_mirror_recall
 };
-// The first byte of an answer. Only a recall has more.
+// The first byte of an answer. Only BROKER_MIRROR_RECALLS gets more.
 enum broker_mirror_verdict {
     BROKER_MIRROR_CHANGED,    // and stored; a move follows
     BROKER_MIRROR_UNCHANGED,  // there is nothing to do, or the group has members
@@ -27,8 +27,8 @@ enum broker_mirror_verdict {
     BROKER_MIRROR_SEPARATE    // the group is older than `born_min_ms`
 };
 
-// The value of `shown` for a restored offset, which even a group with members accepts. Release 0.4
-// reads it as no offset.
+// The value of `shown` for a restored offset, which is committed even if the group has members.
+// Geminga 0.4 reads it as no offset.
 enum { BROKER_MIRROR_SHOWN_RESTORED = -2 };
 
 struct broker_mirror_commit {
@@ -44,27 +44,29 @@ bool broker_mirror_commit_decode(struct rt_bytes bytes, struct broker_mirror_com
 
 struct broker_remote_call;
 // Asks the coordinator of a mirror's group to commit an offset, unless the group has one for the
-// topic. The caller has set `done`. Returns false if the name is no group's, or its listener is
-// off. `is_foreign` means that the name has the group's namespace (broker_mirror_may_be_foreign).
+// topic. The caller has set `done`. Returns false if `mirror` names no group, or the group's
+// listener is off. `is_foreign` means that `mirror` includes the group's namespace
+// (broker_mirror_may_be_foreign).
 bool broker_mirror_offer(struct broker_service *service, struct broker_remote_call *call,
                          const struct broker_name *topic, const char *mirror, bool is_foreign,
                          int64_t offset);
-// Like broker_mirror_offer, but asks for the group's last commit under the name of a deleted topic.
-// If there is one, the verdict is followed by its be64 offset and be64 time. The offset is -1 if
-// the commit is for a topic that exists.
+// Like broker_mirror_offer, but asks for the group's last commit for a deleted topic. If there is
+// one, its be64 offset and be64 time follow the verdict. The offset is -1 if the commit belongs to
+// an existing topic of that name.
 bool broker_mirror_recall(struct broker_service *service, struct broker_remote_call *call,
                           const struct broker_name *topic, const char *mirror, bool is_foreign);
 
-// A handler at the owner of a topic. A call has the name of a mirror. The reply is a be64: the
-// offset at which a group without one continues, if a position from another cluster awaits its
-// commit; else -1. The commit waits while the topic is not loaded, the group has members, or there
-// is no listener. After -1 the caller asks the coordinator again, since the commit may just have
+// A handler at a topic's owner, asked when a group has no offset. The call carries a mirror's name.
+// If a position from another cluster still awaits its commit, the reply is that offset as a be64;
+// otherwise -1. Such a commit waits while the topic is not loaded, the group has members, or the
+// listener is off. After -1 the caller asks the coordinator again, since the commit may just have
 // been stored.
 #define BROKER_MIRROR_AWAITED "mirror.awaited"
 
+struct broker_subscription;
+
 // Whether a mirror is from a backup, and its group has not committed since. The offset that it
 // shows is then the answer to BROKER_MIRROR_AWAITED.
-struct broker_subscription;
 bool broker_mirror_is_restored(const struct broker_subscription *mirror);
 
 void broker_mirror_commits_serve(struct broker_service *service);

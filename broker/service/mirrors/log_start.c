@@ -46,8 +46,8 @@ static void cut_end(struct cut *self, rt_err err) {
     broker_topic_drop(topic);
 }
 
-// FOR A CLIENT: the mirror is moved and stored first, since it keeps the entries that it has to
-// name from being trimmed.
+// FOR A CLIENT: the mirror is moved and stored before the deletion, since it keeps the entries that
+// it must report from being trimmed.
 
 static void on_flushed(struct managed_op *op, rt_err err) {
     cut_end(rt_container_of(op, struct cut, flush), err ? RT_EAGAIN : RT_OK);
@@ -99,10 +99,10 @@ static void position_query(struct cut *self) {
 }
 
 // FOR ANOTHER CLUSTER: the log start rises to the first record that the other cluster has not
-// named.
+// reported as deleted.
 
-// A group keeps its commit while the position of its mirror has passed no record (commits.c).
-// The deletion may have put such a commit out of range, so that position is committed now.
+// Commits the positions of mirrors whose group's commit the deletion has put out of range.
+// Otherwise a group keeps its commit until its mirror passes a record (commits.c).
 static void groups_advance(const struct cut *self) {
     for (struct broker_subscription *at = self->topic->subscriptions; at; at = at->hh.next) {
         if (!at->is_mirror || broker_mirror_is_of_log_start(at) ||
@@ -155,7 +155,7 @@ static void offset_query(struct cut *self) {
     broker_offsets_query(self->topic, &self->query);
 }
 
-// WHETHER DELETIONS TRAVEL. Reports do not name compacted records.
+// WHETHER DELETIONS ARE REPLICATED. Reports to other clusters omit compacted records.
 
 static bool is_late(const struct cut *self) {
     const struct broker_subscription *mirror = mirror_of(self);

@@ -1,5 +1,5 @@
 // A move is encoded as a be64 offset, a byte with flags, and the subscription's name. The key of
-// the call is the be64 birth of the group.
+// the call is the group's creation time as a be64.
 #include "broker/service/mirrors/mirrors.h"
 
 #include "broker/names/restored_topics.h"
@@ -55,16 +55,17 @@ static void move_end(struct move *move, rt_err err) {
     rt_free(move);
 }
 
-// A commit for another cluster may have waited for this move, or for the members to leave.
+// Also resumes a commit for another cluster, which may have waited for this move or for the members
+// to leave.
 static void state_set(struct move *move, struct broker_subscription *mirror) {
     const int64_t shown = broker_mirror_state(mirror).offset;
     const bool has_stopped = move->state.is_idle && !broker_mirror_state(mirror).is_idle;
     const bool was_restored = broker_mirror_is_restored(mirror);
     broker_mirror_set_state(mirror, move->state);
     if (was_restored) managed_cursor_set_number(mirror->cursor, BROKER_RESTORED_MIRROR, NULL);
-    // Stores the cursor if necessary: after a crash the stored offset is shown until the
-    // coordinator has started. It may lag while the group consumes, but must not be missing or
-    // ahead.
+    // After a crash the mirror shows the stored offset until the coordinator has started. That
+    // offset may lag while the group consumes, but must not be missing or ahead, so the cursor is
+    // stored now.
     if (was_restored || has_stopped || shown < 0 || move->state.offset < shown) {
         managed_cursor_pin_numbers(mirror->cursor);
         replication_cursor_flush(mirror->cursor);
@@ -81,9 +82,9 @@ static void cursor_place(const struct move *move, struct broker_subscription *mi
     broker_subscription_trimmed(mirror);
 }
 
-// Returns whether the move is a commit of a client here. It is not if it results from a commit for
-// another cluster, or if it may be a repeat after a crash, which must not undo a reset or deletion
-// that has come since.
+// Returns whether the move is a commit by a client of this cluster. False if it results from a
+// commit made for another cluster. Also false if it may be a repeat after a crash, which must not
+// undo a later reset or deletion.
 static bool is_of_client(int64_t offset, struct replication_group *group) {
     const int64_t waiting = REPLICATION_GROUP_GOES_BACK | REPLICATION_GROUP_IS_DELETED;
     bool is_answer = offset == group->arrived;
@@ -96,7 +97,8 @@ static bool is_of_client(int64_t offset, struct replication_group *group) {
     return !is_answer;
 }
 
-// The cursor also has what was consumed in other clusters, so it goes back only if the group does.
+// The cursor also covers what was consumed in other clusters, so it is rewound only if the group's
+// offset goes back.
 static void replicated_mirror_place(struct move *move, struct broker_subscription *mirror) {
     const struct broker_offset_answer *answer = &move->query.answer;
     struct replication_group group = replication_group_load(mirror);
@@ -119,7 +121,8 @@ static void replicated_mirror_place(struct move *move, struct broker_subscriptio
     replication_group_moved(mirror, goes_back);
 }
 
-// In tiered storage the position is approximate, so it may fall although the group has gone on.
+// In tiered storage the position is approximate, so it may go back even though the group has
+// advanced.
 static bool needs_reset(const struct move *move, const struct broker_subscription *mirror) {
     const uint64_t ordinal = move->query.answer.ordinal;
     if (ordinal >= broker_subscription_acks(mirror)->done) return false;

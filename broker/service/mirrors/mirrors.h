@@ -19,9 +19,9 @@ struct broker_mirror_move {
 bool broker_mirrors_are_served(const struct broker_service *service);
 // Called once on every loop of the broker.
 void broker_mirrors_serve(struct broker_service *service);
-// The caller sets `done` of the call, and repeats it after a refusal. A move that can never be made
-// is not refused, as when the topic is missing or an ordinary subscription has the name. A crash of
-// the topic's broker undoes the moves of the last minute, but no creation or removal.
+// The caller sets `done` of the call, and retries after a refusal. A move that can never be made,
+// as when the topic is missing or an ordinary subscription has the name, succeeds without effect. A
+// crash of the topic's broker may undo the last minute's moves, but never a creation or removal.
 void broker_mirror_move_start(struct broker_service *service, const struct broker_mirror_move *move,
                               struct broker_remote_call *call);
 

@@ -32,8 +32,8 @@ struct broker_endpoint {
     // The protocol may set the rest before the ports open.
     bool has_sasl;
     const char *space;  // "tenant/namespace" if the port serves only one; for the log
-    // The address that clients are sent to. Without a host, or with port 0, that of the listening
-    // port is used. A wildcard host means the server's.
+    // The address that clients are sent to. An empty host or port 0 defaults to that of the
+    // listening port. A wildcard host means the server's host.
     struct rt_bytes advertised_host;
     uint16_t advertised_port;
 };

@@ -50,8 +50,8 @@ static void on_login(void *owner, rt_err err, const struct broker_identity *iden
     request->port->logged_in(request, identity);
 }
 
-// As in SASL/PLAIN, a password may be a token, and one that no provider takes leaves the role to
-// the certificate.
+// As in SASL/PLAIN, a password may be a token. If no provider takes the password, the certificate
+// decides the role.
 void broker_http_log_in(struct broker_http_request *request) {
     struct broker_login *login = &request->login;
     *login = broker_login_of_http(request->http, false);
@@ -74,7 +74,7 @@ static void on_request(struct rt_http_request *http) {
     rt_list_push_back(&port->requests, &request->link);
     if (port->closed || !service->addresses)
         return port->refuse(request, 503, "The broker is starting or stopping");
-    // A browser adds a password that it has seen to the requests of any page.
+    // Refuses foreign pages, since a browser adds a remembered password to any page's requests.
     const struct rt_http_sites sites = {.is_loopback =
                                             !service->config->authenticates &&
                                             rt_host_is_loopback(port->listener->bind_address),

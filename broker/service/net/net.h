@@ -74,7 +74,7 @@ struct broker_net_protocol {
     // delivered. The protocol reports a refusal to the client as it can, and closes. May be called
     // within broker_net_conn_accept(). May be NULL.
     void (*on_admission)(struct broker_net_conn *conn);
-    // Called when the broker has stepped aside. The protocol closes, with broker_stepped_aside as
+    // Called when the broker turns clients away. The protocol closes, with broker_stepped_aside as
     // the reason.
     void (*on_dismissed)(struct broker_net_conn *conn);
     // Called when `login_ms` or `idle_ms` has passed. Returns whether the client waits for the
@@ -85,9 +85,9 @@ struct broker_net_protocol {
     // closes. In a close it is called again, without `is_graceful`, and the stream is closed next.
     // May be NULL.
     void (*on_stop)(struct broker_net_conn *conn, bool is_graceful);
-    // Polled on each loop every few milliseconds of a drain or close, the first time before any
-    // on_stop: whether the protocol has work left that the step has to wait for, such as the
-    // requests of closed connections. Not called while `owner` is NULL. May be NULL.
+    // Returns whether the protocol has work left that a drain or close must wait for, such as the
+    // requests of closed connections. Polled on each loop every few milliseconds, the first time
+    // before any on_stop. Not called while `owner` is NULL. May be NULL.
     bool (*stop_poll)(struct broker_net_loop *home, bool is_graceful);
     // The last step of a drain on each loop that has an `owner`; defers `done`. May be NULL.
     void (*drain_end)(struct broker_net_loop *home, struct rt_task *done);
@@ -124,8 +124,8 @@ struct broker_net_loop *broker_net_loop(struct broker_net *net, unsigned index);
 rt_err broker_net_listen(struct broker_net *net, const struct broker_endpoint *endpoints,
                          size_t count, const char *host, struct broker_address *address,
                          struct rt_why *why);
-// Both close the ports, stop the connections of all loops, and then defer `done`. One runs at a
-// time. The drain may be left out; the close also follows a failed broker_net_listen().
+// Both close the ports, stop the connections of all loops, and then defer `done`. They must not
+// overlap. The drain is optional. The close is needed even after a failed broker_net_listen().
 void broker_net_drain(struct broker_net *net, struct rt_task *done);
 void broker_net_close(struct broker_net *net, struct rt_task *done);
 void broker_net_free(struct broker_net *net);  // NULL is allowed
@@ -134,9 +134,8 @@ void broker_net_free(struct broker_net *net);  // NULL is allowed
 
 void broker_net_conn_accept(struct broker_net_conn *conn,
                             const struct broker_net_incoming *incoming);
-// Ends the deadline of the login, and the use of the budget before a login. Also called for a
-// client that needs no credentials. Idempotent. The protocol then gives the stream its tenant's
-// account.
+// Cancels the login deadline, and stops charging the pre-login budget. Also called for a client
+// that needs no credentials. Idempotent. The protocol then gives the stream its tenant's account.
 void broker_net_conn_logged_in(struct broker_net_conn *conn);
 // The idle time begins anew. Only for protocols with `idle_ms`.
 void broker_net_conn_touch(struct broker_net_conn *conn);

@@ -43,7 +43,7 @@ static void conns_close(struct broker_net_loop *home) {
     }
 }
 
-// Returns whether the drain waits no longer.
+// Stops more connections. Returns true when done waiting.
 static bool drain_continue(struct broker_net_loop *home) {
     const struct broker_net_options *options = &home->net->options;
     uint64_t now_ns = rt_loop_now(home->loop);

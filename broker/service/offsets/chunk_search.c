@@ -41,8 +41,8 @@ static void found_release(struct broker_chunk_search *search, bool joins) {
     rt_buf_fini(&search->found);
 }
 
-// A compaction may have ended between the chunks. The search reads the log down to that horizon,
-// and goes on at the end of the compacted ledger.
+// The compaction horizon may lie between a message's chunks. The search reads the log back to the
+// horizon, and continues at the end of the compacted ledger.
 static void horizon_follow(struct broker_chunk_search *search) {
     struct broker_walk_place end;
     uint64_t horizon = 0;
@@ -64,7 +64,8 @@ static void charge_set(struct broker_chunk_search *search, size_t bytes) {
 
 static void end_check(struct broker_chunk_search *search) {
     horizon_follow(search);
-    // The memory was granted for the size that the producer has announced. Encryption adds to that.
+    // Memory was granted for the size that the producer announced. Some excess is allowed, since
+    // encryption adds to it.
     bool fits = search->announced_bytes <= search->bytes_max &&
                 search->found_bytes <= search->bytes_max &&
                 search->found_bytes <= 2 * search->announced_bytes + READ_BYTES_MAX;
@@ -119,8 +120,8 @@ static void entry_examine(struct broker_chunk_search *search, struct rt_slice en
     search->stride = 1;
 }
 
-// Handles lost entries. A single one may belong to another producer, and is skipped. More are a
-// whole ledger or were trimmed, and end the search.
+// Handles lost entries. A single one may belong to another producer, and is skipped. Several mean a
+// lost or trimmed ledger, and end the search.
 static void lost_entries_skip(struct broker_chunk_search *search, uint64_t lost) {
     search->stride = 1;
     if (lost > search->read.first)

@@ -1,12 +1,13 @@
 #include "broker/service/offsets/copy_wait.h"
 
 enum { SMALL_BYTES = 16 << 10, TIMEOUT_MS = 1000 };
-// Polled because a small copy may fit while memory is tight, when the account's queue stands still.
+// Polled because the account's queue does not move while memory is tight, although a small copy may
+// still fit.
 enum { ROOM_POLL_MS = 50 };
 
-// Reads stop when memory is tight, but copies only when the limit is exceeded, so most reads are
-// not in vain. The entries and the rest of their slabs do not count, or a large one would wait for
-// itself.
+// Reads stop when memory is tight, but copies only above the limit, so most entries that were read
+// can be copied. The source entries and the rest of their slabs do not count, or a large entry
+// would block its own copy.
 bool broker_copy_has_memory(const struct rt_budget *flight, size_t bytes) {
     return bytes <= SMALL_BYTES ||
            rt_budget_used(flight) <= rt_budget_room(flight) + bytes + bytes / 4;

@@ -1,5 +1,6 @@
-// Readers of one entry share its memory, but each answer in another form is a copy. One large
-// message may end thousands of long polls, so their answers take turns while memory is exceeded.
+// Readers of one entry share its memory, but each answer in another format is a copy. One large
+// message may complete thousands of long polls, so their answers take turns while memory is over
+// the limit.
 //
 // Loop: any, the same for all calls about one wait.
 #ifndef GEMINGA_BROKER_SERVICE_OFFSETS_COPY_WAIT_H
@@ -14,9 +15,9 @@ bool broker_copy_has_memory(const struct rt_budget *flight, size_t bytes);
 struct broker_copy_wait {
     struct rt_account *account;  // the caller holds it
     size_t bytes;
-    // Runs once, in a later turn. With `has_room` it has to copy at once, since the next waiter
-    // follows. Otherwise it has to drop the entries: those of the waiters may be what fills the
-    // memory.
+    // Runs once, in a later turn. With `has_room` the callback must copy at once, since the next
+    // waiter follows. Otherwise it must drop its entries, since the waiters' entries may be what
+    // fills the memory.
     void (*done)(struct broker_copy_wait *wait, bool has_room);
 
     // private

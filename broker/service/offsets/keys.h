@@ -1,6 +1,6 @@
-// Finds the offsets of the messages with a key, in all partitions of a topic and on any broker, by
-// the search of broker/features/queues/trace. It looks at the log alone: a message may be aborted
-// or deleted, which a scan then shows. The caller has checked the permission.
+// Finds the offsets of the messages with a given key, in all partitions of a topic on any brokers,
+// using broker/features/queues/trace. It searches only the log, so it may find aborted or deleted
+// messages; a scan reveals that. The caller has checked the permission.
 //
 // Loop: that of any service.
 #ifndef GEMINGA_BROKER_SERVICE_OFFSETS_KEYS_H

@@ -1,5 +1,5 @@
 // Asks a topic of this broker about its offsets (broker/features/offsets/request.h). It loads the
-// topic and gives it offsets, but creates none. The caller has checked the permission.
+// topic and turns its offsets on, but never creates a topic. The caller has checked the permission.
 //
 // Loop: that of any service, whichever loop the topic has.
 #ifndef GEMINGA_BROKER_SERVICE_OFFSETS_LOOKUP_H

@@ -24,8 +24,8 @@ void broker_offset_lookup_at_owner(struct broker_service *service, const struct 
 const struct broker_refusal *broker_offset_refusal(enum broker_offset_outcome outcome);
 
 struct broker_remote_request;
-// Refuses the call, and returns false, unless its topic may be read and `r` has read all its bytes.
-// Without authorization any client can make a call.
+// Returns false after refusing the call, if its topic must not be read or `r` has not parsed it
+// exactly. The check is needed since any client can make a call when authorization is off.
 bool broker_owner_call_is_valid(struct broker_remote_request *request, const struct rt_reader *r);
 
 // READS, which scan.h makes

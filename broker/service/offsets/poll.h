@@ -1,7 +1,7 @@
 // A poll reads many topics of this broker by offset, in rounds, and waits until one of them has
-// entries. It follows its topics between rounds, so a round costs nothing for an idle topic, and
-// reading on needs no search. It loads its topics and gives them offsets, but creates none. The
-// caller checks the permissions.
+// entries. It watches its topics between rounds, so an idle topic costs a round nothing, and
+// continuing a read needs no search. It loads its topics and turns their offsets on, but never
+// creates a topic. The caller checks the permissions.
 //
 // Loop: that of any service. Items are used and changed between rounds only.
 #ifndef GEMINGA_BROKER_SERVICE_OFFSETS_POLL_H
@@ -14,8 +14,8 @@
 enum {
     BROKER_POLL_BYTES_MAX = 8 << 20,
     BROKER_POLL_WAIT_MAX_MS = 300000,
-    // A round waits this long for a topic that is being loaded or read, whatever its own time is.
-    // After that the work goes on for a later round.
+    // A round waits this long for a topic that is being loaded or read, regardless of its
+    // `wait_ms`. After that the work continues for a later round.
     BROKER_POLL_TIMEOUT_MS = 1000
 };
 
@@ -37,7 +37,7 @@ struct broker_poll;
 // Values above the limits count as the limits.
 struct broker_poll_round {
     // The round waits up to wait_ms while it has nothing or fewer than bytes_min, unless an item
-    // has failed or is full. It does not wait with entries while memory is scarce.
+    // has failed or is full. While memory is scarce, it returns as soon as it has entries.
     size_t bytes_min;
     uint64_t wait_ms;
     // For all items together. It may be exceeded, because an item gets its first entry whatever the

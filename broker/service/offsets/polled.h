@@ -9,8 +9,8 @@ struct broker_polled_entry {
     struct rt_slice bytes;  // as it is stored
     int64_t offset;         // of its first message
     struct broker_walk_place behind;
-    // If it is the last chunk of a message: the payloads of all chunks. A message whose first
-    // chunks are certainly gone has no entry.
+    // For the last chunk of a message: the payloads of all its chunks. A message whose first chunks
+    // are known to be gone is left out.
     struct rt_buf chunks;
     struct rt_charge chunks_charge;
     // The entry is a last chunk, but `chunks` is empty: they exceed the poll's limit

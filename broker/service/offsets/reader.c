@@ -70,7 +70,7 @@ static enum broker_reader_state topic_load(struct broker_offset_reader *self) {
     return BROKER_READER_IDLE;
 }
 
-// AN OFFSET BEHIND THE END. A client that is told its offset is out of range resets it. So the
+// AN OFFSET BEYOND THE END. A client resets an offset that is reported as out of range. So the
 // broker first makes sure that no other broker has taken the topic over and stored more.
 
 struct confirmation {
@@ -174,8 +174,8 @@ static bool entry_append(struct broker_offset_reader *self, struct broker_subscr
                                                    entry->offset, entry->behind, chunks, charge,
                                                    facts->is_chunk && !chunks.size});
     self->polled.bytes += size;
-    // If another entry of this size does not fit, a read for the remaining bytes would most likely
-    // be in vain.
+    // Counts as full if another entry of this size would not fit, since a further read would
+    // probably be wasted.
     self->base.is_full = self->base.room < size;
     return true;
 }
@@ -230,11 +230,12 @@ static bool read_start(struct broker_reader *base) {
     return false;
 }
 
-// Returns BROKER_READER_READABLE if the topic has readable offsets from the reader's on.
+// Returns BROKER_READER_READABLE if the topic has readable offsets at or after the reader's offset.
 static enum broker_reader_state range_check(struct broker_offset_reader *self) {
     int64_t offset = self->polled.end;
     if (broker_offset_is_uncounted(self->base.topic, offset)) return BROKER_READER_IDLE;
-    // A client that has read records of a lost history goes on with the first new one.
+    // An offset up to the floor is from records lost in a recovery; its client goes on at the first
+    // new one.
     if (offset > self->bounds.end && offset > broker_offsets_floor(self->base.topic))
         return end_confirm(self);
     if (offset < self->bounds.start) self->outcome = BROKER_OFFSETS_OUT_OF_RANGE;

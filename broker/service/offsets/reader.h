@@ -33,7 +33,8 @@ void broker_offset_reader_init(struct broker_offset_reader *reader);
 // Drops what was read, unless it begins at this offset. `place` is one of this reader, or zeroed.
 void broker_offset_reader_seek(struct broker_offset_reader *reader, int64_t offset,
                                struct broker_walk_place place);
-// Announces reads of this size. Returns whether tiered storage has begun to fetch them.
+// Hints that reads of this size will follow. Returns whether tiered storage has begun to prefetch
+// them.
 bool broker_offset_reader_expect(struct broker_offset_reader *reader, size_t size);
 // Returns the offset below which the reader may read.
 int64_t broker_offset_reader_limit(const struct broker_offset_reader *reader);

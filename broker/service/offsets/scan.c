@@ -126,7 +126,7 @@ static void entry_open(struct broker_scan *self, const struct broker_polled_entr
 }
 
 // Returns whether there is memory for the caller's copy of the messages. Entries from another
-// broker do not count, since they are not shared and have their memory already.
+// broker do not count, since they are not shared and are already charged.
 static bool entry_admit(struct broker_scan *self, size_t expanded) {
     const size_t shared = self->local.poll ? self->polled.bytes : 0;
     const size_t bytes = expanded > shared ? expanded : shared;
@@ -153,8 +153,8 @@ static void message_build(struct broker_scan *self, const struct broker_polled_e
         .broker_time_ms = message->broker_time_ms,
         .producer_name = message->producer_name};
     rt_buf_clear(&self->properties);
-    // An opaque entry gets no key and properties, since those of a batch belong to one message at
-    // best.
+    // An opaque entry gets no key or properties, since a batch's key and properties fit at most one
+    // of its messages.
     if (self->messages.form != BROKER_ENTRY_OPAQUE) {
         struct rt_reader r = rt_reader_over(item->properties.metadata);
         while (broker_property_next_inline(&r, item->properties.field, &property))

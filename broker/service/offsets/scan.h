@@ -38,10 +38,10 @@ int64_t broker_scan_offset(const struct broker_scan *scan);
 // BROKER_OFFSETS_OUT_OF_RANGE.
 struct broker_offset_bounds broker_scan_bounds(const struct broker_scan *scan);
 
-// Moves to the next message that passes the filter, which may be NULL, and returns it. It is valid
-// until the next call of any function but broker_scan_offset and broker_scan_bounds. Returns NULL
-// if a read is needed, or if `*work`, from which it subtracts steps of a few nanoseconds, is not
-// above 0.
+// Returns the next message that passes `filter`, which may be NULL. The message is valid until the
+// next call of any function but broker_scan_offset and broker_scan_bounds. Subtracts its effort
+// from `*work`, in units of a few nanoseconds. Returns NULL if a read is needed, or `*work` is used
+// up.
 const struct broker_message *broker_scan_peek(struct broker_scan *scan,
                                               struct filter_expression *filter, int64_t *work);
 // Whether broker_scan_peek has returned NULL because a copy would not fit into memory. A read then
@@ -57,9 +57,9 @@ void broker_scan_idle(struct broker_scan *scan);
 struct broker_scan_read {
     uint64_t wait_ms;  // at the end of the topic
     size_t bytes_max;  // the first entry may be larger
-    // Runs once, in a later turn, and may close the scan. After BROKER_OFFSETS_OK there may be no
-    // message: the time is over, a gap was passed, or a dispatch rate or the memory has kept it
-    // back.
+    // Runs once, in a later turn, and may close the scan. BROKER_OFFSETS_OK may come without a
+    // message: after a timeout, a gap in the offsets, throttling by a dispatch rate, or a lack of
+    // memory.
     void (*done)(void *context, enum broker_offset_outcome outcome);
     void *context;
 };

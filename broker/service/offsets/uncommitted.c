@@ -11,12 +11,12 @@
 #define HANDLER "probe"
 
 enum {
-    // A member has hung if it has left after a stall of this time, which is well above the session
-    // timeout of a killed one.
+    // A member counts as hung if it left after stalling this long, which is well above the session
+    // timeout of a killed member.
     HUNG_STALL_S = BROKER_HUNG_STALL_S,
-    // A member has also hung if it stays connected, and has not fetched for this time. A library
-    // leaves the group that way when the application has stopped polling, and may have fetched all
-    // records ahead.
+    // A member also counts as hung if it stays connected but has not fetched for this long. Client
+    // libraries leave the group that way when the application stops polling, perhaps with all
+    // records prefetched.
     HUNG_SILENCE_S = 20,
     UNDECIDED_MAX_S = 60,  // after that, the fetches are those of another client with the same key
     VALID_MAX_S = 86400,
@@ -153,8 +153,8 @@ static struct partition *partition_add(const struct broker_topic *topic) {
     return partition;
 }
 
-// Only a group with members or evidence is added. Returns NULL otherwise, and if the topic has too
-// many.
+// Adds only a group with members or evidence, and only if the topic is below its limit of groups.
+// Otherwise returns NULL.
 static struct group *group_get_or_add(const struct broker_topic *topic,
                                       const struct broker_probe *probe) {
     const struct rt_bytes name = probe->subscription;
@@ -189,8 +189,8 @@ const struct broker_uncommitted *broker_uncommitted_next(
     return at ? &at->shown : NULL;
 }
 
-// JUDGING. Of several clients with the member's key the best one counts, so no alert is raised in
-// doubt.
+// JUDGING. If several clients have the member's key, the best one counts, so that doubt raises no
+// alert.
 
 struct fetches {
     size_t count;
@@ -227,7 +227,7 @@ static struct fetches fetches_of(struct group *group, const struct broker_topic 
     return group->has_own_host ? own : fetches_find(topic, client, true);
 }
 
-// A member that has never fetched lacks the whole log.
+// The lag of a member that has never fetched is the whole log.
 static void lag_update(struct group *group, const struct broker_topic *topic,
                        const struct broker_offset_bounds *bounds, uint64_t now_ns) {
     struct broker_uncommitted *shown = &group->shown;
@@ -258,8 +258,8 @@ static bool has_hung(const struct group *group, const struct fetches *fetches, u
            (fetches->count && now_ns - fetches->fetched_ns >= HUNG_SILENCE_S * RT_NS_PER_S);
 }
 
-// Takes over the probe's evidence, when the partition has had another owner since this one was last
-// probed.
+// Adopts the probe's evidence. Used when another broker has owned the partition since this broker's
+// last probe.
 static void evidence_inherit(struct group *group, const struct broker_probe *probe,
                              uint64_t now_ns) {
     const struct broker_probe_evidence *evidence = &probe->evidence;

@@ -1,8 +1,8 @@
-// The lag of a Kafka group on a partition for which it has not committed, and so has no mirror
-// (broker/service/mirrors). A Fetch names no group. So the coordinator probes the partition again
-// and again, and names the client that has it. The owner then looks at the polls of that client.
-// All statistics are those of the last probe. The owner stores nothing: the coordinator keeps its
-// evidence for the next owner.
+// The lag of a Kafka group on a partition where it has no commit, and so no mirror
+// (broker/service/mirrors). A Fetch request names no group. So the coordinator probes the partition
+// periodically, and names the client that it is assigned to. The partition's owner then examines
+// that client's polls. Statistics are as of the last probe. The owner stores nothing: the
+// coordinator keeps the owner's observations (evidence) for the next owner.
 #ifndef GEMINGA_BROKER_SERVICE_OFFSETS_UNCOMMITTED_H
 #define GEMINGA_BROKER_SERVICE_OFFSETS_UNCOMMITTED_H
 
@@ -42,7 +42,7 @@ struct broker_probe {
 void broker_probe_prepare(const struct broker_probe *probe, struct broker_remote_call *call,
                           struct rt_arena *arena);
 
-// The first byte of the answer. The evidence follows, except from a broker of release 0.4.
+// The first byte of the answer. The evidence follows, unless the broker runs Geminga 0.4.
 enum broker_probe_result {
     BROKER_PROBE_FORGOTTEN,  // the members have left in order, or there is nothing to follow
     BROKER_PROBE_FOLLOWED,

@@ -2,13 +2,13 @@
 
 #include <assert.h>
 
-// The least that a read reserves. It may bring more than it was asked for, so tiny limits must not
+// The minimum that a read reserves. A read may return more than requested, so tiny limits must not
 // let all reads start at once.
 enum { RESERVED_BYTES_MIN = 256 << 10 };
-// No read begins in the last sixteenth of a visit's room: it would take a whole extent from the
+// No read begins in the last sixteenth of a visit's byte budget: it would read a whole extent from
 // disk for a few entries.
 enum { LAST_ROOM_DIVISOR = 16 };
-// Reads are announced for the items that get their turn in this many visits.
+// Prefetching covers the items that will be read within this many visits.
 enum { ANNOUNCED_VISITS = 2 };
 
 static struct broker_worker_item *item_pop(struct rt_list *queue) {
@@ -26,7 +26,8 @@ static void item_queue(struct broker_worker_item *item, struct rt_list *queue) {
     if (queue) rt_list_push_back(queue, &item->link);
 }
 
-// A visit that has something to return takes up no further topics, or busy ones would prolong it.
+// Once a visit has results, newly changed topics wait for the next visit, or busy topics would
+// prolong it.
 static void on_reader_changed(struct broker_reader *reader) {
     struct broker_worker_item *item =
         rt_container_of(reader, struct broker_worker_item, reader.base);
@@ -59,7 +60,7 @@ static bool item_has_advanced(const struct broker_worker_item *item) {
     return item->shown.polled.end > item->shown.polled.begin;
 }
 
-// The last few entries of an item are not worth a request to a store.
+// The last few entries that fit into an item are not worth a request to an object store.
 static size_t nearly_full_bytes(const struct broker_worker_item *item) {
     return item->bytes_max - item->bytes_max / 8;
 }
@@ -121,8 +122,8 @@ static void item_read(struct broker_worker_item *item) {
     worker->reserved_bytes += item->reserved_bytes;
 }
 
-// Returns whether the next item may be read. An item goes to the end of the queue once it has
-// entries, so it does not start on the visit's last bytes if most of what was fetched for it would
+// Returns whether the next item may be read. A prefetched item does not start on the visit's last
+// bytes: once it has entries it goes to the end of the queue, and most of the prefetched data would
 // have to be fetched again.
 static bool next_item_fits(const struct broker_poll_worker *worker) {
     size_t used = worker->read_bytes + worker->reserved_bytes;
@@ -134,8 +135,8 @@ static bool next_item_fits(const struct broker_poll_worker *worker) {
            worker->room_bytes - used >= nearly_full_bytes(item);
 }
 
-// Announces reads ahead. A visit has capacity for few of many topics, and each would otherwise wait
-// for the round trips to a store.
+// Lets tiered storage prefetch for the next items. A visit has room for only a few of many topics,
+// and each would otherwise wait for the store's round trips.
 static void reads_announce(struct broker_poll_worker *worker) {
     size_t left = ANNOUNCED_VISITS * worker->room_bytes;
     rt_list_each (node, &worker->readable) {
@@ -224,7 +225,7 @@ static void worker_init(struct broker_poll_worker *worker) {
     rt_list_init(&worker->postponed);
     rt_list_init(&worker->removed);
     rt_flush_init(&worker->pump, visit_continue, "service.poll");
-    rt_timer_init(&worker->timeout, worker->service->loop, on_timeout, "service.poll_patience");
+    rt_timer_init(&worker->timeout, worker->service->loop, on_timeout, "service.poll_timeout");
 }
 
 static void on_visit(struct rt_task *task) {

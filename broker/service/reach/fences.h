@@ -1,10 +1,10 @@
-// Whether a ledger of this broker was fenced since the broker lost the metadata service. Only a
-// process that reaches that service fences a ledger. So this tells a broker that hears no other
-// broker that the service is not down for all.
+// Detects whether a ledger of this broker was fenced since the broker lost the metadata service.
+// Only a process that reaches that service fences a ledger. So a fence tells an isolated broker
+// that the service is still up for others.
 //
 // An older fence proves nothing: auto-recovery leaves such fences on idle topics. So a fence counts
-// only on a replica that has first answered a probe without one. Apache's bookies answer
-// every probe so, and their fences show only when they refuse an append.
+// only on a replica that answered an earlier probe as unfenced. Apache's bookies answer every probe
+// as unfenced; their fences show only when they refuse an append.
 //
 // Loop: the broker's first.
 #ifndef GEMINGA_BROKER_SERVICE_REACH_FENCES_H
@@ -25,7 +25,7 @@ struct reach_fences {
     } replicas[REACH_REPLICAS_MAX];
 };
 
-// Probes the replicas that a query of the topics has sampled (`facts`).
+// Probes the replicas that the topic survey has sampled (`facts`).
 void reach_fences_probe(struct reach_fences *self, struct bookies *connections,
                         const struct reach_topic_facts *facts);
 // Also frees the memory. Probes in flight have to end before the struct is freed.

@@ -45,7 +45,7 @@ static void on_reply(struct broker_remote_call *call, const struct broker_refusa
     peer->is_sound = !refusal && answer.size && answer.data[0] == 1;
 }
 
-// Probes a peer that has never replied less often: the probes may be refused for their credentials,
+// A peer that has never replied is probed less often: it may be refusing the probes' credentials,
 // which both brokers log.
 static bool is_due(const struct reach_peer *peer) {
     unsigned ticks = peer->probe.ticks;
@@ -61,8 +61,8 @@ static void peer_probe(struct broker_service *service, struct reach_peer *peer) 
     broker_remote_call_start(service, &peer->call);
 }
 
-// Returns whether a peer that has stepped aside may stay unreachable until it returns. Its address
-// may lead through a load balancer or a DNS name that drops unready brokers.
+// Returns whether a peer that has stepped aside might be unreachable for just that reason. Its
+// address may lead through a load balancer or a DNS name that drops unready brokers.
 static bool may_wait_for_ever(const struct reach_peers *peers, const struct reach_peer *peer) {
     return peer->probe.ticks >= FORGET_TICKS &&
            json_is_true(json_object_get(peer->record, "steppedAside")) &&

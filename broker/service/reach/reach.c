@@ -13,10 +13,11 @@
 enum { TICK_MIN_MS = 500, TICK_MAX_MS = 1000, TICKS_PER_SESSION = 10 };
 
 enum {
-    // A verdict has to last for longer than a report or an answer counts as current. So brokers
-    // that notice one outage at different times do not step aside for each other.
+    // A verdict must last longer than a report or an answer stays current. So brokers that notice
+    // the same outage at different times do not step aside for each other.
     LEAVE_TICKS = REACH_SILENT_TICKS + 2,
-    // The wait before a return doubles each time, until the broker has served for CALM_TICKS.
+    // The wait before serving again doubles each time, and is reset once the broker has served for
+    // CALM_TICKS.
     RETURN_TICKS = 6,
     RETURN_TICKS_MAX = 96,
     CALM_TICKS = 300
@@ -40,8 +41,9 @@ struct broker_reach {
     unsigned return_ticks;
     bool had_metadata;   // in the last tick
     bool lacks_bookies;  // for the default quorums
-    // A topic has stalled while a bookie was silent, so its namespace may need more or certain
-    // bookies. Kept while the broker has stepped aside, and so has no topics.
+    // A topic stalled while a bookie was silent, so its namespace may need more bookies, or
+    // specific ones. The flag is kept while the broker has stepped aside, since it then has no
+    // topics to check.
     bool has_stalled;
     bool has_written_problem;
 
@@ -106,8 +108,8 @@ static struct survey peers_summarize(const struct broker_reach *self) {
     return survey;
 }
 
-// Watching begins before the metadata service counts as silent, so that it precedes any other
-// broker's fence.
+// Starts watching for fences just before the metadata service counts as silent, so before another
+// broker can fence.
 static bool watches_fences(const struct broker_reach *self) {
     return !self->state && self->reports.probe.ticks >= REACH_SILENT_TICKS - 1;
 }
@@ -152,9 +154,9 @@ static enum reach_verdict verdict_without_metadata(const struct broker_reach *se
     return self->state;
 }
 
-// Returns how many ticks a contrary verdict must last. A broker without metadata waits for about
-// its session timeout: no other broker can take its bundles before that, and its loaded topics work
-// until then.
+// Returns how many ticks a new verdict must last before the state changes. A broker without
+// metadata waits for about its session timeout: until then no other broker can take its bundles,
+// and its loaded topics work.
 static unsigned ticks_to_change(const struct broker_reach *self, const struct survey *survey) {
     uint64_t session_ticks = self->service->config->session_timeout_ms / self->tick_ms;
     if (self->state) return survey->has_sound_report ? self->return_ticks : RETURN_TICKS;
@@ -184,9 +186,8 @@ static void state_change(struct broker_reach *self, enum reach_verdict state) {
 static void verdict_apply(struct broker_reach *self, enum reach_verdict verdict,
                           const struct survey *survey) {
     if (self->state_ticks < CALM_TICKS) self->state_ticks++;
-    // Restarts the count when the metadata service is back. Ticks without it must not count towards
-    // the shorter wait that applies with it: as an outage ends, the links do not all return at
-    // once.
+    // Restarts the count when the metadata service is back. Ticks from the outage must not count
+    // towards the shorter wait that applies now, since the links do not all return at once.
     if (has_metadata(self) && !self->had_metadata) self->contrary_ticks = 0;
     self->had_metadata = has_metadata(self);
     if ((verdict == REACH_SERVES) == (self->state == REACH_SERVES)) {
@@ -285,8 +286,8 @@ void broker_reach_start(struct broker_service *first, const struct broker_reach_
     self->tick_ms = tick_ms < TICK_MIN_MS   ? TICK_MIN_MS
                     : tick_ms > TICK_MAX_MS ? TICK_MAX_MS
                                             : tick_ms;
-    // A writer replaces a silent bookie only when an add has timed out, so a shorter wait does not
-    // show that the topic needs this bookie.
+    // A writer replaces a silent bookie only after an add has timed out, so only a longer stall
+    // shows that the topic needs this bookie.
     self->topics.stalled_ns =
         (BOOKIES_CALL_TIMEOUT_MS + REACH_SILENT_TICKS * self->tick_ms) * RT_NS_PER_MS;
     self->topics.done = on_topics_inspected;

@@ -1,8 +1,8 @@
-// Finds out whether this broker is cut off from bookies, the metadata service or other brokers
-// while the others can serve. Then it steps aside until the links work again. README.md has the
-// rules.
+// Detects that this broker is cut off from bookies, the metadata service or other brokers while the
+// others can serve. The broker then "steps aside": it gives up its bundles and clients until the
+// links work again. README.md has the rules.
 //
-// Loop: the broker's first, whose service `first` is.
+// Loop: the broker's first. `first` is that loop's service.
 #ifndef GEMINGA_BROKER_SERVICE_REACH_REACH_H
 #define GEMINGA_BROKER_SERVICE_REACH_REACH_H
 

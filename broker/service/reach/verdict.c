@@ -6,8 +6,8 @@
 
 #include "runtime/mem.h"
 
-// If fewer than 1/SERVING_PARTS of the brokers would be left to bear the load, cut links between
-// brokers count as an outage of all.
+// If fewer than 1/SERVING_PARTS of the brokers would be left to serve, cut links between brokers
+// count as a general outage.
 enum { SERVING_PARTS = 3 };
 
 struct candidate {
@@ -57,8 +57,8 @@ static struct candidate *candidates_rank(const struct reach_report *reports, siz
     return ranked;
 }
 
-// Returns whether `other` reaches more bookies. A bookie that is silent for both would stall the
-// same topics at the other broker.
+// Returns whether `other` reaches more bookies. A bookie that neither reaches would stall the same
+// topics at the other broker.
 static bool has_more_bookies(const struct reach_report *other, const struct reach_report *report) {
     return !other->lacks_bookies &&
            (!other->silent_bookies || other->silent_bookies < report->silent_bookies);

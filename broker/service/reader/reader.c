@@ -24,7 +24,8 @@ static void on_timer(struct rt_timer *timer) {
     self->changed(self);
 }
 
-// A closing topic waits for its readers, but a watcher must not be removed in its callback.
+// A closing topic waits for its readers, but a watcher must not be removed in its own callback, so
+// a timer is used.
 static void change_report(struct broker_reader *self) {
     if (is_topic_closing(self))
         rt_timer_after(&self->timer, 0);

@@ -1,6 +1,7 @@
 // Follows one topic without a cursor, one read at a time. It gets what an Exclusive subscription
-// would get: it shows the topic's features a subscription that the topic does not list, and asks
-// them as the dispatch does. A closing topic is let go at once, whether or not a client reads.
+// would get: it presents a stand-in subscription, which the topic does not list, to the topic's
+// features, and calls them as dispatch does. It releases a closing topic at once, whether or not a
+// client is reading.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_SERVICE_READER_READER_H

@@ -7,8 +7,8 @@
 #include "broker/topic/topic.h"
 #include "runtime/backoff.h"
 
-// GATHER_: delay between a change and reading the list. So changes that happen together are
-// reported together, and a large namespace is not read all the time.
+// The delay between a change and reading the list. It batches changes that happen together, and
+// keeps a large namespace from being read all the time.
 enum { GATHER_MS = 100, GATHER_NAMES_PER_MS = 100 };
 
 struct broker_topic_list {  // exists while it has watches

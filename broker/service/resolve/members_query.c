@@ -96,8 +96,8 @@ static void departed_forget(json_t *brokers, const struct broker_peers *peers) {
     }
 }
 
-// Exchanges broker numbers with the record. Members learn only the numbers that are stored. Returns
-// whether new numbers were added to the record.
+// Gives members the numbers that the record has, and adds numbers for the others, who learn them
+// once they are stored. Returns whether any were added.
 static bool numbers_exchange(const struct members_search *search, struct broker_peers *peers,
                              json_t *record) {
     json_t *brokers = json_object_get(record, "brokers"),
@@ -165,7 +165,7 @@ static void search_advance(struct members_search *search) {
     if (waits && !has_all)
         return meta_record_follow(broker_service_records(search->first), &search->op, NUMBERS_PATH,
                                   &search->arena, NULL, on_record);
-    // A broker listens a moment before it is registered.
+    // Retries, since a broker listens a moment before it is registered.
     if (waits && !search->count) return rt_timer_retry(&search->retry, RT_RETRY_FAST);
     rt_timer_cancel(&search->limit);
     broker_service_unref(search->first);

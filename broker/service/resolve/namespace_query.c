@@ -8,7 +8,8 @@
 #include "broker/topic/topic.h"
 #include "runtime/sort.h"
 
-// TOPICS. Two folders have them, which may be on different services. Each is synced, then listed.
+// TOPICS. They are in two metadata folders, which may be on different services. Each is synced,
+// then listed.
 
 static const char *const roots[] = {"/admin/partitioned-topics", "/managed-ledgers"};
 

@@ -19,7 +19,7 @@ struct broker_owner_search {
     struct broker_deadline deadline;
     struct assignment assignment;
     unsigned assignments;  // requested so far
-    // The owners' loop writes to the arena of `ask`, so what `ask` borrows is kept here: the
+    // Holds the texts that `ask` borrows, since the owners' loop writes to the arena of `ask`: the
     // namespace, the network, the listener and the topic, each with a NUL.
     char texts[];
 };

@@ -1,6 +1,6 @@
-// Finds the owners of many partitions. They are sorted by namespace and hash, so that those of a
-// bundle are neighbours. The bundles are found one after the other, which needs only memory, and
-// their owners all at once, so that a bundle that moves delays no other.
+// Finds the owners of many partitions. The partitions are sorted by namespace and hash, so that
+// those of a bundle are adjacent. Bundles are looked up one after the other, in memory. Their
+// owners are looked up in parallel, so that a moving bundle delays no other.
 #include <stdlib.h>
 
 #include "broker/service/survey.h"
@@ -81,8 +81,8 @@ static void timeout_fire(struct rt_timer *timer) {
 
 static void owner_find(struct owners_search *search, size_t first, size_t end);
 
-// The bundle may have been split since its partitions were found. The answer then holds only for
-// the part with the first one, and the others are asked for again.
+// The bundle may have been split since its partitions were found. The answer then covers only the
+// part with the first partition, and the other partitions are queried again.
 static void bundle_narrow(struct bundle *bundle) {
     const uint32_t high = bundle->query.bundle_end;
     size_t end = bundle->first + 1;

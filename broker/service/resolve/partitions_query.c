@@ -152,7 +152,8 @@ static bool topic_quota_claim(struct broker_partitions_search *search, uint32_t 
 static void missing_topic_decide(struct broker_partitions_search *search) {
     if (search->needs_room && topic_quota_claim(search, 1)) return;
     if (!search->creates) return search_finish(search, RT_ENOTFOUND, "Topic not found", 0);
-    // The policy may be older than the limit, or another broker has stored it.
+    // The namespace's policy may predate this broker's limit, or have been stored by another
+    // broker.
     if (search->partitions > broker_partitions_max(search->service->config->partitions_max))
         return search_finish(search, RT_ETOOBIG,
                              "The topic is not created: the namespace's number of partitions for "
@@ -214,7 +215,7 @@ static void on_namespace(struct broker_namespace_wait *wait, const struct broker
     struct broker_partitions_search *search =
         rt_container_of(wait, struct broker_partitions_search, space);
     if (!search->query || (err && err != RT_ENOTFOUND)) return fail(search, err);
-    // Attaching then refuses the client with the reason.
+    // Succeeds, so that attaching refuses the client with the reason.
     if (!err && space->is_elsewhere && search->creates) return succeed(search, 0);
     if (!err && !broker_name_holds_delays(&search->name)) {
         search->creates &= space->creation.is_allowed || broker_name_is_system(&search->name);
@@ -230,8 +231,8 @@ static void on_read(struct meta_record_op *op, rt_err err) {
     struct broker_partitions_search *search =
         rt_container_of(op, struct broker_partitions_search, op);
     uint32_t count = err ? 0 : broker_partitions_read(op->data).count;
-    // Pulsar writes no record for 0 partitions. An invalid record does not mean that the topic has
-    // no partitions: clients that were told so would send messages to another topic.
+    // Pulsar writes no record for 0 partitions, so a count of 0 means an invalid record. Reporting
+    // it as "not partitioned" would make clients send messages to another topic.
     bool is_unknown = err ? err != RT_ENOTFOUND : !count;
     if (is_unknown || !search->query) return fail(search, err ? err : RT_ECORRUPT);
     if (!err) return succeed(search, count);

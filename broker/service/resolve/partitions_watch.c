@@ -1,6 +1,6 @@
-// A round reads the topic's record. If that has another number, it lists the cursors of the first
-// and of the last partition. A follower outlives its watch until the metadata client has let go of
-// it.
+// A round reads the topic's record. If the number of partitions has changed, the round lists the
+// cursors of the first and the last partition. A follower outlives its watch until the metadata
+// client has released it.
 #include "broker/service/partitions_watch.h"
 
 #include <assert.h>

@@ -1,6 +1,6 @@
 // Reads the record of a partitioned topic, or else that of a managed ledger. The read that syncs
-// has no watch, because it would leave one on the server for each name that does not exist. A
-// reader outlives its watch until the metadata client has let go of it.
+// sets no watch, since each missing name would leave a watch on the server. A reader outlives its
+// watch until the metadata client has released it.
 #include <assert.h>
 
 #include "broker/records/partitions.h"
@@ -143,7 +143,7 @@ void broker_record_watch_start(struct broker_record_watch *watch, struct broker_
     broker_name_managed(name, &self->log_path);
     broker_service_ref(service);
     broker_deadline_start(&self->deadline, service, 0, on_deadline);
-    // A namespace that was read once is watched from then on.
+    // Reads the namespace only once, since it is watched from then on.
     if (!watch->awaits_space || service->is_closing ||
         broker_namespace_record(&service->topics->spaces, broker_name_namespace(name)).size)
         return partitioned_sync(self);

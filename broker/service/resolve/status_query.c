@@ -7,7 +7,7 @@ static void trip_start(struct broker_survey_trip *trip, struct broker_service *s
                        void (*run)(struct rt_task *task)) {
     trip->caller = service;
     broker_service_ref(service);
-    rt_task_init(&trip->task, run, "broker.standing");
+    rt_task_init(&trip->task, run, "broker.status");
     rt_post(service->all[0]->loop, &trip->task);
 }
 
@@ -18,7 +18,7 @@ static struct broker_owners *trip_owners(const struct broker_survey_trip *trip) 
 }
 
 static void trip_return(struct broker_survey_trip *trip, void (*run)(struct rt_task *task)) {
-    rt_task_init(&trip->task, run, "broker.standing_known");
+    rt_task_init(&trip->task, run, "broker.status_known");
     rt_post(trip->caller->loop, &trip->task);
 }
 

@@ -87,7 +87,7 @@ static void on_paused(struct rt_timer *timer) {
     broker_service_unref(round->service);
 }
 
-// A list without this broker is not up to date, as just after a start.
+// Retries if the list lacks this broker: it is then outdated, as just after a start.
 static void on_brokers(struct broker_remote_brokers *listing,
                        const struct broker_remote_broker *brokers, size_t count) {
     struct broker_broadcast_round *round =
@@ -100,7 +100,7 @@ static void on_brokers(struct broker_remote_brokers *listing,
     if (round->brokers[0].size && !listing->is_partial) return round_continue(&round->fan_out);
     if (++round->listings < LISTINGS_MAX && !broker_service_is_stopping(round->service)) {
         broker_service_ref(round->service);
-        rt_timer_init(&round->pause, round->service->loop, on_paused, "broker.canvass_pause");
+        rt_timer_init(&round->pause, round->service->loop, on_paused, "broker.broadcast_pause");
         return rt_timer_retry(&round->pause, RT_RETRY_SHORT);
     }
     round->count = 0;
@@ -119,7 +119,7 @@ void broker_broadcast_start(struct broker_service *service, struct broker_broadc
         .handler = broadcast->handler,
         .wants_one = broadcast->wants_one};
     if (broadcast->done) broadcast->round = round;
-    rt_timer_init(&round->deadline, service->loop, timeout_fire, "broker.canvass");
+    rt_timer_init(&round->deadline, service->loop, timeout_fire, "broker.broadcast");
     if (broadcast->limit_ms) rt_timer_after(&round->deadline, broadcast->limit_ms * RT_NS_PER_MS);
     rt_buf_append(&round->request, request);
     broker_remote_brokers_list(service, &round->listing);

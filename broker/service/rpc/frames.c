@@ -30,7 +30,7 @@ struct rt_bytes broker_frames_peek(const struct broker_frames *out, size_t size_
     return RT_BYTES(out->buf.data + out->taken, size < size_max ? size : size_max);
 }
 
-// The rest is moved only when it is smaller than what was taken, which keeps the cost linear.
+// Compacts the buffer only when less remains than was consumed, which keeps the cost linear.
 void broker_frames_consume(struct broker_frames *out, size_t size) {
     assert(size <= out->sealed - out->taken);
     out->taken += size;

@@ -11,8 +11,8 @@
 
 enum { HANDLERS_MAX = 96, ROUTE_CHUNK_SIZE = 512, UNCHARGED_BYTES_MAX = 16 << 10 };
 
-// Calls keep using a silent connection for two keep-alive intervals. A machine may give its callers
-// up soon after that, as MQTT's shards do.
+// Calls keep using a silent connection for two keep-alive intervals. Soon after that a state
+// machine may consider its callers dead, as MQTT's shards do.
 enum { KEEP_ALIVE_MS = 3000 };
 
 // A broker does not read a connection with too many unanswered calls, so bulk calls open a further

@@ -1,9 +1,9 @@
-// Calls with opaque bytes to the machine of a key, to the owner of a topic, or to a named broker.
-// A call that stays in this broker is a post and needs no credentials. Another broker is
-// asked with those of the brokerClient... keys, and serves only superusers.
+// Remote calls with opaque bytes, to the machine of a key, the owner of a topic, or a named broker.
+// A call within this broker is a post between loops, and needs no credentials. A call to another
+// broker uses the credentials of the brokerClient... keys, which must be a superuser's.
 //
-// A call may run more than once, and after a refusal it may have run. Calls may overtake each
-// other. Without authorization any client can make one, so a handler checks its bytes.
+// A call may run more than once, and may have run even if it is refused. Calls may overtake each
+// other. With authorization off any client can make a call, so a handler must validate its bytes.
 #ifndef GEMINGA_BROKER_SERVICE_RPC_REMOTE_H
 #define GEMINGA_BROKER_SERVICE_RPC_REMOTE_H
 
@@ -19,7 +19,8 @@ enum {
 
 // THE SIDE THAT ANSWERS. Loop: that of the machine or topic.
 
-// Valid until it is answered. If the machine stops first, it is refused after the state's `close`.
+// Valid until it is answered. If the machine stops first, the request is refused after the state's
+// `close`.
 struct broker_remote_request {
     struct broker_service *service;
     void *context;  // of the handler on this loop
@@ -65,9 +66,9 @@ struct broker_remote_call {
     // temporary reasons, except for BROKER_REASON_TOO_LARGE and BROKER_REASON_TOPIC_NAME.
     void (*done)(struct broker_remote_call *call, const struct broker_refusal *refusal,
                  struct rt_bytes answer);
-    // A caller with many calls to one machine passes on the `found` of an answered call as `place`,
-    // until a call is refused. These calls need neither the first loop nor the metadata service.
-    // For a topic this holds only while another broker owns it.
+    // To skip the lookup, a caller copies `found` of an answered call into `place` of its next
+    // calls to that machine, until one is refused. Such calls need neither the first loop nor the
+    // metadata service. For a topic this works only while another broker owns it.
     enum broker_machine_place place, found;
     bool is_unanswered;  // result: another broker was asked, and has not even refused the call
     bool is_bulk;        // result: that of the handler

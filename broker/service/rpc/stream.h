@@ -109,8 +109,8 @@ void broker_stream_server_open(struct broker_stream_server **table,
 void broker_stream_server_serve(struct broker_stream_server *server,
                                 struct broker_remote_request *request,
                                 const struct broker_stream_call *call);
-// Closes the server, and refuses the waiting POLL with `why`. `why` is NULL if the machine stops,
-// which then refuses the POLL.
+// Closes the server, and refuses the waiting POLL with `why`. Pass NULL if the machine is stopping;
+// the machine then refuses the POLL.
 void broker_stream_server_close(struct broker_stream_server **table,
                                 struct broker_stream_server *server, const char *why);
 // Refuses a call that belongs to no stream.

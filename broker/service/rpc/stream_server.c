@@ -40,7 +40,7 @@ static void call_reject(struct broker_stream_server *server, struct broker_remot
     server->ops->fail(server, false);
 }
 
-// A call that runs twice ends the stream, because the client has not got the first answer.
+// A repeated call ends the stream, since it means that the client missed the first answer.
 void broker_stream_server_serve(struct broker_stream_server *server,
                                 struct broker_remote_request *request,
                                 const struct broker_stream_call *call) {

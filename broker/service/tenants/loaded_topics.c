@@ -1,5 +1,5 @@
-// Visits one loop after the other, notes the sizes of its topics, and enforces the limits there.
-// Meanwhile the first loop changes neither the table of tenants nor `sizes` and `arena`.
+// Visits each loop in turn, notes the sizes of its topics, and enforces the limits there. Meanwhile
+// the first loop must not change the table of tenants, `sizes` or `arena`.
 #include "broker/features/upkeep/tenant_storage.h"
 #include "broker/service/tenants/state.h"
 #include "broker/storage/log/managed_stats.h"

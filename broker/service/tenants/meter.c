@@ -18,8 +18,8 @@ static struct broker_tenant_query *query_of(struct rt_list *link) {
     return rt_container_of(link, struct broker_tenant_query, link);
 }
 
-// Answers the tenant's queries. Claims of topics are not added to the use, since the measurement
-// has found the created topics.
+// Answers the tenant's queries. Reserved topics are not added to the usage, since the measurement
+// has counted the created ones.
 static void queries_reply(struct meter_tenant *tenant, rt_err err) {
     rt_list_each_safe (node, &tenant->meter->answering) {
         struct broker_tenant_query *query = query_of(node);
@@ -61,7 +61,7 @@ static void claims_expire(struct meter_tenant *tenant) {
     tenant->lapsing_ns = rt_loop_now(tenant->meter->service->loop) + INTERVAL_MS * RT_NS_PER_MS;
 }
 
-// If the tenant has become full, the next round follows at once, since it disconnects the
+// If the tenant has become full, starts the next round at once, since a round disconnects the
 // producers.
 static void tenant_conclude(struct meter_tenant *tenant, rt_err err) {
     const bool was_full = tenant->is_full;

@@ -16,7 +16,7 @@
 
 #define ROOT "/loadbalance/geminga-tenants"
 
-// Topics that do not fit into REPORT_BYTES_MAX count as their records say, without their open
+// Topics that do not fit into REPORT_BYTES_MAX are counted by their records, without their open
 // ledgers.
 enum { VERSION = 1, EMPTY_REPORT_SIZE = 2, REPORT_BYTES_MAX = 900 << 10, HELD_BITS_MAX = 56 };
 enum { STALE_PAUSES = 3 };
@@ -71,8 +71,8 @@ static struct rt_bytes path_of(struct broker_tenant_meter *meter, struct rt_byte
 
 // READING THE OTHERS
 
-// Tracks how long a report has been unchanged. A longer gap between two readings counts as one
-// pause: while the metadata service is unreachable, no broker can renew its report.
+// Returns whether a report has been unchanged for too long. A long gap between two reads counts as
+// only one pause, since no broker can renew its report while the metadata service is unreachable.
 static bool staleness_update(struct broker_tenant_meter *meter, struct rt_bytes name,
                              const struct meta_record_op *read) {
     struct meter_reporter *known = NULL;
@@ -135,7 +135,8 @@ static void next_read(struct broker_tenant_meter *meter) {
                      &meter->scratch, NULL, on_report);
 }
 
-// WRITING ITS OWN. The record of an earlier session is overwritten, and made anew once it is gone.
+// WRITING THIS BROKER'S REPORT. A record from an earlier session is overwritten, and recreated once
+// it is gone.
 
 static void on_stored(struct meta_record_op *op, rt_err err) {
     struct broker_tenant_meter *meter = meter_of_op(op);

@@ -15,7 +15,8 @@ struct meter_tenant {
     struct rt_account *account;  // NULL: it has no limit, and was not asked for in this round
     bool is_outdated;            // its record has to be read
     bool is_full;                // it was at its limit of stored bytes after the last round
-    // Claims of topics lapse when a measurement that began a second after them has ended.
+    // Reservations for new topics expire at the end of a measurement that began at least a second
+    // after them.
     int64_t lapsing_claims;
     uint64_t lapsing_ns;
 

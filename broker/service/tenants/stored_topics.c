@@ -44,7 +44,8 @@ static void on_ledger(struct ledger_store_op *op, rt_err err) {
     walk_continue(meter);
 }
 
-// A broker that closes a topic may leave the size of the last ledger to the ledger's own record.
+// The last ledger's size may be only in that ledger's own metadata, even after the topic was
+// closed.
 static void log_add(struct broker_tenant_meter *meter) {
     struct broker_log_record record;
     if (broker_record_decode(meter->op.data, &meter->scratch, &record) ||

@@ -89,7 +89,7 @@ static void on_root(struct meta_record_op *op, rt_err err) {
     records_read(meter);
 }
 
-// A failed listing leaves no watch, so a missing root is followed until it is created.
+// A failed listing sets no watch, so a missing root is watched until it is created.
 static void on_list(struct meta_record_op *op, rt_err err) {
     struct broker_tenant_meter *meter = meter_of_op(op);
     if (err == RT_ENOTFOUND && !meter->service->is_closing)

@@ -35,7 +35,8 @@ bool service_txn_order_decode(struct rt_bytes bytes, struct rt_arena *arena,
     order->participant.topic = broker_sized_read(&r);
     order->participant.subscription = broker_sized_read(&r);
     order->topic_count = rt_read_varint(&r);
-    // Bounds the count, since each encoded full name is longer than its item of `topics`.
+    // Bounds the count by the remaining input, since each encoded name is longer than a struct
+    // rt_bytes.
     if (order->topic_count > rt_reader_left(&r) / sizeof(struct rt_bytes)) return false;
     struct rt_bytes *topics = rt_arena_zero(arena, order->topic_count + 1, sizeof(*topics));
     for (size_t i = 0; i < order->topic_count; i++) topics[i] = broker_sized_read(&r);

@@ -19,7 +19,7 @@ enum service_txn_step {
 
 struct service_txn_order {
     enum service_txn_step step;
-    // For SERVICE_STEP_BEGIN `most` is any number, and chooses the coordinator.
+    // For SERVICE_STEP_BEGIN, `txn.most` is an arbitrary number that selects the coordinator.
     struct broker_txn_id txn;
     const char *role;  // the owner of the transaction; NULL: none
     bool is_limited;   // the role is no superuser

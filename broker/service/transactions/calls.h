@@ -9,9 +9,9 @@
 
 // Owned by the caller, and zeroed except for `done` before its first use.
 struct service_txn_call {
-    // Runs once, in a later turn. BROKER_REASON_NO_TXN means that the transaction has ended
-    // everywhere. BROKER_REASON_TXN_NOT_OPEN means that it is ending, with the opposite outcome if
-    // its end was asked for. BROKER_REASON_NOT_ALLOWED means that the role has reached a limit.
+    // Runs once, in a later turn. BROKER_REASON_NO_TXN: the transaction has ended everywhere.
+    // BROKER_REASON_TXN_NOT_OPEN: it is ending; for a commit or abort, with the opposite outcome.
+    // BROKER_REASON_NOT_ALLOWED: the role has reached a limit.
     void (*done)(struct service_txn_call *call, const struct broker_refusal *refusal);
     struct broker_txn_id txn;  // the result
 

@@ -1,6 +1,6 @@
-// State machines as participants of transactions. To the coordinator, a key of a machine is a
-// subscription of the machine's partition. Its outcome goes to the remote handler that has the
-// full name of the partitioned topic, and is repeated until that answers without a refusal.
+// State machines as participants of transactions. The coordinator sees a machine's key as a
+// subscription of the machine's partition. It sends the outcome to the remote handler that is named
+// after the partitioned topic's full name, and retries until the handler accepts it.
 #ifndef GEMINGA_BROKER_SERVICE_TRANSACTIONS_OUTCOMES_H
 #define GEMINGA_BROKER_SERVICE_TRANSACTIONS_OUTCOMES_H
 

@@ -88,8 +88,8 @@ static void topics_join(struct serving *self, serving_step_fn *next) {
     coordinator_call(self, join, next);
 }
 
-// Aborts the transaction after a refusal, since no caller knows it. The abort may wait for the
-// caller's machine, so the reply must not wait for the abort.
+// Aborts the transaction after a refusal, since no caller knows its id. Replies without waiting for
+// the abort, which may itself wait for the caller's machine.
 static void on_topics_joined(struct serving *self) {
     if (self->refusal.why) {
         const struct service_txn_order order = {.step = SERVICE_STEP_END, .txn = self->order.txn};

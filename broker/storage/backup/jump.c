@@ -8,9 +8,9 @@
 #include "broker/storage/backup/restored.h"
 #include "broker/storage/log/origin.h"
 
-// The lost cluster is assumed to have used, on average since the cut, at most LEDGERS_PER_S ledger
-// ids a second, and NUMBERS_PER_S offsets of a topic or transaction ids of a coordinator. MARGIN_S
-// is for clocks that differ, and for offsets that a topic's record did not have yet.
+// Assumed upper bounds on the lost cluster's average rates since the cut: LEDGERS_PER_S for ledger
+// ids, and NUMBERS_PER_S for a topic's offsets or a coordinator's transaction ids. MARGIN_S allows
+// for clock skew, and for offsets that were not yet in a topic's record.
 enum { LEDGERS_PER_S = 256, NUMBERS_PER_S = 1 << 20, MARGIN_S = 3600 };
 
 #define OFFSETS_PROPERTY "geminga.offsets"  // "LEDGER:ENTRY,END_OFFSET,…"
@@ -55,7 +55,8 @@ static void property_set(struct jump *self, struct proto_ml_info *info, const ch
     info->property_count = count;
 }
 
-// Returns a number for the property beyond all that the lost cluster has used since `reached`.
+// Returns a new value for the property, above any that the lost cluster can have used since
+// `reached`.
 static const char *number_raise(struct jump *self, const struct proto_ml_info *info,
                                 const char *key, int64_t reached) {
     const int64_t old = property_number(self, info, key);
@@ -63,7 +64,8 @@ static const char *number_raise(struct jump *self, const struct proto_ml_info *i
                           (old > reached ? old : reached) + self->seconds * NUMBERS_PER_S);
 }
 
-// Raises the offset floors, also of a topic without offsets, which may have got them after the cut.
+// Raises the offset floors. Includes topics without offsets, which may have got offsets after the
+// cut.
 static void floors_raise(struct jump *self, struct proto_ml_info *info) {
     const char *floor = number_raise(self, info, BACKUP_OFFSET_FLOOR,
                                      property_number(self, info, OFFSETS_PROPERTY));
@@ -89,7 +91,8 @@ uint64_t backup_jump_ledger(uint64_t next, int64_t seconds) {
     return next + (uint64_t)seconds * LEDGERS_PER_S;
 }
 
-// A coordinator that was first used after the cut has no log in which its ids could be raised.
+// Raises `first_txn` for coordinators first used after the cut, which have no log in which to raise
+// their ids.
 struct broker_recovery backup_jump_recovery(struct broker_recovery earlier, int64_t seconds,
                                             int64_t now_ms, int64_t first_ledger) {
     return (struct broker_recovery){.time_ms = now_ms,

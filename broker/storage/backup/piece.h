@@ -23,7 +23,7 @@ enum {
     BACKUP_PACK_NUMBER_BITS = 20
 };
 
-// The id of a pack: that of the backup that wrote it, and a number within that backup.
+// A pack's id combines the id of the backup that wrote it with a number within that backup.
 #define BACKUP_PACK(backup, number) ((uint64_t)(backup) << BACKUP_PACK_NUMBER_BITS | (number))
 #define BACKUP_OF_PACK(pack) ((pack) >> BACKUP_PACK_NUMBER_BITS)
 

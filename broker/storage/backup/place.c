@@ -128,7 +128,7 @@ static int object_compare(const void *one, const void *other) {
 }
 
 // Sorts the objects, drops duplicates and returns the new count. The keys of one instance have the
-// same prefix and numbers of equal length. An object may be listed twice, as is a key with several
+// same prefix and numbers of equal length. Duplicates occur, for example, for a key with several
 // unfinished uploads.
 static size_t objects_sort(struct backup_object *objects, size_t count) {
     size_t distinct = 0;

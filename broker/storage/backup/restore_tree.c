@@ -379,7 +379,7 @@ static rt_err cluster_nodes_add(struct tree *self) {
     struct rt_bytes custody = offload_custody_of_restored(
         self->custody, rt_bytes_of(restored->instance), restored->restored_ms, &self->arena);
     if (!err) err = new_node_add(self, OFFLOAD_CUSTODY_PATH, "", custody, 0);
-    // At least 1, since a broker has to delete the hold even if there are no ledgers.
+    // At least 1, since a broker has to delete the hold on the backup even if there are no ledgers.
     restored->ledgers_left = restored->ledgers ? restored->ledgers : 1;
     rt_buf_clear(&self->data);
     backup_restored_encode(restored, &self->data);

@@ -16,8 +16,8 @@
 #define BACKUP_RESTORED_PATH "/admin/restore"
 // A property of restored topics: no new message gets an offset below this decimal number.
 #define BACKUP_OFFSET_FLOOR "geminga.offsetFloor"
-// Like BACKUP_OFFSET_FLOOR, for entries that are counted later. It has "LEDGER,FLOOR;" for each
-// restore: the floor of the ledgers from that id on.
+// Like BACKUP_OFFSET_FLOOR, for entries whose offsets are assigned later. It has "LEDGER,FLOOR;"
+// for each restore: FLOOR applies to the ledgers from that id on.
 #define BACKUP_LEDGER_FLOORS "geminga.ledgerFloors"
 
 struct backup_restored {

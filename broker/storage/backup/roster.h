@@ -16,10 +16,10 @@
 
 #include "broker/storage/backup/place.h"
 
-// Like backup_save, for a manifest or a hold, but also rewrites the roster with the existing
-// objects and this one. A manifest is stored after the roster. A hold is stored before it, since in
-// most stores it protects its backup even without the roster; a roster error is still reported.
-// `place` is borrowed, and its store stays open, until done.
+// Like backup_save, for a manifest or a hold, but also rewrites the roster to list the existing
+// objects and the new one. A manifest is stored after the roster. A hold is stored before the
+// roster, since in most stores it protects its backup even without one; a roster error is still
+// reported. `place` is borrowed, and its store must stay open, until `done`.
 void backup_save_enrolled(const struct backup_place *place, struct backup_save *save,
                           enum backup_kind kind, const char *instance);
 

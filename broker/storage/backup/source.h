@@ -1,7 +1,7 @@
-// The archive of a restored cluster's ledger client (bookie/client/archive.h): it reads pieces from
-// the backup that BACKUP_RESTORED_PATH names, and keeps the latest ones. Nothing is read or opened
-// before an archived ledger is. A piece that is missing or damaged is logged, and its entries are
-// unavailable: they never count as lost.
+// Serves the archived ledgers of a restored cluster (bookie/client/archive.h). It reads pieces from
+// the backup that BACKUP_RESTORED_PATH names, and caches the latest ones. The backup is opened only
+// when an archived ledger is first used. A missing or damaged piece is logged, and its entries
+// count as unavailable, never as lost.
 //
 // Loop: the one given.
 #ifndef GEMINGA_BROKER_STORAGE_BACKUP_SOURCE_H

@@ -4,7 +4,8 @@
 #include "broker/storage/log/thinning.h"
 #include "runtime/log.h"
 
-// Waiting readers retry within this time, even if the store hangs on each attempt.
+// An absence expires after this time. Waiting readers retry sooner, even if the store hangs each
+// time.
 enum { FORGOTTEN_MS = 90000 };
 
 const char *managed_absence_text(rt_err err) {
@@ -73,7 +74,7 @@ rt_err managed_absence_judge(struct managed_read *read, rt_err err) {
     bool is_final = err == RT_ECORRUPT && !is_offloaded(read);
     if (is_passed && (is_final || !ledger->context->awaits_absent)) return err;
     absence_begin(ledger, read->first, err);
-    // The store's refusal of the broker must not look like a refusal of the client.
+    // If the store refuses the broker, the client must not see that as its own refusal.
     bool is_refusal = (err == RT_EACCESS || err == RT_EINVAL) && ledger->context->awaits_absent;
     if (!is_passed && !is_refusal) return err;
     read->withheld = err;

@@ -1,10 +1,10 @@
-// The one rule for entries that a log has, but that cannot be read now: readers wait.
+// The rule for entries that a log has but cannot read now: readers wait.
 //
-// An object that is missing, archived or cut short may come back, and so may a ledger. Readers go
-// on behind an entry only after RT_ENOTFOUND with `gone`, RT_ECORRUPT or RT_EUNSUPPORTED. While
-// `awaits_absent` of the context is set, a read ends with RT_EUNREACHABLE in place of these, so no
-// reader can skip by mistake. The exceptions are entries that were trimmed, and entries that are
-// only on bookies and damaged on all of them.
+// A missing, archived or truncated object may come back, and so may a ledger. Readers skip an entry
+// only after RT_ENOTFOUND with `gone`, RT_ECORRUPT or RT_EUNSUPPORTED. While the context's
+// `awaits_absent` is set, these errors become RT_EUNREACHABLE, so no reader can skip by mistake.
+// The exceptions are trimmed entries, and entries that are only on bookies and damaged on all of
+// them.
 //
 // Loop: the context's.
 #ifndef GEMINGA_BROKER_STORAGE_LOG_ABSENCE_H

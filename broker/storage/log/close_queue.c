@@ -4,8 +4,8 @@
 
 #include "runtime/mem.h"
 
-// While cursors wait, managed ledgers get only 1/LEDGER_SHARE of their limit. They still make
-// progress, because a broker gives up its shutdown when no topic is closed for some time.
+// While cursors wait, managed ledgers get only 1/LEDGER_SHARE of their limit. They must still make
+// progress, because a broker gives up its shutdown when no topic closes for some time.
 enum { LEDGER_SHARE = 16 };
 
 void managed_close_queue_init(struct managed_close_queue *queue, unsigned admitted_max) {

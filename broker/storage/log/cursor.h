@@ -49,8 +49,8 @@ void managed_cursor_delete(struct managed_cursor *cursor, rt_err *err, struct rt
 
 // The current state, valid as long as the cursor. Only the calls below change it.
 const struct broker_acks *managed_cursor_acks(const struct managed_cursor *cursor);
-// If the state that was written last was almost too large to store, returns the highest ordinal
-// that it has acknowledgements of. Otherwise 0.
+// If the last written state was almost too large to store, returns the highest ordinal with
+// acknowledgements in it. Otherwise 0.
 uint64_t managed_cursor_full_until(const struct managed_cursor *cursor);
 // Properties of the subscription, and numbers that are stored with its position. Valid until the
 // next set.

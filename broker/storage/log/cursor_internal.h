@@ -58,10 +58,10 @@ struct managed_cursor {
     struct ledger_add add;
     struct cursor_work *work;  // NULL while no operation needs it
 
-    // Counters of changes: `changes` were made, `writing` of them are being stored, `written` are
-    // stored. `state_changed` is the last change of state that goes to the ledger,
-    // `properties_changed` the last change of properties, which are only in the record.
-    // `pinned` is the last change that must not be stored in the ledger.
+    // Sequence numbers of changes: `changes` is the latest, `writing` is being stored, and
+    // `written` is stored. `state_changed` is the last change that goes to the ledger.
+    // `properties_changed` is the last change of properties, which are only in the record. `pinned`
+    // is the last change that must not be stored in the ledger.
     uint64_t changes, writing, written;
     uint64_t state_changed, properties_changed, pinned;
     bool is_writing, is_closing, is_deleting;

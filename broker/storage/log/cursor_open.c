@@ -64,10 +64,10 @@ static void ownership_take(struct managed_cursor *cursor) {
     managed_cursor_record_change(cursor, META_RECORD_WRITE, on_ownership_taken);
 }
 
-// A broker that is slow to open a topic may have lost it to another broker meanwhile. The cursor's
-// state then names ledgers that this broker does not know, and loading it would drop the
-// acknowledgements in them. The ledgers may also have been trimmed. The version of the topic's
-// record tells the two cases apart.
+// The cursor's state may name ledgers that this broker does not know. Either they were trimmed, or
+// another broker took the topic while this one was opening it. In the second case, loading the
+// state would drop their acknowledgements. The version of the topic's record tells the two cases
+// apart.
 
 static void on_topic_record(struct meta_record_op *op, rt_err err) {
     struct managed_cursor *cursor = rt_container_of(op, struct cursor_work, record)->owner;
@@ -85,8 +85,8 @@ static void on_topic_record(struct meta_record_op *op, rt_err err) {
 static void acks_load(struct managed_cursor *cursor, const struct proto_ml_acks *acks) {
     struct cursor_work *work = managed_cursor_work(cursor);
     work->state = *acks;
-    // Bookies report the newest entries of an open ledger late, but an acknowledged entry must
-    // exist.
+    // Tells a shadow topic of the newest acknowledged entry, which must exist even if bookies have
+    // not reported it yet.
     if (cursor->ledger->shadow) managed_shadow_learn(cursor->ledger, broker_acks_newest(acks));
     if (!broker_acks_has_unknown_ledger(&cursor->ledger->ledger_list, acks))
         return ownership_take(cursor);

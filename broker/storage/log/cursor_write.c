@@ -11,13 +11,13 @@ enum {
     // With more ranges than this, a bitmap is written, which only newer brokers can read.
     RANGES_MAX = 10000,
     RECORD_BYTES_MAX = 512 << 10,  // maximum size of a record in the metadata service
-    // A record that names a ledger also holds the cursor's numbers, in case the ledger is lost.
-    // More than this many are left out, because they may be those of thousands of producers.
+    // A record that names a ledger also holds the cursor's numbers, in case the ledger is lost. If
+    // there are more than this, they are left out: they may be those of thousands of producers.
     RECORD_NUMBERS_MAX = 64,
     // Smaller than the largest frame that bookies accept by default, 5 MiB.
     ENTRY_BYTES_MAX = (5 << 20) - (4 << 10),
-    // The state counts as full at this size. The rest of an entry is reserved for acknowledgements
-    // of entries that consumers already hold at that time.
+    // The state counts as full at this size. The space left in its entry is for acknowledgements of
+    // messages that consumers already hold.
     FULL_BYTES = 4 << 20
 };
 
@@ -224,7 +224,7 @@ static void on_record(struct meta_record_op *op, rt_err err) {
     if (err) return record_failed(cursor, err);
     cursor->version = op->version;
     if (cursor->former != cursor->stored) ledger_delete_start(cursor, cursor->former);
-    // Only the first write after its creation may name a ledger (origin.h).
+    // A new ledger may be named only by the record's first write after its creation (origin.h).
     if (cursor->own_ledger && ledger_id(cursor->own_ledger) != cursor->stored)
         own_ledger_release(cursor);
     write_end(cursor);

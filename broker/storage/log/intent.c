@@ -8,8 +8,8 @@
 #include "meta/client/records_mount.h"
 #include "runtime/log.h"
 
-// Intents are spread over folders, since a long outage of a store leaves more than one listing can
-// return.
+// Intents are spread over folders, since a long outage of a store leaves more intents than one
+// listing can return.
 enum { FOLDERS = 16 };
 
 struct managed_intent {
@@ -97,9 +97,9 @@ static void on_pages_recorded(struct meta_record_op *op, rt_err err) {
     rt_free(op);
 }
 
-// Pages of version 0 were made for a restored topic, perhaps by an attempt that was interrupted. So
-// they are intents only if their folder says that a record has named them. The write is sent before
-// that of the record.
+// Pages of version 0 come from a restore, perhaps an interrupted one. They count as intents only if
+// their folder's record lists them as once used by the topic. This writes that list before the
+// topic's record is written.
 static void restored_pages_record(const struct managed_ledger *ledger) {
     const struct broker_directory *directory = &ledger->info->directory;
     struct rt_buf ids = {0}, path = {0};
@@ -147,7 +147,7 @@ void managed_intent_policy_set(struct managed_ledger *ledger, struct rt_bytes po
     if (is_removed) policy_change(ledger, META_RECORD_DELETE);
 }
 
-// Both changes are sent before the write of the record.
+// Stores the dropped pages' policy before the topic's record is written.
 static void pages_policy_record(const struct managed_ledger *ledger) {
     const struct broker_directory *directory = &ledger->info->directory;
     bool drops = false;

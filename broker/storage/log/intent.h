@@ -1,7 +1,7 @@
 // Intents to delete offloaded ledgers. Once a topic's record drops such a ledger, nothing else
-// knows its objects, and a crash or a store that is unavailable would leave them for ever. So the
-// ledgers are first written to a record MANAGED_INTENTS_PATH/FOLDER/NAME, which is deleted when
-// their objects are. broker/features/upkeep/orphans.h handles the intents that stay.
+// refers to its objects, and a crash or an unavailable store would leak them. So the ledgers are
+// first written to an intent, the record MANAGED_INTENTS_PATH/FOLDER/NAME. It is deleted after
+// their objects. broker/features/upkeep/orphans.h handles leftover intents.
 //
 // An intent has the format of a topic's record. It does not prove that the topic's record has
 // dropped the ledgers, since that write may have failed.
@@ -14,15 +14,16 @@
 // Properties: the path of the topic's record, and the version of it that was to be replaced.
 #define MANAGED_INTENT_RECORD "record"
 #define MANAGED_INTENT_VERSION "version"
-// A topic's own offload policy is deleted with the topic. If the policy has credentials, intents
-// carry it as this property. For dropped pages it is in the record of this name in their folder.
+// A topic's own offload policy is deleted with the topic. So if the policy has credentials, intents
+// carry it as this property. For dropped pages it is stored in a record of this name in the pages'
+// folder.
 #define MANAGED_INTENT_POLICY "policy"
 
 struct managed_ledger;
 // Copies the policy, a JSON object. Empty: the topic has no credentials of its own.
 void managed_intent_policy_set(struct managed_ledger *ledger, struct rt_bytes policy);
 
-// Whether the record names the attempt that has written, or is writing, the ledger's objects.
+// Whether the record names the same offload attempt, finished or not, as `ledger`.
 bool managed_info_has_attempt(const struct proto_ml_info *info,
                               const struct proto_ml_ledger *ledger);
 

@@ -29,7 +29,7 @@ static void capacity_grow(struct broker_ledger_list *ledger_list) {
 void broker_ledger_list_begin(struct broker_ledger_list *ledger_list,
                               struct broker_span_filler *filler) {
     assert(!ledger_list->items);
-    // Memory that is never touched costs nothing.
+    // Allocates for all spans; untouched memory costs nothing.
     size_t capacity = filler->count + filler->count / 8 + CAPACITY_FIRST;
     *ledger_list =
         (struct broker_ledger_list){.items = rt_alloc_zero(capacity, sizeof(*ledger_list->items)),
@@ -95,8 +95,8 @@ static size_t index_of(const struct broker_ledger_list *ledger_list, size_t numb
     return number <= gone ? 0 : number - gone < max ? number - gone : max;
 }
 
-// Narrows a search range, initially 0 to *high, to the last group that begins before `ordinal` with
-// a ledger id of at most `ledger`.
+// Narrows a search range, initially 0 to *high, to one group: the last that begins before `ordinal`
+// and whose ledger id is at most `ledger`.
 static void range_narrow(const struct broker_ledger_list *ledger_list, int64_t ledger,
                          uint64_t ordinal, size_t *low, size_t *high) {
     const struct broker_span_filler *filler = ledger_list->filler;

@@ -29,8 +29,8 @@ struct broker_span_group {
 
 // Computes the oldest spans of a very long list lazily, when they are first accessed.
 struct broker_span_filler {
-    // Writes the spans around the one that was appended as number `index`, counted from 0.
-    // items[0] is number `moved`.
+    // Computes the spans around span number `index`, counted from 0 in the order of appending.
+    // items[0] holds span number `moved`.
     void (*fill)(struct broker_span_filler *filler, size_t index, struct broker_ledger_span *items,
                  size_t moved);
     size_t count;  // number of spans that the filler provides; none is empty

@@ -1,5 +1,5 @@
-// What a topic reads while it is loaded, and its producers wait. That should not depend on tiered
-// storage; where it does, it needs the topic's own settings.
+// The reads that a topic makes while it loads and its producers wait. They should not depend on
+// tiered storage; those that do need the topic's own offload settings.
 //
 // Loop: the context's.
 #ifndef GEMINGA_BROKER_STORAGE_LOG_LOADING_READS_H

@@ -93,15 +93,15 @@ struct managed_options {
     // Creates the topic's record; NULL: meta_record_create.
     void (*record_create)(struct meta_records *records, struct meta_record_op *op,
                           struct rt_bytes path, struct rt_bytes data, meta_record_done_fn *done);
-    // True: a record with MANAGED_UNFINISHED_MARK counts as missing. Opening would write the
-    // record, and the restore could no longer fill it.
+    // If true, a record with MANAGED_UNFINISHED_MARK counts as missing. Opening it would write it,
+    // and the restore could then no longer fill it.
     bool spares_unfinished;
     bool is_automatic;  // if the topic is created, it gets MANAGED_AUTOMATIC_MARK
     // Name of the source topic if this is a partition of a shadow topic, valid until the topic is
     // open. Pulsar's brokers store it in the record of the partitioned topic only. NULL: none, or
     // the topic's own record has it.
     const char *shadow_source;
-    // managedLedgerForceRecovery: cursors open whatever error their ledger has.
+    // managedLedgerForceRecovery: a cursor opens even after any error of its ledger.
     bool forces_recovery;
     struct managed_events *events;
     // The tenant's account. It is charged for entries that are read, and shares the bookies fairly
@@ -184,7 +184,8 @@ struct managed_add {
     uint64_t copy;   // number of its copy in the next ledger (managed_mirror.c); 0: none
 };
 // Returns the largest payload that all bookies accept and all brokers can read now. If the limit
-// falls below a pending append, and that append fails, `lost` is called with RT_ETOOBIG.
+// falls below the size of a pending append, and that append fails, `lost` is called with
+// RT_ETOOBIG.
 size_t managed_ledger_payload_max(const struct managed_ledger *ledger);
 // Appends an entry, and takes its own reference to the payload. Errors that are returned, without a
 // call of `done`: RT_EBUSY (pending_bytes_max is reached), RT_ETOOBIG, RT_ECLOSED (terminated or
@@ -219,14 +220,14 @@ struct managed_read {
     unsigned count_max;
     size_t size_max;  // 0: no limit
     bool is_shared;   // other readers need the same entries soon: reads ahead and caches
-    // For searches; may be NULL. Called before the entries are fetched, with the summary that the
-    // record or an index has of the entries around `first`. If it returns true, the search does not
-    // need them, and the read succeeds with no entries.
+    // For searches; may be NULL. Called before the entries are fetched, with a summary of the
+    // entries around `first` from the record or an index. If it returns true, the summary is
+    // enough, and the read succeeds with no entries.
     bool (*suffices)(struct managed_read *read, const struct managed_outline *outline);
     struct managed_entry *entries;  // results; valid until managed_read_fini
     unsigned count;
     uint64_t gone;
-    // For diagnostics: the error and the `gone` that RT_EUNREACHABLE stands for, if any (see
+    // For diagnostics: the original error and `gone`, if RT_EUNREACHABLE has replaced them (see
     // managed_context.awaits_absent).
     rt_err withheld;
     uint64_t withheld_gone;

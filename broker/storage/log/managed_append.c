@@ -12,8 +12,8 @@ static struct managed_add *add_of(struct rt_list *node) {
     return rt_container_of(node, struct managed_add, link);
 }
 
-// Returns what an append counts in the window: its size, plus 512 bytes for the bookies' cost per
-// entry.
+// Returns an append's weight in the tenant's window: its size, plus 512 bytes for the bookies' cost
+// per entry.
 static size_t window_bytes(const struct managed_add *add) {
     return add->payload.size + 512;
 }
@@ -115,8 +115,8 @@ static void add_complete(struct managed_ledger *ledger, struct managed_add *add)
     add_end(ledger, add, RT_OK);
 }
 
-// Completes appends in order. If the topic is lost, an entry without a copy may not be found by the
-// next owner.
+// Completes appends in order. If the topic is lost, an entry whose mirror copy failed fails too,
+// since the next owner may not find it.
 static void stored_adds_complete(struct managed_ledger *ledger) {
     while (!rt_list_is_empty(&ledger->sent)) {
         struct managed_add *add = add_of(ledger->sent.next);
@@ -189,8 +189,8 @@ static rt_err append_send(struct ledger *writer, struct managed_add *add) {
     return ledger_append_summed(writer, &add->add, add->payload, add->crc32c, on_added);
 }
 
-// Returns whether the next append may be sent now. A rollover needs the queue to drain, so it is
-// never held up. A log with overdue appends continues when they end.
+// Returns whether the tenant's window admits the next append now. A rollover is never held up,
+// since it needs the queue to drain. A log with overdue appends waits until they end.
 static bool window_admits(struct managed_ledger *ledger) {
     if (ledger->job == MANAGED_JOB_ROLLOVER || ledger->mirror || ledger->appends_ended) return true;
     return !managed_window_is_overdue(&ledger->appending) &&
@@ -265,7 +265,7 @@ void managed_append_init(struct managed_ledger *ledger) {
     managed_wait_limit_end(ledger);
 }
 
-// Charges a payload copy that a listener or a feature has made to the tenant from now on.
+// Moves the charge for a payload that a listener or a feature has copied to the tenant.
 static void payload_charge(const struct managed_ledger *ledger, struct rt_slab *slab) {
     struct rt_budget *charged = slab->budget;
     if (charged && charged->whole) return;

@@ -82,8 +82,8 @@ static void on_final_record(struct managed_ledger *ledger, rt_err err) {
     managed_close_lost(ledger);
 }
 
-// The next owner takes the end of the last ledger from that ledger's metadata in any case. So the
-// record is left as it is while other topics wait, which halves the writes of a large stop.
+// Skips the write while other topics wait to close, which halves the writes of a large stop. The
+// next owner reads the last ledger's end from that ledger's metadata anyway.
 void managed_close_record_write(struct managed_ledger *ledger, rt_err err) {
     struct managed_draft draft;
     bool others_wait =

@@ -133,13 +133,13 @@ void managed_job_end(struct managed_ledger *ledger) {
 
 // DRAFTS
 
-// A property of a ledger in the record. It means that the ledger may have more entries than the
-// record says. Former versions set it when they replaced a ledger before they closed it. Opening
-// the topic recovers these ledgers, and the next change of the record removes the property.
+// A property of a ledger in the record: the ledger may have more entries than the record says.
+// Earlier releases set it when they replaced a ledger before closing it. Opening the topic recovers
+// such ledgers, and the next change of the record removes the property.
 #define UNCLOSED RT_BYTES_LITERAL("geminga.unclosed")
 
-// A property of the last ledger. It is set by the write in which that ledger replaces a writable
-// one, and lasts until the next write: see managed_mirror.c.
+// Marks the last ledger as a possible mirror (managed_mirror.c). Set by the record write in which
+// that ledger replaces a writable one, and removed by the next write.
 #define MIRROR RT_BYTES_LITERAL("geminga.mirror")
 
 #define BEFORE_GAP RT_BYTES_LITERAL(BROKER_BEFORE_GAP_KEY)
@@ -155,7 +155,8 @@ bool managed_info_is_unclosed(const struct proto_ml_ledger *item) {
     return ledger_has_property(item, UNCLOSED);
 }
 
-// Other brokers keep the property, but fill in the number of entries when they take the topic.
+// Also checks the entry count: other brokers keep the property, but fill in the count when they
+// take the topic.
 bool managed_info_may_end_in_mirror(const struct proto_ml_info *info) {
     if (info->ledger_count < 2) return false;
     const struct proto_ml_ledger *last = &info->ledgers[info->ledger_count - 1];

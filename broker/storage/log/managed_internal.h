@@ -201,7 +201,8 @@ struct managed_ledger {
     struct rt_timer wait_limit;   // limits how long entries wait for the next ledger
     uint64_t wait_limit_ms;
     bool is_paused;  // sends nothing while the current ledger is replaced in the record
-    // The next ledger, while the record may name it and the current one accepts entries.
+    // The next ledger, during the time when the record may name it but the current one still
+    // accepts entries.
     struct ledger *next;
     struct managed_mirror *mirror;  // NULL: appends go to the current ledger only
     bool
@@ -222,8 +223,8 @@ struct managed_ledger {
     void (*current_closed)(struct managed_ledger *ledger, rt_err err);
     bool is_non_persistent;  // non-persistent topic: the record exists only in memory
     rt_err lost;
-    // A forced opening has not found all entries. The stored state of the log and of its cursors
-    // may be deleted, but not changed, since the deletion may never happen.
+    // A forced opening has not found all entries. The stored state of the log and its cursors may
+    // be deleted, but must not be changed, since the planned deletion may never happen.
     bool is_partial;
     bool is_terminating, is_closing, is_losing;  // is_losing: events->lost is about to be called
     struct managed_close_ticket close_ticket;
@@ -292,16 +293,15 @@ void managed_job_end(struct managed_ledger *ledger);
 // Returns the error that the caller of a read gets, and notes what readers wait for.
 rt_err managed_absence_judge(struct managed_read *read, rt_err err);
 
-// managed_probe.c
-// Cancels the handle's reads as soon as the bookies can give this entry of its ledger, unless
-// tiered storage answers in time.
+// managed_probe.c: while tiered storage does not answer, probes the bookies for this entry, and
+// cancels the handle's reads once they can serve it.
 void managed_probe_bookies(struct managed_handle *handle, int64_t entry);
 // Called when a read or the opening of the handle has ended, while it still counts as a user of the
 // handle.
 void managed_probe_on_answer(struct managed_handle *handle);
 
-// intent.c Stores an intent for the offloaded ledgers that `next` drops, if there are any, as the
-// `intent` of the job. The job holds a reference to it.
+// intent.c: stores an intent for the offloaded ledgers that `next` drops, if any, as the job's
+// `intent`. The job holds a reference to it.
 void managed_intent_store(struct managed_ledger *ledger, const struct proto_ml_info *next,
                           void (*intended)(struct managed_ledger *ledger));
 // Turns the record at `path`, which lists these ledgers, into an intent. The caller gets a
@@ -329,8 +329,9 @@ bool managed_deletions_end(struct managed_ledger *ledger);
 
 // managed_mirror.c
 void managed_mirror_begin(struct managed_ledger *ledger, struct ledger *next);
-// Calls `ended` once no copy is in flight. is_unneeded: the record does not name the next ledger,
-// so entries without a copy are acknowledged, too. Otherwise the topic is lost, and they fail.
+// Calls `ended` once no copy is in flight. With `is_unneeded` the record does not name the next
+// ledger, so entries without a copy are acknowledged, too. Without it the topic is lost, and those
+// entries fail.
 void managed_mirror_end(struct managed_ledger *ledger, bool is_unneeded,
                         void (*ended)(struct managed_ledger *ledger));
 void managed_mirror_finish_if_due(struct managed_ledger *ledger);  // to be called regularly
@@ -348,13 +349,13 @@ enum managed_copy managed_mirror_copy_state(const struct managed_ledger *ledger,
 [[nodiscard]]
 bool managed_shadow_begin(struct managed_ledger *ledger,
                           void (*known)(struct managed_ledger *ledger, rt_err err));
-// Whether the source topic's record may have changed since it was read: then a ledger that does not
-// exist is perhaps not lost but offloaded.
+// Whether the source topic's record may have changed since it was read. A missing ledger may then
+// be offloaded rather than lost.
 bool managed_shadow_is_behind(const struct managed_ledger *ledger);
 // Records that the source topic has a confirmed entry at this position, which may not be known yet.
 void managed_shadow_learn(struct managed_ledger *ledger, struct proto_ml_position position);
-// Whether the list has entries of a last ledger that the source topic has dropped since. Entries
-// cannot leave the list, so the topic has to be loaded again.
+// Whether the ledger list has entries of a mirror ledger that the source topic has since dropped.
+// Entries cannot be removed from the list, so the topic has to be reloaded.
 bool managed_shadow_has_read_mirror(const struct managed_ledger *ledger);
 void managed_shadow_adds_complete(struct managed_ledger *ledger);  // to be called regularly
 // Returns whether all has ended; otherwise ledger_run is called again when it has.
@@ -374,8 +375,8 @@ void managed_appends_fail(struct managed_ledger *ledger, rt_err err);
 
 // managed_close.c
 void managed_topic_lost(struct managed_ledger *ledger, rt_err err);
-// Called before the creation of a ledger is retried. A broker whose store of ledgers is suspended
-// owns no topic any more, and retries would keep it from closing.
+// Gives the topic up if the ledger store is suspended: the broker then owns no topics, and retries
+// would keep it from closing. Called before a ledger's creation is retried.
 void managed_lose_if_suspended(struct managed_ledger *ledger);
 // Writes the end of the current ledger, which was closed, and frees the managed ledger.
 void managed_close_record_write(struct managed_ledger *ledger, rt_err err);
@@ -418,8 +419,8 @@ void managed_tenant_on_cached(struct managed_ledger *ledger);
 bool managed_read_cache_serve(struct managed_read *read);  // true: the cache had the entries
 // Caches the entries and copies the requested ones.
 void managed_read_cache_put(struct managed_read *read);
-// Returns how many entries to fetch from `first` on: more than `count` for a reader that goes
-// through small entries, and none of the cached ones.
+// Returns how many entries to fetch from `first` on. That is more than `count` for a sequential
+// reader of small entries, but never includes cached ones.
 unsigned managed_read_cache_plan(const struct managed_ledger *ledger, uint64_t first,
                                  unsigned count);
 void managed_read_cache_limit(struct managed_ledger *ledger);
@@ -431,7 +432,8 @@ void managed_tail_put(struct managed_tail *tail, const struct managed_entry *ent
 const struct managed_entry *managed_tail_find(const struct managed_tail *tail, uint64_t ordinal);
 // Lets the cache grow for a reader at this entry. Returns whether the limit is above the usual one.
 bool managed_tail_grow(struct managed_tail *tail, uint64_t ordinal);
-// Lowers that limit by a quarter, and drops what exceeds it. Returns the same.
+// Lowers the raised limit by a quarter, and drops what exceeds it. Returns whether it is still
+// raised.
 bool managed_tail_shrink(struct managed_tail *tail);
 // Adds `more` bytes, which may be negative, to the cache usage of the loop and the tenant. Serves
 // both caches of the log.

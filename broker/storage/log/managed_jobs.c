@@ -243,8 +243,8 @@ static void on_proof_written(struct managed_op *write, rt_err err) {
     rt_free(self);
 }
 
-// Starts the write for the waiting calls. Later calls need a new write, since one that has already
-// begun proves nothing for them.
+// Starts one ownership proof for all waiting calls. Later calls need a new write, since one that
+// began before them proves nothing.
 static void on_proof_due(struct rt_timer *timer) {
     struct managed_proof *self = rt_container_of(timer, struct managed_proof, delay);
     self->ledger->proof = NULL;

@@ -1,15 +1,17 @@
-// Copies of entries in the next ledger, while it is unknown whether the topic's record names it.
+// Mirroring: copies entries to the next ledger while it is unknown whether the topic's record names
+// that ledger.
 //
 // A full ledger is replaced by writing the next one into the record. If the metadata service does
-// not answer, a broker that takes over the topic may find either record. Pulsar's brokers
-// recover only the ledger that is the last one in it. So each entry is appended to both
-// ledgers, and is acknowledged when both have it.
+// not answer, a broker that takes over the topic may find the old record or the new one. Pulsar's
+// brokers recover only the record's last ledger. So each entry is appended to both ledgers, and is
+// acknowledged when both have it.
 //
 // The entry keeps its position in the current ledger. For that, the record marks the next ledger as
-// a possible mirror, and managed_open.c recovers the ledger before a marked one, too. If it has
-// more entries than the record says, mirroring had begun. A mirror never becomes the current
-// ledger, so it has no confirmed entry of its own and is dropped. Those other brokers would keep
-// it, and so give its entries new positions: while one is registered, appends wait instead.
+// a possible mirror, and managed_open.c also recovers the ledger before a marked one. If that
+// ledger has more entries than the record says, mirroring had begun. A mirror never becomes the
+// current ledger, so it has no confirmed entry of its own and is dropped. Pulsar's brokers would
+// keep the mirror, which would give its entries new positions. So while one of them is registered,
+// appends wait instead.
 #include "broker/storage/log/managed_internal.h"
 #include "runtime/log.h"
 

@@ -1,9 +1,9 @@
 // Ends the wait for tiered storage if the bookies have the entry.
 //
 // A read goes to the offloaded copy if the topic prefers that, or if its bookies cannot be reached.
-// If that store hangs, the read would wait for its time-out, and with it the producers of a topic
-// that is being loaded. So the bookies are asked while the store does not answer. A slow store is
-// not interrupted while they are unavailable.
+// If that store hangs, the read would wait for its time-out, and so would the producers of a topic
+// that is being loaded. So the bookies are probed while the store does not answer. While the
+// bookies are unavailable, a slow store is not interrupted.
 #include "broker/storage/log/managed_internal.h"
 #include "runtime/backoff.h"
 

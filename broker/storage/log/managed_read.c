@@ -7,11 +7,11 @@
 // A shared read fetches at least SHARED_COUNT entries or SHARED_BYTES. Reads shrink as the tenant's
 // memory budget fills, down to SMALL_BYTES.
 enum { SHARED_COUNT = 100, SHARED_BYTES = 1 << 20, SMALL_BYTES = 64 << 10 };
-// A ledger's client may ask for this many entries at once, before it knows their size.
+// The ledger client may request this many entries at once, before it knows their size.
 enum { BLIND_COUNT = 16 };
 
-// While tiered storage does not answer, a read waits for seconds before it goes to the bookies. So
-// the following ones go there first for this long.
+// A read waits for seconds before it gives up on tiered storage and tries the bookies. So for this
+// long afterwards, reads try the bookies first.
 enum { TIERED_DOWN_TTL_MS = 30000 };
 
 static struct managed_read *read_of(struct rt_list *node) {
@@ -38,8 +38,8 @@ static void read_restart(struct managed_read *read) {
     read_begin(read);
 }
 
-// Restarts the reads that have waited for this one, since their entries may be cached now.
-// An error after which readers may skip does not apply to them: they may want other entries.
+// Restarts the reads that waited for this one, since their entries may be cached now. They share
+// its error, unless it is one that permits skipping: they may want other entries.
 static void waiting_reads_resume(struct managed_read *read, rt_err err) {
     rt_list_remove(&read->fetch);
     while (!rt_list_is_empty(&read->followers)) {
@@ -79,8 +79,8 @@ static struct rt_budget *budget_of(const struct managed_ledger *ledger) {
 }
 
 // Charges the entries to the tenant. They lie in the receive buffers of a connection that all
-// tenants share. A buffer is charged to the tenant if its entries fill half of it, or if memory is
-// scarce: buffers are small then.
+// tenants share. A buffer is charged if the tenant's entries fill half of it, or if memory is
+// scarce, when buffers are small.
 static void entries_charge(const struct managed_ledger *ledger, const struct ledger_read *read) {
     struct rt_budget *process = rt_flight_budget(ledger->context->loop, NULL);
     size_t bytes = 0;
@@ -155,10 +155,9 @@ static bool source_fail_over(struct managed_read *read, rt_err err, bool is_lost
     return true;
 }
 
-// Whether to repeat a read with a new handle. A handle knows the bookies that stored the ledger
-// when it was opened, and auto-recovery may have moved the ledger to other bookies since. So a
-// handle is not used again after a failed read, and the read is repeated once if earlier reads from
-// the same handle had succeeded.
+// Whether to repeat a read with a new handle. A handle knows the ledger's bookies as of its
+// opening, and auto-recovery may have moved the ledger since. So a handle is dropped after a failed
+// read. The read is repeated once if the handle had served earlier reads.
 static bool same_source_retry(struct managed_read *read) {
     struct managed_handle *handle = read->handle;
     handle->is_gone = true;
@@ -166,7 +165,7 @@ static bool same_source_retry(struct managed_read *read) {
     return read->is_repeated = true;
 }
 
-// Whether the read has left tiered storage because the bookies are back. It then begins anew.
+// Restarts the read at the bookies if they are back. Returns whether it has.
 static bool bookies_return_try(struct managed_read *read, const struct managed_handle *handle) {
     if (!handle->are_bookies_back) return false;
     read->source = &managed_bookies;
@@ -250,8 +249,8 @@ static size_t entry_bytes_guess(const struct managed_read *read,
 
 // Charges the entries before they are requested, so that concurrent readers see each other's usage.
 // Reads from tiered storage are not charged: it has its own limits, and its outage must not stop
-// reads from the bookies. Searches do not wait for memory and keep no entries, so they are not
-// charged beyond the tenant's budget, which would only take memory from other tenants.
+// reads from the bookies. Searches do not wait for memory and keep no entries. They are not charged
+// beyond the tenant's budget, since that would only take memory from other tenants.
 static void expected_bytes_charge(struct managed_read *read, const struct proto_ml_ledger *item) {
     if (!read->charge.bytes && !rt_budget_admits(budget_of(read->ledger), 0)) return;
     size_t entry = entry_bytes_guess(read, item), size = size_allowed(read);
@@ -569,8 +568,8 @@ static void read_begin(struct managed_read *read) {
     if (read->first > broker_ledger_list_last(ledger_list))
         return read_end_later(read, RT_ENOTFOUND);
     if (loaded_summary_suffices(read)) return read_end_later(read, RT_OK);
-    // A thinned entry counts as gone even if it is cached: offsets must not count entries that the
-    // next owner lacks.
+    // An entry that thinning has dropped counts as gone even if it is cached: offsets must not
+    // count entries that the next owner lacks.
     uint64_t thinned = managed_ledger_thinned_upto(read->ledger, read->first);
     if (thinned) return read_end_gone(read, thinned);
     if (read_from_tail(read)) return;

@@ -8,10 +8,11 @@
 // READ_CACHE_BYTES_MAX limits how far readers of different speed may be apart and still share
 // reads.
 enum { READ_CACHE_BYTES_MAX = 16 << 20, PINNED_RATIO_MAX = 4 };
-// A request to a bookie costs as much as hundreds of small entries. So each fetch that continues a
-// cached one is twice as long, up to this size.
+// A request to a bookie costs as much as hundreds of small entries. So a fetch that continues
+// cached entries is twice as large as the previous fetch, up to this size.
 enum { AHEAD_BYTES = 256 << 10 };
-// Of a round of prefetched entries. The larger it is, the more of its entries share an extent.
+// The size limits of a round of prefetched entries. In a larger round, more entries share an
+// extent.
 enum { ROUND_BYTES_MAX = 16 << 20, ROUND_BYTES_MIN = 256 << 10 };
 
 struct managed_chunk {
@@ -175,7 +176,7 @@ void managed_read_cache_put(struct managed_read *read) {
 
 // PREFETCHED ENTRIES
 
-// Two rounds have to fit. They replace what the log's read cache has now.
+// Two rounds have to fit. They may use the memory that the log's read cache holds now.
 size_t managed_prefetched_room(const struct managed_ledger *ledger) {
     const size_t own = ledger->read_cache_bytes;
     for (size_t bytes = ROUND_BYTES_MAX; bytes >= ROUND_BYTES_MIN; bytes -= bytes / 4) {

@@ -8,9 +8,9 @@ enum { RELEASES_MAX = sizeof(((struct managed_release *)0)->readable) / sizeof(i
 
 static void release_next(struct managed_release *release);
 
-// Whether the ledger has the topic's last entry. It stays on the bookies: it becomes the last one
-// of the record when the topic closes, and Pulsar's brokers drop that one if the bookies do not
-// have it.
+// Whether the ledger has the topic's last entry. Such a ledger stays on the bookies. It becomes the
+// record's last ledger when the topic closes, and Pulsar's brokers drop a last ledger that the
+// bookies lack.
 static bool is_newest(const struct managed_ledger *ledger, int64_t id) {
     return broker_ledger_list_end(&ledger->ledger_list).ledger == id;
 }

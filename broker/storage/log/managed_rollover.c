@@ -29,9 +29,9 @@
 
 static void on_current_closed(struct ledger_op *op, rt_err err) {
     struct managed_ledger *ledger = rt_container_of(op, struct managed_job_state, close)->owner;
-    // Auto-recovery or another broker has recovered the ledger, perhaps with entries that were not
-    // acknowledged, or another broker has deleted it. In both cases it is closed. The version of
-    // the topic's record tells which broker owns the topic.
+    // The ledger counts as closed if auto-recovery or another broker has recovered it, perhaps with
+    // unacknowledged entries, or if another broker has deleted it. The version of the topic's
+    // record tells which broker owns the topic.
     if (err == RT_ELOCKED || err == RT_ENOTFOUND) err = RT_OK;
     if (!err) {
         struct managed_handle *current = ledger->current;
@@ -80,8 +80,7 @@ static void next_ledger_drop(struct managed_ledger *ledger) {
     rollover_failed(ledger, work->err, work->step);
 }
 
-// Deletes the next ledger, unless the record may name it: then it stays, perhaps without a
-// reference to it.
+// Deletes the next ledger, unless the record may name it. Then it stays, perhaps as an orphan.
 static void next_ledger_give_up(struct managed_ledger *ledger, rt_err err, const char *step) {
     ledger->is_paused = false;
     ledger->next = NULL;
@@ -168,8 +167,8 @@ static void on_record_written(struct managed_ledger *ledger, rt_err err) {
     if (is_written && !ledger->mirror) return next_ledger_activate(ledger);
     if (is_record_conflict(err)) managed_topic_lost(ledger, RT_ELOCKED);
     if (ledger->current && (is_written || is_unknown)) return record_write_without_next(ledger);
-    // The write may have been carried out before another broker changed the record. Then the next
-    // ledger has the only copies of its entries that the record names.
+    // The write may have succeeded before another broker changed the record. That record then
+    // reaches the mirrored entries only through the next ledger.
     ledger->work->is_next_kept = is_unknown || (err == RT_EAGAIN && ledger->mirror);
     next_ledger_give_up(ledger, err, "record");
 }

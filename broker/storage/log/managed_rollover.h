@@ -7,7 +7,8 @@
 // Marks the current ledger as full. Later appends go to the next one, unless the metadata service
 // is slow.
 void managed_ledger_roll(struct managed_ledger *ledger);
-// Whether the current ledger has this ack quorum and as many writable bookies, or a new one would.
+// Whether the current ledger, or else a new one, has an ack quorum of `count` and that many
+// writable bookies.
 bool managed_ledger_can_have_acks(const struct managed_ledger *ledger, unsigned count);
 // Makes the next append go to a ledger with at least this ack quorum, replacing a current ledger
 // with a smaller one. If no such ledger can be created, the pending appends fail. Later ledgers

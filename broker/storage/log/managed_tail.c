@@ -19,9 +19,9 @@ enum { CAPACITY_FIRST = 2, PINNED_RATIO_MAX = 4, UNREAD_COUNT_MAX = 16 };
 enum { UNREAD_SMALL_BYTES = 4 << 10, UNREAD_SHARE = 16 };
 // A topic evicts only its own entries, so topics that are idle for this long free their cache.
 enum { IDLE_S = 60 };
-// A reader that is more than LAG_FACTOR_MAX times the usual size behind reads a backlog.
+// A reader whose lag exceeds LAG_FACTOR_MAX times the usual cache size counts as reading a backlog.
 enum { LAG_FACTOR_MAX = 16 };
-// A slab for copies has about this share of the cache, so that little of it is unused.
+// A slab for copies is about 1/COPY_SLAB_SHARE of the cache, so that little memory is left unused.
 enum { COPY_SLAB_SHARE = 16 };
 
 static struct managed_entry *entry_at(const struct managed_tail *tail, size_t index) {
@@ -106,7 +106,7 @@ static bool room_make(struct managed_tail *tail, struct rt_slice payload) {
     return true;
 }
 
-// Notes where the payload lies. Expects the next slab to be as full as the last one.
+// Tracks how much of each slab this topic's payloads fill, to predict that for the next slab.
 static void slab_run_record(struct managed_tail *tail, struct rt_slice payload) {
     struct managed_tail_run *run = &tail->run;
     if (payload.slab != run->slab || payload.data < run->end) {
@@ -180,7 +180,8 @@ bool managed_tail_grow(struct managed_tail *tail, uint64_t ordinal) {
 bool managed_tail_shrink(struct managed_tail *tail) {
     tail->lag_bytes -= tail->lag_bytes / 4;
     while (tail->bytes > limit_bytes(tail)) oldest_drop(tail);
-    // No limit counts the ring buffer, which for small entries is as large as their payloads.
+    // Also shrinks the ring buffer: no limit counts it, and for small entries it is as large as
+    // their payloads.
     size_t capacity = tail->capacity;
     while (capacity > CAPACITY_FIRST && tail->count <= capacity / 4) capacity /= 2;
     if (capacity < tail->capacity) capacity_set(tail, capacity);

@@ -6,13 +6,13 @@
 // must not keep its readers waiting for memory.
 // Polled because a budget does not report that it has become tight.
 enum { CACHE_POLL_MS = 200 };
-// A cache that is a small part of the tenant's room has little to give back, and is not worth
-// waking an idle server for.
+// Caches that use little of the tenant's budget are checked less often: freeing them is not worth
+// waking an idle server.
 enum { SMALL_CACHE_PARTS = 32, SMALL_CACHE_PERIODS = 5 };
 enum { EVICTION_VISITS_MAX = 1024 };  // topics in one check
 
-// Whether a tail has to shrink or is waiting for room. The loop's memory for caches can be full
-// while it is a small part of the tenant's room.
+// Whether a tail cache has to shrink or is waiting for memory. The loop's cache limit can be
+// reached even while the caches use little of the tenant's budget.
 static bool has_urgent_work(const struct managed_tenant *tenant) {
     return tenant->share.is_short || !rt_list_is_empty(&tenant->lagging);
 }

@@ -1,5 +1,5 @@
-// A page with offloaded ledgers counts as being in tiered storage only. That is exact unless a
-// crowded record has made the page early (pages/README.md).
+// A page with offloaded ledgers counts as being in tiered storage only. That is exact unless the
+// page was made early because the record was crowded (pages/README.md).
 #include "broker/storage/log/managed_tiers.h"
 
 #include "broker/storage/log/ledger_dates.h"
@@ -64,7 +64,7 @@ uint64_t managed_ledger_next_local(const struct managed_ledger *ledger, uint64_t
     return ordinal;
 }
 
-// Interpolates the time of an entry that has `passed` of the `entries` before it.
+// Interpolates the time of the entry at index `passed` among `entries` entries.
 static uint64_t time_between(uint64_t begin_ms, uint64_t end_ms, uint64_t passed,
                              uint64_t entries) {
     if (!begin_ms || begin_ms > end_ms || passed >= entries) return end_ms;

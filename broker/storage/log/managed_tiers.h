@@ -6,8 +6,8 @@
 
 #include "broker/storage/log/managed.h"
 
-// The ordinals at which the newest ledgers in these states end. Without such a ledger it is the
-// ordinal in front of the log.
+// The last ordinal of the newest ledger in each state. If there is no such ledger, it is the
+// ordinal before the log's first entry.
 struct managed_tiers {
     uint64_t offloaded;  // it has a complete copy in tiered storage
     uint64_t released;   // only tiered storage has it
@@ -24,8 +24,8 @@ uint64_t managed_ledger_next_local(const struct managed_ledger *ledger, uint64_t
 // 0: not known.
 uint64_t managed_ledger_time_estimate(const struct managed_ledger *ledger, uint64_t ordinal);
 
-// Returns the end of the ledgers that were closed at least `ms` ago, or that are followed by at
-// least `bytes`; 0: there are none. A negative value means no limit.
+// Returns the last ordinal of the ledgers that were closed at least `ms` ago, or are followed by at
+// least `bytes`; 0 if there are none. A negative argument means no limit.
 uint64_t managed_ledger_end_beyond(const struct managed_ledger *ledger, int64_t ms, int64_t bytes);
 
 #endif

@@ -15,7 +15,7 @@ static bool is_retained(const struct managed_options *options, int64_t closed_ms
                                    now_ms - closed_ms, left);
 }
 
-// Without the pages.
+// Excludes paged ledgers.
 static int64_t size_of(const struct managed_draft *draft) {
     const struct managed_ledger *ledger = draft->owner;
     // The record has 0 for the current ledger.

@@ -1,10 +1,10 @@
-// The origin of a ledger: custom metadata that say which record is going to refer to it. With them
-// a ledger can be proved to be an orphan (broker/features/upkeep/orphans.h). Ledgers of Pulsar and
-// of 0.3 have no origin.
+// The origin of a ledger: custom metadata that say which record is going to refer to it. The origin
+// lets a ledger be proved an orphan (broker/features/upkeep/orphans.h). Ledgers made by Pulsar or
+// Geminga 0.3 have no origin.
 //
 // The key `geminga/origin` has the value "STORE VERSION PATH". STORE identifies the metadata store
-// of the record, since several clusters may share their bookies. A broker's recipes carry it as
-// their only custom metadata.
+// of the record, since several clusters may share their bookies. A broker's ledger recipes carry
+// STORE as their only custom metadata.
 #ifndef GEMINGA_BROKER_STORAGE_LOG_ORIGIN_H
 #define GEMINGA_BROKER_STORAGE_LOG_ORIGIN_H
 

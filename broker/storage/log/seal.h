@@ -11,7 +11,8 @@
 // appended until the log is opened again.
 void managed_ledger_seal(struct managed_ledger *ledger, struct managed_op *op,
                          managed_op_done_fn *done);
-// Returns a deletion of the record that succeeds only while this broker owns the log.
+// Returns the arguments for deleting the record. The deletion succeeds only while this broker owns
+// the log.
 struct meta_record_arguments managed_ledger_removal(const struct managed_ledger *ledger);
 
 #endif

@@ -20,8 +20,8 @@ struct offload_settings;  // broker/storage/offload/settings.h
 // A ledger that is open for reading. Each kind of source embeds it in its own state.
 struct managed_source {
     const struct managed_source_kind *kind;
-    // Set by `read` and `read_ahead`, cleared by their caller: a reader nears the end, and will
-    // want this many bytes of the next ledger.
+    // The bytes that a reader near this ledger's end will want from the next ledger. Set by `read`
+    // and `read_ahead`, and cleared by their caller.
     size_t next_bytes;
 };
 
@@ -31,7 +31,7 @@ struct managed_outline {
     // The entries' publish times lie in this range. It is 0 to UINT64_MAX if an entry has no time.
     uint64_t earliest_ms, latest_ms;
     int64_t offsets;  // how many offsets they take (broker/features/offsets); -1: not known
-    // From the stamps of the first and the last entry. `offset` is -1 if they have no stamps.
+    // From the offset stamps of the first and the last entry. `offset` is -1 if they have none.
     int64_t offset, first_timestamp_bound, timestamp_bound;
 };
 
@@ -74,8 +74,8 @@ struct managed_source_kind {
     // Returns whether the ledger has an outline around the entry. NULL: it never has.
     bool (*outline)(const struct managed_source *source, int64_t entry,
                     struct managed_outline *outline);
-    // As `read`, for a search among the entries of an outline. All of them are fetched at once, and
-    // the read ends with them.
+    // Like `read`, for a search within an outline. Fetches all the outline's entries at once, and
+    // reads none beyond them.
     void (*search)(struct managed_source *source, struct ledger_read *read,
                    ledger_read_done_fn *done);
     // Begins to fetch this many bytes from the start of the ledger. NULL: read-ahead is of no use
@@ -87,17 +87,16 @@ struct managed_source_kind {
     // Whether RT_ENOTFOUND from `read` means that the entry will never exist. NULL: always.
     bool (*is_closed)(const struct managed_source *source);
     void (*release)(struct managed_source *source);  // no read is in flight
-    // End an opening, or all present and future reads, soon and without waiting for the store.
-    // They complete as usual, perhaps with RT_ECANCELED. NULL: they end by themselves in time.
+    // These cancel an opening, or all present and future reads, without waiting for the store. The
+    // operations complete soon, perhaps with RT_ECANCELED. NULL: they time out by themselves.
     void (*cancel_open)(struct managed_source_open *open);
     void (*cancel_reads)(struct managed_source *source);
     // Deletes the ledger, even after an incomplete offload. Fails with RT_ENOTFOUND if it is
     // already gone.
     void (*erase)(struct managed_source_erase *erase);
     // Takes over a failed deletion and retries it, even after the topic is closed. `erase` is not
-    // needed after the call. NULL: such ledgers stay. A closing topic does not wait for the
-    // deletions of a source kind that has this function, so that kind keeps the context alive for
-    // them.
+    // needed after the call. NULL: such ledgers stay. If this is set, a closing topic does not wait
+    // for the kind's deletions, so the kind must keep the context alive for them.
     void (*erase_later)(const struct managed_source_erase *erase);
 };
 
@@ -115,10 +114,10 @@ struct proto_ml_ledger managed_source_copy(struct rt_arena *arena,
 // offloaded or no kind has its driver.
 const struct managed_source_kind *managed_source_tiered(const struct managed_context *context,
                                                         const struct proto_ml_ledger *ledger);
-// Returns where to read the ledger from: first from tiered storage if the copy is complete, then
-// from the bookies; prefers_bookies: the other way round while the bookies have it. `tried` is the
-// source that failed, or NULL at first; then the answer is the other source, also if the order has
-// changed meanwhile. NULL: there is no other.
+// Returns where to read the ledger from. The order is tiered storage, if its copy is complete, then
+// the bookies. `prefers_bookies` reverses it while the bookies have the ledger. `tried` is NULL at
+// first. If it names a failed source, returns the other one, even if the order has changed, or NULL
+// if there is none.
 const struct managed_source_kind *managed_source_next(const struct managed_context *context,
                                                       const struct proto_ml_ledger *ledger,
                                                       const struct managed_source_kind *tried,

@@ -4,8 +4,8 @@
 #include "broker/storage/log/pages/internal.h"
 #include "runtime/mem.h"
 
-// TIES. Only ties between ledgers are noted, and overlapping ones are joined, so there is about one
-// for each ledger at most.
+// TIES (thinning.h). Only ties that cross ledgers are kept, and overlapping ones are merged, so
+// there is about one per ledger at most.
 
 struct managed_ties {
     size_t count;
@@ -42,8 +42,8 @@ bool managed_ledger_has_linked_chunks(const struct managed_ledger *ledger, uint6
     return false;
 }
 
-// DROPPED LEDGERS: this owner still has their ordinals, but the record lists only the ledgers
-// before and after them.
+// DROPPED LEDGERS: the current owner still has their ordinals, but the record lists only the
+// ledgers before and after them.
 
 static bool is_dropped(const struct managed_ledger *ledger, int64_t id) {
     const struct proto_ml_info *info = managed_ledger_stored(ledger);

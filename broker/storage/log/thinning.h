@@ -1,8 +1,8 @@
-// Thinning drops consumed ledgers behind an entry that is still needed, so that a few old entries
-// keep only their own ledgers. The topic's record then lacks them, as after the loss of a ledger in
-// Pulsar, and the next owner never counts their entries.
+// Thinning drops consumed ledgers that follow an entry that is still needed, so that a few old
+// entries retain only their own ledgers. The topic's record then lacks the dropped ledgers, as
+// after the loss of a ledger in Pulsar, and the next owner never counts their entries.
 //
-// This owner keeps their ordinals. A read of one ends with RT_ENOTFOUND and `gone`.
+// The current owner keeps their ordinals. Reading one ends with RT_ENOTFOUND and `gone`.
 //
 // Loop: the context's.
 #ifndef GEMINGA_BROKER_STORAGE_LOG_THINNING_H
@@ -10,7 +10,8 @@
 
 #include "broker/storage/log/managed.h"
 
-// The newest ledgers stay: they may be in a mirror, and show which repeated entries are stored.
+// The newest ledgers are never thinned: they may be part of a mirror, and show which resent entries
+// are stored.
 enum { MANAGED_UNTHINNED_LEDGERS = 2 };
 
 struct managed_thinning {
@@ -23,8 +24,8 @@ struct managed_thinning {
 void managed_ledger_thin(struct managed_ledger *ledger, struct managed_thinning *thinning,
                          managed_op_done_fn *done);
 
-// Adds a tie: the entries up to `last` may be needed to understand those from `first` on. Once a
-// kept ledger has one of these entries, thinning drops none of their later ledgers. Ties are not
+// Adds a tie: the entries from `first` to `last` belong together, as the chunks of a message do. If
+// a kept ledger has one of them, thinning also keeps the later ledgers of the range. Ties are not
 // stored.
 void managed_ledger_link_chunks(struct managed_ledger *ledger, uint64_t first, uint64_t last);
 // Whether a tie begins at or before the ordinal `kept`, and reaches this later ledger.
@@ -47,8 +48,8 @@ static inline bool managed_ledger_has_gap_from(const struct managed_ledger *ledg
     uint64_t last = managed_ledger_last_before_gap(ledger);
     return last && last >= ordinal;
 }
-// Fills an empty list with the ledgers that were not dropped, from the one with the ordinal `first`
-// to the first one that reaches `last`. Their ordinals may have gaps.
+// Fills an empty list with the ledgers that were not dropped, from the one that has the ordinal
+// `first` up to the first one that reaches `last`. The list's ordinals may have gaps.
 void managed_ledger_list_kept(const struct managed_ledger *ledger, uint64_t first, uint64_t last,
                               struct broker_ledger_list *kept);
 

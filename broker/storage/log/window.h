@@ -1,13 +1,13 @@
-// Limits the bytes of one tenant that are under way to or from the bookies.
+// Limits the bytes that one tenant has in flight to or from the bookies.
 //
-// Connections to bookies and their journals are queues that all tenants share. What one tenant has
-// put there, another one waits for. So while several tenants use the storage, each one's excess
-// waits here instead, where its logs take turns. The window follows the round trip as that of TCP
-// Vegas does: it grows until the tenant's own requests begin to wait. A tenant that is alone has no
+// Connections to bookies and their journals are queues that all tenants share, so one tenant's
+// requests delay another's. While several tenants use the storage, each one's excess therefore
+// waits in its window, where its logs take turns. As in TCP Vegas, the window follows the round
+// trip: it grows until the tenant's own requests begin to queue. A tenant that is alone has no
 // limit.
 //
 // A request that is larger than the window cannot be divided. So after a round that took too long,
-// such requests pause for as long as the excess, and smaller ones pass them.
+// such requests pause for the excess time, and smaller ones overtake them.
 #ifndef GEMINGA_BROKER_STORAGE_LOG_WINDOW_H
 #define GEMINGA_BROKER_STORAGE_LOG_WINDOW_H
 
@@ -42,7 +42,8 @@ void managed_window_init(struct managed_window *window, struct rt_loop *loop,
 bool managed_window_admits(struct managed_window_user *user, size_t bytes);
 void managed_window_enter(struct managed_window_user *user, size_t bytes);
 void managed_window_leave(struct managed_window_user *user, size_t bytes);
-// Whether requests of the user have been under way for so long that the window has passed them.
+// Whether the user has requests that have been in flight so long that the window no longer waits
+// for them.
 bool managed_window_is_overdue(struct managed_window_user *user);
 void managed_window_user_end(struct managed_window_user *user);  // nothing is under way
 

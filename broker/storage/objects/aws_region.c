@@ -15,9 +15,9 @@ const char *aws_region_domain(const char *region) {
     return text_starts_with(region, "eusc-") ? "amazonaws.eu" : "amazonaws.com";
 }
 
-// The label in front of the domain is the region (s3.eu-west-1, s3.dualstack.eu-west-1), the
-// service alone (s3), or both in the old form (s3-eu-west-1). Others, such as those of private
-// links, serve one region only.
+// The label before the domain is the region (s3.eu-west-1, s3.dualstack.eu-west-1), the service
+// alone (s3), or both in the old form (s3-eu-west-1). Other hosts, such as private links, serve one
+// region only, and are left unchanged.
 const char *aws_region_endpoint(struct rt_arena *arena, const char *endpoint, const char *region) {
     const char *host = strstr(endpoint, "://") + 3, *end = host + strcspn(host, ":/");
     const char *domain = rt_arena_print(arena, ".%s", aws_region_domain(region));

@@ -1,7 +1,7 @@
 // The driver "azureblob": block blobs of Azure's Blob service, with the shared key of an account.
 //
-// An upload has no beginning there: its parts are blocks, which become a blob with the list of
-// their ids. Azure drops blocks without a list after a week.
+// Azure has no request that starts an upload. The parts are blocks, and committing the list of
+// their ids makes the blob. Azure drops uncommitted blocks after a week.
 #include <stdlib.h>
 #include <string.h>
 
@@ -247,8 +247,8 @@ static void leaf_read(struct object_answer *answer, const struct xml_leaf *leaf)
     if (xml_is(leaf->name, "AccessTier")) entry->is_archived = text_equal(leaf->text, "Archive");
 }
 
-// Keeps the blobs of size 0: those without a committed block list have no size. Empty blobs are
-// kept too, which is harmless: canceling their upload changes nothing.
+// Finds unfinished uploads by their size of 0: a blob without a committed block list has no size.
+// Empty blobs match too, which is harmless: canceling their upload changes nothing.
 static void uploads_filter(struct object_answer *answer) {
     size_t count = 0;
     for (size_t i = 0; i < answer->entry_count; i++) {

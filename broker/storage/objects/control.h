@@ -16,8 +16,8 @@ struct object_mark {
     const char *id;  // NULL: any mark counts
     enum object_marking marking;
 };
-// From now on a folder accepts writes, and reports an object as missing, only if its mark has the
-// id. Called before the first request. Other stores have no mark.
+// From now on a folder accepts writes, and reports objects as missing, only if its mark file has
+// the id. Called before the first request. Other stores have no mark.
 void object_store_mark(struct object_store *store, struct object_mark mark);
 
 // Ends the requests that are under way with RT_ECANCELED, later. The store stays open.

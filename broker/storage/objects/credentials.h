@@ -37,8 +37,8 @@ struct credentials *credentials_new(struct rt_loop *loop,
 // No request may be waiting, unless it was already notified.
 void credentials_free(struct credentials *credentials);
 
-// `ready` runs in this call if valid credentials are known, else later. Only one request waits
-// while credentials that are still valid are renewed.
+// `ready` runs in this call if valid credentials are known, else later. While still valid
+// credentials are renewed, only one request waits for the renewal.
 struct credentials_wait {
     void (*ready)(struct credentials_wait *wait, rt_err err);
     struct rt_why why;

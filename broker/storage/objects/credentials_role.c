@@ -211,9 +211,9 @@ static void container_lookup(struct credentials *credentials) {
 const struct credential_source credential_source_container = {"the container's role",
                                                               container_lookup};
 
-// THE METADATA SERVICE OF AN INSTANCE: a token, the name of the role, then its credentials. Outside
-// of instances nothing answers, so a failure before the role is known means that there is none,
-// unless the service itself asks for a later retry.
+// THE METADATA SERVICE OF AN INSTANCE is asked for a token, the role's name, then its credentials.
+// Outside of instances nothing answers. So a failure before the role is known means "no role",
+// unless the service itself asks for a retry.
 
 #define ROLES_PATH "/latest/meta-data/iam/security-credentials/"
 

@@ -110,8 +110,8 @@ void object_request_cancel(struct object_request *request) {
     }
 }
 
-// Whether the request has waited too long. The first attempt of an upload's part or end never has:
-// it alone can take longer than the timeout, and its failure would cost the whole upload.
+// Whether the request has waited too long. Never true for the first attempt of an upload's part or
+// finish: one attempt can take longer than the timeout, and a failure would cost the whole upload.
 static bool is_timed_out(const struct object_request *request, uint64_t then_ns) {
     bool is_long = request->verb == OBJECT_UPLOAD_PART || request->verb == OBJECT_UPLOAD_FINISH;
     if (is_long && request->tries == 1) return false;

@@ -345,7 +345,7 @@ static const struct web_dialect dialect = {s3_request_build, s3_reply_parse};
 
 // DRIVERS
 
-// Pulsar's brokers take the variable from their environment, too.
+// Reads the same environment variable as Pulsar's brokers.
 static bool is_bucket_in_host(const struct object_store *store,
                               const struct object_store_settings *settings) {
     const char *variable = environment(store, "jclouds.s3.virtual-host-buckets");

@@ -4,8 +4,8 @@
 #include <inttypes.h>
 #include <string.h>
 
-// Limits per store, so that one that hangs leaves requests for other stores, and memory for
-// producers.
+// Limits per store, so that a hanging store cannot take all requests from other stores, or memory
+// from producers.
 enum { STORE_REQUESTS_MAX = OFFLOAD_REQUESTS_MAX / 2, STORE_BYTES_MAX = 16 << 20 };
 
 enum chunk_state { CHUNK_WAITING, CHUNK_LOADING, CHUNK_COMPLETE, CHUNK_FAILED };

@@ -1,9 +1,9 @@
-// Reads from objects through a cache of chunks: ranges that do not overlap, each of one request.
-// Reads of the same chunk share that request. The cache has a limit of its own, and so has the
-// number of requests at a time, so reading old messages takes no memory from new ones.
+// Reads objects through a cache of chunks. Chunks are non-overlapping ranges, each fetched by one
+// request, which all reads of the chunk share. Both the cache's size and the number of concurrent
+// requests are limited, so reading old messages takes no memory from new ones.
 //
-// A KEEPER holds chunks that will be read soon, so that they are not evicted before. Keepers share
-// three quarters of the cache, and keepers that want more than there is get equal parts.
+// A KEEPER pins chunks that will be read soon, so that they are not evicted first. Keepers share
+// three quarters of the cache, in equal parts if they want more than that.
 //
 // Loop: that of the storage.
 #ifndef GEMINGA_BROKER_STORAGE_OFFLOAD_CACHE_H
@@ -81,8 +81,8 @@ struct offload_keeper {
 };
 void offload_keeper_init(struct offload_keeper *keeper, struct offload_object *object);
 // Pins the chunk at `*offset`, unless another keeper has, and moves `*offset` past it. If there is
-// no chunk, one of at most `size` bytes is fetched. Returns false if the keeper's share is full.
-// `is_announced`: its read comes next, so it may use the last quarter of the cache, too.
+// no chunk, fetches one of at most `size` bytes. Returns false if the keeper's share is full. With
+// `is_announced` the chunk is read next, so it may also use the cache's last quarter.
 bool offload_keeper_extend(struct offload_keeper *keeper, uint64_t *offset, size_t size,
                            bool is_announced);
 // Unpins the chunks that end at or before the offset, and leaves them to the cache.

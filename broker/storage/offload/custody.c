@@ -6,8 +6,8 @@
 #include "broker/storage/offload/custody_internal.h"
 #include "runtime/backoff.h"
 
-// The state is UNREAD until the store of broker.conf has answered, but for GREETING_MS at most:
-// replication must not depend on the object storage.
+// The state stays UNREAD until the store of broker.conf has answered, but at most for GREETING_MS,
+// since replication must not depend on the object storage.
 enum { GREETING_MS = 3000, RIVAL_PERIODS = 3 };
 
 struct followed {
@@ -32,7 +32,8 @@ const char *offload_custody_reason(const struct offload_storage *storage) {
     return offload_custody_explain(storage->custody->record, storage->custody->home);
 }
 
-// Also ends after a timeout, since a store that does not respond never proves the cluster.
+// Watching also ends after a timeout, since an unresponsive store would never make the cluster
+// proven.
 bool offload_custody_is_watching(const struct offload_storage *storage) {
     const struct offload_custody *self = storage->custody;
     return self && !offload_custody_is_proven(self, self->record) &&
@@ -157,9 +158,9 @@ static void on_home_recorded(struct meta_record_op *op, rt_err err) {
     offload_storage_drop(self->storage);
 }
 
-// Updates the home in the record, so that it follows metadata servers that are replaced one at a
-// time, even if the cluster writes no claims. Each loop does so only once, since brokers may have
-// different server lists.
+// Updates the record's `home` (its metadata servers), so that it tracks servers that are replaced
+// one at a time, even if the cluster writes no claims. Each loop does so only once, since brokers
+// may have different server lists.
 static void home_record(struct offload_custody *self) {
     const struct rt_bytes path = RT_BYTES_LITERAL(OFFLOAD_CUSTODY_PATH);
     if (!self->is_read || self->is_reading || self->has_noted_home || !*self->home) return;
@@ -245,7 +246,7 @@ static void timeout_fire(struct rt_timer *timer) {
     greeting_end(rt_container_of(timer, struct offload_custody, timeout));
 }
 
-// A rival's claim changes the record, and the state follows that.
+// After a rival's claim, waits for the changed record, which determines the state.
 static void on_followed(struct offload_custody_ask *ask, rt_err err) {
     struct followed *followed = rt_container_of(ask, struct followed, ask);
     struct offload_custody *self = ask->storage->custody;

@@ -1,18 +1,20 @@
 // Custody: whether this cluster may change the objects that its metadata names. A copy of a cluster
 // names the same objects as the original, so only one of them may delete, offload and take backups.
 //
-// A cluster is a COPY if `geminga restore` has made it, or if the claim in a store shows that
-// another cluster has gone on from the same metadata. It is in DOUBT if its metadata is in another
-// place than before: it may be a copy whose original is stopped. `geminga restore adopt` ends both.
-// A cluster in doubt writes no claim, so the original keeps the custody whenever it starts again.
-// The holder renews its claims at each start and every minute, so that they soon differ from what
-// a snapshot of its disks knows (custody_record.h).
+// The holder of the custody writes a CLAIM object to its stores. It renews its claims at each start
+// and every minute, so that they soon differ from what a snapshot of its disks knows
+// (custody_record.h). A RIVAL is another cluster that has continued from the same metadata.
 //
-// A snapshot that starts before that renewal looks like the original after a restart. So a cluster
-// that has started deletes nothing until it is PROVEN: it has watched a store for two and a half
-// intervals without meeting a rival. A proven cluster overwrites the claim of a rival that is not,
-// and that rival becomes a copy. If neither is proven, both become copies. A standalone stays
-// proven while its directory stays on the same device of the same running kernel.
+// A cluster is a COPY if `geminga restore` has made it, or if a store has a rival's claim. It is in
+// DOUBT if its metadata has moved: it may be a copy whose original is stopped. `geminga restore
+// adopt` ends both states. A cluster in doubt writes no claim, so the original keeps the custody
+// whenever it starts again.
+//
+// A snapshot that starts before the next renewal looks like the restarted original. So after a
+// start a cluster deletes nothing until it is PROVEN: it has watched a store for two and a half
+// renewal intervals without seeing a rival. A proven cluster overwrites the claim of an unproven
+// rival, which becomes a copy. If neither is proven, both become copies. A standalone stays proven
+// while its directory stays on the same device of the same running kernel.
 //
 // Loop: the storage's.
 #ifndef GEMINGA_BROKER_STORAGE_OFFLOAD_CUSTODY_H
@@ -22,7 +24,7 @@
 
 // The record, in the cluster's own metadata store.
 #define OFFLOAD_CUSTODY_PATH "/admin/custody"
-// In the home of a standalone, this precedes the number of rt_file_mount_now.
+// In a standalone's `home` text, this precedes the mount number from rt_file_mount_now.
 #define OFFLOAD_HOME_MOUNT "/mount="
 // The key of a claim is this prefix and the lineage of the cluster.
 #define OFFLOAD_CLAIM_PREFIX "geminga-claim-"
@@ -50,8 +52,8 @@ int64_t offload_custody_finished_ms(const struct offload_storage *storage);
 bool offload_custody_finish(const struct offload_storage *storage, json_t *record);
 // Whether this cluster has taken the place of the one with this instance id.
 bool offload_custody_inherits(const struct offload_storage *storage, struct rt_bytes instance);
-// Changes the record before the first ledger of the cluster with this instance id is borrowed
-// (routes.h). Pure.
+// Notes in the record that ledgers are borrowed (routes.h) from the cluster `instance`. Call it
+// before the first one. Pure.
 void offload_custody_record_borrowing(json_t *record, const char *instance);
 
 // A watch is notified when the state has changed. It ends with rt_list_remove(&watch->link).
@@ -90,8 +92,8 @@ void offload_custody_follow_place(struct offload_storage *storage,
 rt_err offload_custody_place_store(struct offload_storage *storage,
                                    const struct object_store_settings *place,
                                    struct object_store **store, struct rt_why *why);
-// Declares that the cluster shares more than objects with its copies: another cluster that it sends
-// to. Creates the record if there is none, so that a copy in another place is in doubt.
+// Declares that the cluster sends to another cluster, as its copies would, too. Creates the record
+// if there is none, so that a copy with moved metadata is in doubt.
 void offload_custody_share(struct offload_storage *storage);
 
 // For `geminga restore adopt`: changes the record, which the caller stores. Unless `is_forced`,
@@ -100,10 +102,9 @@ rt_err offload_custody_adopt(const struct offload_storage *storage, json_t *reco
                              struct rt_why *why);
 
 // Begins to follow the record and the store of broker.conf, once the storage is identified and
-// configured. Without this call the custody is always held. `home` says where the metadata is: the
-// list of its servers, or a word for the data directory of a standalone. Only a loop with `logs`
-// reports changes of the state. Claims are renewed within `period_ms`. It ends when the storage is
-// closed.
+// configured, until it is closed. Without this call the custody is always held. `home` says where
+// the metadata is: the list of its servers, or a word for a standalone's data directory. Only a
+// loop with `logs` logs changes of the state. Claims are renewed within `period_ms`.
 void offload_custody_open(struct offload_storage *storage, const char *home, uint64_t period_ms,
                           bool logs);
 

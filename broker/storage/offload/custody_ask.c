@@ -1,8 +1,8 @@
-// Compares the claim in a store with the record of the custody, and renews it.
+// Compares the claim in a store with the custody record, and renews the claim.
 //
-// A round reads the claim first and the record after a sync, so the record names every claim that
-// a broker of this cluster has written. One round answers all requests about its store that were
-// asked before it began.
+// A round reads the claim first, and then the record after a sync. So if a broker of this cluster
+// wrote the claim, the record names it. One round answers all requests about its store that were
+// made before it began.
 #include <assert.h>
 #include <ctype.h>
 #include <inttypes.h>
@@ -111,8 +111,8 @@ static void record_write(struct round *self, const json_t *record, bool exists,
     rt_buf_fini(&text);
 }
 
-// RENEWING THE CLAIM. The verdict is known by then, and stands if the renewal fails: a full store
-// must still be emptied.
+// RENEWING THE CLAIM. The verdict is already known, and stands even if the renewal fails: deleting
+// from a full store must stay possible.
 
 static void on_claim_put(struct object_put *put, rt_err err) {
     struct round *self = rt_container_of(put, struct round, put);
@@ -172,9 +172,9 @@ static void on_rival_recorded(struct meta_record_op *op, rt_err err) {
     round_end(self, RT_ELOCKED);
 }
 
-// Denies the custody. The original of a copy may not have renewed its claim since the copy was
-// made, so each claim counts as the rival's. In a tie this cluster renews its claim, since the
-// rival learns of it in no other way.
+// Denies the custody. Any claim counts as the rival's, since the original may not have renewed its
+// claim since this copy was made. In a tie this cluster renews its claim, since that is the only
+// way for the rival to learn of it.
 static void custody_deny(struct round *self, json_t *record, bool exists, bool has_rival) {
     struct offload_custody *custody = self->custody;
     const struct offload_claim *found = &self->found;
@@ -253,7 +253,8 @@ static void on_claim(struct object_get *get, rt_err err) {
     record_follow(self);
 }
 
-// A cluster that is just being founded cannot name its claim, so only its record counts.
+// A cluster that is just being founded has no lineage for the claim's key yet, so only its record
+// is checked.
 static void claim_read(struct round *self) {
     const char *lineage = self->custody->lineage;
     if (!*lineage) return record_follow(self);

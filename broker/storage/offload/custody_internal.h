@@ -51,7 +51,7 @@ static inline void offload_custody_record_seen(struct offload_custody *custody,
         offload_custody_needs_proof(record, custody->home) ? offload_custody_proof(record) : -1;
 }
 
-// Only the memory of a loop can renew the proof, so that of any loop counts for all.
+// A copy cannot renew the proof, which needs a loop's memory. So one loop's proof counts for all.
 static inline bool offload_custody_is_proven(const struct offload_custody *custody,
                                              const json_t *record) {
     return custody->knows_proof_before && offload_custody_proof(record) > custody->proof_before;

@@ -82,9 +82,9 @@ int64_t offload_custody_proof(const json_t *record) {
     return number_of(record, "proof");
 }
 
-// No proof is needed if the cluster has never claimed a store, since it has no past to share with a
-// rival. Nor if a standalone is still in the directory where it was proven, since only one process
-// at a time can lock that.
+// No proof is needed if the cluster has never claimed a store, since it then shares no past with a
+// rival. None is needed either for a standalone that is still in the directory where it was proven,
+// since only one process can lock that directory.
 bool offload_custody_needs_proof(const json_t *record, const char *home) {
     const bool has_stayed =
         strstr(home, OFFLOAD_HOME_MOUNT) && strcmp(rt_json_text_of(record, "prover"), home) == 0;

@@ -44,7 +44,7 @@ json_t *offload_custody_decode(struct rt_bytes bytes);
 enum offload_custody_state offload_custody_judge(const json_t *record, const char *home);
 const char *offload_custody_explain(const json_t *record, const char *home);  // "": it is held
 bool offload_claim_is_of_rival(const json_t *record, const struct offload_claim *claim);
-// Whether the rival that wrote `claim` was neither adopted nor proven later than this cluster.
+// False if the rival that wrote `claim` was adopted or proven later than this cluster.
 bool offload_claim_is_unproven(const json_t *record, const struct offload_claim *claim);
 int64_t offload_custody_proof(const json_t *record);
 // Whether a cluster that starts with this record may be a snapshot of one that is running.

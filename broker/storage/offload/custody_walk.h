@@ -1,6 +1,6 @@
-// Finds the stores that the metadata name, so that the cluster renews its claim in each of them
-// (custody.h). A snapshot of its disks could delete there, and must meet the claim, whether or not
-// this cluster has loaded a topic of that store.
+// Finds the stores that the metadata name, so that the cluster renews its claim in each
+// (custody.h), even if it has loaded no topic of that store. A cluster started from a snapshot of
+// its disks could delete there, and must see the claim.
 //
 // Loop: the storage's.
 #ifndef GEMINGA_BROKER_STORAGE_OFFLOAD_CUSTODY_WALK_H

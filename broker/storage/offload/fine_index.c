@@ -108,7 +108,7 @@ static void row_end(struct offload_fine_writer *writer, struct offload_place end
     rt_write_signed_varint(&w, outline->timestamp_bound);
 }
 
-// Whether the entry that lies between these places begins a new mark.
+// Whether the entry from `place` to `end` begins a new mark.
 static bool mark_is_full(const struct offload_fine_writer *writer, struct offload_place place,
                          uint64_t end) {
     uint64_t size = place.offset - writer->mark.offset;

@@ -1,9 +1,9 @@
 // The fine index of an offloaded ledger. Pure.
 //
-// Pulsar's index has one place for each block of 64 MiB. This one has a ROW for each MiB, with the
-// times and offsets of its entries, and within a row a MARK for each place at which a read may
-// begin. A mark has a checksum of what Pulsar's leaves out, such as Kafka's offsets. The fine index
-// is a value of the custom metadata in Pulsar's index, which other brokers ignore.
+// Pulsar's index has one seek point for each block of 64 MiB. The fine index has a ROW for each
+// MiB, with the times and offsets of its entries. Within a row, each seek point is a MARK. A mark
+// has a checksum of the bytes that Pulsar's checksum leaves out, such as Kafka's offsets. The fine
+// index is stored as custom metadata in Pulsar's index, which other brokers ignore.
 #ifndef GEMINGA_BROKER_STORAGE_OFFLOAD_FINE_INDEX_H
 #define GEMINGA_BROKER_STORAGE_OFFLOAD_FINE_INDEX_H
 
@@ -39,9 +39,8 @@ const struct offload_row *offload_fine_row(const struct offload_fine_index *fine
                                            struct offload_place place);
 struct offload_extent offload_fine_mark(const struct offload_fine_index *fine,
                                         struct offload_place place);
-// Whether the entries of a mark are as they were written, except for the bytes that their own
-// checksums cover. `bytes` are those of the mark that has this entry. The index must have
-// checksums.
+// Verifies the checksum of the mark that contains `entry`; `bytes` are that mark's. It covers only
+// what the entries' own checksums leave out. The index must have checksums.
 bool offload_fine_verify(const struct offload_fine_index *fine, const struct offload_index *index,
                          int64_t entry, struct rt_bytes bytes);
 

@@ -1,12 +1,12 @@
 // Identities that the metadata service keeps for tiered storage.
 //
-// The CLUSTER has the instance id of its ledgers' metadata, which a new installation changes. Each
-// object names it, so that clusters of the same name can share a bucket.
+// The CLUSTER's identity is the instance id of its ledgers' metadata, which a new installation
+// changes. Each object names it, so that clusters of the same name can share a bucket.
 //
-// Each FOLDER has a random id, in the record /admin/offload-folders/PATH and in the folder's mark.
-// The record is "ID new", or "ID used" if ledgers are known to be in the folder, until the mark has
-// the id; then it is "ID marked". Only in the state "new" may the mark be created. So no ledger is
-// written below a share that is not mounted, or to another share in its place.
+// Each FOLDER has a random id, in the record /admin/offload-folders/PATH and in the folder's mark
+// file. The record begins as "ID new", or "ID used" if the folder is known to have ledgers. It
+// becomes "ID marked" once the mark has the id. The mark may be created only in the state "new". So
+// no ledger is written to the mount point of an unmounted share, or to another share mounted there.
 //
 // Loop: the storage's.
 #ifndef GEMINGA_BROKER_STORAGE_OFFLOAD_IDENTITIES_H
@@ -46,9 +46,9 @@ const char *offload_folder_record_path(const char *uri, struct rt_arena *arena);
 // Whether this record says that the folder has had a mark.
 bool offload_folder_is_used(struct rt_bytes record);
 
-// Gives the folder of the settings its identity in the background, if an earlier release has used
-// it: `is_used` says so, or it has a mark. Otherwise a later offload could take the empty mount
-// point for a new folder.
+// Gives the settings' folder an identity in the background, if an earlier release has used it:
+// `is_used` is set, or the folder has a mark. Otherwise a later offload could mistake the empty
+// mount point for a new folder.
 void offload_folder_adopt(struct offload_storage *storage, const struct offload_settings *settings,
                           bool is_used);
 

@@ -9,10 +9,9 @@
 // deletion of their objects is deferred.
 #define OFFLOAD_PIN_PATH "/admin/backup/objects"
 
-// Asks whether a standby cluster can do without some objects. The metadata must have dropped them
-// before the first request. Results: RT_OK if it can, or there is no standby; RT_EBUSY if not yet,
-// and a later request with the same `id` continues the wait; RT_EUNREACHABLE if the answer is not
-// known.
+// Asks whether a standby cluster no longer needs some objects. The metadata must have dropped them
+// before the first request. RT_OK: it does not need them, or there is no standby. RT_EBUSY: it
+// still may; a later request with the same `id` continues the wait. RT_EUNREACHABLE: unknown.
 struct offload_permit {
     uint64_t id;  // a hash of the objects' name
     void (*done)(struct offload_permit *permit, rt_err err);

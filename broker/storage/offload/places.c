@@ -131,7 +131,7 @@ static bool has_plain_address(const struct judging *self) {
                                        consists_of(settings->bucket, ALPHANUMERIC "-_.")));
 }
 
-// Return the name of the entry that is missing, or NULL.
+// These return the name that the operator's list lacks, or NULL.
 
 static const char *role_unlisted(const struct judging *self) {
     const char *role = self->settings->role;
@@ -189,7 +189,8 @@ rt_err offload_places_check(const struct offload_places *places, const json_t *b
 
 // POLICIES
 
-// Another layer may name the driver later, so a policy without one is checked for each kind.
+// A policy without a driver is checked for each kind of driver, since another layer may name one
+// later.
 rt_err offload_places_check_policy(const struct offload_places *places, const json_t *broker,
                                    const json_t *policy, const char *tenant, struct rt_why *why) {
     static const char member[] = "managedLedgerOffloadDriver";

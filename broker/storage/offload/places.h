@@ -22,7 +22,7 @@ struct offload_places {
     const char *tenants;    // list of places that get only the keys of a policy
 };
 
-// In all functions, `broker` is the layer of broker.conf, whose own place needs no entry.
+// In all functions, `broker` holds the settings of broker.conf, whose own place need not be listed.
 
 // Checks whether new ledgers may go where the settings say. If not, fails with RT_EACCESS, and
 // `why` names the missing entry.
@@ -31,13 +31,13 @@ rt_err offload_places_check(const struct offload_places *places, const json_t *b
 // Like offload_places_check, for a policy that is about to be stored.
 rt_err offload_places_check_policy(const struct offload_places *places, const json_t *broker,
                                    const json_t *policy, const char *tenant, struct rt_why *why);
-// Removes from the settings what may not be used at the location that a ledger's record names; that
-// location stays readable without an entry. Returns whether credentials were removed.
+// Removes from the settings what must not be used at the location in a ledger's record. That
+// location stays readable even if it is not listed. Returns whether credentials were removed.
 // `was_operators`: the endpoint was that of broker.conf when the ledger was offloaded.
 bool offload_places_restrict(const struct offload_places *places, const json_t *broker,
                              bool was_operators, struct offload_settings *settings,
                              struct rt_arena *arena);
-// The settings of broker.conf if it had this driver.
+// Reads broker.conf's settings as if it named this driver.
 void offload_settings_of_broker(const json_t *broker, const char *driver, struct rt_arena *arena,
                                 struct offload_settings *settings);
 

@@ -5,7 +5,8 @@ enum {
     GAP_BYTES = 32 << 10,  // that a stream may leave out between two reads
     WINDOW_MAX = 16 << 20,
     IDLE_MS = 30000,
-    // A ledger counts as at least this much of a window, so that few are open ahead of a reader.
+    // A ledger uses up at least this much of a window, so that few ledgers are opened ahead of a
+    // reader.
     LEDGER_BYTES_MIN = WINDOW_MAX / 4
 };
 

@@ -32,7 +32,7 @@ struct offload_streams {
 void offload_streams_init(struct offload_streams *streams, struct offload_object *object);
 void offload_streams_fini(struct offload_streams *streams);  // before the object is closed
 
-// Returns the end of a recent read that lies between the place and the entry, or else the place.
+// Returns the end of a recent read if one lies between `place` and `entry`; otherwise `place`.
 struct offload_place offload_streams_nearer(const struct offload_streams *streams,
                                             struct offload_place place, int64_t entry);
 // Notes the entries that a read has returned, and reads ahead. `wanted` is the number of bytes that

@@ -210,8 +210,8 @@ static void moved_route_add(struct finding *self, const struct offload_settings 
     route_add(self, self->storage->broker, moved, false);
 }
 
-// How much a layer of the broker has in common with the recorded place. The drivers share one pair
-// of keys, so a layer with another driver may have the right bucket and the wrong keys.
+// How closely a set of the broker's settings matches the recorded place. All drivers share one pair
+// of keys, so settings with another driver may have the right bucket and the wrong keys.
 enum { SAME_SERVER = 1, SAME_DRIVER = 2, SAME_BUCKET = 4, SAME_PLACE = 7 };
 
 static unsigned likeness_of(struct finding *self, const json_t *broker,
@@ -231,9 +231,9 @@ static void layer_route_add(struct finding *self, const json_t *broker,
     route_add(self, broker, recorded_settings(self, own), true);
 }
 
-// Adds routes with the broker's credentials. The ledger may have gone to the broker's store before
-// a policy or a dynamic option named other credentials, or to a policy's bucket with the
-// credentials of a former store.
+// Adds routes with the broker's current or former credentials. The ledger may have been written to
+// the broker's store before a policy or dynamic option named other credentials, or to a policy's
+// bucket with a former store's credentials.
 static void broker_routes_add(struct finding *self, const struct offload_settings *recorded) {
     const struct offload_storage *storage = self->storage;
     if (is_folder(recorded->driver) || !*recorded->bucket) return;

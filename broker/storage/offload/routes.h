@@ -1,8 +1,9 @@
-// The place in the record of an offloaded ledger, and the routes to its objects.
+// The place that an offloaded ledger's record names, and the routes (ways of access) to its
+// objects.
 //
 // Settings change while ledgers stay. The objects may have moved along with the endpoint or folder,
-// as Pulsar assumes, or be where they were written. So there are several routes, and only one to
-// the recorded place can prove that an object does not exist.
+// as Pulsar assumes, or still be where they were written. So there are several routes. Only a route
+// to the recorded place can prove that an object does not exist.
 //
 // Loop: the storage's.
 #ifndef GEMINGA_BROKER_STORAGE_OFFLOAD_ROUTES_H
@@ -53,7 +54,8 @@ const struct proto_ml_ledger *offload_attempt_find(const struct proto_ml_info *i
 struct broker_page;
 bool offload_page_borrows(const struct broker_page *page);
 
-// Whether the record has a ledger in the folder of the settings that is older than the folder's id.
+// Whether the record has a ledger that was written to the settings' folder before that folder had
+// an id.
 bool offload_folder_is_inherited(const struct offload_settings *settings,
                                  const struct proto_ml_info *info);
 

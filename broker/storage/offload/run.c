@@ -116,8 +116,8 @@ static bool is_attempt(const struct proto_ml_ledger *item, const struct proto_ml
            item->offload.uid_lsb == attempt->offload.uid_lsb;
 }
 
-// Writes the record as it is. If that succeeds, no earlier change of unknown outcome was carried
-// out, and no other broker owns the topic.
+// Rewrites the record unchanged. Success proves that no earlier change of unknown outcome took
+// effect, and that no other broker owns the topic.
 static bool record_confirm(struct managed_op *op, struct managed_draft *draft) {
     struct offload_run *run = rt_container_of(op, struct offload_run, op);
     const struct proto_ml_ledger *item = item_find(run, draft);
@@ -194,7 +194,7 @@ static void ledger_failed(struct offload_run *run, rt_err err, const char *why) 
     ledger_end(run);
 }
 
-// Changes the topic's record. Its owner stays until that has ended.
+// Changes the topic's record. The run's owner stays until the change has ended.
 static void record_change(struct offload_run *run, managed_edit_fn *edit,
                           managed_op_done_fn *done) {
     run->attempt->is_busy = false;
@@ -222,8 +222,8 @@ static void erase_repeat_if_failed(struct offload_attempt *attempt, rt_err err) 
         managed_source_tiered(attempt->context, &attempt->ledger)->erase_later(&attempt->erase);
 }
 
-// Called after the deletion of an attempt that was canceled, or that the record no longer names.
-// Other deletions may have looked for its objects before they were written.
+// Called after deleting an attempt that was canceled, or that the record no longer names. Other
+// deletions may have run before its objects were written, and missed them.
 static void on_own_erased(struct managed_source_erase *erase, rt_err err) {
     struct offload_attempt *attempt = rt_container_of(erase, struct offload_attempt, erase);
     erase_repeat_if_failed(attempt, err);
@@ -249,8 +249,8 @@ static void on_failed_erased(struct managed_source_erase *erase, rt_err err) {
     on_own_erased(erase, err);
 }
 
-// AFTER THE TOPIC WAS LOST while the attempt was being completed, the record tells whether it was
-// completed. If the record does not name the attempt, no other broker deletes its objects.
+// AFTER THE TOPIC WAS LOST during an attempt's completion, the record tells whether the completion
+// was stored. If the record does not name the attempt, no other broker will delete its objects.
 
 static bool is_in_record(struct offload_attempt *attempt, struct rt_bytes data) {
     struct broker_log_record record;
@@ -301,7 +301,8 @@ static void on_completed(struct managed_op *op, rt_err err) {
     ledger_end(run);
 }
 
-// From now on a cut may list the attempt as complete, so its deletion needs a permit (pin.h).
+// From now on a standby's cut may list the attempt as complete, so deleting it needs a permit
+// (pin.h).
 static void record_complete(struct offload_run *run) {
     run->attempt->ledger.offload.complete = true;
     record_change(run, attempt_complete, on_completed);

@@ -1,15 +1,15 @@
 // A run offloads ledgers of one topic, oldest first, one at a time. Each ledger takes two changes
-// of the topic's record: the first one names the attempt by a new UUID, the second one says that
-// the upload is complete. So an attempt that ends half-way is always known, and the next one
-// deletes what it has left before it begins, or leaves that to a later try.
+// of the topic's record: the first names the attempt by a new UUID, the second says that the upload
+// is complete. So an interrupted attempt is always known. The next attempt first deletes its
+// leftovers, or leaves that to a later try.
 //
-// A completed copy is never deleted here. When the answer to the second change is lost, the copy
-// may be complete in the record, so nothing is deleted until another change has proved the
-// opposite.
+// A run never deletes a completed copy. If the reply to the second change is lost, the record may
+// list the copy as complete, so nothing is deleted until another change proves otherwise.
 //
-// Metadata that were put back can call an attempt unfinished that was completed later, and whose
-// ledger has left the bookies. So an earlier attempt is deleted only if it has no index object, or
-// after all entries were read from the bookies. If these lack an entry, the attempt is completed.
+// Metadata that were rolled back can list an attempt as unfinished although it was completed later,
+// and its ledger has left the bookies. So an earlier attempt is deleted only if it has no index
+// object, or after all entries were read from the bookies. If the bookies lack an entry, the
+// attempt is marked as complete instead.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_STORAGE_OFFLOAD_RUN_H
@@ -26,8 +26,9 @@ struct offload_run {
     struct rt_bytes password;                 // of ledgers; borrowed until done
     int64_t before;  // offloads closed ledgers below this id; -1: those that the thresholds select
     bool cleans;     // only deletes what attempts that ended half-way have left
-    // The low half of the UUID of an attempt that is known not to be the only copy; 0: none. The
-    // run updates it. Passed to the next run of the same `log`, it saves reads while a store fails.
+    // The low half of the UUID of an attempt whose ledger is known to have another copy; 0: none.
+    // The run updates it. Passing it to the next run of the same `log` saves reads while a store is
+    // failing.
     int64_t spare_attempt;
     void (*done)(struct offload_run *run, rt_err err);  // the first error
     // ----

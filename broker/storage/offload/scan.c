@@ -14,7 +14,7 @@
 // The number of objects examined concurrently, and the time limit for one page of the store. A
 // worker that is under way at the limit goes on for as long as the store retries its request.
 enum { WORKERS = 16, PAGE_MS = 20000 };
-// The orphans of a page wait together for a standby, for at most this many further passes.
+// A page's orphans wait together for the standby's permit, for at most this many further passes.
 enum { PASSES_MAX = 5 };
 
 struct worker {

@@ -1,14 +1,14 @@
-// Finds orphans: objects of offloaded ledgers that no topic's record names. They are left when a
-// store could not delete them for days, or a broker died with such a deletion.
+// Finds orphans: objects of offloaded ledgers that no topic's record names. They remain when a
+// store could not delete them for days, or a broker died before such a deletion ended.
 //
-// An object is an orphan only if both sides are certain. Its own metadata names this cluster (by
-// name and identity, since names repeat) and a topic,
-// and the record of this topic, read after a sync, does not have the attempt that wrote it.
-// The record names an attempt before its first byte is uploaded, and never names one again that it
-// has dropped, so an orphan stays one. After any error the object is not known, and is kept.
+// An object is an orphan only if two things are certain. Its own metadata names a topic and this
+// cluster (by name and identity, since names repeat). And that topic's record, read after a sync,
+// lacks the attempt that wrote the object. A record names an attempt before its first byte is
+// uploaded, and never again once it has dropped it, so an orphan stays an orphan. After any error
+// the object is kept.
 //
 // If a cluster has lost its metadata, the new metadata names none of its objects. So orphans that
-// are older than the metadata are kept, too, unless the caller knows better. So are those
+// are older than the metadata are kept, too, unless the caller overrides that. So are objects
 // without an identity, which Pulsar and earlier releases wrote.
 //
 // Loop: the context's.

@@ -44,9 +44,8 @@ static bool own_name_print(const struct driver *driver, const char *name, char o
     return true;
 }
 
-// Drops driver-specific members of lower layers that `from` sets under the general name: the
-// specific name takes precedence only within a layer. Clients written in Go send "" and 0 for what
-// they do not set.
+// If `from` sets a member under its general name, drops the driver-specific names of lower layers:
+// a specific name takes precedence only within a layer. Go clients send "" and 0 for unset members.
 static void own_names_drop(json_t *merged, const json_t *from) {
     const char *name;
     json_t *value;
@@ -166,7 +165,7 @@ void offload_settings_read(const json_t *merged, struct rt_arena *arena,
     const struct driver *driver = driver_find(rt_bytes_of(name));
     bool is_google = driver && driver->prefix && driver->prefix[0] == 'g';
 #define MEMBER(name) member_find(merged, driver, "managedLedgerOffload" name)
-    // Read whatever the driver, since older ledgers may be in Google's store.
+    // Read for every driver, since older ledgers may be in Google's store.
     const char *key_file = text_or_empty(
         json_object_get(merged, "gcsManagedLedgerOffloadServiceAccountKeyFile"), arena);
     const char *uri = text_or_empty(json_object_get(merged, "fileSystemURI"), arena);

@@ -11,7 +11,8 @@ enum { CACHE_BYTES = 64 << 20, UPLOADS = 2 };
 // While the storage closes, requests to stores are canceled once GRACE_MS passes without a
 // completed deletion.
 enum { GRACE_MS = 1000 };
-// Polled because a store does not report the requests that follow those that were given up.
+// Polled because a store does not report new requests that start after the earlier ones were
+// canceled.
 enum { GIVEN_UP_POLL_MS = 50 };
 // How long a store retries a request.
 enum { UPLOAD_TIMEOUT_MS = 30000, READ_TIMEOUT_MS = 5000 };

@@ -15,7 +15,8 @@
 
 enum { TRIES = 48, LEFTOVERS_MAX = 10000 };
 enum { PIN_TIMEOUT_MS = 2000 };
-// A long wait for a standby is left to the sweep, which looks at the topic again before it deletes.
+// After this many tries, the wait for a standby is left to the sweep, which rechecks the topic
+// before it deletes.
 enum { STANDBY_TRIES = 4 };
 
 struct erasing;
@@ -78,8 +79,8 @@ static bool is_deferral(rt_err err) {
     return err == RT_ELOCKED || err == RT_EBUSY;
 }
 
-// Returns the route whose error counts, or NULL. One success at the recorded place is enough. At
-// another place, only an unreachable store is worth a retry.
+// Returns the route whose error is reported, or NULL. One success at the recorded place is enough.
+// A failure at another place counts only if the store was unreachable or the deletion was deferred.
 static const struct offload_route *failed_route_find(const struct erasing *self) {
     const struct offload_route *failed = &self->routes[0].route;
     for (unsigned i = 0; i < self->route_count; i++) {
@@ -113,8 +114,8 @@ static void pending_drop(struct erasing *self) {
 static void on_deleted(struct object_delete *delete, rt_err err) {
     struct route_erasing *own = rt_container_of(delete, struct route_erasing, delete);
     struct erasing *self = own->erasing;
-    // The permissions that Pulsar usually gets do not cover unfinished uploads, so the objects are
-    // deleted without them.
+    // Retries without removing unfinished uploads, since the permissions usually given to Pulsar do
+    // not cover them.
     if (delete->uploads && (err == RT_EACCESS || err == RT_EUNSUPPORTED)) {
         if (rt_log_allows(&self->storage->log, "offload"))
             rt_log_warn("offload", "unfinished uploads may stay ledger=%" PRId64 " err=%s: %s",
@@ -185,8 +186,8 @@ static void on_permit(struct offload_permit *permit, rt_err err) {
     meta_record_stat(storage->records, &self->pin, RT_BYTES_LITERAL(OFFLOAD_PIN_PATH), on_pin);
 }
 
-// An unfinished attempt is deleted without asking the standby: a cut in which it is unfinished has
-// the ledger itself. So a dead standby does not block the next attempt.
+// An unfinished attempt is deleted without asking the standby: if a cut lists it as unfinished, the
+// standby has the ledger itself. So a dead standby does not block the next attempt.
 static void objects_delete(struct erasing *self, void (*done)(struct erasing *self, rt_err err)) {
     struct offload_storage *storage = self->storage;
     self->done = done;

@@ -175,7 +175,7 @@ static void on_index(struct object_get *get, rt_err err) {
     struct tiered *tiered = rt_container_of(get, struct tiered, get);
     const struct tiered_search *search = tiered->search;
     tiered->is_index_unknown = err == RT_EUNREACHABLE;
-    // A folder of Pulsar has no mark, and so looks like one that is not mounted.
+    // A folder written by Pulsar has no mark file, and so looks like an unmounted one.
     bool may_be_pulsars = tiered->is_index_unknown && !tiered->route.has_folder_id;
     if (search->open && search->hadoop_key && (err == RT_ENOTFOUND || may_be_pulsars))
         return object_stat(tiered, search->hadoop_key, on_hadoop_file);

@@ -76,8 +76,8 @@ static uint64_t size_limit(const struct reading *self) {
     return read->size_max && read->size_max < chunk_size && size < chunk_size ? size : chunk_size;
 }
 
-// Returns the size to fetch, which ends at a mark. More than was asked for is fetched only to fill
-// a small request, since the rest may be evicted before the next read.
+// Returns the size to fetch, which ends at a mark. Fetches more than requested only to fill a small
+// request, since the excess may be evicted before the next read.
 static uint64_t size_by_marks(const struct reading *self, uint64_t offset) {
     const struct offload_fine_index *fine = &self->tiered->fine;
     const struct offload_place limit = {last_wanted(self), offset + size_limit(self)};
@@ -117,7 +117,8 @@ static void reading_end(struct reading *self, rt_err err) {
     struct ledger_read *read = self->read;
     ledger_read_done_fn *done = self->done;
     rt_list_remove(&self->link);
-    // Only the recorded place can tell that the ledger is lost. The next read asks there, too.
+    // Only the recorded place can prove that the ledger is lost. The next read will try that place,
+    // too.
     if (err == RT_ENOTFOUND && !tiered->route.is_recorded) err = RT_EUNREACHABLE;
     if (err == RT_ECANCELED) {
         ledger_read_fini(read);
@@ -138,8 +139,8 @@ static void reading_end(struct reading *self, rt_err err) {
     done(read, err);
 }
 
-// Readers may skip the first entry of a read that fails, so entries in front of the damage are
-// returned.
+// Returns the entries before the damage as a success, since readers may skip the first entry of a
+// failed read.
 static void corruption_report(struct reading *self, const char *what) {
     if (self->read->count) return reading_end(self, RT_OK);
     rt_why_write(&self->range.why, "%s: %s at offset %" PRIu64, self->tiered->keys.data, what,
@@ -201,8 +202,8 @@ static bool block_skip(struct reading *self) {
     return true;
 }
 
-// Whether the entry is undamaged. Readers skip an entry that cannot be decoded, so such an entry
-// passes only if the checksum of its mark proves that it was written like that.
+// Whether the entry is undamaged. Readers would skip an undecodable entry, so it passes only if its
+// mark's checksum proves that it was written that way.
 static bool is_intact(const struct tiered *tiered, struct rt_bytes payload) {
     struct broker_entry_facts facts;
     if (!proto_pulsar_entry_decode(payload, &facts.parts) && facts.parts.has_checksum)
@@ -380,9 +381,9 @@ void offload_tiered_cancel_reads(struct managed_source *source) {
         offload_range_cancel(&rt_container_of(node, struct reading, link)->range);
 }
 
-// CHECKING THE LAST ENTRY. The scan for it begins at the start of its block, or else of its row. If
-// that scan is long and has no checksums, only the end of the object is read. The entry ends there,
-// too, so its header is the one with its id and the right size.
+// CHECKING THE LAST ENTRY. The scan for it begins at the start of its block or row. If that scan
+// would be long and has no checksums, only the end of the object is read. The entry ends there, so
+// its header is recognized by its id and a size that reaches the end.
 enum { SHORT_CHUNKS = 4 };  // a way that is read as a whole, since it shows any damage on it
 
 static bool has_last_entry(const struct reading *self) {

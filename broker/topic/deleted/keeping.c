@@ -110,8 +110,8 @@ static void obstacle_log(const struct broker_topic *topic, const char *why) {
     rt_log_warn("broker", "a deleted topic is not kept topic=%s why=\"%s\"", topic->full, why);
 }
 
-// Whether this is a restored mirror whose group no coordinator can tell from its name. Such a
-// mirror reports its offset by itself.
+// Whether this is a restored mirror whose name does not identify its group's namespace. Such a
+// mirror reports its offset itself.
 static bool awaits_its_group(const struct broker_subscription *mirror) {
     int64_t mark = 0;
     return broker_mirror_may_be_foreign(rt_bytes_of(mirror->name)) &&
@@ -251,8 +251,8 @@ static void next_cursor_read(struct broker_keeping *self) {
     record_read(self, path, on_cursor);
 }
 
-// Whether an offload policy has its own credentials. They end with that policy, so the deletion of
-// an offloaded ledger must not depend on them.
+// Whether an offload policy has its own credentials. They are deleted with the policy, so a later
+// deletion of offloaded ledgers must not depend on them.
 static bool needs_credentials(const struct broker_keeping *self) {
     const json_t *policies = json_object_get(self->kept, "policies");
     const json_t *space = json_object_get(self->kept, "space");

@@ -1,6 +1,6 @@
-// The active consumer is one of those with the lowest priority value. On a partition, its number
-// selects the consumer, so that partitions spread over the consumers. On other topics a hash ring
-// does.
+// Chooses the active consumer among those with the lowest priority value. For a partition, the
+// partition number selects it, so that partitions spread over the consumers. Other topics use a
+// hash ring.
 #include "broker/topic/subscription/internal.h"
 #include <string.h>
 

@@ -8,8 +8,8 @@
 
 #define IDLE_NUMBER "geminga.mirrorIsIdle"
 
-// Moves of a mirror are stored rarely, since the group's coordinator repeats those that a crash has
-// undone.
+// A mirror's position is stored rarely, since the group's coordinator repeats any move that a crash
+// has undone.
 enum { WRITE_DELAY_MS = 60000 };
 
 static const int64_t *number_find(const struct managed_cursor *cursor, const char *name) {

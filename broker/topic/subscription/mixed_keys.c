@@ -5,13 +5,13 @@
 #include "broker/topic/topic.h"
 #include "proto/pulsar/metadata_fields.h"
 
-// The slots stay merged for this many stored entries after a batch with several keys, since more
-// such batches are likely, and each change between merged and separate slots waits for
-// acknowledgements.
+// After a batch with several keys, the hash slots stay merged for this many stored entries. More
+// such batches are likely, and each merge or separation has to wait for acknowledgements.
 enum { MERGED_ENTRIES = 1000 };
-// If the mark-delete position stands still for this long, dispatch goes on with merged slots until
-// it moves, so that a message that is never acknowledged does not stop the subscription. Not with
-// sticky ranges, where a consumer would then take the messages of other ranges.
+// Separating the slots waits for acknowledgements. If the mark-delete position stalls for this
+// long, dispatch goes on with merged slots until it moves, so one unacknowledged message cannot
+// stop the subscription. This does not apply to sticky ranges: a consumer would get messages of
+// other ranges.
 enum { SEPARATING_MS = 30000 };
 
 static bool is_trusted(const struct broker_topic *topic, uint64_t ordinal) {
@@ -51,14 +51,14 @@ bool broker_mixed_keys_wait(struct broker_subscription *subscription) {
     return true;
 }
 
-// Producers that batch also send single messages. Among encrypted batches, these are no reason to
-// separate the slots.
+// Also true for a single encrypted message. Batching producers send those between batches, and they
+// must not cause the slots to be separated.
 static bool is_encrypted(struct rt_bytes entry, struct broker_entry_messages *scratch) {
     return !broker_entry_messages_read(scratch, entry) && scratch->is_encrypted;
 }
 
-// Whether the slots stay merged for this entry. With sticky ranges a piece ends the merge: it shows
-// that the topic has begun to split batches, so the consumers' ranges can apply again.
+// Whether the slots stay merged for this entry. With sticky ranges, a piece of a split batch ends
+// the merge: the topic now splits batches, so the consumers' ranges can apply again.
 static bool stays_merged(const struct broker_keys *keys, const struct managed_entry *entry,
                          const struct broker_entry_facts *facts,
                          struct broker_entry_messages *scratch) {

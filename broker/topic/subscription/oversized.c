@@ -12,7 +12,7 @@ bool broker_consumer_stop_if_oversized(struct broker_consumer *consumer,
     struct broker_topic *topic = subscription->topic;
     const struct managed_entry *entry = delivery->entry;
     struct broker_entry_facts facts = *delivery->facts;
-    // A conversion compresses the entry, which may fit then.
+    // Conversion to Pulsar's form compresses the entry, so it may fit after all.
     struct rt_slice sent = broker_pulsar_form_hold(topic, entry, BROKER_FOR_CONSUMER, &facts);
     size_t size = sent.size;
     rt_slice_drop(&sent);
@@ -30,7 +30,7 @@ bool broker_consumer_stop_if_oversized(struct broker_consumer *consumer,
     return true;
 }
 
-// Not every acknowledgement wakes the dispatch, so the timer repeats the review.
+// Not every acknowledgement wakes dispatch, so a timer repeats this check.
 void broker_oversized_review(struct broker_subscription *subscription) {
     const struct broker_acks *acks = broker_subscription_acks(subscription);
     subscription->has_oversized = false;

@@ -3,8 +3,9 @@
 #include "broker/topic/events.h"
 #include "broker/topic/subscription/internal.h"
 
-// Maximum number of entries whose redeliveries are counted, for all subscriptions of a loop. Beyond
-// it each subscription may still count OWN_REDELIVERIES. Other entries are sent with a count of 0.
+// All subscriptions of a loop together count redeliveries for at most REDELIVERIES_MAX entries.
+// Beyond that, each may still count them for OWN_REDELIVERIES entries. Other entries are sent with
+// a count of 0.
 enum { REDELIVERIES_MAX = 1 << 20, OWN_REDELIVERIES = 1000 };
 
 // PENDING ENTRIES AND COUNTS
@@ -119,7 +120,8 @@ void broker_consumer_give_back(struct broker_consumer *consumer, enum broker_ret
 void broker_subscription_return(struct broker_subscription *subscription, uint64_t ordinal) {
     if (broker_acks_has(broker_subscription_acks(subscription), ordinal)) return;
     redelivery_count(subscription, ordinal);
-    // Some messages of the batch were not held, and the entry is still pending at a consumer.
+    // The entry is still pending at a consumer if the aborted transaction held only part of the
+    // batch.
     struct broker_pending *pending = broker_pending_of(subscription, ordinal);
     if (pending) {
         give_back(subscription, pending, BROKER_RETURN_ABORTED);

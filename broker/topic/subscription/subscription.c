@@ -10,8 +10,8 @@
 #include "broker/topic/queue_topic.h"
 #include "broker/topic/subscription/internal.h"
 
-// The most messages of a batch. An entry that claims to have more is delivered whole after a seek
-// into it.
+// Maximum number of messages in a batch. A seek into an entry that claims more delivers the whole
+// entry.
 enum { BATCH_MAX = 1 << 16 };
 
 // CREATION AND STATE
@@ -96,8 +96,8 @@ void broker_subscription_free(struct broker_subscription *subscription) {
 
 // SEEKS
 
-// Flags a queue's cursor if a reset brings acknowledged entries back. No count would show that,
-// since the queue may be reopened only after other entries were acknowledged.
+// Sets a flag on a queue's cursor if a reset brings acknowledged entries back. Counts cannot show
+// this, since other entries may be acknowledged before the queue is reopened.
 static void queue_rewind_record(struct broker_subscription *subscription, uint64_t done) {
     const struct broker_acks *acks = broker_subscription_acks(subscription);
     int64_t flags = 0;
@@ -109,8 +109,8 @@ static void queue_rewind_record(struct broker_subscription *subscription, uint64
 
 void broker_subscription_reset(struct broker_subscription *subscription, uint64_t done) {
     const struct broker_feature_kind *const *kind = subscription->topic->topics->features;
-    // The subscription has consumers if it was deleted and created again since the caller
-    // disconnected them.
+    // The caller has disconnected the consumers, but the subscription may have been deleted and
+    // recreated with new ones since.
     broker_subscription_disconnect(subscription);
     if (subscription->cursor) queue_rewind_record(subscription, done);
     if (subscription->cursor)

@@ -25,9 +25,8 @@ struct record {
     uint64_t had;        // counts while the topic has no subscription
 };
 
-// A topic has this feature state if one of the broker's own producers
-// (broker/names/internal_clients.h) is the first to write after a load. Their protocol allows
-// dropping a message that has no receiver.
+// Feature state of a topic whose first writer after a load is one of the broker's own producers
+// (broker/names/internal_clients.h). Their protocols allow dropping a message that has no receiver.
 struct own_writes {
     struct broker_feature feature;
     uint64_t before;  // all entries behind it are theirs; UINT64_MAX: another producer has come
@@ -169,8 +168,9 @@ static bool is_followed(const struct broker_topic *topic, struct rt_bytes subscr
            !broker_subscription_is_reserved(topic->topics, subscription);
 }
 
-// Records the unclaimed entries before a first subscription begins. There is only one early range,
-// so it grows to include what earlier subscriptions have had since it began.
+// Records the unclaimed entries before a first subscription begins. The record has room for only
+// one range, so an existing range is widened, even over entries that earlier subscriptions have
+// had.
 static void before_cursor_create(struct broker_topic *topic, struct rt_bytes subscription,
                                  struct broker_cursor_change *change) {
     if (!is_followed(topic, subscription)) return;

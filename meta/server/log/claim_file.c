@@ -1,16 +1,16 @@
-// The claim file: a copy of the last durable hard state with the current end of the durable log, in
-// the format of a slot (hard_state.h).
+// The claim file: a copy of the last durable hard state, plus the current end of the durable log,
+// in the format of a slot (hard_state.h).
 //
-// It is overwritten after every batch and before its acknowledgement, but never synced. It
-// survives the end of the process. After a power loss it may be older or torn, and then proves
-// less, but never anything wrong. It lies outside the directory of the log, so it also reveals a
-// log that is missing or was replaced by an older version.
+// It is overwritten after every batch, before the acknowledgement, but never synced. So it survives
+// a process crash. After a power loss it may be outdated or torn, but it never claims too much. It
+// lies outside the log's directory, so it also reveals a log that is missing or was replaced by an
+// older version.
 #include "meta/server/log/log_internal.h"
 #include "meta/server/log/manifest.h"
 
 // READING
 
-// A file that is missing or torn leaves term 0, like one of a log that has acknowledged nothing.
+// A missing or torn file yields term 0, as if the log had acknowledged nothing.
 static rt_err claim_read_now(struct rt_machine *machine, const char *path,
                              struct meta_hard_slot *slot) {
     struct rt_buf bytes = {0};

@@ -1,5 +1,4 @@
-// The tail segment, to which new entries go: starting the next one, and what it means for earlier
-// segments.
+// The tail segment, to which new entries go: starts the next one, and releases earlier segments.
 #include "meta/server/log/log_internal.h"
 
 static struct meta_log_segment *prepared_add(struct meta_log *log) {

@@ -108,7 +108,8 @@ static rt_err newest_snapshot_load(struct meta_copy *copy, const struct meta_zk_
     return rt_why_prefix(why, RT_ECORRUPT, "no snapshot is whole");
 }
 
-// LOGS. RT_ENOTFOUND means here that the logs do not continue the copy.
+// LOGS. In this section RT_ENOTFOUND means that the logs do not connect to the copy's last
+// transaction.
 
 struct replay {
     struct meta_copy *copy;
@@ -117,8 +118,8 @@ struct replay {
     bool has_joined;  // the logs have shown the last transaction of the copy, or need not
 };
 
-// A server that is far behind receives a snapshot from its leader instead of the transactions. If
-// the epoch changes there, only the name of that snapshot shows the gap.
+// Detects a gap in the logs. A server that is far behind gets a snapshot from its leader instead of
+// the transactions. If the epoch changes within the gap, only that snapshot's name reveals it.
 static rt_err snapshots_check(const struct replay *replay, int64_t next, struct rt_why *why) {
     const struct meta_zk_file_list *snapshots = &replay->files->snapshots;
     int64_t last = replay->copy->state.zxid;
@@ -144,7 +145,7 @@ static rt_err sequence_check(const struct replay *replay, int64_t zxid, struct r
                       replay->files->name, (uint64_t)zxid, (uint64_t)last);
 }
 
-// A zxid names one transaction in an ensemble. The time tells the ensembles apart.
+// A zxid is unique only within an ensemble, so the copy's last transaction must also match by time.
 static rt_err txn_replay(struct replay *replay, const struct proto_zk_txn *txn,
                          struct rt_why *why) {
     struct meta_copy_state *state = &replay->copy->state;
@@ -191,8 +192,8 @@ static rt_err end_check(const struct replay *replay, struct rt_why *why) {
                       replay->files->name, (uint64_t)state->zxid, (uint64_t)state->exact_from);
 }
 
-// The last transaction of the copy has to be found again, because a new leader makes a server
-// truncate what was not committed. A copy that was just loaded has only committed ones.
+// The logs must still contain the copy's last transaction, since a new leader can make a server
+// truncate uncommitted ones. A freshly loaded copy has only committed transactions.
 static rt_err logs_replay(struct meta_copy *copy, const struct meta_zk_files *files, bool is_final,
                           bool is_fresh, struct rt_why *why) {
     struct replay replay = {copy, files, is_final, .has_joined = is_fresh || !copy->state.time_ms};

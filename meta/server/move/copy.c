@@ -202,7 +202,7 @@ rt_err meta_copy_add(struct meta_copy *copy, struct rt_bytes path, const struct 
 }
 
 void meta_copy_add_session(struct meta_copy *copy, int64_t id, int32_t timeout_ms) {
-    // The attachment is lower than the index of any log entry, but not 0, which stands for all.
+    // The attachment 1 is below the index of any log entry. 0 would mean all attachments.
     struct meta_session session = {
         .id = id, .timeout_ms = timeout_ms > 0 ? timeout_ms : 1, .attachment = 1};
     proto_zk_password_derive(id, session.password);
@@ -267,7 +267,8 @@ static rt_err node_delete(struct meta_copy *copy, struct rt_bytes path, int64_t 
     return err;
 }
 
-// Records of old versions do not list the ephemeral nodes.
+// Also looks up the session's ephemeral nodes, since old ZooKeeper versions do not list them in the
+// record.
 static rt_err session_close(struct meta_copy *copy, const struct proto_zk_txn *txn,
                             const struct proto_zk_strings *listed) {
     struct paths paths = {.scan = {path_collect}, .arena = &copy->arena};

@@ -1,10 +1,9 @@
 // The copy of ZooKeeper's tree that an import builds in a store of its own.
 //
-// ZooKeeper writes a snapshot while the tree changes, so the transactions behind it meet nodes that
-// have some of them already. They are applied so that the result is exact all the same: a create
-// replaces whatever is at its path, a delete removes the whole subtree, a change of a missing node
-// is skipped, and the counters of a parent only rise. Later transactions make again what was
-// removed.
+// ZooKeeper writes a snapshot while the tree changes, so the snapshot may already contain some
+// later transactions. These rules make the replay exact anyway: a create replaces whatever is at
+// its path, a delete removes the whole subtree, a change of a missing node is skipped, and a
+// parent's counters only rise. Later transactions recreate what was removed.
 #ifndef GEMINGA_META_SERVER_MOVE_COPY_H
 #define GEMINGA_META_SERVER_MOVE_COPY_H
 
@@ -32,7 +31,7 @@ struct meta_copy {
     struct meta_store *store;  // NULL: there is no copy
     struct meta_copy_state state;
     struct rt_buf ledger_roots;  // paths below which ledgers were seen, one on each line
-    // Where the record of the last transaction lies; `log` is the zxid in the name, or 0.
+    // Where the last transaction's record lies. `log` is the zxid in the log file's name, or 0.
     struct {
         int64_t log;
         uint64_t offset;

@@ -1,5 +1,5 @@
-// The snapshot gets its name last, after the members were marked as exported. So ZooKeeper never
-// finds a part of it, and the members cannot move on once ZooKeeper may have started.
+// The snapshot is renamed into place last, after the members are marked as exported. So ZooKeeper
+// never finds a partial snapshot, and the members cannot resume once ZooKeeper may have started.
 #include "meta/server/move/export.h"
 
 #include <inttypes.h>
@@ -141,7 +141,8 @@ static rt_err draft_publish(struct exporting *job, size_t at, struct rt_why *why
     struct rt_bytes epoch =
         rt_bytes_of(rt_arena_print(&job->arena, "%" PRIu32, PROTO_ZK_EPOCH(zxid)));
     rt_err err = rt_dir_create_now(machine, folder, why);
-    // ZooKeeper's standalone mode has no such files, and an import tells the modes apart by them.
+    // Only an ensemble gets epoch files. ZooKeeper's standalone mode has none, which is how an
+    // import recognises it.
     if (!err && job->chosen->config.count > 1) {
         err = meta_file_replace_now(machine, folder, "acceptedEpoch", epoch, why);
         if (!err) err = meta_file_replace_now(machine, folder, "currentEpoch", epoch, why);

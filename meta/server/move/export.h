@@ -1,9 +1,9 @@
-// Writes the tree and the sessions of a stopped cluster as a snapshot of ZooKeeper, at the first
-// zxid of the epoch after the last entry.
+// Writes the tree and the sessions of a stopped cluster as a ZooKeeper snapshot, at the first zxid
+// of the epoch after the last entry.
 //
-// The state is that of the member that Raft would elect among the given ones: its newest snapshot
-// and its whole log. Entries whose commit is not known there may have been acknowledged by the
-// leader.
+// The state comes from the given member that Raft would elect: its newest snapshot and its whole
+// log. That includes entries that it does not know to be committed, since the leader may have
+// acknowledged them.
 #ifndef GEMINGA_META_SERVER_MOVE_EXPORT_H
 #define GEMINGA_META_SERVER_MOVE_EXPORT_H
 

@@ -11,7 +11,8 @@ static const char *path_in(struct export_member *member, const char *name) {
     return rt_arena_print(&member->arena, "%s/%s", member->data_dir, name);
 }
 
-// Opens the log as if of the only member, so that it refuses damage instead of preparing a repair.
+// Opens the log as that of a single-member cluster, so that damage is an error and starts no
+// repair.
 static rt_err log_open(struct export_member *member, struct meta_log_found *found,
                        struct rt_why *why) {
     const struct meta_log_options options = {.directory = path_in(member, "log"),
@@ -56,8 +57,8 @@ struct reading {
     struct meta_store *store;
 };
 
-// Ignores a log that does not contain the snapshot's position, as a crash during the snapshot's
-// installation leaves it. The server drops such a log, too.
+// Ignores a log that does not contain the snapshot's position. A crash while installing a snapshot
+// leaves such a log, and the server drops it, too.
 static rt_err entries_inspect(struct meta_log_replay *replay, const struct raft_entry *entries,
                               size_t count, struct rt_why *why) {
     struct export_member *member = rt_container_of(replay, struct reading, replay)->member;

@@ -4,8 +4,7 @@
 #include "meta/server/tree/apply.h"
 #include "proto/zookeeper/zookeeper_path.h"
 
-// Adds a node, and raises its parent's count of created children to at least the number that it
-// has.
+// Adds a node, and raises the parent's `creates` counter to at least its number of children.
 static void node_add(struct meta_copy *copy, struct rt_bytes path, const struct meta_znode *node) {
     struct rt_bytes above = proto_zk_path_parent(path);
     if (meta_copy_add(copy, path, node)) return;  // it exists, or the store remembers a failure

@@ -100,8 +100,8 @@ bool meta_import_is_standalone_now(struct rt_machine *machine, const char *direc
     return !meta_mark_exists_now(machine, directory, "CURRENT", &exists, NULL) && exists;
 }
 
-// A running standalone holds RocksDB's lock. Taking it writes to the file LOCK, so a rehearsal does
-// not take it.
+// Takes RocksDB's lock to make sure that the standalone is stopped. A dry run does not, since that
+// writes to the file LOCK.
 static rt_err standalone_copy(struct meta_import *import, struct rt_why *why) {
     import->source = import->options.sources[0].data_dir;
     if (import->options.source_count > 1)

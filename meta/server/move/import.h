@@ -1,11 +1,10 @@
 // Imports the tree and the sessions from ZooKeeper's files into the data directory of a server.
 //
 // The copy is built in the folder "import" of that directory. It may follow a running ZooKeeper,
-// and be closed and opened again. At the end it becomes the store and the one snapshot of a new
+// and be closed and reopened. At the end it becomes the store and the only snapshot of a new
 // cluster, at the first zxid of the epoch after ZooKeeper's last one. The other members receive
-// that snapshot. The id of the cluster is a hash of its members and its state, so members that
-// import the same state each for itself belong to one cluster, and members with different states
-// never do.
+// that snapshot. The cluster id is a hash of the members and the state. So members that each import
+// the same state form one cluster, and members with different states never do.
 //
 // All calls block, and `why` must not be NULL.
 #ifndef GEMINGA_META_SERVER_MOVE_IMPORT_H

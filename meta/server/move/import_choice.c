@@ -95,8 +95,8 @@ static unsigned usable_count(const struct choice *choice, uint64_t id) {
     return count;
 }
 
-// Counts the participants in ZooKeeper's node /zookeeper/config, which its first snapshot may lack,
-// and takes the observers off *given.
+// Counts the participants in /zookeeper/config, which ZooKeeper's first snapshot may lack.
+// Subtracts the sources that are observers from *given.
 static unsigned configured_voters(const struct choice *choice, unsigned *given) {
     struct meta_copy *copy = &choice->import->copy;
     const struct meta_znode *node =
@@ -114,7 +114,7 @@ static unsigned configured_voters(const struct choice *choice, unsigned *given) 
     return voters;
 }
 
-// 0: unknown.
+// Returns the ensemble's number of voters; 0: unknown.
 static unsigned voters_count(const struct choice *choice, unsigned *given) {
     const struct meta_import_options *options = &choice->import->options;
     if (options->servers) return options->servers;

@@ -17,8 +17,8 @@ static const char *copy_path(struct meta_import *import, const char *name) {
     return rt_arena_print(&import->arena, "%s/%s", import->copy.directory, name);
 }
 
-// A server makes its log when it first starts in a cluster. So an import that no server has used
-// may be replaced.
+// Refuses a directory with a log. A server creates that at its first start in a cluster, so an
+// unused import may be replaced.
 rt_err import_target_check_now(struct meta_import *import, struct rt_why *why) {
     const struct meta_import_options *options = &import->options;
     bool has_log = false;
@@ -132,7 +132,8 @@ static rt_err snapshot_create(struct meta_import *import, struct meta_manifest *
     return err;
 }
 
-// A server that waits for its cluster has no log yet, but holds the lock of its empty store.
+// Checks the store's lock first: a server that waits for its cluster has no log yet, but holds that
+// lock.
 static rt_err target_empty(struct meta_import *import, struct rt_why *why) {
     static const char *const names[] = {META_IDENTITY_NAME, META_MARK_IMPORTED, META_MARK_EXPORTED,
                                         META_CLAIM_NAME,    META_DOUBT_NAME,    "store",

@@ -14,9 +14,9 @@
 #define META_MARK_IMPORTED "IMPORTED"
 #define META_MARK_EXPORTED "EXPORTED"
 
-// Decides whether a server may start. A server without data beside ZooKeeper's snapshots must not
-// found a cluster, since clients would take its empty tree for theirs. It is refused if it is
-// alone, and otherwise *may_found is cleared. The file "initialize" overrides that.
+// Decides whether a server may start. A server that has no data of its own but finds ZooKeeper's
+// snapshots must not found a cluster: clients would take its empty tree for theirs. It is refused
+// if it is alone; otherwise *may_found is cleared. The file "initialize" overrides that.
 rt_err meta_marks_check_now(struct rt_machine *machine, const char *data_dir, bool is_alone,
                             bool *may_found, struct rt_why *why);
 
@@ -26,8 +26,9 @@ rt_err meta_mark_exists_now(struct rt_machine *machine, const char *directory, c
 
 void meta_mark_end_print(const struct meta_zk_dirs *dirs, const struct meta_zk_end *end,
                          struct rt_buf *text);
-// Refuses (RT_EBUSY) if a server on these lines of IMPORTED has stored more since. Directories that
-// cannot be read are skipped: they were copies, or were removed after the move.
+// `text` has the lines of IMPORTED. Fails with RT_EBUSY if one of their ZooKeeper servers has
+// stored more since the import. Skips unreadable directories: they were copies, or were removed
+// after the move.
 rt_err meta_mark_ends_check_now(struct rt_machine *machine, struct rt_bytes text,
                                 struct rt_why *why);
 

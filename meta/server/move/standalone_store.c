@@ -140,7 +140,7 @@ static void bookkeeper_nodes_add(struct meta_copy *copy) {
     rt_buf_fini(&layout);
 }
 
-// The standalone has one counter for all sequential nodes; these parents need theirs to continue.
+// The standalone has one counter for all sequential nodes. Each of these parents continues from it.
 static rt_err counters_set(struct meta_copy *copy, uint64_t counter, struct rt_why *why) {
     static const char *const paths[] = {"/ledgers/idgen", "/counters/producer-name"};
     const struct meta_znode empty = empty_node(META_PERSISTENT, 0);

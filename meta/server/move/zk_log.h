@@ -20,8 +20,8 @@ void meta_zk_log_close_now(struct meta_zk_log *log);
 // Reads the next transaction, borrowed until the next call. Returns RT_EAGAIN if no complete record
 // follows.
 rt_err meta_zk_log_next_now(struct meta_zk_log *log, struct proto_zk_txn *txn, struct rt_why *why);
-// After RT_EAGAIN: reads the rest of the file. An interrupted write is the last one, so a valid
-// record there means that the log is damaged (RT_ECORRUPT).
+// Call after RT_EAGAIN. Searches the rest of the file for a valid record. Nothing follows an
+// interrupted write, so such a record means that the log is damaged (RT_ECORRUPT).
 rt_err meta_zk_log_verify_end_now(struct meta_zk_log *log, struct rt_why *why);
 
 // Where the files of a server end.

@@ -101,7 +101,7 @@ static rt_err reading_fail(rt_err err, struct rt_why *why) {
     return rt_why_set(why, err, "%s", err == RT_ECORRUPT ? "it is damaged" : rt_err_text(err));
 }
 
-// The tree has a checksum of its own, so the file is good whatever follows it.
+// The tree has its own checksum, so a missing or damaged digest after it is no error.
 static rt_err items_read(struct reading *reading, struct meta_zk_items *items, struct rt_why *why) {
     struct proto_zk_snapshot snapshot = PROTO_ZK_SNAPSHOT_START;
     struct proto_zk_item item = {0};

@@ -188,7 +188,7 @@ const struct rt_foreign_key meta_zoo_foreign[META_ZOO_FOREIGN_COUNT] = {
     HARMLESS("log.*", "Files of ZooKeeper's log."),
     HARMLESS("root.logger", "Level of ZooKeeper's log."),
     HARMLESS("console.threshold", "Level of ZooKeeper's log."),
-    // Aliases of options, which the two patterns below must not cover.
+    // Aliases of options. They are listed so that the two wildcard rows below do not match them.
     HARMLESS("zookeeper.4lw.commands.whitelist", "The same as 4lw.commands.whitelist."),
     HARMLESS("zookeeper.DigestAuthenticationProvider.superDigest",
              "The same as DigestAuthenticationProvider.superDigest."),

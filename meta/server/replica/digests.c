@@ -1,9 +1,9 @@
 // Compares the trees of the members. Each member sends the digest of its tree to all others at
 // intervals, and remembers its own digests of the latest entries.
 //
-// The leader's tree is not right just because it leads. A member is confirmed if a majority of the
-// voters has its tree. A member that differs from a confirmed one gives up its data and gets them
-// again. Without a majority for any tree, all keep theirs and report the problem.
+// The leader's tree gets no special trust. A member is confirmed if a majority of the voters has
+// the same tree. A member that differs from a confirmed one discards its data and fetches them
+// again. If no tree has a majority, all members keep their data and report the problem.
 #include <inttypes.h>
 
 #include "meta/server/replica/replica_internal.h"
@@ -111,7 +111,7 @@ static bool peer_compare(struct meta_replica *replica, struct peer_digest *peer)
     if (peer->differs && !differed)
         rt_log_error("meta", "another member has a different tree peer=%" PRIu64 " index=%" PRIu64,
                      peer->id, told.index);
-    // One mismatch is not enough: the peer's confirmation may be older than its own damage.
+    // Requires two mismatches in a row: the peer may have been damaged after it was confirmed.
     return !(peer->differs && differed && told.is_confirmed && !is_confirmed(replica));
 }
 

@@ -87,7 +87,7 @@ rt_err replica_doubt_end_now(struct meta_replica *replica, struct rt_why *why) {
     return replica_file_remove_now(replica, META_DOUBT_NAME, why);
 }
 
-// Sets the data aside. The stored doubt requests this until it is complete, so it may be
+// Moves the data aside. The flag `discards` stays stored until that is complete, so it may be
 // interrupted anywhere.
 rt_err replica_data_discard_now(struct meta_replica *replica, struct rt_why *why) {
     assert(replica->doubt.discards && !replica->log && !replica->snapshots);
@@ -105,8 +105,8 @@ bool replica_is_apart(const struct meta_replica *replica) {
 
 // WHAT THE PEERS SAY
 
-// The bound comes from the peers' logs and not from `seen`: after a restore of all members from
-// copies of different moments, no log may have that entry.
+// Raises the doubt because a peer knows of the lost entry `seen`. The bound comes from the peers'
+// logs instead: after a restore of all members from different moments, no log may have `seen`.
 void replica_doubt_outdated(struct meta_replica *replica, uint64_t witness,
                             struct raft_position seen) {
     struct rt_why why = {{0}};
@@ -140,8 +140,9 @@ void replica_doubt_hear_last(struct meta_replica *replica, uint64_t from,
         replica->heard[i].has_told_progress |= replica->members[i].id == from;
 }
 
-// A leader steps down after an election timeout without replies from a majority, and this node has
-// not replied. Heartbeats may be delayed, and reads add rounds, so both time and rounds must pass.
+// Detects a leader that stays in office without this node's replies, and so has a majority of the
+// others. Heartbeats may be delayed, and reads add rounds, so both time and rounds must exceed the
+// election timeout.
 void replica_doubt_heartbeat(struct meta_replica *replica, const struct raft_message *message) {
     const struct meta_replica_options *options = &replica->options;
     struct replica_hearing *hearing = &replica->hearing;
@@ -159,8 +160,8 @@ void replica_doubt_heartbeat(struct meta_replica *replica, const struct raft_mes
     hearing->last = replica_later_of(hearing->last, (struct raft_position){1, message->term});
 }
 
-// Whether all other voters have been heard. A joining server needs two, since it may have the
-// server line of only one member.
+// Whether all other voters have been heard. A joining server must hear at least two, since its
+// configuration may list only one member.
 static bool has_heard_all(const struct meta_replica *replica) {
     unsigned others = 0;
     for (unsigned i = 0; i < replica->options.member_count; i++) {
@@ -174,9 +175,9 @@ static bool has_heard_all(const struct meta_replica *replica) {
     return others >= (replica->is_joining ? 2u : 1u);
 }
 
-// Admits a newcomer, which has forgotten nothing. Until it has entries, only the file RECOVERING
-// tells its next start that the cluster has a history. The terms in hellos are not used as the
-// bound, since there may be no entry with them.
+// Admits a new member, which has forgotten nothing. Until it has entries, only the file RECOVERING
+// tells its next start that the cluster has a history. The bound does not use the terms in peers'
+// hellos, since no entry may have those terms.
 static rt_err newcomer_admit_now(struct meta_replica *replica, struct rt_why *why) {
     const struct replica_doubt next = {.is_bounded = true,
                                        .term = RAFT_FIRST_TERM,
@@ -194,7 +195,8 @@ rt_err replica_doubt_bound_now(struct meta_replica *replica, bool is_initialized
     if (is_initialized && !replica->doubt.last.index) return replica_doubt_end_now(replica, why);
     if (!hearing->has_lasting_leader && !has_heard_all(replica)) return RT_OK;
     replica->doubt.is_bounded = true;
-    // Without a leader the bound must be an entry that exists, or no candidate could get this vote.
+    // Without a leader the bound must be an existing entry, or no candidate could get this member's
+    // vote.
     const struct replica_doubt heard = {
         .is_bounded = true,
         .term = hearing->term,

@@ -55,8 +55,9 @@ struct count {
     unsigned voters, running, unknown;
 };
 
-// A new leader needs a moment to learn which members answer. Whether a server answers at a new
-// address is not known, so it does not count as running, unless it needs no others.
+// Counts the voters, and those that run. A new leader may not know yet which members answer; they
+// count as unknown. A server at a new address does not count as running, unless it is this leader
+// and the only voter.
 static struct count voters_count(const struct meta_member_view *view,
                                  const struct raft_config *config) {
     struct count count = {0};
@@ -80,8 +81,8 @@ static struct count voters_count(const struct meta_member_view *view,
     return count;
 }
 
-// A change to members of which no majority runs could never be committed, and would stop the
-// cluster.
+// Proposes the change only if a majority of the new voters runs. Otherwise it could never commit,
+// and would stop the cluster.
 static void change_propose(const struct meta_member_view *view, struct meta_member_step *step) {
     struct count count = voters_count(view, &step->to);
     if (count.running > count.voters / 2)

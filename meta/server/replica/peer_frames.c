@@ -18,9 +18,10 @@ static const char *own_address(const struct meta_replica *replica) {
     return "";
 }
 
-// Returns the position up to which entries may have been acknowledged. It has the current term,
-// since this node may lack entries of it. The exception is a log that has only the snapshot of an
-// import: after a failed election, empty members would wait for a log that no member has.
+// Returns the position up to which entries may have been acknowledged. It carries the current term,
+// since this node may lack entries of that term. A log with only an import's snapshot reports the
+// first term: otherwise, after a failed election, empty members would wait for a log that nobody
+// has.
 static struct raft_position last_known(const struct meta_replica *replica) {
     struct raft_status status = {.claimed_last = replica->doubt.last, .term = replica->doubt.term};
     if (replica->raft) {
@@ -70,9 +71,9 @@ static bool certifies_line(const struct rt_conn *conn, const char *member_addres
            !rt_address_parse(url, &address, NULL) && rt_conn_certifies_host(conn, address.host);
 }
 
-// Checks a peer's certificate against the server lines that this member knows, since the address in
-// a hello is only the peer's claim. A peer that was added while this member was away has no line:
-// it needs a certificate that is valid for another member, too.
+// Checks a peer's certificate against the configured server addresses, since the address in a hello
+// is only the peer's claim. A peer that was added while this member was away has no known address,
+// so its certificate must be valid for some other member.
 static bool is_certified(struct meta_peers_events *events, uint64_t peer,
                          const struct rt_conn *conn) {
     const struct meta_replica *replica = rt_container_of(events, struct meta_replica, peer_events);
@@ -166,9 +167,9 @@ static rt_err receive_progress(struct meta_replica *replica, uint64_t from, stru
     return RT_OK;
 }
 
-// Detects that this node's data is an older copy: a heartbeat commits only entries that this node
-// has acknowledged. That works with a leader of any version, even for a copy that is too recent for
-// progress.c.
+// Detects that this node's data is an older copy: a heartbeat's commit index never exceeds what
+// this node has acknowledged. That works with a leader of any version, even for a copy too recent
+// for progress.c to notice.
 static void heartbeat_check(struct meta_replica *replica, const struct raft_message *message) {
     uint64_t commit = message->heartbeat.commit;
     if (!replica->raft || replica->doubt.is_raised) return;

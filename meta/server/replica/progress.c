@@ -163,8 +163,8 @@ static void removed_forget(struct replica_progress *progress, const struct raft_
 }
 
 // ELECTIONS. A log that lacks a committed entry can win only if a member has lost that entry
-// unnoticed. Only voters that run count as witnesses, so stopping one that cannot lead ends the
-// wait for it.
+// unnoticed. So elections respect what running voters have applied. If such a voter cannot lead,
+// stopping it ends the wait for it.
 
 static bool lacks_applied(const struct meta_replica *replica, struct raft_position last) {
     const struct replica_progress *progress = replica->progress;
@@ -178,8 +178,8 @@ static bool lacks_applied(const struct meta_replica *replica, struct raft_positi
     return false;
 }
 
-// Whether to drop an election message because a log lacks an entry that a peer has applied. A
-// member that has the entry leaves the refusal to the Raft core.
+// Whether to drop an election message because a log lacks an entry that a peer has applied. If this
+// member has the entry, it returns false, and the Raft core refuses the vote.
 bool replica_progress_vetoes(const struct meta_replica *replica,
                              const struct raft_message *message) {
     bool asks = message->kind == RAFT_PRE_VOTE || message->kind == RAFT_VOTE;

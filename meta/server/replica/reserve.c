@@ -25,7 +25,8 @@ static rt_err reserve_create_now(struct meta_replica *replica, const char *path)
     return err;
 }
 
-// What fails here is tried again by the next call.
+// Removes or recreates the reserve according to the free space. The next call retries after a
+// failure.
 void replica_reserve_review_now(struct meta_replica *replica) {
     struct rt_disk_space space;
     if (rt_dir_space_now(replica->machine, replica->data_dir, &space) || !space.total_bytes) return;

@@ -64,8 +64,8 @@ bool meta_replica_snapshot(struct meta_replica *replica) {
     return replica->snapshotting;
 }
 
-// Takes a snapshot to free disk space, if the store's recent changes, which a snapshot writes,
-// still fit.
+// Takes a snapshot to free disk space, if there is still room for it to flush the store's recent
+// changes.
 void replica_space_free(struct meta_replica *replica) {
     enum { MARGIN_BYTES = 1 << 20 };
     if (!replica->is_short_of_space) return;

@@ -98,8 +98,8 @@ static rt_err store_replace(struct meta_replica *replica, const struct opened *o
     return err ? err : store_try_open(replica, why);
 }
 
-// A store that fails to be read twice counts as damaged. A damaged list of its files gives
-// RT_EINVAL.
+// Rebuilds a damaged store. Two read errors in a row count as damage, as does RT_EINVAL (a damaged
+// file list).
 static rt_err store_open(struct meta_replica *replica, const struct opened *opened,
                          struct rt_why *why) {
     rt_err err = store_try_open(replica, why);
@@ -144,7 +144,8 @@ static rt_err store_reconcile(struct meta_replica *replica, const struct opened 
                                                         : RT_OK;
 }
 
-// Whether the server has had a log before this new one. An import leaves a snapshot without a log.
+// Whether the log is new although the server had one before. An import's snapshot does not count:
+// it has no log.
 static bool is_log_lost(const struct meta_replica *replica, const struct opened *opened) {
     struct raft_position snapshot = opened->snapshot.at;
     return opened->log.is_new &&
@@ -177,8 +178,8 @@ struct rescuing {
     struct meta_replica *replica;
 };
 
-// In a cluster of one, each durable entry is committed. One that a salvage has overwritten has an
-// earlier term than its successor.
+// In a cluster of one, each durable entry is committed. Skips entries that a salvage has
+// superseded, which have an earlier term.
 static rt_err rescued_entry_apply(struct meta_log_replay *replay, const struct raft_entry *entry,
                                   size_t count, struct rt_why *why) {
     struct meta_replica *replica = rt_container_of(replay, struct rescuing, replay)->replica;
@@ -267,7 +268,8 @@ static rt_err single_files_open(struct meta_replica *replica, struct opened *ope
     return err ? err : single_gaps_close(replica, opened, why);
 }
 
-// A MEMBER OF A CLUSTER. The doubt is stored before the evidence for it is repaired.
+// A MEMBER OF A CLUSTER. It stores that it is in doubt (doubt.c) before a repair erases the
+// evidence.
 
 static rt_err member_log_open(struct meta_replica *replica, struct opened *opened,
                               struct rt_why *why) {
@@ -381,7 +383,7 @@ rt_err replica_core_start(struct meta_replica *replica, struct rt_why *why) {
         return err;
     }
     replica_peers_update(replica);
-    // The first tick carries out the first effects, inside a turn of the loop.
+    // The Raft core's first effects are carried out by the first tick, inside a turn of the loop.
     replica->starts = true;
     return RT_OK;
 }

@@ -1,9 +1,10 @@
 // The operations of putNodes, which copies nodes of another tree. meta_client_put_nodes() has the
 // rules.
 //
-// Clients order changes by the zxids of nodes, and tell a node from a later one by its czxid. So a
-// put raises the store's lead until the zxid of its own entry is at least that of the node, and
-// all later changes get higher ones. Replies and sessions keep the plain log index.
+// Clients order changes by the zxids of nodes, and recognise a recreated node by its czxid. So a
+// put raises the store's lead (the offset from log index to zxid) until its own zxid is at least
+// the node's. All later changes then get higher zxids. Replies and sessions keep the plain log
+// index.
 #include "meta/server/tree/apply_internal.h"
 #include "proto/zookeeper/zookeeper_path.h"
 

@@ -332,9 +332,9 @@ static bool shows_paths(const char *name) {
     return strcmp(name, "dump") == 0 || strcmp(name, "wchc") == 0 || strcmp(name, "wchp") == 0;
 }
 
-// The whitelist has words separated by commas, or "*". With read-only mode it also has `isro`:
-// clients of a read-only server look for one with a leader by this word. `hlth` is always allowed.
-// A word comes without a login, so where clients need one, "*" omits the words that show paths.
+// The whitelist has words separated by commas, or "*". `hlth` is always allowed. So is `isro` in
+// read-only mode, since clients use it to find a server with a leader. These words carry no login,
+// so if clients need one, "*" excludes the words that show paths.
 static bool is_allowed(const struct meta_server *server, const char *name) {
     struct rt_bytes rest = rt_bytes_of(server->options.words);
     const bool needs_name = server->options.enforce_auth && shows_paths(name);

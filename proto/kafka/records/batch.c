@@ -6,11 +6,11 @@
 
 enum { MAGIC = 2, SIZED_FROM = 12, MAGIC_AT = 16, SUMMED_FROM = 21 };
 
-// No producer gets this id. It has 53 bits, the least that clients' numbers hold.
+// No producer gets this id. It fits into 53 bits, the narrowest number type among clients.
 #define GAP_PRODUCER_ID ((INT64_C(1) << 53) - 1)
 
-// Turns the checksum of the records into that of the batch, and the reverse: joining adds the
-// head's contribution, and in CRC arithmetic adding it twice removes it.
+// Converts the records' checksum to the batch's, or back. It XORs in the head's contribution, so
+// applying it twice undoes it.
 static uint32_t crc_toggle_head(const uint8_t *head, uint32_t crc, size_t records_size) {
     struct rt_bytes summed =
         RT_BYTES(head + SUMMED_FROM, PROTO_KAFKA_BATCH_HEAD_SIZE - SUMMED_FROM);

@@ -63,9 +63,9 @@ void proto_kafka_batch_set_records(struct proto_kafka_batch *batch, struct rt_by
 int64_t proto_kafka_batch_timestamp(const struct proto_kafka_batch *batch,
                                     const struct proto_kafka_record *record);
 
-// Appends a batch of at most PROTO_KAFKA_GAP_BATCH_SIZE that moves a consumer to `last_offset` + 1:
-// one without records, or a commit marker of an unused producer id. Kafka sends both kinds. Some
-// clients stop at the first, and others hand the second to the application.
+// Appends a batch of at most PROTO_KAFKA_GAP_BATCH_SIZE that moves a consumer to `last_offset` + 1.
+// It is an empty batch, or with `is_marker` a commit marker of an unused producer id. Kafka sends
+// both kinds. Some clients stall at an empty batch, and others hand a marker to the application.
 void proto_kafka_gap_batch_encode(int64_t last_offset, bool is_marker, struct rt_buf *out);
 
 // Appends one uncompressed batch to a buffer.

@@ -1,9 +1,10 @@
 #include "proto/kafka/records/record.h"
 
-// Clients refuse a longer varint for a number of 32 bits.
+// Maximum varint sizes in bytes. Clients refuse longer ones for 32-bit numbers.
 enum { INT32_SIZE_MAX = 5, INT64_SIZE_MAX = 10 };
 
-// DECODING. The broker reads every record that is produced, so the reader stays in registers.
+// DECODING. The broker reads every produced record, so this is inlined to keep the reader in
+// registers.
 
 RT_ALWAYS_INLINE int64_t signed_of(uint64_t zigzag) {
     return (int64_t)(zigzag >> 1 ^ -(zigzag & 1));

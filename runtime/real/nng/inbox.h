@@ -38,8 +38,8 @@ struct real_nng_inbox {
 void real_nng_inbox_init(struct real_nng_inbox *inbox, struct rt_nng_socket *owner, uint32_t sender,
                          void (*on_delivered)(struct real_nng_inbox *inbox));
 void real_nng_inbox_wake(struct real_nng_inbox *inbox);  // after a pause, a hold or a close
-// For an inbox that does not receive: no task is posted, and no message waits that may still be
-// delivered.
+// Whether an inbox that has stopped receiving is idle: no task is posted, and no deliverable
+// message waits.
 bool real_nng_inbox_is_done(struct real_nng_inbox *inbox);
 void real_nng_inbox_fini(struct real_nng_inbox *inbox);  // once it is done
 

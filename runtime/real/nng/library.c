@@ -1,6 +1,6 @@
 // The library listens on abstract Unix sockets, which need no directory. Any local process can
-// connect to those. So a connection of another process is refused, and each peer has a listener of
-// its own, which may stop accepting (relay.h) without harm once that peer is connected.
+// connect to those, so connections of other processes are refused. Each peer has a listener of its
+// own, so it does no harm if that stops accepting (relay.h) once the peer is connected.
 #include "runtime/real/nng/library.h"
 
 #include <errno.h>

@@ -1,8 +1,8 @@
 // The messages that wait for one peer. Private to runtime/real/. Everything runs on the loop.
 //
-// They do not pass through the library nng. If its version 1.5 closes a connection between two
-// writes of a large message, the thread that frees all its connections waits for ever: no
-// descriptor is released any more, and nng_close never returns.
+// They bypass the library nng. If nng 1.5 closes a connection between two writes of a large
+// message, its thread that frees connections hangs for ever: no descriptor is released any more,
+// and nng_close never returns.
 #ifndef GEMINGA_RUNTIME_REAL_NNG_OUTBOX_H
 #define GEMINGA_RUNTIME_REAL_NNG_OUTBOX_H
 

@@ -18,7 +18,8 @@ enum {
     PIECE_BYTES = 64 << 10,  // the largest frame, and the output at which a side is full
     GREETING_TIMEOUT_MS = 10000,
     MESSAGE_TIMEOUT_MS = 30000,
-    // Polled because on_drained follows only output that was full, and not when it is empty.
+    // Polled because on_drained comes only after the output was full, and does not mean that it is
+    // empty.
     END_POLL_MS = 20,
     MESSAGE_OVERHEAD = 256,
     HEAD_BYTES = RT_LOGIN_SMALL_BYTES - MESSAGE_OVERHEAD,
@@ -35,7 +36,8 @@ static struct rt_budget *budget_of(const struct real_nng_relay *relay) {
     return rt_flight_budget(relay->peer.conn.loop, relay->account);
 }
 
-// Before a login, the one undelivered message is small or has a reservation.
+// Before a login a peer has one undelivered message. It is charged here if small; a large one has a
+// reservation.
 static void charge_update(struct real_nng_relay *relay) {
     size_t bytes = real_nng_outbox_own_bytes(&relay->outbox);
     if (rt_conn_awaits_login(&relay->peer.conn)) {
@@ -89,7 +91,8 @@ static void on_reserved(struct rt_conn *conn) {
 
 static void on_memory(struct rt_account_wait *wait);
 
-// Small messages pass while memory is short, too, since acknowledgements are among them.
+// Passes the header on if there is room. Small messages always pass, since they include
+// acknowledgements.
 static void header_offer(struct real_nng_relay *relay) {
     if (!relay->keeps_header || !rt_conn_is_open(&relay->peer.conn) || !relay->library.is_alive)
         return;
@@ -233,7 +236,7 @@ void real_nng_relay_send(struct real_nng_relay *relay, struct real_nng_message *
 
 // ENDING
 
-// The library reads all that the peer has sent, then the end, and hangs up.
+// Half-closes the library's side once all is sent. It reads the rest, and hangs up.
 static void end_fire(struct rt_timer *timer) {
     struct real_nng_relay *relay = rt_container_of(timer, struct real_nng_relay, end_timer);
     const struct rt_conn *conn = &relay->library.conn;
@@ -276,9 +279,9 @@ void real_nng_relay_fini(struct real_nng_relay *relay) {
 
 // OPENING
 
-// The library may stall, since a held message may wait. So may a subscriber, whose messages are
-// shared and limited. The budget stops neither side within a message, whose memory is charged
-// already.
+// `may_stall` turns off the stall timeout: for the library, which waits while a message is held,
+// and for a subscriber, whose messages are shared and limited. The budget never pauses a side
+// within a message, whose memory is already charged.
 static void side_open(struct real_nng_relay *relay, struct real_nng_side *side,
                       struct rt_incoming *incoming, bool may_stall) {
     static const struct rt_conn_events events = {

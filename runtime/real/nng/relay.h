@@ -1,17 +1,16 @@
 // Passes the bytes of one peer to the library nng, and messages to that peer. Private to
 // runtime/real/.
 //
-// The library never sees a peer's own socket, because its version 1.5 cannot cope with a peer that
-// hangs up. It reports a broken pipe in the handshake as NNG_ECLOSED, which its listener takes for
-// its own end: it never accepts again. It also discards what an ipc:// peer has sent just before
-// its end. The library's side of a relay is therefore only ever half closed, after the last byte.
-// That holds for an abort, too: closing a connection between two reads of a message blocks the
-// library in the same way as between two writes (outbox.h).
+// The library never sees a peer's own socket, because nng 1.5 cannot cope with a peer that hangs
+// up. It reports a broken pipe in the handshake as NNG_ECLOSED, which makes its listener stop
+// accepting for good. It also discards what an ipc:// peer has sent just before closing. So the
+// relay only ever half-closes the library's side, after the last byte. It does so on an abort, too:
+// a close between two reads of a message hangs the library, like one between two writes (outbox.h).
 //
 // The library allocates a message as soon as it has the header. So the relay charges the announced
-// size first, and keeps the header back while there is no room.
+// size first, and holds the header back while there is no room.
 //
-// Its life: real_nng_relay_accept -> on_greeting -> real_nng_relay_join -> on_ended. on_ended may
+// Life cycle: real_nng_relay_accept -> on_greeting -> real_nng_relay_join -> on_ended. on_ended may
 // come at any earlier point.
 #ifndef GEMINGA_RUNTIME_REAL_NNG_RELAY_H
 #define GEMINGA_RUNTIME_REAL_NNG_RELAY_H

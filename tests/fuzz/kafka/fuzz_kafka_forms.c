@@ -40,7 +40,7 @@ static void packing_check(struct broker_form_scratch *scratch,
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
-    const struct broker_pulsar_options requests = {.is_exact = true};
+    const struct broker_pulsar_options options = {.is_exact = true};
     struct broker_form_scratch scratch = {0};
     struct proto_pulsar_entry entry;
     struct rt_buf converted = {0};
@@ -50,7 +50,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     assert(broker_version_of(&entry, RT_BYTES_LITERAL("east")).origin >> BROKER_ORIGIN_BITS == 0);
     assert(broker_original_read(entry.metadata).time_us <= BROKER_ORIGINAL_NUMBER_MAX);
     packing_check(&scratch, &entry);
-    if (!broker_form_to_pulsar(&scratch, &entry, &requests, &converted)) {
+    if (!broker_form_to_pulsar(&scratch, &entry, &options, &converted)) {
         rt_err err = proto_pulsar_entry_decode(rt_buf_bytes(&converted), &entry);
         assert(!err && !broker_form_is_kafka(&entry));
     }

@@ -28,8 +28,8 @@ void expiry_chunks_clear(struct expiry_chunks *chunks);
 struct expiry_chunked *expiry_chunks_get(struct expiry_chunks *chunks,
                                          const struct broker_chunk_key *key,
                                          const struct broker_acks *acks);
-// Notes that an entry is seen. Returns true if each unacknowledged chunk before it belongs to a
-// remembered message.
+// Records that an entry was seen. Returns true if every unacknowledged chunk before it belongs to a
+// message in the table.
 bool expiry_chunks_pass(struct expiry_chunks *chunks, const struct broker_acks *acks,
                         uint64_t ordinal);
 void expiry_chunks_add_live(struct expiry_chunks *chunks, struct expiry_chunked *message,

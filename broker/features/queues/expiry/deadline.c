@@ -94,8 +94,8 @@ struct expiry_stamp expiry_stamp_of(const struct broker_entry_facts *facts, uint
     if (!facts->is_batch) ttl_ms = min_ms(ttl_ms, terms.ttl_ms);
     struct expiry_stamp stamp = {.deadline_ms = ttl_deadline_ms(facts, now_ms, ttl_ms),
                                  .wrong = facts->is_batch ? NULL : terms.wrong};
-    // The origin cluster set no deadline: it stored the message in a whole batch, or has no expiry.
-    // The time to live does not restart here.
+    // The origin cluster set no deadline: it stored the message in an unsplit batch, or has expiry
+    // off. The time to live counts from the publish time.
     if (facts->is_replicated && !facts->is_batch && terms.expires_ms == EXPIRY_NEVER)
         stamp.deadline_ms =
             min_ms(stamp.deadline_ms, ttl_deadline_ms(facts, facts->publish_ms, terms.ttl_ms));

@@ -12,9 +12,9 @@ enum {
     SLEEP_MIN_MS = 250,    // alarms that are due close to each other share one read
     SLEEP_MAX_MS = 60000,  // the wall clock may be changed
     HELD_MS = 5000,        // until the next look at an entry that a transaction holds
-    // The cluster where an entry was published makes its dead letter. The others wait this long for
-    // its acknowledgement, whatever their clocks say, and make the dead letter if that cluster is
-    // lost.
+    // The cluster where an entry was published makes its dead letter. Other clusters wait this long
+    // for the entry's acknowledgement, whatever their clocks say. If none comes, as when that
+    // cluster is lost, they make the dead letter.
     ORIGIN_FIRST_MS = 120000
 };
 
@@ -74,7 +74,7 @@ static void other_chunks_expire(struct expiring *self, struct expiry_chunked *me
     }
 }
 
-// Returns whether the entry is expired. `is_sent` means that it is about to be sent otherwise.
+// Returns whether the entry is expired. `is_sent`: it is about to be sent unless it has expired.
 static bool is_expired(struct expiring *self, uint64_t ordinal,
                        const struct broker_entry_facts *facts, uint64_t deadline_ms, bool is_sent) {
     bool is_late = deadline_ms <= now_ms_of(self);
@@ -122,8 +122,9 @@ enum broker_dispatch_decision expiring_filter_entry(struct expiring *self,
     return entry_expire(self, ordinal) ? BROKER_DISPATCH_SKIP : BROKER_DISPATCH_SEND;
 }
 
-// Returns whether the chunk is needed for a dead letter. If the first chunk was not seen, the
-// others expire, because an earlier owner of the topic may have made it a dead letter.
+// Returns whether the chunk is needed for a dead letter. If the message's first chunk was not seen,
+// its other chunks expire, because an earlier owner of the topic may have made the first a dead
+// letter.
 bool expiring_keeps_chunk(struct broker_subscription *subscription,
                           const struct broker_chunk_key *key, uint64_t ordinal) {
     struct expiring *self = expiring_of(subscription);

@@ -1,5 +1,5 @@
-// What expiry keeps for one subscription: its sweeper, the deadlines that the sweeper has found,
-// its dead letters, and the fate of recent chunked messages. A reader needs only the last.
+// Expiry state of one subscription: its sweeper, the deadlines that the sweeper has found, its dead
+// letters, and the fate of recent chunked messages. A reader needs only the chunks' fates.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_FEATURES_QUEUES_EXPIRY_EXPIRING_H
@@ -38,8 +38,8 @@ void expiring_configure(struct expiring *self, bool is_on);
 void expiring_widen_sweep(struct expiring *self);
 void expiring_restart(struct expiring *self);  // the subscription was reset
 
-// Decides about an entry that is about to be sent. An entry that becomes a dead letter passes here,
-// and has to be withheld (`is_entry_withheld` in feature.h).
+// Decides about an entry that is about to be sent. An entry that becomes a dead letter is not
+// filtered out by this, so it must be withheld (`is_entry_withheld` in feature.h).
 enum broker_dispatch_decision expiring_filter_entry(struct expiring *self,
                                                     const struct managed_entry *entry,
                                                     const struct broker_entry_facts *facts,

@@ -82,9 +82,9 @@ static struct filter_delivery *delivery_add(struct filter_subscription *self,
 
 // DOUBTS
 
-// Returns which other layouts of the batch a client may have received. This doubt lasts until the
-// batch is acknowledged, since an id may come at any time. A crash or a seek may have undone the
-// acknowledgements that narrowed a forgotten delivery.
+// Returns the doubt (README.md): how earlier deliveries of the batch to a client may have differed.
+// It lasts until the batch is acknowledged, since an old id may arrive at any time. A crash or a
+// seek may have undone the acknowledgements that shrank a delivery that is no longer remembered.
 static enum filter_doubt ack_ambiguity_of(const struct filter_subscription *self,
                                           const struct filter_group *group,
                                           const struct filter_view *view, uint64_t ordinal,
@@ -104,10 +104,10 @@ static enum filter_doubt ack_ambiguity_of(const struct filter_subscription *self
     return may_differ ? FILTER_DOUBT_SIZE : FILTER_DOUBT_NONE;
 }
 
-// Chooses whether to send the batch as stored, cut or padded. A batch in doubt hides acknowledged
-// messages only in padded form, and only from a consumer whose partial acknowledgements are known
-// to count. A reader's batches never change form, because on reconnecting it skips messages by
-// index.
+// Chooses whether to send the batch as stored, cut or padded. If the batch is in doubt (README.md),
+// acknowledged messages are hidden only by padding, and only from a consumer whose partial
+// acknowledgements are known to count. A reader's batches never change form, because on
+// reconnecting it skips messages by index.
 static enum form form_choose(const struct filter_subscription *self,
                              const struct filter_member *member, const struct filter_view *view,
                              uint64_t ordinal, enum filter_doubt doubt) {
@@ -138,24 +138,24 @@ static void padding_begin(struct filter_subscription *self, struct filter_member
 // CUTTING
 
 // Returns whether acknowledged messages are cut away, too. Clients with default settings need that
-// for a batch of which another consumer has had a part. It requires a filter on the consumer or on
-// the subscription: only then does the next owner of the topic know that ids may need mapping.
+// if another consumer got part of the batch. It requires a filter on the consumer or the
+// subscription: only then does the topic's next owner know that ids may need mapping.
 static bool may_narrow_layout(const struct filter_subscription *self,
                               const struct filter_group *group) {
     return self->divides && broker_subscription_is_shared(self->subscription) &&
            (group->number || self->own.identity.size);
 }
 
-// Fills `view->layout`, and returns whether it depends on more than entry and filter. Placeholders
-// of a compaction stay, so that the index of a message never falls: a reader that reconnects skips
-// messages by their index.
+// Fills `view->layout`, the mask of messages to send. Returns whether it depends on more than the
+// entry and the filter. Compaction placeholders stay, so that a message's index never decreases: a
+// reconnecting reader skips messages by index.
 static bool layout_choose(struct filter_subscription *self, struct filter_group *group,
                           const struct filter_view *view, uint64_t ordinal) {
     const struct filter_delivery *old = delivery_find(self, ordinal);
     const uint64_t *mask = filter_judge_mask(self->topic, &group->judge, view->opened);
     filter_mask_and(view->layout, view->wanted, mask, view->count);
     uint32_t size = filter_mask_size(view->layout, view->count);
-    // The group's own acknowledgements do not change a layout that it has had.
+    // A redelivery to the same group keeps its layout, despite the group's own acknowledgements.
     bool is_repeated = old && old->group == group->number && old->changes == self->changes;
     if (may_narrow_layout(self, group) && (!is_repeated || old->count == view->count))
         filter_mask_and(view->layout, view->layout, is_repeated ? old->masks : view->unacked,
@@ -243,8 +243,8 @@ static bool is_partial(const struct broker_entry_id *id) {
 }
 
 // Returns whether an id may acknowledge the whole entry although no delivery to the consumer's
-// group is remembered. The id may name a single message, or all of a cut batch whose other messages
-// have to stay.
+// group is remembered. The risk is that the id means all of a cut batch, not a single message; the
+// entry's other messages must then stay.
 static bool may_remove_entry(const struct filter_subscription *self,
                              const struct broker_consumer *consumer, uint64_t ordinal) {
     if (!filter_member_of(consumer)->group->number || !filter_keeps_rest(self)) return true;
@@ -292,8 +292,8 @@ static bool id_acks_any_in_layout(const struct filter_delivery *delivery,
 }
 
 // Maps the id to the indexes of the stored batch. Messages outside the layout stay unacknowledged
-// in the mapped id, or two transactions would conflict about them. Unless they are kept, they are
-// acknowledged here.
+// in the mapped id; otherwise two transactions would conflict over them. They are acknowledged
+// directly, unless they are kept for other consumers.
 static void id_map_to_stored(struct filter_subscription *self, struct filter_delivery *delivery,
                              struct broker_entry_id *id, bool is_stored, struct rt_arena *arena) {
     uint32_t count = delivery->count;
@@ -346,7 +346,8 @@ static enum broker_filters_mapping id_map(struct filter_member *member,
                                           struct rt_arena *arena) {
     struct filter_subscription *self = filter_subscription_of(member->consumer->subscription);
     if (!is_in_txn && may_be_summed(member, delivery, id)) {
-        // Only an id for the whole entry can count, and padding would prevent that.
+        // For this client only an id for the whole entry can count, and padding would prevent that
+        // id.
         member->pads_from = FILTER_DOUBT_NEVER;
         delivery->pads_next = delivery->is_in_txns = false;
         padded_redeliver(member->consumer, delivery);
@@ -418,8 +419,8 @@ void filter_deliveries_rewind(struct filter_subscription *self) {
     if (self->divides) self->forgotten_last = broker_subscription_sent_bound(self->subscription);
 }
 
-// If the subscription divides batches, the id does not say which messages its batch had, so the
-// whole batch is delivered again.
+// If consumers share the messages of a batch (`divides`), the id does not tell which messages its
+// delivery had, so the whole batch is delivered again.
 void broker_filters_seek(struct broker_subscription *subscription,
                          const struct broker_entry_id *id) {
     struct filter_subscription *self = filter_subscription_of(subscription);

@@ -117,14 +117,14 @@ static struct filter_value text_evaluate(struct evaluation *self, const struct f
                                          struct filter_value value) {
     if (value.type == FILTER_TEXT)
         return filter_boolean(text_test(self, node, filter_text_of(value)));
-    // In ActiveMQ a number is like no pattern, but it is unknown whether a list has it.
+    // As in ActiveMQ, LIKE on a number is false, but IN on a number is unknown.
     bool is_false = value.type != FILTER_NULL && node->kind == FILTER_NODE_LIKE;
     return is_false ? filter_boolean(false) : FILTER_UNKNOWN;
 }
 
 // CHAINS
 
-// `decisive` is the value of an operand that ends the chain: false for AND, true for OR.
+// `decisive` is the operand value that short-circuits the chain: false for AND, true for OR.
 static struct filter_value chain_evaluate(struct evaluation *self,
                                           const struct filter_node *operand, bool decisive) {
     struct filter_value result = filter_boolean(!decisive);

@@ -1,4 +1,5 @@
-// Filters of subscriptions and consumers: what the service, the admin API and trace ask this row.
+// Filters of subscriptions and consumers: this feature's interface for the service, the admin API
+// and tracing.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_FEATURES_QUEUES_FILTERS_FILTERS_H
@@ -44,7 +45,7 @@ void broker_filters_on_ack(struct broker_subscription *subscription,
 void broker_filters_seek(struct broker_subscription *subscription,
                          const struct broker_entry_id *id);
 
-// REQUESTS ABOUT AN ENTRY. They change nothing, and are allowed for any subscription.
+// QUERIES ABOUT AN ENTRY. They change nothing, and are allowed for any subscription.
 
 // Message counts. Accepted: a connected consumer accepts them, or there is no consumer. Rejected:
 // the subscription's filter rejects them. Unmatched: no connected consumer accepts them.

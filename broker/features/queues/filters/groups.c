@@ -6,7 +6,8 @@
 #include "broker/features/queues/filters/workbench.h"
 #include "broker/topic/blocked_reason.h"
 
-// Entries that are fed to a group at a time. Most entries that it has not seen need no permit.
+// How many kept entries are offered to a group at a time. Most entries that it has not seen yet
+// need no permit.
 enum { FEED_MAX = 500, UNSEEN_MIN = 100 };
 
 // MEMBERS
@@ -97,8 +98,8 @@ void filter_member_add(struct filter_subscription *self, struct broker_consumer 
         filter_change_record(self);
 }
 
-// Batches that waited undivided for consumers without a filter are offered to the others again.
-// After the last consumer, dispatch starts again at the mark-delete position.
+// When the group without a filter goes, the batches kept whole for it are offered to the other
+// groups again. After the last consumer has left, dispatch restarts at the mark-delete position.
 static void group_free(struct filter_subscription *self, struct filter_group *group) {
     HASH_DEL(self->groups, group);
     for (struct filter_group *other = self->groups; other && !group->number; other = other->hh.next)

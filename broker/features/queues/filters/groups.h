@@ -16,7 +16,7 @@ struct filter_group *filter_group_find(const struct filter_subscription *self,
 void filter_member_add(struct filter_subscription *self, struct broker_consumer *consumer);
 void filter_member_remove(struct filter_subscription *self, struct broker_consumer *consumer);
 
-// Returns the one of the two that is to get the next entry. Each may be NULL.
+// Returns which of the two consumers gets the next entry. Either may be NULL.
 struct broker_consumer *filter_recipient_prefer(struct broker_consumer *a,
                                                 struct broker_consumer *b);
 // Returns the member that gets the next entry; NULL: none has permits.

@@ -23,7 +23,7 @@ static inline void filter_mask_set(uint64_t *mask, uint32_t index) {
 void filter_mask_fill(uint64_t *mask, uint32_t count);
 // Copies an `ack_set` of any length. Missing words are 0.
 void filter_mask_copy(uint64_t *mask, uint32_t count, const uint64_t *words, size_t word_count);
-// Each result may be one of the operands.
+// `result` may be the same array as an operand.
 void filter_mask_and(uint64_t *result, const uint64_t *a, const uint64_t *b, uint32_t count);
 void filter_mask_or(uint64_t *result, const uint64_t *a, const uint64_t *b, uint32_t count);
 void filter_mask_without(uint64_t *result, const uint64_t *a, const uint64_t *b, uint32_t count);

@@ -37,13 +37,14 @@ bool filter_entry_is_rejected(struct filter_subscription *self, const struct man
 
 enum interest {
     NO_INTEREST,
-    // A transaction holds the messages that the group accepts, or the batch is not to be divided.
+    // The group accepts messages, but a transaction holds them, or the batch must stay whole.
     LATENT_INTEREST,
     INTEREST
 };
 
-// Returns whether the batch stays whole for a consumer without any filter. That consumer would get
-// the rest of a divided batch with an `ack_set`, which most clients never acknowledge.
+// Returns whether the batch must stay whole because a consumer has no filter. That consumer would
+// get the rest of a divided batch with an `ack_set`, and most clients never acknowledge such a
+// batch.
 static bool avoids_dividing(const struct filter_subscription *self,
                             const struct filter_view *view) {
     return view->count > 1 && !self->own.identity.size &&
@@ -61,8 +62,8 @@ static enum interest interest_of(struct filter_subscription *self, struct filter
     return filter_mask_common(mask, view->ready, view->count) ? INTEREST : LATENT_INTEREST;
 }
 
-// Returns whether the entry must wait behind the entries that are kept for the group. A new entry
-// must, and so must an entry of a lower priority, which may have been read for another group.
+// Returns whether the entry must wait behind the entries that are kept for the group. That applies
+// to a new entry, and to one of lower priority, which may have been read for another group.
 static bool must_wait_in_group(const struct filter_subscription *self,
                                const struct filter_group *group, uint64_t ordinal) {
     if (!filter_group_is_behind(group)) return false;

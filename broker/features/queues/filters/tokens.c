@@ -33,7 +33,7 @@ static bool comment_skip(struct filter_tokens *self, const char *opening, const 
     return end != NULL;
 }
 
-// In the last line, two minus signs are operators, as in ActiveMQ.
+// As in ActiveMQ, "--" on the last line is two minus signs, not a comment.
 static bool line_comment_skip(struct filter_tokens *self) {
     if (self->is_in_last_line || peek(self, 0) != '-' || peek(self, 1) != '-') return false;
     self->is_in_last_line = !comment_skip(self, "--", "\n");

@@ -12,7 +12,7 @@ enum half_judgement staging_judge(const struct broker_halves *self,
     return half_table_judge(&self->table, message->request, self->settings.unfinished_max, record);
 }
 
-// SETTLING. Subscriptions have only the current checks as their backlog.
+// SETTLING. Settled records are acknowledged, so backlogs hold only current checks.
 
 static void subscriptions_ack(const struct broker_halves *self, uint64_t ordinal) {
     for (struct broker_subscription *subscription = self->feature.topic->subscriptions;

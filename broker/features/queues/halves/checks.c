@@ -16,8 +16,8 @@ enum {
     OUTCOMES_MAX = 1000000,
     CARRY_MIN = 50000,  // entries behind an open message before it is carried forward
     RECHECK_MS = 1000,
-    // Clients that were waiting for the topic send their messages again. The outcomes are kept for
-    // them, however long the topic was away.
+    // Clients that waited for the topic resend their messages. Outcomes are kept this long for
+    // them, however long the topic was unavailable.
     RESEND_MS = 60000
 };
 
@@ -109,7 +109,7 @@ static void message_copy(struct broker_halves *self, const struct managed_entry 
 }
 
 // Postpones the check of a message that could not be read. Reads begin with the oldest message, so
-// it must not be picked together with the others again.
+// picking it with the others again would block them.
 static void unreadable_postpone(struct broker_halves *self, const struct pick *pick, rt_err err) {
     struct half_item *item = half_items_find(&self->table.items, pick->key);
     if (rt_log_allows(&self->log_limit, "broker"))

@@ -1,5 +1,5 @@
-// The ids that a staging topic knows, by the hash of the id, and the lines in which they wait.
-// Pure.
+// The half-message ids that a staging topic knows, indexed by hash, and the priority queues (lines)
+// in which they wait. Pure.
 //
 // An item takes 56 bytes, its slot in the index 5 to 11, and its place in a line 4 to 8.
 #ifndef GEMINGA_BROKER_FEATURES_QUEUES_HALVES_ITEMS_H
@@ -36,7 +36,8 @@ struct half_item {
     uint16_t state : 3;      // enum half_state
     uint16_t line : 3;       // enum half_line; read only
     uint16_t intervals : 4;  // for how many intervals the last check has been unacknowledged
-    // The commit was stored before the message, so its record does not prove that there was one.
+    // The commit was stored before the half message, so the commit record alone does not prove that
+    // the message arrived.
     uint16_t has_early_commit : 1;
     uint16_t has_letter : 1;  // it is still open, and the dead letter for its parking is stored
     // Which records of the item are being appended to the log.

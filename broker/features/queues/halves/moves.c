@@ -31,8 +31,8 @@ static void move_add(struct half_route *route, struct half_item *item, uint64_t 
     move->move.ordinal = ordinal;
     move->move.order = broker_position_of(spans, order);
     move->move.may_be_stored = order <= route->staging->replayed;
-    // The number has to be the same after a reload, and should not follow the pattern of the log's
-    // entries.
+    // The number selects the partition. It must survive a reload, and should not correlate with the
+    // entries' order in the log.
     move->move.number = item ? item->key.words[1] : ordinal;
     rt_list_push_back(&route->moves, &move->link);
     route->count++;
@@ -59,8 +59,8 @@ static void move_report(const struct half_route *route, const struct queue_move 
                  topic->full, queue_mover_target(route->mover), rt_err_name(err));
 }
 
-// THE ROUTING of commits is stored with the cursor's position. So all moves that a new owner
-// repeats were sent with the routing that it finds there.
+// THE ROUTING of commits is stored together with the cursor's position. So a new owner finds the
+// routing that was used for all moves that it repeats.
 
 #define ROUTING_PARTITIONS RT_BYTES_LITERAL("geminga.targetPartitions")
 #define ROUTING_MURMUR RT_BYTES_LITERAL("geminga.targetMurmur3")

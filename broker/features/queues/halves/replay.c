@@ -94,8 +94,8 @@ static void scan_start(struct replay *replay) {
                        broker_acks_next_open(acks, acks->done + 1), MANAGED_SCAN_END, &scan_calls);
 }
 
-// A NEW STAGING TOPIC stores the partition count of its target. So it knows even before its first
-// move that it must not create the target again after a deletion.
+// A NEW STAGING TOPIC stores the partition count of its target. So even before its first move it
+// knows that the target existed, and must not be recreated after a deletion.
 
 static void on_routing_stored(struct managed_op *op, rt_err err) {
     struct replay *replay = rt_container_of(op, struct replay, flush);

@@ -51,9 +51,9 @@ enum half_judgement half_table_judge(const struct half_table *table, enum half_r
     return verdict_judge(item, request == HALF_COMMIT, &record->kind);
 }
 
-// APPLYING. A record may meet an older state than the one that it was judged against: the stored
-// cursor lags, so a replay sees ids again that were moved and forgotten. The record then overrides
-// the state.
+// APPLYING. A record may meet an older state than the one that it was judged against, because the
+// stored cursor lags and a replay sees ids that were already moved and forgotten. The record then
+// overrides the state.
 
 static void item_set_state(struct half_table *table, struct half_item *item, enum half_state state,
                            enum half_line line, uint64_t rank) {
@@ -185,8 +185,8 @@ bool half_table_forget(struct half_table *table, uint64_t since_ms, size_t count
                        struct half_settled *settled) {
     struct half_item *item = half_items_first(&table->items, HALF_LINE_OUTCOMES);
     *settled = (struct half_settled){0};
-    // Keeps the outcome while a record of the id is being stored: its half message was judged by
-    // this outcome, and so is the next verdict.
+    // Keeps the outcome while a record for the id is being stored: its half message was judged
+    // against this outcome, and the next verdict must be, too.
     if (!item || is_storing(item)) return false;
     if (item->rank >= since_ms &&
         half_items_line_length(&table->items, HALF_LINE_OUTCOMES) <= count_max)

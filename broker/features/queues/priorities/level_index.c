@@ -5,9 +5,10 @@
 #include "runtime/log.h"
 #include "runtime/backoff.h"
 
-// The next owner of the topic has to read at most SAVE_ENTRIES entries, or SAVE_BYTES.
+// Labels are saved often enough that the topic's next owner rereads at most this many entries or
+// bytes.
 enum { SAVE_ENTRIES = 50000, SAVE_BYTES = 32 << 20 };
-// If the replay of the side log takes longer, the entries are read instead.
+// If replaying the side log takes longer, labels are read from the entries instead.
 enum { REPLAY_WAIT_MS = 5000 };
 
 static const struct broker_side_log_name log_name = {.kind = "priorities"};
@@ -82,7 +83,7 @@ static void save_when_due(struct priority_index *index, size_t bytes) {
 // NEW ENTRIES
 
 // Labels the entries up to `last` as transaction markers, the only entries that are stored without
-// a publish. This does not hold for a shadow topic, which stores nothing itself.
+// a publish. Not on a shadow topic, where no entry comes from a publish.
 static void markers_add(struct priority_index *index, uint64_t last) {
     if (!managed_ledger_is_shadow(index->topic->log))
         priority_levels_set(&index->levels, index->newest + 1, last, PRIORITY_MARKER);
@@ -143,8 +144,8 @@ static bool is_canceled(struct managed_scan *scan) {
     return !rt_container_of(scan, struct priority_index, reading)->log;
 }
 
-// Continues the scan with the next ledger, for the subscriptions that do not need the absent entry.
-// That entry may come back, so it stays unknown until a later pass.
+// Continues the scan with the next ledger, to serve the subscriptions that do not need the
+// unreadable entry. That entry may come back, so its label stays unknown until a later pass.
 static void absent_ledger_skip(struct priority_index *index, uint64_t ordinal) {
     const int64_t ledger = broker_position_of(spans_of(index), ordinal).ledger;
     index->scanned =
@@ -168,7 +169,7 @@ static void on_scanned(struct managed_scan *scan, rt_err err) {
 static const struct managed_scan_calls scan_calls = {
     .on_entry = on_entry, .on_gap = on_gap, .is_canceled = is_canceled, .on_done = on_scanned};
 
-// A subscription may have moved back during a pass, so only a pass that finds nothing is the last.
+// Repeats passes until one finds nothing, since a subscription may have moved back during a pass.
 static void scan_fire(struct rt_timer *timer) {
     struct priority_index *index = rt_container_of(timer, struct priority_index, scan);
     if (index->is_reading) return;

@@ -1,5 +1,6 @@
-// Keeps the labels of a topic's entries: takes those of new entries, saves them in the side log,
-// and reads entries whose labels a subscription needs and the side log does not have.
+// Maintains the priority labels (priority_values.h) of a topic's entries: records those of new
+// entries, saves them in the side log, and reads entries whose labels a subscription needs but the
+// side log lacks.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_FEATURES_QUEUES_PRIORITIES_LEVEL_INDEX_H

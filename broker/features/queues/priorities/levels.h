@@ -1,8 +1,9 @@
-// The priority that each entry of a topic names, by ordinal. It takes a byte for each entry, and
-// almost nothing where 4096 entries in a row name the same. Pure.
+// The priority of each entry of a topic, by ordinal. It takes a byte for each entry, and almost
+// nothing where 4096 entries in a row have the same priority. Pure.
 //
-// The index has what the messages say, and no setting of the topic. So it stays valid when the
-// highest or the default priority is changed, unless the scale becomes wide or narrow.
+// The index stores what the messages say, independent of the topic's settings. So it stays valid
+// when the highest or the default priority is changed, unless the scale switches between wide and
+// narrow (priority_values.h).
 #ifndef GEMINGA_BROKER_FEATURES_QUEUES_PRIORITIES_LEVELS_H
 #define GEMINGA_BROKER_FEATURES_QUEUES_PRIORITIES_LEVELS_H
 

@@ -1,4 +1,4 @@
-// The row `priorities`.
+// The feature `priorities`.
 #include "broker/features/queues/priorities/priorities.h"
 
 #include <stdio.h>
@@ -135,9 +135,8 @@ static void priorities_enable(struct broker_topic *topic) {
     }
 }
 
-// Switches priorities off, and disconnects the consumers of ranked subscriptions. Dispatch finds
-// the entries that a ranking has taken over only when it restarts, which it does when they
-// reconnect.
+// Switches priorities off, and disconnects the consumers of ranked subscriptions. Their
+// reconnection restarts dispatch, which only then finds the entries that a ranking had taken over.
 static void priorities_disable(struct priorities *self) {
     struct broker_subscription *subscription, *next;
     self->is_on = false;

@@ -6,8 +6,8 @@
 
 #include "broker/features/queues/priorities/priority_values.h"
 
-// The highest priority of an AMQP queue, if that is above PRIORITY_MAX. It replaces
-// `queue.priority.max` of the queue's topic while that is PRIORITY_MAX.
+// The highest priority of an AMQP queue, if it exceeds PRIORITY_MAX. It overrides the topic's
+// `queue.priority.max` as long as that setting equals PRIORITY_MAX.
 #define BROKER_WIDE_PRIORITY_PROPERTY "geminga.queuePriorityMax"
 
 struct broker_subscription;

@@ -13,7 +13,8 @@ enum {
     PRIORITY_MARKER,   // no consumer gets it, so it is passed before all messages
     PRIORITY_UNKNOWN,  // the entry has to be read
     PRIORITY_LABELS,
-    // A WIDE scale has all priorities of AMQP. Those above PRIORITY_MAX follow the labels above.
+    // A WIDE scale has all priorities of AMQP. Labels for priorities above PRIORITY_MAX come after
+    // the special labels.
     PRIORITY_WIDE_MAX = 255,
     PRIORITY_WIDE_SHIFT = PRIORITY_LABELS - PRIORITY_MAX - 1,
     PRIORITY_WIDE_LABELS = PRIORITY_WIDE_MAX + PRIORITY_WIDE_SHIFT + 1

@@ -51,7 +51,7 @@ static void ranking_restart(const struct round *round) {
 }
 
 // Adapts the size of the next choice to how much of the last one was dispatched. Chosen entries
-// that are still in `again` were not, as under a rate limit.
+// that are still in `again` were not dispatched, as under a rate limit.
 static void round_capacity_adapt(const struct round *round) {
     struct priority_ranking *ranking = round->ranking;
     unsigned count = ranking->chosen_count, left = 0;
@@ -78,9 +78,9 @@ static void returned_sort_by_label(const struct round *round, struct broker_ordi
     broker_ordinal_set_clear(&taken);
 }
 
-// Returns whether the round must wait for unknown labels. On a shadow topic unknown entries keep
-// coming, so a wait covers only the entries that existed when it began. The round then ends before
-// the first later one.
+// Returns whether the round must wait for unknown labels. On a shadow topic unlabelled entries keep
+// coming, so a wait covers only the entries that existed when it began. The round then stops before
+// the first newer unlabelled entry.
 static bool has_to_wait(struct round *round) {
     struct priority_ranking *ranking = round->ranking;
     uint64_t unknown = priority_levels_next(&round->index->levels, round->acks, PRIORITY_UNKNOWN,
@@ -188,7 +188,7 @@ void priority_ranking_choose(struct priority_ranking *ranking, struct priority_i
     if (!ranking->chosen || subscription->next < ranking->taken_over) ranking_restart(&round);
     if (subscription->next <= round.last) subscription->next = round.last + 1;
     ranking->taken_over = subscription->next;
-    // Unused credit for sending the oldest entry does not accumulate.
+    // Credit for sending the oldest entry does not accumulate if unused.
     if (ranking->credit >= ranking->fairness) ranking->credit = (int64_t)ranking->fairness - 1;
     priority_index_catch_up(index);
     round_capacity_adapt(&round);

@@ -1,8 +1,8 @@
 // The order in which a Shared subscription delivers its entries.
 //
-// The ranking takes over all readable entries from dispatch, and puts the next few into `again`
-// before each read. For each label it has a mark, behind which it has chosen no entry, and a set of
-// entries before the mark that have come back.
+// The ranking takes over all readable entries from dispatch. Before each read it puts the next few
+// into `again`, the subscription's redelivery set. For each label it has a mark, from which on no
+// entry has been chosen, and a set of entries before the mark that were returned.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_FEATURES_QUEUES_PRIORITIES_RANKING_H
@@ -22,7 +22,8 @@ struct priority_ranking {
     uint64_t *marks;
     struct broker_ordinal_set *returned;
     uint64_t *heads;  // during a choice, the oldest waiting entry of each label; 0: none
-    // Entries that were sent for their level, less n - 1 for each that was sent as the oldest.
+    // Fairness credit: +1 for each entry sent by level, -(fairness - 1) for each sent for being the
+    // oldest.
     int64_t credit;
     // The last choice, and those of its entries that were chosen as the oldest.
     uint64_t *chosen;

@@ -44,9 +44,9 @@ static void entry_forget(struct retrying *self, uint64_t ordinal) {
     (void)broker_ordinal_set_remove(&self->suspects.unproven, ordinal);
 }
 
-// Removes the items of acknowledged entries. Consumers, transactions, operators and expiry all
-// acknowledge, so items are compared with the cursor periodically. Only items that stay count
-// towards the limit of a turn.
+// Removes the items of acknowledged entries. Acknowledgements come from consumers, transactions,
+// operators and expiry, so items are compared with the cursor periodically. One sweep checks at
+// most SWEEP_ENTRIES unacknowledged items.
 static void sweep_fire(struct rt_timer *timer) {
     struct retrying *self = rt_container_of(timer, struct retrying, sweep);
     const struct broker_acks *acks = broker_subscription_acks(self->subscription);

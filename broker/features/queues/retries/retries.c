@@ -135,7 +135,7 @@ static bool cause_of(struct retrying *self, const struct broker_returned *return
     case BROKER_RETURN_ABORTED:
         *cause = RETRY_ABORTED;
         if (!self->store.is_ready) return false;  // a new count would replace the stored one
-        // A transaction may have acknowledged an entry that had timed out before.
+        // Skips an entry that had timed out before the transaction acknowledged it.
         return !broker_ordinal_set_has(&self->table.kept, returned->ordinal);
     case BROKER_RETURN_LEFT:
         if (self->suspects.killed != returned->consumer) return false;
@@ -295,7 +295,7 @@ uint64_t broker_retries_next(const struct broker_subscription *subscription, uin
     return self ? broker_ordinal_set_next(&self->table.known, from) : 0;
 }
 
-// Only the cluster in which an entry has failed last makes its dead letter.
+// An adopted entry does not become a dead letter: the cluster where it last failed makes that.
 bool broker_retries_adopt(struct broker_subscription *subscription, uint64_t ordinal,
                           const struct broker_retry_status *status) {
     struct retrying *self = retrying_of(subscription);

@@ -16,7 +16,8 @@ struct broker_retry_status {
     bool is_suspect;     // it may have killed a consumer, and is sent alone
     bool is_dead;        // it waits for its copy in the dead-letter topic
 };
-// Returns false if the entry is acknowledged, or has never failed and is no suspect.
+// Returns false if the entry is acknowledged, or has never failed and is not suspected of crashing
+// consumers.
 bool broker_retries_of(const struct broker_subscription *subscription, uint64_t ordinal,
                        struct broker_retry_status *status);
 // Returns the first entry at or behind `from` that may have such a status; 0: none.

@@ -10,8 +10,8 @@
 
 // A record has up to STATES_MAX changed items, plus up to STATES_MAX items of a snapshot.
 enum { STATES_MAX = 8192 };
-// A record costs the replay as much as RECORD_WEIGHT states. A snapshot begins when the log has
-// WEIGHT_SLACK states more than twice the number of items.
+// Replaying a record costs as much as RECORD_WEIGHT states. A snapshot begins when the states in
+// the log exceed twice the number of items by WEIGHT_SLACK.
 enum { RECORD_WEIGHT = 10, WEIGHT_SLACK = 1000 };
 
 static_assert(2 * STATES_MAX * RETRY_STATE_BYTES_MAX < BROKER_SIDE_RECORD_MAX, "a record fits");
@@ -209,8 +209,9 @@ void retry_store_mark_changed(struct retry_store *store, uint64_t ordinal) {
 
 // OPENING AND CLOSING
 
-// The cursor number that names a side log made void by a seek. It is stored with the seek, so that
-// the next owner of the topic does not replay the log, which is deleted in the background.
+// A numeric cursor property that names a side log invalidated by a seek. It is stored with the
+// seek, so that the topic's next owner does not replay that log, which is deleted in the
+// background.
 #define VOID_LOG "geminga.voidRetries"
 
 static bool is_log_discarded(const struct broker_subscription *subscription) {

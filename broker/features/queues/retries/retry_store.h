@@ -28,8 +28,8 @@ struct retry_store {
     struct broker_ordinal_set changed, writing;
     bool is_writing;
     uint64_t weight;  // states in the log since the last snapshot began
-    // The ordinal at which a snapshot continues: now, and after the record that is being written. 0
-    // if no snapshot is under way, or that record ends it.
+    // Where a snapshot continues: `snapshot_next` now, `snapshot_after` once the current record is
+    // written. 0 if no snapshot is under way, or that record ends it.
     uint64_t snapshot_next, snapshot_after;
     struct proto_ml_position snapshot_start;  // its first record; ledger -1: not stored yet
     struct retry_trimming *trimming;          // NULL: no snapshot waits for the cursor

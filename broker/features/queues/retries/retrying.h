@@ -41,8 +41,8 @@ struct retrying {
     uint64_t failures, timeouts, crashes;  // since the topic was loaded
 };
 
-// Whether an entry that is kept back also keeps later entries of its key back. It then waits in its
-// slot of the core's keys, which is paused.
+// Returns whether a delayed retry also holds back later entries of its key. The entry then waits in
+// its Key_Shared slot, which is paused.
 static inline bool retrying_keeps_order(const struct retrying *self) {
     return self->subscription->type == BROKER_SUB_KEY_SHARED && !self->subscription->keys.is_loose;
 }

@@ -14,8 +14,8 @@ static bool is_replicator_of(const struct broker_subscription *cursor, struct rt
     return addressee && replication_position_is_replicated(addressee);
 }
 
-// Returns whether this is a shadow topic and the entry is a letter that was sent back to its
-// source. No subscription of the shadow topic has given that message up.
+// Returns whether this is a shadow topic and the entry is a dead letter that was sent back to its
+// source. Such a letter is not meant for any subscription of the shadow topic.
 static bool is_letter_of_source(const struct broker_topic *topic, struct rt_bytes producer) {
     struct rt_buf source = {0};
     if (!managed_ledger_is_shadow(topic->log) ||
@@ -38,8 +38,8 @@ bool broker_sent_back_is_for_other(const struct broker_subscription *subscriptio
            !is_replicator_of(subscription, name);
 }
 
-// Skips a letter that was sent back for another subscription. So does the compactor, since the
-// letter must not replace a newer message of its key.
+// Skips a dead letter that was sent back for another subscription. The compactor skips it too,
+// since the letter must not replace a newer message of its key.
 static enum broker_dispatch_decision filter_entry(struct broker_subscription *subscription,
                                                   const struct managed_entry *entry,
                                                   const struct broker_entry_facts *facts) {

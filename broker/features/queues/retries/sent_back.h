@@ -1,11 +1,12 @@
 // A dead letter that was sent back is for one subscription of its topic, and all others skip it.
 //
 // Its property QUEUE_ONLY_FOR names the subscription. Applications copy properties when they
-// forward a message, so the property counts only together with a name of the producer that names
-// this topic (sent_back_name.h).
+// forward a message, so the property counts only if the producer name also names this topic
+// (sent_back_name.h).
 //
-// Replicators send it only if its subscription is replicated. The position of that subscription may
-// come from another cluster, and would acknowledge a letter that the consumers there never got.
+// Replicators send such a letter only if its subscription is replicated. That subscription's
+// position may come from another cluster, and would otherwise acknowledge a letter that the
+// consumers there never got.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_FEATURES_QUEUES_RETRIES_SENT_BACK_H

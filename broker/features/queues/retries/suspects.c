@@ -1,15 +1,15 @@
-// Finds the entry that kills its consumers, without counting against the entries beside it.
+// Finds the entry that crashes its consumers, without counting failures against other entries.
 //
-// A lost connection makes the oldest pending entry of its consumer a suspect. Clients send their
+// A lost connection makes its consumer's oldest pending entry a suspect. Clients send their
 // acknowledgements in groups, so that entry may be an innocent one that was handled just before. If
-// a later loss involves the same entries again, sixteen times as many become suspects.
+// a later lost connection involves the same entries again, sixteen times as many become suspects.
 //
-// A suspect is tried: a consumer is reserved until it has answered all it has, gets the suspect
-// alone, and stays reserved until it answers. Only a loss in that state is a failure. If a reserved
-// consumer makes no progress for the time in the settings, its application probably waits for more
-// messages, and all unproven suspects are acquitted.
+// A suspect gets a trial: a consumer is reserved until it has answered all its pending entries,
+// then gets only the suspect, and stays reserved until it answers. Only a connection lost in that
+// state counts as a failure. If a reserved consumer makes no progress for the configured time, its
+// application probably waits for more messages, and all unproven suspects are cleared.
 //
-// The chunks of a message are suspects together, and count as one entry here.
+// The chunks of a message are suspects together, and count as one entry.
 #include "broker/features/queues/retries/retrying.h"
 #include "broker/topic/blocked_reason.h"
 #include "broker/topic/chunks.h"
@@ -111,7 +111,8 @@ bool retry_suspects_admit(struct retrying *self, const struct retry_item *item) 
     return self->subscription->type != BROKER_SUB_SHARED;
 }
 
-// While the chunks of a suspect were read, their consumer may have been reserved for another one.
+// Replaces a trial for another suspect, which may have reserved the consumer while this suspect's
+// chunks were read.
 void retry_suspects_on_send(struct retrying *self, struct broker_consumer *consumer,
                             uint64_t ordinal) {
     struct trial *trial = trial_find(self, consumer);

@@ -3,8 +3,9 @@
 #include "broker/names/staging_topics.h"
 #include "proto/decimal.h"
 
-// "OWN TARGET": the ids of the staging topic and of its target. A restore or a copy of the metadata
-// gives both other ids, so the target's counts only together with the staging topic's.
+// The property holds two ids, "OWN TARGET": the staging topic's and its target's. A restore or a
+// copy of the metadata changes both, so the target's id is valid only while the staging topic's
+// still matches.
 #define PROPERTY "geminga.delayTarget"
 
 enum { CLOCKS_MS = 2000 };  // between the configuration store and the local one
@@ -35,15 +36,16 @@ static void property_write(struct binding *self, const char *id) {
                                 rt_buf_bytes(&self->value), on_written);
 }
 
-// When the record with this id was made. 0: the id does not tell.
+// Returns the creation time in a record's id, or 0 if it has none.
 static int64_t created_ms_of(struct rt_bytes id) {
     int64_t made_ms;
     return rt_bytes_strip(&id, "made-") && proto_decimal_read(id, &made_ms) ? made_ms : 0;
 }
 
-// Returns whether the target's log has outlived the record of its partitioned topic. A deletion
-// removes the logs of the partitions, and a successor creates its logs after its record. So an
-// older log means that only the record was lost or made again, as with a new configuration store.
+// Returns whether the target's log has outlived the record of its partitioned topic. Deleting a
+// topic removes its partitions' logs, and a recreated topic gets its logs after its record. So a
+// log older than the record means that only the record was lost or recreated, as with a new
+// configuration store.
 static bool has_outlived_record(const struct binding *self, const char *log_id) {
     const int64_t made_ms = created_ms_of(rt_bytes_of(log_id));
     return !self->found_id.size || made_ms <= created_ms_of(rt_bytes_of(self->own_id)) ||
@@ -91,7 +93,8 @@ static void on_own_id(void *owner, rt_err err, const char *id) {
     binding_resolve(self);
 }
 
-// A deletion of the empty target may have listed the staging topics before this one existed.
+// Ends the check for a running deletion of the empty target, which may have missed this new staging
+// topic.
 static void on_deletion_checked(void *owner, rt_err err, const char *id) {
     struct binding *self = owner;
     (void)id;

@@ -121,8 +121,8 @@ static void unread_retry(struct scheduled *self) {
 
 // MOVING
 
-// Returns the next due entry. Each round stores the acknowledgements after the oldest waiting
-// message, so rounds are rarer if there are many of those.
+// Returns the next due entry. Each round of moves stores all acknowledgements after the oldest
+// waiting message, so rounds are rarer if there are many such acknowledgements.
 static uint64_t move_next(struct queue_transfer_owner *owner) {
     const struct scheduled *self = rt_container_of(owner, struct scheduled, moving);
     if (self->scan_end) return 0;
@@ -175,7 +175,7 @@ struct deletion {
     struct broker_topics *topics;
 };
 
-// After a failure the staging topic is loaded again, and comes to the same result.
+// Ignores a failure: the staging topic is then loaded again, and retries the deletion.
 static void on_deleted(struct broker_ending *ending, rt_err err) {
     struct deletion *deletion = rt_container_of(ending, struct deletion, ending);
     (void)err;
@@ -320,7 +320,7 @@ static void on_cursor_reset(struct broker_subscription *subscription) {
     flush_schedule(self);
 }
 
-// A new subscription would move the messages again that are not trimmed yet.
+// If the subscription is deleted, so is the topic: a new one would move untrimmed messages again.
 static void before_subscription_close(struct broker_subscription *subscription, bool deletes) {
     struct scheduled *self = scheduled_of_subscription(subscription);
     if (!self || !subscription->cursor) return;

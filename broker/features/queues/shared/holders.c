@@ -66,8 +66,8 @@ static void before_producer_add(struct broker_topic *topic,
     if (topic->settings.replicates) broker_subscription_replicate_again(holder);
 }
 
-// Stores the topic as an origin of its dead-letter topic, which may hold letters that an earlier
-// release has stored without their origin.
+// Records the topic as an origin of its dead-letter topic, which may hold dead letters that an
+// earlier release stored without recording their origin.
 static void dlq_origin_record(const struct broker_topic *topic) {
     struct rt_buf target = {0};
     const struct broker_auth *auth = broker_topics_auth(topic->topics);
@@ -121,7 +121,7 @@ static void on_cursor_reset(struct broker_subscription *subscription) {
     queue_plans_remove(subscription->cursor);
 }
 
-// A topic has this feature once a message was parked.
+// A topic gets this feature when a message is first parked.
 
 static bool get_blocked_reason(const struct broker_feature *feature,
                                const struct broker_subscription *subscription,

@@ -1,9 +1,10 @@
-// The row `holders` protects the subscription that holds a mover's copies in their target. Without
-// it the copies would be trimmed, although their sources are acknowledged.
+// The feature `holders` protects the holder: the subscription in a mover's target topic that
+// retains the copies. Without it the copies would be trimmed, although their originals are
+// acknowledged.
 //
-// A mover is connected only while its subscription exists: when that is deleted, the mover has to
-// connect again, which creates it. A subscription that holds dead letters is marked by a number in
-// its cursor, because it may have no consumer for months. On a replicated topic it is replicated.
+// A mover is connected only while its holder exists. If the holder is deleted, the mover must
+// reconnect, which recreates it. A holder of dead letters is marked by a numeric cursor property,
+// because it may have no consumer for months. On a replicated topic it is replicated.
 //
 // Loop: the target's.
 #ifndef GEMINGA_BROKER_FEATURES_QUEUES_SHARED_HOLDERS_H

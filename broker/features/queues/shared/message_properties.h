@@ -6,8 +6,8 @@
 #define QUEUE_TTL "queue.ttl"
 #define QUEUE_EXPIRES_AT "queue.expiresAt"
 #define QUEUE_JMS_EXPIRATION "JMSExpiration"
-// Written by the broker into the outer metadata of a batch that is stored whole. It has a name of
-// its own because some clients copy the properties of the first message there.
+// Written by the broker into the outer metadata of an unsplit batch. It has a name of its own
+// because some clients copy the first message's properties into that metadata.
 #define QUEUE_BATCH_EXPIRES_AT "queue.batchExpiresAt"
 
 // DEAD LETTERS. The first three are those of Pulsar's clients.
@@ -16,8 +16,8 @@
 #define QUEUE_LETTER_ORIGIN "ORIGIN_MESSAGE_ID"  // "ledger:entry:partition"
 #define QUEUE_LETTER_REASON "queue.reason"
 #define QUEUE_LETTER_ATTEMPTS "queue.attempts"  // absent if there were none
-// The letter's topic holds messages of further topics, which another cluster may not know as its
-// origins.
+// Set if the letter's source topic holds messages of other topics, which another cluster may not
+// know as origins.
 #define QUEUE_LETTER_INDIRECT "geminga.indirect"
 #define QUEUE_ONLY_FOR "queue.onlyFor"          // of a letter that was sent back: its subscription
 

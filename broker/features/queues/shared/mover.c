@@ -1,5 +1,5 @@
-// A move waits in `waiting`, lies in `window` with its entry once that is read, and leaves from the
-// front of the window when it is over.
+// A move is queued in `waiting`. Once its entry is read, it goes to `window` as a flight. It leaves
+// from the front of the window when it is complete.
 #include "broker/features/queues/shared/mover.h"
 
 #include <assert.h>
@@ -58,8 +58,8 @@ struct queue_mover {
     struct rt_list *sent;    // flights up to this one are sent or over; may be the list's head
     size_t window_count, window_bytes;
     unsigned in_flight;
-    // Starts at 1 for each producer and grows with each receipt, so that the entries before a
-    // refused one are not stored again and again.
+    // Starts at 1 for each new producer and grows with each receipt. This keeps the entries before
+    // a refused one from being stored again on every retry.
     unsigned in_flight_max;
     uint64_t progress_ns;         // when the mover got work, or the last receipt
     uint64_t cleared_generation;  // of the rules under which the target has kept the denials
@@ -241,8 +241,8 @@ static struct mover_series series_of(const struct queue_mover *self,
                                  self->routing};
 }
 
-// Returns false if the flight has to wait for another routing. A target with fewer partitions than
-// before was created again, and has no earlier copy.
+// Returns false if the flight has to wait for a new routing. A target with fewer partitions than
+// before was recreated, so it has no earlier copy.
 static bool routing_check(struct queue_mover *self, const struct flight *flight) {
     const struct queue_routing wanted = {client_producer_partitions(self->link.producer),
                                          self->hashing};
@@ -299,7 +299,7 @@ static bool origin_record(const struct broker_auth *auth, struct rt_bytes source
     return broker_origin_record(auth, source, target, false);
 }
 
-// Whether `holds` is true for the topic, and for the topic whose messages it shows.
+// Returns whether `holds` is true for the topic, and for its source if it is a shadow or a queue.
 static bool holds_for_sources(const struct broker_topic *topic, struct rt_bytes target,
                               bool (*holds)(const struct broker_auth *auth, struct rt_bytes source,
                                             struct rt_bytes target)) {
@@ -370,9 +370,9 @@ static const char *copy_send(struct queue_mover *self, struct flight *flight,
     return result ? client_result_text(result) : NULL;
 }
 
-// Returns whether the producer must be reopened because a move names a partition that it lacks; it
-// would learn of added partitions only after a minute. That is done once for all flights of the
-// window.
+// Returns whether the producer must be reopened because a move names a partition that it does not
+// know. It would otherwise learn of added partitions only after a minute. One reopening serves all
+// flights in the window.
 static bool needs_recount(struct queue_mover *self, const struct flight *flight) {
     const uint32_t count = client_producer_partitions(self->link.producer);
     if (!flight->move->ignores_key || !count || flight->move->number < count ||
@@ -464,7 +464,8 @@ static void read_again_fire(struct rt_timer *timer) {
     flush_schedule(rt_container_of(timer, struct queue_mover, read_again));
 }
 
-// The last letters may have created a deleted target again, just before its origins were removed.
+// Records the origins again: the last letters may have recreated a deleted target just before its
+// origins were removed.
 static void idle_fire(struct rt_timer *timer) {
     struct queue_mover *self = rt_container_of(timer, struct queue_mover, idle);
     if (has_moves(self)) return;

@@ -26,7 +26,7 @@
 #define QUEUE_MOVER_OF_HALVES "half"           // of committed half messages
 #define QUEUE_MOVER_OF_DELAYS "delayed"        // of due messages
 #define QUEUE_MOVER_HOLDER "subscription"  // property of the producer: its subscription (holders.h)
-// Property of the producer: its target had partitions, and is not to be created without them.
+// A producer property: the target had partitions, and must not be recreated without them.
 #define QUEUE_MOVER_PARTITIONED "geminga.partitionedTarget"
 
 struct queue_mover;
@@ -34,7 +34,7 @@ struct queue_mover;
 // Embedded in the owner's state; borrowed until `moved` or queue_mover_close.
 struct queue_move {
     uint64_t ordinal;  // of the entry; the owner keeps it from being trimmed
-    // In place of the ordinal: an entry that the owner has made, and holds. Empty: none.
+    // An entry that the owner has built and holds, used instead of `ordinal`. Empty: none.
     struct rt_slice entry;
     // Selects the partition of an entry without a key. All chunks of a message go to one partition.
     uint64_t number;
@@ -88,13 +88,13 @@ struct queue_mover_options {
     // for none.
     struct rt_bytes subscription;
     enum client_hashing hashing;  // of keys, for a partitioned target
-    // If the target deduplicates the mover, it stores a move only once (queue_move.order). Batches
-    // need `uses_mark`. The owner calls managed_ledger_date_new_ledgers when the topic is
-    // loaded, since a restored cluster uses positions again.
+    // Makes the target store each move only once (queue_move.order). Batches also need `uses_mark`.
+    // The owner must call managed_ledger_date_new_ledgers when the topic is loaded, since a
+    // restored cluster reuses positions.
     bool deduplicates;
-    // With `deduplicates`: copies keep their producer and sequence id, and carry the mover's in a
-    // mark (dedup/move_mark.h), so batches are deduplicated, too. A target that had partitions may
-    // be created without them.
+    // With `deduplicates`: copies keep their producer and sequence id. The mover's name and
+    // sequence id go into a mark (dedup/move_mark.h), so batches are deduplicated, too. A target
+    // that had partitions may then be recreated without them.
     bool uses_mark;
     struct queue_routing routing;  // with `deduplicates`: the last one that the owner has stored
 };
@@ -106,8 +106,8 @@ struct queue_mover *queue_mover_new(struct broker_topic *topic,
 void queue_mover_add(struct queue_mover *mover, struct queue_move *move);
 // Sets the routing. Call it after `reroute`, or while the mover has no moves.
 void queue_mover_route(struct queue_mover *mover, struct queue_routing routing);
-// Connects to the target for a moment, even without moves. For a mover of delays that keeps the
-// target from being deleted as unused.
+// Connects to the target briefly, even without moves. For a mover of delayed messages, this keeps
+// the target from being deleted as unused.
 void queue_mover_probe_target(struct queue_mover *mover);
 // Forgets all moves, of which some may have been stored, and calls the owner no more. The mover
 // frees itself later. Required before the topic ends; only a read under way delays the topic.

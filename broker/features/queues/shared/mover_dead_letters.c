@@ -22,8 +22,8 @@ enum { PROPERTIES_MAX = 6 };
 
 static const char default_subscription[] = "dead-letters";
 
-// What all queue_dead_letters instances of one subscription share. An entry can expire after its
-// last retry, and must not become two letters.
+// State shared by all queue_dead_letters instances of one subscription. An entry can expire after
+// its last retry, and must not become two dead letters.
 struct outbox {
     struct broker_note note;
     struct broker_subscription *subscription;
@@ -65,9 +65,9 @@ static void on_ended(struct queue_transfer_owner *events, uint64_t ordinal,
     }
 }
 
-// Returns why an entry becomes a dead letter. The default is "expired": an entry of an earlier plan
-// may have no instance yet, and only expiry finds its entries one by one, while retries know all
-// theirs from the start.
+// Returns why an entry becomes a dead letter. An entry from an earlier stored plan may belong to no
+// instance yet. It counts as "expired", because expiry finds its entries gradually, while retries
+// know all theirs from the start.
 static struct queue_letter_cause cause_of(const struct outbox *self, uint64_t ordinal) {
     struct queue_letter_cause cause = {.reason = "expired"};
     rt_list_each (node, &self->instances) {
@@ -118,7 +118,8 @@ void queue_dead_letter_edit(const struct broker_subscription *subscription,
     if (has_origins(topic)) added[count++] = property(QUEUE_LETTER_INDIRECT, "true");
     *edit = (struct queue_move_edit){
         .added = added, .added_count = count, .removed = removed, .removes_delay = true};
-    // A uuid is unique only in its partition, and a client would mix up the chunks of two letters.
+    // Extends the uuid, which is unique only in its partition; otherwise a client could mix up the
+    // chunks of two letters.
     edit->uuid_suffix =
         rt_arena_print(arena, "-%08" PRIx32 "%08" PRIx32, broker_key_hash(topic->name.full),
                        broker_key_hash(rt_bytes_of(subscription->name)));

@@ -1,14 +1,15 @@
 // Dead letters of a durable subscription: entries that are copied to its dead-letter topic, and
-// acknowledged once they are stored there. Each row that makes dead letters has its own instance.
+// acknowledged once they are stored there. Each feature that makes dead letters has its own
+// instance.
 //
-// The topic is `queue.deadLetterTopic`, else TOPIC-SUBSCRIPTION-DLQ; a name that is not permitted
+// The topic is `queue.deadLetterTopic`, else TOPIC-SUBSCRIPTION-DLQ. A name that is not permitted
 // (mover_targets.h) is logged, and the default is used. The subscription
-// `queue.deadLetterSubscription` is created there first, or the default retention would delete the
-// letters. A letter has no delivery time and no time to live, and gets properties that name its
-// origin.
+// `queue.deadLetterSubscription` is created there first; otherwise the default retention would
+// delete the letters. A letter has no delivery time and no time to live, and gets properties that
+// name its origin.
 //
-// Entries wait in a set of ordinals, so a million of them cost little. After an unload the row
-// finds the entries again. A transfer (mover_transfer.h) sees to it that each is stored once.
+// Entries wait in a set of ordinals, so a million of them cost little. After an unload the feature
+// finds the entries again. A transfer (mover_transfer.h) ensures that each is stored once.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_FEATURES_QUEUES_SHARED_MOVER_DEAD_LETTERS_H
@@ -30,8 +31,8 @@ struct queue_dead_letters_owner {
     // feature has given the entry up. If NULL, the feature's entries count as expired.
     void (*cause)(struct queue_dead_letters_owner *owner, uint64_t ordinal,
                   struct queue_letter_cause *cause);
-    // Called when an entry of any instance is acknowledged: after its copy, or because it was
-    // acknowledged, skipped or trimmed before.
+    // Called when an entry of any instance is done: its copy is stored, or it was already
+    // acknowledged, skipped or trimmed.
     void (*ended)(struct queue_dead_letters_owner *owner, uint64_t ordinal);
 };
 

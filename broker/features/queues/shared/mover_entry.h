@@ -29,7 +29,8 @@ struct queue_move_edit {
 struct queue_move_stamp {
     uint64_t publish_ms;
     struct rt_bytes schema_version;  // at the target; empty: none, if the entry names one
-    // For deduplication. Empty: the copy keeps its producer and sequence id, and is not counted.
+    // For deduplication. If empty, the copy keeps its producer and sequence id, and is not
+    // deduplicated.
     struct rt_bytes producer;
     uint64_t sequence;
     bool is_mark;  // both go into a mark, and the copy keeps its producer and sequence id
@@ -43,8 +44,9 @@ rt_err queue_move_copy(const struct broker_entry_facts *facts, const struct queu
 // Returns a field of the entry's metadata that is a text or bytes; empty: it has none.
 struct rt_bytes queue_entry_field(const struct broker_entry_facts *facts, uint32_t number);
 
-// For a copy that drops the origin of a replicated entry. If the entry names its clusters, this
-// appends the field that adds the origin to them. Producers need not name their own cluster.
+// For a copy of a replicated entry that drops its origin. If the entry lists target clusters,
+// appends a field that adds the origin cluster to the list, since producers need not list their own
+// cluster.
 void queue_entry_address_origin(const struct broker_entry_facts *facts, struct rt_buf *fields);
 
 #endif

@@ -86,8 +86,8 @@ static void on_target_id(void *owner, rt_err err, const char *id) {
     link->changed(link);
 }
 
-// Checks the target's id once the producer is open. A target that has the id now had it before,
-// too, and its deletion interrupts the producer.
+// Checks the target's id once the producer is open. That suffices: a matching target existed all
+// along, and a later deletion interrupts the producer.
 static void on_opened(struct client_producer_owner *owner, client_result result, const char *why) {
     struct mover_link *link = rt_container_of(owner, struct mover_link, events);
     if (result) {
@@ -121,8 +121,8 @@ static void on_schema(struct replication_schemas *schemas, const char *why) {
 // OPENING
 
 // Prints the producer's name. With deduplication it includes everything that determines an entry's
-// partition. Otherwise an entry that was not stored could reach a partition with a higher sequence
-// id, and be lost.
+// partition. Otherwise a resent entry could reach a partition that has seen a higher sequence id,
+// and be dropped as a duplicate.
 static void name_print(struct mover_link *link, struct rt_buf *name) {
     rt_buf_print(name, QUEUE_MOVER_PREFIX "%s.", link->purpose);
     if (link->deduplicates)

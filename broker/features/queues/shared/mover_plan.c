@@ -6,8 +6,8 @@
 
 #define PREFIX "geminga.moving."
 
-// Splits the name of a cursor number into `body`, which follows the prefix, and `key`. Returns
-// false if the number is no plan.
+// Splits the name of a numeric cursor property into `body`, which follows the prefix, and `key`.
+// Returns false if the property is not a plan.
 static bool name_split(struct rt_bytes name, struct rt_bytes *body, struct rt_bytes *key) {
     if (!rt_bytes_starts_with(name, RT_BYTES_LITERAL(PREFIX))) return false;
     name = rt_bytes_skip(name, strlen(PREFIX));

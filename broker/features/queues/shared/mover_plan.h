@@ -1,6 +1,6 @@
-// A plan: entries that a transfer (mover_transfer.h) is about to move, and their sequence ids. It
-// is a number of the subscription's cursor, so it is stored together with the acknowledgements.
-// README.md has the format.
+// A plan lists the entries that a transfer (mover_transfer.h) is about to move, with their sequence
+// ids. It is a numeric property of the subscription's cursor, so it is stored together with the
+// acknowledgements. README.md has the format.
 //
 // Loop: the cursor's.
 #ifndef GEMINGA_BROKER_FEATURES_QUEUES_SHARED_MOVER_PLAN_H

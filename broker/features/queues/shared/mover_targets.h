@@ -2,9 +2,9 @@
 // rights, so a setting must not reach a topic that its author could not write to. Pure.
 //
 // Properties of topics and namespaces are set by administrators of the tenant, who may produce to
-// all its topics. Properties of a subscription can be set by each consumer; they may name only
-// TOPIC-...-DLQ beside the source, which the consumer could also reach by the name of a
-// subscription.
+// all its topics. Properties of a subscription can be set by any consumer. So they may name only
+// TOPIC-...-DLQ in the source's namespace, which the consumer could also reach by its choice of
+// subscription name.
 #ifndef GEMINGA_BROKER_FEATURES_QUEUES_SHARED_MOVER_TARGETS_H
 #define GEMINGA_BROKER_FEATURES_QUEUES_SHARED_MOVER_TARGETS_H
 

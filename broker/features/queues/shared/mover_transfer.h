@@ -1,11 +1,12 @@
 // A transfer moves entries of a durable subscription to another topic, and acknowledges them. The
-// target stores each of them once, also through a crash of either broker.
+// target stores each of them once, even if either broker crashes.
 //
 // Entries come in any order, so their positions cannot serve as sequence ids. The transfer numbers
-// them in rounds instead, and the cursor stores the plan of a round (mover_plan.h) before anything
-// is sent. A transfer that finds a plan completes it first, with the same numbers, even for entries
-// that it was not given. Its own plans have a random series, so two transfers never give one number
-// to different entries, whatever a former owner of the topic still does.
+// them in rounds instead, and the cursor stores each round's plan (mover_plan.h) before anything is
+// sent. A transfer that finds a stored plan completes it first, with the same numbers, even for
+// entries that were not added to it. Each transfer numbers its own plans in a random series. So two
+// transfers never give one number to different entries, even if a former owner of the topic is
+// still running.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_FEATURES_QUEUES_SHARED_MOVER_TRANSFER_H

@@ -1,5 +1,5 @@
-// A park has one move at a time. A chunked message takes one to read the key of its last chunk, and
-// then one for each entry from its first chunk on.
+// A message being parked has one move at a time. A chunked message needs one move to read the key
+// of its last chunk, and then one for each entry from its first chunk on.
 #include "broker/features/queues/shared/parking.h"
 
 #include <inttypes.h>
@@ -14,8 +14,8 @@
 
 enum { REVIEW_MS = 1000, ADDED_BYTES = 2048 };
 
-// The key of the feature state. The key of `holders` is taken by the subscription's other dead
-// letters.
+// The key for this file's state in a subscription. The subscription's other dead letters already
+// use the key of `holders`.
 static const struct broker_feature_kind note_key = {.name = "parking"};
 
 struct parking {
@@ -34,8 +34,8 @@ static struct parking *parking_of(const struct broker_subscription *subscription
     return note ? rt_container_of(note, struct parking, note) : NULL;
 }
 
-// Returns the subscription whose settings apply, or NULL for that of a queue, where only the topic
-// has settings.
+// Returns the subscription whose settings apply, or NULL for a queue's subscription, where only the
+// topic has settings.
 static const struct broker_subscription *settings_subscription(
     const struct broker_subscription *own) {
     return broker_subscription_is_queue(own) ? NULL : own;

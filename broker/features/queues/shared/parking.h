@@ -1,5 +1,5 @@
-// Parks single messages that the one user of a durable subscription has given up, such as the
-// engine of an AMQP queue or of a share group. Each becomes a dead letter (mover_dead_letters.h).
+// Parks single messages that the sole user of a durable subscription, such as the engine of an AMQP
+// queue or of a share group, has given up on. Each becomes a dead letter (mover_dead_letters.h).
 // The user acknowledges its message after `done`, so a crash may park it twice, but loses none.
 //
 // A message of a batch is copied alone, unless the batch cannot be read. A message that is too
@@ -31,7 +31,7 @@ struct queue_park {
 
 // Returns false if `queue.undeliverable` says that undeliverable messages are dropped.
 bool queue_parking_is_wanted(const struct broker_subscription *subscription);
-// Any number of messages may wait, for as long as their topic refuses them.
+// Any number of messages may wait, for as long as the dead-letter topic refuses them.
 void queue_parking_add(struct broker_subscription *subscription, struct queue_park *park);
 // Ends all parks. Required before the user leaves the subscription.
 void queue_parking_stop(struct broker_subscription *subscription);

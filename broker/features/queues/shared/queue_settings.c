@@ -34,8 +34,8 @@ static bool is_of_trace(const struct broker_queue_setting *setting) {
            rt_bytes_starts_with(property, RT_BYTES_LITERAL("queue.trace"));
 }
 
-// The topic of an AMQP queue inherits nothing that would expire, move or reorder its ready
-// messages, and neither does that of its parked messages.
+// The topics of an AMQP queue and of its parked messages inherit no setting that would expire, move
+// or reorder ready messages.
 static struct rt_bytes stored_value(const struct broker_topic *topic,
                                     const struct broker_subscription *subscription,
                                     const struct broker_queue_setting *setting) {

@@ -1,7 +1,7 @@
-// The settings of queues are properties (broker/topic/properties.h). The admin API refuses a wrong
-// value. One that was stored in another way is logged, and the default applies.
+// The settings of queues are properties (broker/topic/properties.h). The admin API refuses an
+// invalid value. If one was stored in another way, it is logged, and the default applies.
 //
-// A row looks its settings up in the hooks `on_topic_load`, `on_settings_change` and
+// A feature looks its settings up in the hooks `on_topic_load`, `on_settings_change` and
 // `on_subscription_open`, and keeps them. `on_settings_change` runs whenever a property has
 // changed.
 //

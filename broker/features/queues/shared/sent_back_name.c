@@ -9,8 +9,8 @@ void queue_sent_back_name_print(struct rt_bytes producer, const char *topic, str
     rt_buf_append(out, rt_bytes_of(topic));
 }
 
-// Called for each dispatched entry; most producer names fail the size test. In an older letter the
-// name begins with the mark.
+// Called for each dispatched entry; most producer names fail the size test. Older letters have no
+// part FIRST before MARK.
 bool queue_sent_back_name_is_of(struct rt_bytes producer, struct rt_bytes topic) {
     if (producer.size < MARK.size + topic.size) return false;
     struct rt_bytes end = rt_bytes_skip(producer, producer.size - topic.size - MARK.size);

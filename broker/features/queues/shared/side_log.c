@@ -1,5 +1,5 @@
-// The life of one use of a side log. `on_flush` compares the state with what is wanted, and starts
-// the next step: create, open, replay, write, delete or close.
+// The life cycle of one use of a side log (side_log_state.h). `on_flush` compares the actual state
+// with the wanted one, and starts the next step: create, open, replay, write, delete or close.
 #include <assert.h>
 #include <inttypes.h>
 #include <string.h>
@@ -42,8 +42,8 @@ static void step_fail(struct broker_side_log *self, rt_err err, const char *step
 }
 
 // THE TOPIC'S PROPERTY is stored before the log is created, and removed after the log is deleted,
-// so every log has one. Its value is new for each log, so a log that other software has left behind
-// is not mistaken for that of a new topic with the same name.
+// so every log has one. Its value is unique for each log. So if other software deletes the topic
+// and leaves the log behind, a new topic of that name does not pick it up.
 
 static void on_property_stored(struct managed_op *op, rt_err err) {
     struct broker_side_log *self = rt_container_of(op, struct broker_side_log, op);
@@ -65,7 +65,7 @@ static void property_store(struct broker_side_log *self, bool removes) {
 
 // OPENING
 
-// Another broker has opened the log, so it has loaded the topic.
+// Closes the topic: another broker has opened the log, so it owns the topic.
 static void on_lost(struct managed_events *events, rt_err err) {
     struct broker_side_log *self = rt_container_of(events, struct broker_side_log, events);
     (void)err;
@@ -220,7 +220,7 @@ static void deletion_continue(struct broker_side_log *self) {
     managed_ledger_delete(self->ledger, &self->op, on_deleted);
 }
 
-// Records that were appended before the use was closed get one attempt.
+// Makes one attempt to store the records that were appended before the close.
 static void closing_continue(struct broker_side_log *self) {
     if (self->has_failed) broker_side_log_queue_fail(self, RT_ECLOSED);
     if (!self->ledger && !rt_list_is_empty(&self->queued)) return ledger_open_or_init(self);

@@ -51,9 +51,9 @@ struct broker_side_log *broker_side_log_open(struct broker_topic *topic,
                                              struct broker_side_log_name name,
                                              const struct broker_side_log_options *options);
 // Ends the use of the log at once: no callback follows, except for reads. Appended records are
-// still stored, if that is possible. Call it in the hook `on_topic_close` or
-// `before_subscription_close` at the latest, or hold a topic that closes without a deletion until
-// then. Accepts NULL.
+// still stored if possible. Call it in the hook `on_topic_close` or `before_subscription_close` at
+// the latest. To call it later, hold the topic; that works only if the topic is not being deleted.
+// Accepts NULL.
 void broker_side_log_close(struct broker_side_log *log);
 // Deletes a log in the background; the feature must not have it open. Does nothing if there is
 // none. The log may be opened again at once, and is empty then.

@@ -5,7 +5,7 @@
 
 enum { READ_BYTES = 4 << 20 };
 
-// Closing goes on when the last operation has ended.
+// Continues a pending close once the last operation has ended.
 static void operation_end(struct broker_side_log *log) {
     log->operations--;
     if (log->is_closed) rt_flush_later(log->topic->loop, &log->run);

@@ -82,8 +82,8 @@ static bool is_orphan(const struct broker_side_logs *self, struct rt_bytes key,
            !broker_topic_subscription(self->feature.topic, subscription);
 }
 
-// Deletes the logs that pass the test, and logs that their use may be about to create. Returns the
-// number of deletions, which are the last items of the table then.
+// Deletes the logs that pass the test, including those that are open but not created yet. Returns
+// the number of deletions, which are then the table's last items.
 static size_t deletions_add(struct broker_side_logs *self, key_test_fn *test,
                             struct rt_bytes subscription) {
     const struct proto_ml_info *info = managed_ledger_info(self->feature.topic->log);

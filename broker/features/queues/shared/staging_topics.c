@@ -89,8 +89,8 @@ static void on_removed(struct meta_record_op *op, rt_err err) {
     visit_end(rt_container_of(op, struct visit, removal));
 }
 
-// Removes the record of a deleted staging topic. Only the owner of the bundle does that, so the
-// removal precedes the request with which this loop lists a new staging topic of that name.
+// Removes the record of a deleted staging topic. Only the bundle's owner does that, so the removal
+// is ordered before this loop registers a new staging topic of that name.
 static void on_loaded(struct broker_wait *wait, rt_err err) {
     struct visit *visit = rt_container_of(wait, struct visit, wait);
     struct broker_topics *topics = visit->watch->common.topics;

@@ -2,8 +2,8 @@
 // committed half messages and due messages would wait.
 //
 // Each staging topic has an empty record below /admin/half-topics. Each loop of each broker goes
-// through them every 10 s. It loads its own ones, and looks those up whose bundle has no owner; the
-// broker that gets the bundle then loads its topics.
+// through these records every 10 s. It loads the topics that it owns. For a topic whose bundle has
+// no owner it does a lookup; the broker that gets the bundle then loads the topic.
 //
 // Loop: the topics'.
 #ifndef GEMINGA_BROKER_FEATURES_QUEUES_SHARED_STAGING_TOPICS_H
@@ -11,7 +11,7 @@
 
 #include "broker/topic/topic.h"
 
-// From now on the loop `shard` of `shard_count` sees to it that its staging topics are loaded.
+// Starts keeping the staging topics of loop `shard` (of `shard_count`) loaded.
 void queue_staging_topics_watch(struct broker_topics *topics, unsigned shard, unsigned shard_count);
 // In `on_topic_load`: stores the record of a staging topic, which fails to load without it.
 void queue_staging_register(struct broker_topic *topic);

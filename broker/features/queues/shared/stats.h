@@ -1,8 +1,8 @@
-// The statistics of queues. A row adds its own in the hook `add_stats`. A topic's stats show
-// the added values, and the metrics have all of them for a topic with any such row.
+// The statistics of queues. A feature adds its own in the hook `add_stats`. A topic's stats show
+// only the added values. The metrics show all values for a topic that has any such feature.
 //
 // Counters begin at 0 when the topic is loaded. Statistics of a partitioned topic are sums, except
-// for a name that begins with `earliest`.
+// those whose name begins with `earliest`.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_FEATURES_QUEUES_SHARED_STATS_H

@@ -58,8 +58,8 @@ static bool is_at_consumer(const struct broker_subscription *subscription, uint6
            !broker_ordinal_set_has(&subscription->again, ordinal);
 }
 
-// Returns whether the entry can be judged now. If not, it leaves `due`, and goes to `passed` if a
-// consumer has it.
+// Returns whether the entry can be judged now. If not, removes it from `due`, and adds it to
+// `passed` if a consumer has it.
 static bool due_check_or_defer(struct queue_sweeper *self, uint64_t ordinal) {
     bool is_open = !broker_acks_has(acks_of(self), ordinal);
     if (is_open && !is_at_consumer(self->subscription, ordinal)) return true;
@@ -198,8 +198,8 @@ static unsigned ordinals_collect(struct queue_sweeper *self, uint64_t last,
     return count;
 }
 
-// Makes the entries that were passed because a consumer had them due again, once there are no
-// consumers.
+// Once there are no consumers, makes the entries due again that were skipped because a consumer had
+// them.
 static void passed_update(struct queue_sweeper *self) {
     bool is_alone = !self->subscription->consumer_count;
     for (uint64_t ordinal = 0; (ordinal = broker_ordinal_set_next(&self->passed, ordinal + 1));) {

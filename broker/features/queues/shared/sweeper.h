@@ -1,15 +1,15 @@
-// A sweeper lets a row judge the entries of a durable subscription that dispatch does not reach:
-// the subscription has no consumers, they have no permits, or the entries are kept back. So the
-// backlog shrinks without consumers.
+// A sweeper lets a feature judge the entries of a durable subscription that dispatch does not
+// reach: the subscription has no consumers, they have no permits, or the entries are kept back. So
+// the backlog shrinks without consumers.
 //
 // It goes through the unacknowledged entries once, in their order, up to the last readable one. New
 // entries come from the topic's memory. It reads at most 1 MiB at a time, pauses after 2 ms of
 // work, and rests while dispatch is reading for a consumer or memory is scarce.
 //
-// The row does not get markers, undecodable entries, entries that a consumer has, or entries that
-// an earlier row of the table does not let pass in its `filter_entry`; if that row skips them (an
-// aborted transaction), the sweeper acknowledges them. Entries that were passed because a consumer
-// had them are judged when the last consumer has left.
+// The feature does not get markers, undecodable entries, entries that a consumer has, or entries
+// that an earlier feature stops in its `filter_entry`. If that earlier feature skips them (as for
+// an aborted transaction), the sweeper acknowledges them. Entries that a consumer had are judged
+// when the last consumer has left.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_FEATURES_QUEUES_SHARED_SWEEPER_H

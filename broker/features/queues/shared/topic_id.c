@@ -15,7 +15,7 @@ struct queue_id_query {
     bool is_partition;
 };
 
-// Fails with RT_EAGAIN during a deletion, since that may still be refused.
+// Fails with RT_EAGAIN during a deletion, since the deletion may still be refused.
 static rt_err properties_read(const struct queue_id_query *self, json_t **record) {
     const struct broker_partitions whole = broker_partitions_read(self->op.data);
     if (whole.is_deleted || whole.is_broken) return RT_EAGAIN;

@@ -1,6 +1,6 @@
-// Reads what tells a topic from an earlier or later one of its name
+// Reads a topic's id, which distinguishes it from earlier and later topics of the same name
 // (broker/records/topic_identity.h), whichever broker owns it. A restore or a copy of the metadata
-// may change the result.
+// may change the id.
 //
 // Loop: the asking topic's.
 #ifndef GEMINGA_BROKER_FEATURES_QUEUES_SHARED_TOPIC_ID_H

@@ -1,7 +1,7 @@
 #include "broker/features/queues/split/piece_search.h"
 
-// SCAN_MAX can be small: entries of other producers lie between pieces only if a feature has made
-// them wait.
+// SCAN_MAX can be small: other producers' entries lie between the pieces only if a feature has
+// delayed the pieces.
 enum { SCAN_MAX = 2 * BROKER_PIECES_MAX };
 
 static void search_finish(struct broker_piece_search *search, enum broker_piece_result result,

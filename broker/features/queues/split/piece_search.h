@@ -34,8 +34,8 @@ struct broker_piece_search {
 void broker_piece_search(struct broker_topic *topic, struct broker_piece_search *search,
                          uint64_t ordinal, uint32_t index, broker_piece_search_fn *done);
 
-// Whether the topic splits batches now. Requests that must not become slower on other topics
-// search only then.
+// Returns whether the topic splits batches now. Requests that must stay fast search only on such
+// topics.
 bool broker_topic_splits(const struct broker_topic *topic);
 
 #endif

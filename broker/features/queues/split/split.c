@@ -10,16 +10,16 @@
 #include "broker/topic/mixed_keys.h"
 #include "runtime/log.h"
 
-// A cursor number that is 1 if the subscription's latest consumer was Key_Shared.
+// A numeric cursor property that is 1 if the subscription's latest consumer was Key_Shared.
 #define KEY_SHARED_NUMBER "geminga.keyShared"
 
-// Pieces take far more memory than their connection is charged for a compressed batch. Once the
-// pieces being stored take this much, further batches wait unsplit until half of it is free.
+// Pieces take far more memory than the compressed batch that their connection is charged for. Once
+// the pieces being stored take this much, further batches wait unsplit until half of it is free.
 enum { WINDOW_BYTES = 16 << 20 };
 
 struct splitting {
     struct broker_trusted_keys trusted;
-    // The first publish after one whose key cannot be trusted, until it is stored.
+    // The first publish after a batch with an untrusted key (has_several_keys), until it is stored.
     const struct broker_publish *first_good;
     bool are_good;           // all publishes that are being stored can be trusted
     bool is_on;              // for all batches
@@ -70,8 +70,8 @@ static bool trusts_all(const struct broker_topic *topic) {
            !mode;
 }
 
-// Toggles `are_all`, and disconnects Key_Shared consumers: waiting or pending entries may belong to
-// another slot afterwards.
+// Toggles whether all entries' keys are trusted. Disconnects Key_Shared consumers, as waiting or
+// pending entries may then belong to another slot.
 static void key_trust_toggle(struct splitting *self) {
     struct broker_subscription *at = self->trusted.feature.topic->subscriptions, *next;
     self->trusted.are_all = !self->trusted.are_all;
@@ -81,8 +81,8 @@ static void key_trust_toggle(struct splitting *self) {
     }
 }
 
-// `*is_trusted`: the batch has one key, and its metadata name it. Some clients name no key there,
-// and dispatch has to look into their batches again.
+// Sets `*is_trusted` if the batch has one key, and its outer metadata name it. Some clients put no
+// key there, so dispatch has to look into their batches again.
 static bool has_several_keys(struct rt_bytes batch, bool *is_trusted) {
     struct broker_entry_messages scratch = {0};
     struct broker_entry_facts facts;
@@ -94,8 +94,8 @@ static bool has_several_keys(struct rt_bytes batch, bool *is_trusted) {
     return found == BROKER_KEYS_SEVERAL;
 }
 
-// Entries are stored in the order of check_publish. The range begins anew behind any other entry,
-// also one that no producer has published.
+// Extends the range of entries with trusted keys; they are stored in the order of check_publish.
+// Any other entry, even one without a publish, restarts the range.
 static void on_append_done(struct broker_feature *feature, struct broker_publish *publish,
                            rt_err err) {
     struct splitting *self = rt_container_of(feature, struct splitting, trusted.feature);

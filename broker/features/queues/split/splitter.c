@@ -86,8 +86,8 @@ static int64_t sequence_of(const struct splitter *self, uint32_t index) {
     return (int64_t)(message->has_sequence ? message->sequence : self->facts.sequence);
 }
 
-// Chooses the tie for the marks of the pieces. Also raises `highest` to the sequence ids of the
-// messages.
+// Chooses how the pieces are tied to their batch for deduplication. Also raises `highest` to the
+// messages' sequence ids.
 static enum broker_piece_tie sequence_mode_choose(struct splitter *self) {
     uint32_t count = self->messages.count;
     bool is_consecutive = true;
@@ -196,7 +196,7 @@ static bool pieces_write(struct splitter *self, struct broker_split_batch *split
                          size_t piece_max) {
     uint32_t count = self->messages.count;
     outer_metadata_read(self);
-    // Each piece repeats the inherited fields, whose size the producer chooses.
+    // Limits the growth: each piece repeats the inherited fields, whose size the producer chooses.
     if (self->front.size + self->back.size > self->messages.plain_max / count) return false;
     split->mark = (struct broker_piece_mark){
         .count = count, .batch = batch_checksum(self), .tie = sequence_mode_choose(self)};

@@ -1,4 +1,4 @@
-// Makes an entry without batch layout of each message of a batch. Pure.
+// Splits a batch into pieces: one unbatched entry for each message. Pure.
 //
 // A piece has the key, ordering key, properties, event time, sequence id and null flags of its
 // message. It inherits all other metadata of the batch, such as producer, publish time, schema

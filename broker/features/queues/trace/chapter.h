@@ -41,7 +41,7 @@ struct trace_chapter {
     struct trace_ranges entries;  // of the topic; at least one range
 };
 
-// The numbers are stored.
+// These values are stored.
 enum trace_record_kind {
     TRACE_RECORD_BODY,
     TRACE_RECORD_END,

@@ -63,8 +63,8 @@ void trace_log_await_load(struct trace_log *log, struct trace_log_wait *wait,
                           struct rt_timer *timer, uint64_t deadline_ns);
 void trace_log_wait_end(struct trace_log_wait *wait);
 
-// Tells the next owner of the topic that records are missing. The log is not loaded yet, and is
-// about to be closed.
+// Tells the topic's next owner that records are missing. For a log that is about to be closed
+// before it has loaded.
 void trace_log_write_loss(struct trace_log *log);
 
 // WRITING. The log is loaded, and no other write is under way.

@@ -153,7 +153,7 @@ static void write_next(struct trace_history *self) {
     }
 }
 
-// An owner of the topic writes its first record at once: until then, the previous owner's last
+// The first record after a load is written at once, because until then the previous owner's last
 // record claims that no event is missing.
 static void write_schedule(struct trace_history *self) {
     bool is_urgent = !self->has_written || self->events.bytes.size >= WRITE_BYTES;
@@ -184,7 +184,7 @@ static void on_written(struct broker_feature *feature, rt_err err) {
     record_write(self);  // also without events: its head limits the gap after a crash
 }
 
-// SAMPLING. An entry is left out only if this broker has seen its key when it was published.
+// SAMPLING. An entry is left out of the history only if this broker saw its key at publish time.
 
 static enum broker_publish_decision check_publish(struct broker_feature *feature,
                                                   struct broker_publish *publish,
@@ -366,7 +366,7 @@ static void history_finish(struct trace_history *self) {
         trace_log_write_loss(self->log);
     } else {
         struct rt_buf record = {0};
-        // The result of a write that is under way stays unknown.
+        // No clean close is claimed if a write's result is still unknown.
         record_build(self, !self->writing.size, &record);
         trace_log_write_last(self->log, rt_buf_bytes(&record));
         rt_buf_fini(&record);

@@ -20,7 +20,7 @@ struct trace_history {
     struct trace_events_writer events;  // the events after these
     struct trace_event gap;             // not yet among `events`; TRACE_EVENT_NONE: there is none
 
-    // Private from here. This gap takes the place of `writing` if that is not stored.
+    // Private from here. This gap is recorded instead of `writing` if that write fails.
     struct trace_event writing_gap;
     uint64_t events_began_ms;
     struct broker_ordinal_set unsampled;

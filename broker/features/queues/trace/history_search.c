@@ -88,7 +88,7 @@ static void read_next(struct trace_history_search *self) {
     broker_side_log_read(history->log->side, &self->read, on_read);
 }
 
-// PLANNING. The search sees the history as it is in one turn.
+// PLANNING. The search works on the history as it was in a single turn.
 
 static void chapter_add_if_match(struct trace_history_search *self, const struct trace_log *log,
                                  const struct trace_chapter *chapter) {

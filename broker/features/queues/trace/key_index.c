@@ -112,7 +112,8 @@ static void entries_add(struct managed_scan *scan, const struct managed_read *re
     self->is_read_failing = false;
 }
 
-// Entries that are permanently unreadable stay outside of all runs, so that searches run into them.
+// Leaves permanently unreadable entries out of all runs, so that searches try to read them and
+// notice.
 static bool on_gap(struct managed_scan *scan, struct managed_gap gap) {
     index_of_scan(scan)->next = gap.last + 1;
     index_of_scan(scan)->is_read_failing = false;
@@ -192,8 +193,8 @@ static void runs_trim(struct broker_feature *feature) {
     trace_log_drop(self->log, count);
 }
 
-// Keeps entries from being trimmed until their run is stored, unless the index is stuck. With a
-// history, keys must be found even after their entries are gone.
+// Keeps entries from being trimmed until their run is stored, unless the index is stuck. If the
+// topic has a history, keys must be found even after their entries are gone.
 static bool limit_trim(struct broker_feature *feature, uint64_t *consumed) {
     struct trace_key_index *self = index_of(feature);
     if (!self->log || !self->keep_ms || self->log->is_failing || self->is_read_failing) return true;

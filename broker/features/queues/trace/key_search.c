@@ -144,7 +144,8 @@ static struct trace_lookup *lookup_add(struct trace_key_search *self, struct tra
     return lookup;
 }
 
-// Reads a piece of each run from this chapter on, as long as no entry lies between two of them.
+// Reads a piece of each run from this chapter on, and stops where unindexed entries lie between two
+// runs.
 static void pieces_read(struct trace_key_search *self, const struct trace_log *log, size_t index) {
     for (; index < log->count && self->lookup_count < LOOKUPS_MAX; index++) {
         const struct trace_chapter *chapter = &log->chapters[index];

@@ -35,7 +35,7 @@ const char *arrival_mark_name(const struct arrival *self) {
     return class == REPORT_OF_MIRROR ? BROKER_MIRROR_OFFSET : REPLICATION_SHARE_MARK;
 }
 
-// The mark of a share group is -1 from the creation of the cursor until here.
+// Until this call, a new share group's REPLICATION_SHARE_MARK is -1.
 static void group_mark_as_copy(const struct arrival *self,
                                struct broker_subscription *subscription) {
     static const int64_t yes = 1;
@@ -64,8 +64,8 @@ void arrival_on_created(const struct arrival *self, struct broker_subscription *
     group_mark_as_copy(self, subscription);
 }
 
-// Completes a copy after a crash between the creation of the cursor and the storing of its flags.
-// If its birth is not recorded, the copy only acknowledges less.
+// Completes a replicated subscription after a crash between creating its cursor and storing its
+// flags. If its creation was not recorded, it only acknowledges less.
 void arrival_resume(const struct arrival *self, struct broker_subscription *subscription) {
     int64_t mark = 0;
     if (!subscription->cursor || self->head.subscription.class != REPORT_OF_SHARE_GROUP ||
@@ -98,8 +98,9 @@ static void mirror_delete(struct broker_subscription *mirror) {
 }
 
 // Applies another cluster's deletion of a group. The deletion may have been delayed while that
-// cluster was away and the group went on here. So it counts only if the sender knew of the last
-// move here, or that move is older even allowing for clock skew.
+// cluster was unreachable and the group kept consuming locally. So it applies only if the sender
+// knew of the last local move, or that move is older than the deletion even allowing for clock
+// skew.
 static void group_delete(const struct arrival *self, struct broker_subscription *subscription,
                          const struct replication_group *group) {
     uint64_t moved_ms = (uint64_t)group->moved_ms;
@@ -111,9 +112,9 @@ static void group_delete(const struct arrival *self, struct broker_subscription 
     mirror_delete(subscription);
 }
 
-// Returns whether this is the subscription that a copy of an AMQP queue has made on its
-// x-pulsar-topic. It accepts no report, since the other cluster's feed also acknowledges the
-// messages that it leaves to this one.
+// Returns whether this is the feed subscription that this cluster's copy of an AMQP queue has on
+// its x-pulsar-topic. It ignores other clusters' position reports, since their feeds also
+// acknowledge the messages that they leave for this feed to move.
 static bool is_own_feed(const struct broker_subscription *subscription) {
     return broker_subscription_feeds_queue(subscription) &&
            !broker_subscription_is_replicated(subscription);

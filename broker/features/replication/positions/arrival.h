@@ -1,5 +1,5 @@
-// What a section of a report does to a subscription, besides acknowledging its entries: it creates
-// it, and resets or deletes a group. Private to this folder.
+// The effects of a position report's section on a subscription, besides acknowledgements: creating
+// the subscription, and resetting or deleting a group. Private to this folder.
 #ifndef GEMINGA_BROKER_FEATURES_REPLICATION_POSITIONS_ARRIVAL_H
 #define GEMINGA_BROKER_FEATURES_REPLICATION_POSITIONS_ARRIVAL_H
 

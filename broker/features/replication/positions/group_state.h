@@ -1,6 +1,6 @@
 // What the cursor of a group's subscription stores for geo-replication. A group is a mirror
-// (broker/topic/mirror.h) or a share group of Kafka. Its position travels without being asked for,
-// only to Geminga 0.4, and with its resets and its deletion.
+// (broker/topic/mirror.h) or a share group of Kafka. Its position is replicated automatically,
+// including resets and its deletion, but only to Geminga 0.4 or later.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_FEATURES_REPLICATION_POSITIONS_GROUP_STATE_H
@@ -12,27 +12,26 @@
 
 // The values are stored.
 enum replication_group_flag {
-    // The subscription was created while its topic was replicated, for a group that is not older
-    // than the sharing of its namespace. Two groups of one name that both lack the flag may be
+    // The subscription was created while its topic was replicated, for a group created no earlier
+    // than its namespace became shared. Two groups of the same name that both lack the flag may be
     // unrelated, and are left alone.
     REPLICATION_GROUP_IS_COMMON = 1 << 0,
     REPLICATION_GROUP_IS_COPY = 1 << 1,  // another cluster has moved it last
     REPLICATION_GROUP_IS_KEPT = 1 << 2,  // an operator keeps it here
-    // A share group that still has compacted messages to receive, which a copy of it would not
-    // receive.
+    // A share group that has yet to receive compacted messages, which its copy in another cluster
+    // would miss.
     REPLICATION_GROUP_READS_COMPACTED = 1 << 3,
     // Messages before its cursor were not consumed: they are compacted or deleted.
     REPLICATION_GROUP_IS_BEHIND_LOG = 1 << 4,
     REPLICATION_GROUP_IS_BEYOND_LOG = 1 << 5,  // its committed offset lies behind the end
-    // What the coordinator of a mirror has yet to do for another cluster.
+    // Actions that another cluster has requested and the mirror's coordinator still has to do.
     REPLICATION_GROUP_ADVANCES = 1 << 6,
     REPLICATION_GROUP_GOES_BACK = 1 << 7,
     REPLICATION_GROUP_IS_DELETED = 1 << 8,
     REPLICATION_GROUP_HAS_WAITED = 1 << 9,      // the next move is newer than the reset or deletion
     REPLICATION_GROUP_HAS_COMMITTED = 1 << 10,  // the coordinator has stored `arrived`
-    // The subscription was created for a Kafka group in another cluster, which lacks IS_COMMON. It
-    // follows that group until it turns out whether this cluster has an old group of that name,
-    // too.
+    // The subscription was created for another cluster's Kafka group that lacks IS_COMMON. It
+    // follows that group until it is known whether this cluster has an old group of that name, too.
     REPLICATION_GROUP_IS_TENTATIVE = 1 << 11,
     // For any kind of subscription: another cluster has reported one of the same name that it has
     // created itself. The two do not share settings.
@@ -62,8 +61,8 @@ void replication_group_record_creation(struct broker_subscription *subscription,
 bool replication_group_claim(struct broker_subscription *subscription, int64_t born_ms);
 bool replication_group_is_tentative(const struct broker_subscription *subscription);
 
-// An operator or a quota can move a mirror without its group. It is displaced then: its cursor no
-// longer says what was consumed. These functions do nothing with other subscriptions.
+// A mirror is displaced if an operator or a quota has moved it without its group: its cursor then
+// no longer says what was consumed. These functions ignore subscriptions that are not mirrors.
 bool replication_mirror_is_displaced(const struct broker_subscription *subscription);
 void replication_mirror_trust(struct broker_subscription *subscription);     // where it is now
 void replication_mirror_reset_to_trusted(

@@ -1,6 +1,6 @@
-// Applies the reports of other clusters, one section after the other. A section is the items about
-// one subscription. Its steps can stop at any entry that has to be read, and look the subscription
-// up again when they go on.
+// Applies the position reports of other clusters, one section at a time. A section is the items
+// about one subscription. Processing can pause at any entry that has to be read, and looks the
+// subscription up again when it resumes.
 #include <stdlib.h>
 
 #include "broker/features/queues/retries/retries.h"
@@ -106,8 +106,8 @@ static struct horizon *horizon_find(const struct section *section, struct rt_byt
     return NULL;
 }
 
-// Adds an item to the section. Ignores undated items about a third cluster, which may have used a
-// position twice.
+// Adds an item to the section. Ignores items about a third cluster that lack a ledger date, since
+// that cluster may have reused a position.
 static void item_keep(struct intake *self, const struct report_item *item) {
     struct section *section = &self->section;
     const struct broker_topic *topic = topic_of(self);
@@ -195,8 +195,8 @@ static bool pause_begin(struct intake *self) {
     return waits;
 }
 
-// Acknowledges a range, and returns whether any of it is new. Other clusters learn of these
-// acknowledgements from the report's sender.
+// Acknowledges a range, and returns whether any of it is new. The range is not reported onwards:
+// the report's sender tells the other clusters.
 static bool range_ack(struct intake *self, uint64_t first, uint64_t last) {
     bool is_new = broker_acks_next_open(self->acks, first) <= last;
     if (is_new && first <= self->acks->done + 1)
@@ -313,8 +313,8 @@ static bool run_match(struct intake *self, const struct origin_run *run) {
     return true;
 }
 
-// Marks the horizon of the run's cluster as passed if the run reaches it. A cluster's entries come
-// in order, and after its restore the ledgers have later dates.
+// Marks the horizon of the run's cluster as passed if the run reaches it. A cluster's entries
+// arrive in order, and its ledgers have later dates after a restore.
 static void horizon_mark_if_passed(struct section *section, const struct origin_run *run) {
     struct horizon *horizon = horizon_find(section, run->origin.cluster);
     struct proto_ml_position last = run->origin.position;
@@ -358,8 +358,8 @@ static bool items_apply(struct intake *self) {
     return true;
 }
 
-// Moves a mirror past void entries. A group may have committed an offset after aborted records,
-// which no report names.
+// Moves a Kafka group's mirror past entries that no consumer gets. The group may have committed an
+// offset after aborted records, which no report lists.
 static bool void_entries_ack(struct intake *self) {
     const struct broker_subscription *mirror = self->subscription;
     struct origin_run run;

@@ -1,5 +1,6 @@
-// The description of a log is a list of numbers, each followed by a space: ledger and entry of the
-// last offered message, then id, date and entries of the ledgers from that one on.
+// A log is described by a list of numbers, each followed by a space. First come ledger and entry of
+// the last message offered to the other cluster, then id, date and entry count of each ledger from
+// there on.
 #include "broker/features/replication/positions/lacks.h"
 
 #include <inttypes.h>
@@ -18,16 +19,17 @@
 #define LOST "geminga.lost"
 #define LOST_SOURCE "geminga.lostSource"  // the last lost message, in the former log
 #define BIRTH "geminga.birth"
-// Of a subscription, from release 0.4: the last entry that its copy in another cluster never had.
+// A subscription's property, since Geminga 0.4: the last entry that its copy in another cluster
+// never had.
 #define MISSED "geminga.missed"
 
 enum { LEDGERS_MAX = 16 };  // at each end
 
 static const int64_t yes = 1;
 
-// Lists the ledgers from `offered` on, at most LEDGERS_MAX at each end. The other cluster's last
-// message lies near `offered`, or near the end if a crash has set the cursor back over ledgers of
-// copies.
+// Lists the ledgers from `offered` on, at most LEDGERS_MAX at each end. The last message that the
+// other cluster has is near `offered`. It is near the log's end if a crash has moved the cursor
+// back over ledgers of replicated entries.
 void replication_log_describe(const struct broker_topic *topic, struct proto_ml_position offered,
                               struct rt_buf *text) {
     const struct broker_ledger_list *spans = managed_ledger_spans(topic->log);
@@ -145,7 +147,7 @@ void replication_lacks_record_creation(struct broker_subscription *subscription)
 
 // ASKING
 
-// The cursors of all clusters count, since a sender may only have followed another cluster's
+// Combines the ranges of all replicators, since the sender may only have repeated a third cluster's
 // deletion.
 struct broker_taken replication_lacks_gap(const struct broker_subscription *subscription) {
     const struct broker_topic *topic = subscription->topic;

@@ -17,40 +17,40 @@
 #include "broker/topic/taken_range.h"
 #include "broker/topic/topic.h"
 
-// The property in which a replicator's producer describes its log.
+// The producer property in which a replicator describes its log.
 #define REPLICATION_LOG_PROPERTY "geminga.log"
-// Appends the value of that property. For `offered` see replication_last_offered.
+// Appends the value of REPLICATION_LOG_PROPERTY. `offered` comes from replication_last_offered.
 void replication_log_describe(const struct broker_topic *topic, struct proto_ml_position offered,
                               struct rt_buf *text);
-// Returns whether the described log has, or once had, the entry, whose ledger is not newer than
-// `latest_ms`. Returns true if the text is malformed. Pure.
+// Returns whether the log that `text` describes has, or once had, the entry at `position`. The
+// entry's ledger dates from `latest_ms` or earlier. Returns true if the text is malformed. Pure.
 bool replication_log_has(struct rt_bytes text, struct proto_ml_position position,
                          uint64_t latest_ms);
 
 struct rt_bytes replication_property_of(const struct broker_producer *producer, const char *key);
-// Returns the cursor of the cluster whose replicator this producer is, or NULL.
+// For the producer of another cluster's replicator, returns our cursor for that cluster, or NULL.
 struct broker_subscription *replication_cursor_of(const struct broker_producer *producer);
 
 // Records that a replicator's new cursor begins after the ordinal `start`.
 void replication_lacks_record_start(struct broker_subscription *cursor, uint64_t start);
-// Called when a replicator begins to use its cursor. If an earlier release has not recorded the
-// cursor's start, all that it has passed counts as unsent, except for ledgers that are younger than
+// Called when a replicator begins to use its cursor. A cursor of an earlier release may have no
+// recorded start. Then all entries that it has passed count as unsent, except in ledgers newer than
 // the cursor.
 void replication_lacks_record_cursor(struct broker_subscription *cursor);
-// Records a loss that a replicator's producer reveals. Returns the changed cursor, which has to be
-// stored before that producer publishes, or NULL. The arguments are those of
-// broker_replication_admits.
+// Records that another cluster has lost messages, if its replicator's producer shows that. Returns
+// the changed cursor, or NULL. Store the cursor before that producer publishes. The arguments are
+// those of broker_replication_admits.
 struct broker_subscription *replication_lacks_record_loss(const struct broker_producer *producer,
                                                           struct proto_ml_position last,
                                                           uint64_t latest_ms);
 // Called when another cluster has just created the subscription.
 void replication_lacks_record_creation(struct broker_subscription *subscription);
 
-// Returns the last ordinal at which the cluster `sender` may lack a message of the cluster `origin`
-// for this subscription; 0: none. `origin` empty: of any cluster.
+// Returns the last ordinal at which the cluster `sender` may lack a message from the cluster
+// `origin` for this subscription, or 0. An empty `origin` means any cluster.
 uint64_t replication_lacks_until(const struct broker_subscription *subscription,
                                  struct rt_bytes sender, struct rt_bytes origin);
-// Returns the taken range whose own messages a position must not pass; last 0: none.
+// Returns the TAKEN range. A position must not pass this cluster's messages in it. `last` 0: none.
 struct broker_taken replication_lacks_gap(const struct broker_subscription *subscription);
 
 #endif

@@ -21,7 +21,7 @@ static size_t run_count(const struct origins *self) {
 
 // ONE ENTRY
 
-// Returns a lasting copy, or empty bytes if there are too many names.
+// Returns an interned copy of the name, or empty bytes if there are too many names.
 static struct rt_bytes cluster_name_intern(struct origins *self, struct rt_bytes name) {
     for (size_t i = 0; i < self->cluster_count; i++) {
         if (rt_bytes_equal(self->clusters[i], name)) return self->clusters[i];

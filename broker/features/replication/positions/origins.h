@@ -1,5 +1,6 @@
-// The origins of a topic's entries, as runs of entries that follow each other here and at their
-// origin. It is a cache: entries are noted when they are stored, and other ones are read.
+// A cache of where a topic's entries were first published. It holds runs of entries that are
+// consecutive both in this topic and at their origin. New entries are added when stored; others are
+// read from the log.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_FEATURES_REPLICATION_POSITIONS_ORIGINS_H
@@ -12,8 +13,8 @@
 enum origin_kind {
     ORIGIN_NAMED,
     ORIGIN_VOID,  // markers and other entries that no consumer gets
-    // The origin is unknown for pieces of a batch that came whole, entries of replicators that name
-    // no position, and entries that cannot be read. Only snapshots acknowledge them.
+    // For pieces of a batch that arrived whole and was split, replicated entries without a source
+    // position, and unreadable entries. Only snapshots acknowledge them.
     ORIGIN_UNKNOWN
 };
 
@@ -41,17 +42,17 @@ struct origins {
     struct managed_scan scan;
 };
 
-// Returns a run with the origin of one entry, and without ordinals.
+// Returns a run that has only the origin of this entry; its ordinals are not set.
 struct origin_run origins_of_entry(struct origins *self, const struct broker_entry_facts *facts);
 // Records that the entry of `run`, a result of origins_of_entry, is stored at this ordinal and
 // position.
 void origins_add(struct origins *self, struct origin_run run, uint64_t ordinal,
                  struct proto_ml_position position);
-// Sets `run` to the rest of the run that has the entry. Returns false if the entry has to be read
+// Sets `run` to the cached run from this ordinal on. Returns false if the entry has to be read
 // first.
 bool origins_find(struct origins *self, uint64_t ordinal, struct origin_run *run);
-// Reads the entry, and following ones that are not known. Does nothing while another read is under
-// way. It holds the topic.
+// Reads the entry and the uncached ones after it, and holds the topic meanwhile. Does nothing while
+// another read is in progress.
 void origins_read(struct origins *self, uint64_t ordinal);
 void origins_sweep(struct origins *self);  // forgets what was not used since the last call
 void origins_fini(struct origins *self);

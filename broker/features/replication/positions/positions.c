@@ -52,8 +52,8 @@ static void group_move_record(struct broker_subscription *subscription, bool goe
     if (goes_back) traveller_detect_changes(traveller_get_or_create(subscription));
     struct replication_group group = replication_group_load(subscription);
     int64_t now_ms = (int64_t)broker_stats_now_ms(subscription->topic->topics);
-    // A share group's time is rounded to seconds, so that not every acknowledgement changes the
-    // stored number.
+    // Rounds a share group's time to seconds, so that the stored value does not change with every
+    // acknowledgement.
     group.moved_ms = subscription->is_mirror ? now_ms : now_ms - now_ms % MS_PER_S;
     group.flags &= ~REPLICATION_GROUP_IS_COPY;
     if (goes_back) group.epoch = now_ms > group.epoch ? now_ms : group.epoch + 1;
@@ -183,7 +183,7 @@ static void tick_fire(struct rt_timer *timer) {
 static void on_read(struct origins *origins, rt_err err) {
     struct positions *self = rt_container_of(origins, struct positions, origins);
     bool reports = !err && positions_have_peer(self);
-    // Reporter and intake take turns at going first, and so at reading.
+    // Reporter and intake alternate in running first, so that both get to start reads.
     bool reports_first = reports && (self->reports_first = !self->reports_first);
     if (reports_first) (void)reporter_report_all(self);
     intake_on_read_done(self, err);
@@ -274,7 +274,7 @@ static void append_end(struct positions *self, struct append *append, rt_err err
     rt_free(append->report);
 }
 
-// Appends end in their order, but one that the log does not take ends at once.
+// Appends complete in order, except that one which the log refuses completes at once.
 static void on_append_done(struct broker_feature *feature, struct broker_publish *publish,
                            rt_err err) {
     struct positions *self = rt_container_of(feature, struct positions, feature);
@@ -313,7 +313,8 @@ static void on_loss_stored(struct managed_op *op, rt_err err) {
     broker_topic_drop(topic);
 }
 
-// Stores a cursor with a new loss. Replicators of other clusters are admitted only afterwards.
+// Stores a cursor that has recorded a loss of messages. Replicators of other clusters are admitted
+// only afterwards.
 static void loss_store(struct positions *self, struct broker_subscription *cursor) {
     struct loss_flush *flush = RT_NEW(struct loss_flush);
     flush->positions = self;
@@ -392,8 +393,8 @@ void replication_positions_add(struct broker_topic *topic,
     positions_tick_later(self);
 }
 
-// Deleted records stay until a report has named them, and consumed ones while a cluster takes
-// reports or is about to, as after a load. The mirror of a group keeps no entries.
+// Keeps deleted records until they were reported. Keeps consumed entries, too, while another
+// cluster accepts reports or soon will, as after a load. A group's mirror keeps no entries.
 static bool limit_trim(struct broker_feature *feature, uint64_t *consumed) {
     struct positions *self = rt_container_of(feature, struct positions, feature);
     const uint64_t first = broker_ledger_list_first(managed_ledger_spans(feature->topic->log));

@@ -11,8 +11,8 @@ bool replication_deletion_is_late(const struct broker_topic *topic, int64_t dele
            deleted_ms < offload_custody_adopted_ms(topic->topics->storage->offload);
 }
 
-// A removal that is not reported yet must not be reported with the time of a later one. The time
-// still has to change, since other clusters accept a time that they have heard before.
+// An unreported removal must not get the time of a later removal. Its time is lowered by 1 ms
+// instead: it has to change, since other clusters accept any time that they have seen before.
 void replication_removal_record(struct broker_subscription *queue, uint64_t ordinal) {
     const struct proto_ml_position former = replication_cursor_position(queue->cursor, REMOVED);
     const struct proto_ml_position last =
@@ -38,7 +38,7 @@ bool replication_removal_admit(struct broker_subscription *queue, int64_t remove
     return true;
 }
 
-// A later removal is judged separately, after the report that has no time.
+// A later removal stays. The other cluster judges it after the report without a removal time.
 void replication_removal_withhold(struct broker_subscription *queue, int64_t late_ms) {
     const struct proto_ml_position none = {-1, -1};
     struct replication_group group = replication_group_load(queue);
@@ -56,15 +56,15 @@ void replication_removal_withhold(struct broker_subscription *queue, int64_t lat
     }
     if (!traveller_find(queue)) return;
     traveller_repeat(traveller_find(queue));
-    // Reports the head without a time. An idle queue has no other item, and the other cluster waits
-    // for a report without a removal.
+    // Reports the subscription item with no removal time, since the other cluster waits for such a
+    // report. An idle queue would report nothing else.
     struct report_item head = reporter_head(queue);
     head.subscription.moved_ms = 0;
     report_add(&positions_of(queue->topic)->report, &head);
 }
 
-// Needed because a queue with withheld entries reports no snapshots, and the other cluster lacked
-// the messages when they were first named. The new report follows them in the log.
+// The other cluster lacked these messages when they were first reported, and a queue with withheld
+// entries reports no snapshots. The new report follows the messages in the log.
 void replication_removal_report_again(struct broker_topic *topic, uint64_t after) {
     if (!positions_of(topic)) return;
     for (struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {

@@ -13,7 +13,7 @@ static const struct {
                              [REPORT_PARTIAL] = {true, true, 1},
                              [REPORT_RETRY] = {.has_origin = true, .numbers = 3},
                              [REPORT_DELETED] = {.numbers = 2},
-                             // The kinds that are only skipped.
+                             // Kinds that are parsed only to be skipped.
                              [8] = {.numbers = 1},
                              [9] = {.numbers = 1},
                              [REPORT_START] = {.has_origin = true, .numbers = 1},

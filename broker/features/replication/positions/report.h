@@ -6,7 +6,7 @@
 #include "proto/pulsar/managed_ledger.h"
 #include "runtime/bytes.h"
 
-// The name that an entry has in all clusters: its place in the cluster where it was published.
+// Identifies an entry in all clusters: its position in the cluster where it was published.
 struct entry_origin {
     struct rt_bytes cluster;
     struct proto_ml_position position;
@@ -24,9 +24,8 @@ enum report_kind {
     REPORT_RETRY,             // this entry has failed at its consumers
     REPORT_COMPLETE,          // nothing more is to be told about it now
     REPORT_DELETED,           // the group was deleted
-    // The kinds from here on are those of standby namespaces in release 0.4. They are read and
-    // skipped. REPORT_START says that the following positions cover messages which the sender never
-    // had.
+    // The kinds from here on were sent by standby namespaces of Geminga 0.4, and are skipped. After
+    // REPORT_START, positions cover messages that the sender never had.
     REPORT_START = 10,
     REPORT_KIND_END = 20
 };

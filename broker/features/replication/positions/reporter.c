@@ -1,5 +1,5 @@
 // Tells other clusters what the subscriptions have acknowledged since the last report. Each step
-// keeps its progress in the traveller, so a round can stop at any entry that has to be read.
+// saves its progress in `struct traveller`, so a round can pause whenever an entry has to be read.
 #include "broker/features/queues/retries/retries.h"
 #include "broker/features/replication/positions/state.h"
 #include "broker/features/replication/replicated_subscriptions.h"
@@ -8,8 +8,8 @@
 enum {
     NAMED_MAX = 10000,  // a subscription that has passed more entries looks for a snapshot
     NEAR = 1000,        // so many entries are read rather than searched for a snapshot
-    // For this long after its last consumer has left, a subscription still repeats its state. A
-    // later repeat could undo a seek in another cluster.
+    // A subscription still resends its state for this long after its last consumer has left.
+    // Resending it later could undo a seek in another cluster.
     ACTIVE_S = 120
 };
 
@@ -30,7 +30,8 @@ static int64_t flags_of(const struct broker_subscription *subscription) {
     return replication_is_group(subscription) ? replication_group_load(subscription).flags : 0;
 }
 
-// Returns the ordinal up to which everything is consumed. Trimming moves a mirror, too.
+// Returns the ordinal up to which everything is consumed. A mirror that only trimming has moved
+// gives 0.
 static uint64_t consumed_ordinal_of(const struct broker_subscription *subscription) {
     uint64_t done = broker_subscription_acks(subscription)->done;
     if (subscription->is_mirror && done <= log_first(subscription)) return 0;
@@ -119,8 +120,8 @@ static bool snapshot_report(struct telling *self) {
     uint64_t consumed = consumed_ordinal_of(traveller->subscription);
     uint64_t covered,
         local = replicated_subscriptions_snapshot(snapshots, consumed, &marker, &covered);
-    // Up to NAMED_MAX new entries are named even if a snapshot covers them: from a cluster that
-    // lacks messages, only named entries are accepted (lacks.h).
+    // Lists up to NAMED_MAX new entries even if a snapshot covers them. If this cluster lacks
+    // messages, the receiver accepts only listed entries (lacks.h).
     uint64_t known = traveller->repeats ? traveller->repeated : traveller->told.done;
     bool is_far = consumed > known && consumed - known > NAMED_MAX;
     bool jumps = traveller->repeats || is_far;
@@ -225,7 +226,7 @@ static bool changes_report(struct telling *self) {
         withheld_set_reported(traveller) || replication_is_held(subscription);
     if (!tells_only_names && !snapshot_report(self)) return false;
     if (!acks_report(self) || !retries_report(self) || !batch_acks_report(self)) return false;
-    // After a reset to the start of the log there is no other item.
+    // After a reset to the log's start, REPORT_COMPLETE is the only item to report.
     if (replication_is_group(subscription) && (traveller->is_begun || traveller->repeats))
         item_report(self, &(struct report_item){.kind = REPORT_COMPLETE});
     if (traveller->is_begun || !subscription->is_mirror) traveller->told_ns = now_ns;
@@ -237,7 +238,7 @@ static bool changes_report(struct telling *self) {
     return true;
 }
 
-// The subscriptions take turns at reading, so that one far behind holds no other one up.
+// The subscriptions take turns at reading, so that one that lags does not delay the others.
 bool reporter_report_all(struct positions *self) {
     struct telling reader = {0};
     bool is_done = true;

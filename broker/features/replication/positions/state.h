@@ -91,7 +91,7 @@ static inline struct traveller *traveller_find(const struct broker_subscription 
 // travellers.c
 struct traveller *traveller_get_or_create(struct broker_subscription *subscription);
 enum report_class positions_class_of(const struct broker_subscription *subscription);
-// Whether a cluster takes reports now.
+// Whether another cluster accepts reports now.
 bool positions_have_peer(struct positions *self);
 // Whether a replicator is connecting, and has neither failed nor timed out yet.
 bool positions_await_peer(const struct positions *self);
@@ -105,14 +105,13 @@ void traveller_mark_changed(struct traveller *self);
 void traveller_repeat(struct traveller *self);
 void traveller_on_cursor_reset(struct traveller *self);  // its cursor was reset
 
-// reporter.c
-// Adds news to the report, and sends it if nothing is left. Returns false if entries have to be
-// read first; it is called again then.
+// reporter.c: adds the changes to the report, and sends it once it is complete. Returns false if
+// entries have to be read first; it is called again after the read.
 bool reporter_report_all(struct positions *self);
 struct report_item reporter_head(const struct broker_subscription *subscription);
 void reporter_send(struct positions *self);
 
-// intake.c Takes a report that came from `cluster`. The entries before it are stored.
+// intake.c: accepts a report that came from `cluster`. The entries before it are already stored.
 void intake_add(struct positions *positions, struct rt_bytes cluster, struct rt_bytes report);
 void intake_on_read_done(struct positions *positions, rt_err err);
 void intake_close(struct positions *positions);

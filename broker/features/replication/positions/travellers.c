@@ -16,7 +16,7 @@ enum report_class positions_class_of(const struct broker_subscription *subscript
     return replication_is_group(subscription) ? REPORT_OF_SHARE_GROUP : REPORT_OF_PULSAR;
 }
 
-// A resting replicator counts, too, since it connects again when a report is written.
+// An idle replicator counts, too, since it reconnects when a report is written.
 bool positions_have_peer(struct positions *self) {
     bool is_connected = false, has_new = false, rests = false;
     for (struct broker_subscription *at = self->feature.topic->cursors; at; at = at->hh.next) {
@@ -99,8 +99,8 @@ void traveller_repeat(struct traveller *self) {
         (void)broker_ordinal_set_add(&self->retries, at);
 }
 
-// The copy of a group begins again at the start of its log. Other subscriptions stay where they are
-// in other clusters.
+// The group's copies in other clusters restart at the start of their logs. The copies of other
+// subscriptions do not move.
 void traveller_on_cursor_reset(struct traveller *self) {
     bool restarts = replication_is_group(self->subscription);
     self->repeat_from = restarts ? 0 : broker_subscription_acks(self->subscription)->done;

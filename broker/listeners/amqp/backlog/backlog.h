@@ -23,14 +23,14 @@ struct amqp_backlog_item {
     uint64_t ready_ms;   // wall time at which it was stored or became due; its TTL starts there
     uint32_t failures;   // from `raise_failures`, also at an earlier owner
     bool was_delivered;  // an earlier owner may have taken it, or it may be a copy
-    // If the message expires or exceeds a limit, another region removes it and makes its dead
-    // letter.
+    // If the message expires or exceeds a limit, another region removes it and dead-letters it.
     bool is_judged_elsewhere;
 };
 
 struct amqp_backlog_counts {
-    // The number of ready messages, including those not read yet; an append counts from its
-    // `appended` on. While it is above 0, either `peek` has a message or `changed` is called later.
+    // The number of ready messages, including those not read yet. An append counts once `appended`
+    // was called for it. While this is above 0, either `peek` has a message or `changed` is called
+    // later.
     uint64_t ready;
     uint64_t unsure;       // `ready` may be too high by this; `changed` follows when it is known
     uint64_t ready_bytes;  // of bodies; it has to be exact only if the terms limit it
@@ -59,9 +59,9 @@ struct amqp_backlog_events {
     // Called when the backlog is open. `is_exact` is set if it is new, or its last owner closed it
     // cleanly.
     void (*opened)(void *context, struct amqp_backlog_notes notes, bool is_exact);
-    // Called once for each append, in their order, also after `lost` and `close`. RT_EREFUSED means
-    // that only this message was not stored. After other errors it may be stored, and the backlog
-    // is lost.
+    // Called once for each append, in order, even after `lost` and `close`. RT_EREFUSED: only this
+    // message was not stored. After any other error it may have been stored, and the backlog is
+    // lost.
     void (*appended)(void *context, rt_err err);
     void (*changed)(void *context);  // `peek` or `counts` may have a new result
     // Called if the backlog could not be opened, or its topic was closed. The queue calls only
@@ -80,7 +80,7 @@ struct amqp_backlog {
     const struct amqp_backlog_kind *kind;
 };
 
-// Only `close` is called before `opened`. The members from `may_take` to `set_terms` may be
+// Before `opened`, only `close` may be called. The members from `may_take` to `set_terms` may be
 // NULL. A stream has only `append`, `counts`, `claim`, `set_terms` and `close`.
 struct amqp_backlog_kind {
     // Takes its own reference or copy. A delayed message is not ready before its time.
@@ -106,8 +106,8 @@ struct amqp_backlog_kind {
     void (*ack)(struct amqp_backlog *backlog, struct amqp_message_id id);  // of a taken message
     // Called before each `take`. If it returns false, `changed` is called later.
     bool (*may_take)(struct amqp_backlog *backlog, struct amqp_message_id id);
-    // Returns whether the counts are still too low to apply a limit. If so, `changed` is called
-    // later.
+    // Returns whether the counts are still incomplete, so no limit can be applied. If so, `changed`
+    // is called later.
     bool (*awaits_count)(struct amqp_backlog *backlog);
     // Keeps a copy of a taken message for an administrator. Returns false, without starting `op`,
     // if the message is to be dropped. `op` fails only if the backlog is lost or closed.
@@ -115,8 +115,8 @@ struct amqp_backlog_kind {
                  enum amqp_death_reason reason, struct amqp_backlog_op *op);
     // Returns false if another region or an operator has removed this message since it was taken.
     bool (*is_taken)(struct amqp_backlog *backlog, struct amqp_message_id id);
-    // Stores for later owners that a message of a quorum queue has come back at least `count`
-    // times. Returns the highest count that is known.
+    // Stores for later owners that a quorum queue's message was requeued at least `count` times.
+    // Returns the highest known count.
     uint32_t (*raise_failures)(struct amqp_backlog *backlog, struct amqp_message_id id,
                                uint32_t count);
     // Records that a taken message waits to be stored as a dead letter. The record survives an
@@ -136,11 +136,11 @@ struct amqp_backlog_kind {
     void (*flush)(struct amqp_backlog *backlog, struct amqp_backlog_op *op);
     // Removes all ready messages, then flushes. The queue takes nothing meanwhile.
     void (*purge)(struct amqp_backlog *backlog, struct amqp_backlog_op *op);
-    // Called before the record of an empty queue is removed, so that messages that other protocols
-    // store from now on are not deleted with it. NULL if they cannot store any.
+    // Called before an empty queue's record is removed. Messages that other protocols store from
+    // then on are not deleted with the queue. NULL if other protocols cannot store any.
     void (*note_end)(struct amqp_backlog *backlog, struct amqp_backlog_op *op);
-    // With `deletes` the queue's record is gone, and `closed` waits for an attempt to delete the
-    // topic.
+    // `deletes`: the queue's record is gone, so the backlog tries to delete its topic before it
+    // calls `closed`.
     void (*close)(struct amqp_backlog *backlog, bool deletes);
 };
 

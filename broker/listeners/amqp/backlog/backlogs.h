@@ -10,7 +10,7 @@
 struct amqp_backlogs {
     struct amqp_converter converter;
     struct broker_backlog_cache cache;
-    // The appends in a row to one queue within one turn.
+    // Consecutive appends to one queue within one turn.
     struct amqp_burst {
         uint64_t queue_id, turn_ns, wall_ms, count;
     } burst;
@@ -37,8 +37,8 @@ struct amqp_store {
     struct broker_backlog *backlog;  // NULL: it is not open
 };
 
-// Returns the value of `queue.priority`, which has 32 levels. With more priorities, the lowest 16
-// keep their own levels and the others are spread evenly; only release 0.3 then orders by this
+// Maps an AMQP priority to `queue.priority`, which has 32 levels. With more priorities, the lowest
+// 16 keep their own levels and the others are spread evenly; only Geminga 0.3 then orders by this
 // value.
 uint8_t amqp_priority_level(uint8_t priority, uint8_t priority_max);
 
@@ -53,7 +53,8 @@ void amqp_store_append(const struct amqp_store *store, const struct amqp_message
 enum { AMQP_FEED_NAME_SIZE = 96 };
 // The name of the queue's subscription of `pulsar_topic`.
 void amqp_store_feed_name(const struct amqp_store *store, char name[AMQP_FEED_NAME_SIZE]);
-// Deletes the topic and that subscription. `store` is borrowed during the call.
+// Deletes the queue's topic and its subscription of `pulsar_topic`. `store` is borrowed during the
+// call.
 void amqp_store_remove(const struct amqp_store *store, void (*done)(void *context, rt_err err),
                        void *context);
 

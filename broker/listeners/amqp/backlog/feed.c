@@ -1,5 +1,6 @@
-// A message is acknowledged in the other topic after the queue has stored it. Until that
-// acknowledgement is stored, too, the feed remembers the message and recognises a second delivery.
+// Moves messages from a queue's x-pulsar-topic into the queue, and acknowledges each once it is
+// stored. Until that acknowledgement is stored, too, the feed remembers the message in order to
+// detect a redelivery.
 #include "broker/listeners/amqp/backlog/pulsar_topic.h"
 
 #include "broker/listeners/amqp/core/tenants.h"
@@ -7,10 +8,11 @@
 #include "runtime/hash.h"
 #include "runtime/backoff.h"
 
-// These limits keep the transfers in flight below the number of entries that a backlog remembers
-// from its former owner.
+// Transfers in flight must stay below the number of entries that a backlog can deduplicate after a
+// change of owner.
 enum { TRANSFERS_MAX = 500, TRANSFER_BYTES_MAX = 8 << 20, DOUBTFUL_MAX = 2000 };
-// Polled because the backlog asks the other region, and gives its answer only to the next check.
+// Polled because the backlog has to ask the other region, and returns the answer only when it is
+// checked again.
 enum { SENDER_POLL_MS = 50 };
 enum { START_MS = 100, START_MAX_MS = 3000, DOUBT_MS = 60000, CLOSE_MS = 2000 };
 
@@ -122,9 +124,9 @@ static void read_error_log(struct amqp_feed *self, const char *why) {
     self->has_logged = true;
 }
 
-// Returns false if this region has to move the message into the queue. A message enters the queue
-// in the region where it was published, and the queue replicates it to the others, unless that
-// region had deleted it before.
+// Returns false if this region has to move the message into the queue. Normally the region where it
+// was published does that, and the queue replicates it. The exception is a message that was already
+// deleted there.
 static bool other_region_moves(struct amqp_feed *self, const struct broker_message *source) {
     struct broker_backlog *backlog = self->store->backlog;
     rt_err err = source->replicated_from.size
@@ -227,8 +229,8 @@ static void feed_free(struct amqp_feed *self) {
     rt_free(self);
 }
 
-// Returns whether another transfer may begin. The first always may, because only a transfer frees
-// the memory of what the subscriber has read ahead.
+// Returns whether another transfer may begin. The first always may, because only transfers free the
+// memory of the subscriber's read-ahead.
 static bool has_capacity(const struct amqp_feed *self) {
     return self->count < TRANSFERS_MAX && self->bytes < TRANSFER_BYTES_MAX &&
            (!self->bytes || !amqp_tenant_is_tight(self->tenant, AMQP_POOL_FLIGHT));
@@ -257,8 +259,7 @@ static void on_started(struct rt_timer *timer) {
     self->events->started(self->context);
 }
 
-// Stops expecting duplicates. A message that is delivered again later comes from an operator's
-// seek.
+// Stops expecting duplicates. Any later redelivery is due to an operator's seek.
 static void on_doubt_over(struct rt_timer *timer) {
     struct amqp_feed *self = rt_container_of(timer, struct amqp_feed, doubt);
     self->may_repeat = false;

@@ -1,5 +1,5 @@
-// Writes a message to the other topic only after the queue has stored it. So a publish that is
-// repeated because the queue has moved leaves no duplicate there.
+// Writes a message to the queue's x-pulsar-topic only after the queue has stored it. So a publish
+// that is repeated after the queue has moved leaves no duplicate there.
 #include <stdio.h>
 
 #include "broker/listeners/amqp/backlog/pulsar_topic.h"

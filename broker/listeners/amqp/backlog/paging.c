@@ -1,9 +1,9 @@
-// The memory of a backlog in memory. When the queue grows or its tenant is short of memory, its
-// oldest messages go to storage in pages. Their order and their states stay here, so a write that
-// fails loses nothing, and no page is ever rewritten.
+// Paging for an in-memory backlog. When the queue grows or its tenant is short of memory, its
+// oldest messages go to storage in pages. Their order and states stay in memory, so a failed write
+// loses nothing, and no page is ever rewritten.
 //
-// In a page each message has its `ready_ms` (8 bytes), `was_delivered` (1), and the encoding of
-// links.
+// In a page each message has its `ready_ms` (8 bytes), `was_delivered` (1), and then the same
+// encoding as on links.
 #include <assert.h>
 #include <stdlib.h>
 
@@ -32,7 +32,7 @@ struct memory_page {
     uint32_t count;
 };
 
-// A large message that several queues of a tenant have is charged once.
+// A large message that is in several queues of a tenant is charged once.
 struct shared_body {
     const struct rt_slab *slab;
     UT_hash_handle hh;
@@ -146,7 +146,7 @@ static bool is_loaded(const struct kept_message *kept) {
     return kept->item.message && kept->page && kept->page->place.size;
 }
 
-// Returns the bytes of state that the caller has to release.
+// Drops the message. Returns the bytes of state budget for the caller to free.
 static size_t message_drop(struct memory_backlog *memory, struct kept_message *kept) {
     size_t freed = 0;
     if (!kept->item.message) return 0;
@@ -295,7 +295,7 @@ static int level_compare(const void *left, const void *right) {
     return (a->index > b->index) - (a->index < b->index);
 }
 
-// A large message has a page of its own, for which its body is not copied.
+// A large message gets a page of its own, so that its body need not be copied.
 static struct memory_page page_measure(const struct memory_paging *paging) {
     struct memory_page page = {0};
     rt_list_each (node, &paging->unwritten) {
@@ -353,7 +353,7 @@ static void page_write(struct memory_backlog *memory) {
 
 static void on_read(void *context, struct rt_slice bytes, rt_err err);
 
-// Allows the ledgers twice the queue's size, because one message keeps its whole ledger.
+// Lets the ledgers hold twice the queue's size limit, because one message keeps its whole ledger.
 static void spill_open(struct memory_backlog *memory) {
     static const struct broker_spill_events events = {.written = on_written, .read = on_read};
     const struct amqp_key marker = amqp_marker_key(memory->queue_id);
@@ -482,8 +482,8 @@ static struct memory_page *page_choose(struct memory_backlog *memory) {
     return paging->wants_head && head ? head->page : NULL;
 }
 
-// Returns whether a page may be read. If publishes wait for this queue, it may be even when memory
-// is tight: they may be what takes the memory, and only a read lets them go on.
+// Returns whether a page may be read. If publishes wait for this queue, it may even when memory is
+// tight: they may hold that memory, and only a read unblocks them.
 static bool may_read(const struct memory_backlog *memory) {
     const struct rt_budget *flight = memory->tenant->budgets[AMQP_POOL_FLIGHT];
     return !rt_budget_is_tight(flight) ||

@@ -1,6 +1,7 @@
-// A queue with x-pulsar-topic has its own topic like any other, because the named topic may have
-// partitions on many brokers. The *feed* moves that topic's messages into the queue. The *outlet*
-// also writes each message to that topic that was routed to the queue, and the feed skips these.
+// A queue with x-pulsar-topic also has its own topic, like any other queue, because the named topic
+// may have partitions on many brokers. The *feed* moves the named topic's messages into the queue.
+// The *outlet* copies each message that was routed to the queue to the named topic; the feed skips
+// these copies.
 //
 // Loop: the queue's.
 #ifndef GEMINGA_BROKER_LISTENERS_AMQP_BACKLOG_PULSAR_TOPIC_H
@@ -17,7 +18,7 @@ struct amqp_feed;
 struct amqp_feed_events {
     // Called once, when the first messages are in the queue, or there seem to be none.
     void (*started)(void *context);
-    // Reports whether the queue may have messages that the subscription will deliver again.
+    // Reports whether the queue may hold messages that the subscription will redeliver.
     void (*doubted)(void *context, bool has_doubts);
 };
 // `store` is borrowed until the close. `has_doubts` is the value last reported by `doubted`, or

@@ -21,7 +21,7 @@ static void search_end(struct search *self, rt_err err) {
     rt_free(self);
 }
 
-// THE TOPIC'S OWN QUEUE marks the topic and subscribes when it opens.
+// THE TOPIC'S OWN QUEUE. Opening that queue marks the topic and subscribes to it.
 
 static void queue_detach(struct rt_task *task) {
     struct search *self = rt_container_of(task, struct search, detaching);

@@ -4,13 +4,14 @@
 #include "broker/listeners/amqp/core/names.h"
 #include "broker/listeners/amqp/topology/vhost.h"
 
-// The stored queue state has these bits, and above them the number of holders.
+// The stored queue state has these bits, and above them the number of consumers to await after a
+// move.
 enum { NOTE_HAS_HAD_CONSUMER = 1, NOTE_FEED_HAS_DOUBTS = 2, NOTE_HOLDERS_SHIFT = 8 };
 // The mark of a dead message has the reason in its low MARK_REASON_BITS bits, and the size above
 // them.
 enum { MARK_REASON_BITS = 8 };
-// An id has, from its highest bits on: ledger, entry, index and batch size. The entry's highest
-// bits are in the first number.
+// The bits of a message id, from the highest: ledger, entry, index and batch size. The entry's top
+// bits are in the id's first word.
 enum { PART_BITS = BROKER_BACKLOG_INDEX_BITS, ENTRY_HIGH_BITS = 15 };
 
 struct topic_backlog {
@@ -291,7 +292,7 @@ static void topic_record_end(struct amqp_backlog *backlog, struct amqp_backlog_o
 
 // CLOSING
 
-// Ignores an error, because the queue's tombstone leads to another attempt.
+// Ignores an error, because the queue's tombstone causes a retry.
 static void on_removed(void *context, rt_err err) {
     struct topic_backlog *self = context;
     (void)err;
@@ -381,8 +382,8 @@ static void on_opened(void *context, int64_t note, bool is_exact) {
     self->outlet = amqp_outlet_open(&self->store, self->events->appended, self->context);
 }
 
-// Checks that this queue still exists. If it does, the other queue, which existed before the sync,
-// is its predecessor.
+// Checks that this queue still exists after the sync. If so, the queue whose topic is in the way is
+// its predecessor.
 static void on_synced(struct amqp_vhost_sync *sync, rt_err err) {
     struct topic_backlog *self = rt_container_of(sync, struct topic_backlog, sync);
     const struct amqp_queue_definition *queue =

@@ -27,7 +27,7 @@ struct amqp_queue_terms {
     struct rt_bytes dead_letter_exchange, dead_letter_key;
     unsigned retries;  // AMQP_RETRY_...
     uint64_t retry_min_ms, retry_max_ms;
-    // A stream has these limits, and of the others only the consumers' timeout.
+    // The limits of a stream. Of the other limits, only the consumer timeout applies to it.
     struct {
         uint64_t age_ms, bytes, segment_bytes;
     } stream;

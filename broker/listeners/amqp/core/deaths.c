@@ -20,7 +20,7 @@ const char *amqp_death_reason_name(enum amqp_death_reason reason) {
 
 static void letter_history_write(struct rt_buf *out, const struct amqp_message *message,
                                  const struct amqp_death *death, struct rt_bytes expiration) {
-    // Consumers see the history, so it leaves out the keys of BCC.
+    // Leaves the BCC keys out of the history, since consumers see it.
     const struct amqp_message visible = {.routing_key = message->routing_key, .cc = message->cc};
     struct amqp_key_walk walk = amqp_message_keys(&visible);
     struct rt_buf keys = {0};

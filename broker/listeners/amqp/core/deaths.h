@@ -7,7 +7,7 @@
 
 #include "broker/listeners/amqp/core/message.h"
 
-// These numbers are stored.
+// Stored values; never renumber.
 enum amqp_death_reason : uint8_t {
     AMQP_DEATH_REJECTED,
     AMQP_DEATH_EXPIRED,
@@ -30,13 +30,13 @@ struct amqp_death {
 };
 
 // Returns the message to publish to the dead-letter exchange. It has the death in its history, and
-// neither expiration nor delay. Its `headers` lack `x-death`. The death's topic is added to the
-// array in the header `x-death-topics`, so that it is known after the queue is gone.
+// neither expiration nor delay. Its `headers` lack `x-death`. The topic in which it died is
+// appended to the header `x-death-topics`, so that it is known even after the queue is gone.
 const struct amqp_message *amqp_message_dead_letter(struct rt_slab_pool *pool,
                                                     const struct amqp_message *message,
                                                     const struct amqp_death *death);
-// Whether this dead letter must be kept out of `queue`: it has died there, and neither that death
-// nor a later one was a rejection.
+// Whether this dead letter would cycle if it entered `queue`: it has died there before, with no
+// rejection then or since.
 bool amqp_message_would_cycle(const struct amqp_message *letter, struct rt_bytes queue);
 // Whether `accepts` holds for each queue in which the message has died. It stops at the first
 // false.

@@ -12,14 +12,16 @@
 
 #define ENVELOPE_PROPERTY RT_BYTES_LITERAL(BROKER_ENVELOPE_PROPERTY)
 #define REPLICATOR_PREFIX "__MSG_PROP"
-// The end of the year 9999. A later timestamp is not in seconds, and clients could not parse it.
+// The end of the year 9999. A larger timestamp cannot be in seconds, and clients could not parse
+// it.
 #define TIMESTAMP_MAX UINT64_C(253402300799)
 #define NAME(text) \
     { (const uint8_t *)(text), sizeof(text) - 1 }
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 
 enum {
-    // Limits of the headers that are repeated as properties. The envelope has all headers.
+    // Limits on the headers that are also stored as Pulsar properties. The envelope has all
+    // headers.
     SHOWN_HEADERS_MAX = 256,
     SHOWN_BYTES_MAX = 16 << 10,
     // Limit of the headers that are made from properties, so that they fit the usual frame.

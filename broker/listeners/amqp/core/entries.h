@@ -6,8 +6,8 @@
 #include "broker/service/handles/message.h"
 #include "proto/pulsar/pulsar.h"
 
-// The names of the listener's producers begin with this, which only superusers may use. Messages of
-// other producers lose their `user-id`, because no session has checked it.
+// The name prefix of this listener's producers, which only superusers may use. Messages of other
+// producers lose their `user-id`, because no session has checked it.
 #define AMQP_PRODUCER_PREFIX "geminga.own.amqp"
 
 // Memory for conversions on one loop. It starts zeroed except for `pool`, and is used for many
@@ -47,14 +47,14 @@ void amqp_message_to_broker(struct amqp_converter *converter, const struct amqp_
 // FROM A TOPIC. A message of another protocol's producer gets the default exchange, `queue` as its
 // routing key, and its properties as headers.
 
-// `parts` are those of `entry`, which the body references. Returns NULL unless the entry is one
-// plain message. A batch, a chunk, and a compressed, encrypted or damaged entry need
-// broker_entry_decode and the next function.
+// `parts` is the parsed `entry`; the body references the entry. Returns NULL unless the entry is
+// one plain message. A batch, a chunk, and a compressed, encrypted or damaged entry need
+// broker_entry_decode and amqp_message_from_broker.
 const struct amqp_message *amqp_message_from_entry(struct amqp_converter *converter,
                                                    struct rt_slice entry,
                                                    const struct proto_pulsar_entry *parts,
                                                    struct rt_bytes queue);
-// Never fails. `source` is neither damaged nor too large.
+// Never fails. `source` must be neither damaged nor too large.
 const struct amqp_message *amqp_message_from_broker(struct amqp_converter *converter,
                                                     const struct broker_message *source,
                                                     struct rt_bytes queue);

@@ -44,12 +44,12 @@ struct amqp_publication {
 const struct amqp_message *amqp_message_from_publish(struct rt_slab_pool *pool,
                                                      const struct amqp_publication *publication,
                                                      struct proto_amqp_error *error);
-// Makes a message from the members of `draft` that are not derived. The draft may be a changed copy
+// Makes a message from `draft`, and recomputes the derived members. The draft may be a changed copy
 // of a message's struct. The body is treated as above, and empty `properties` mean none.
 const struct amqp_message *amqp_message_new(struct rt_slab_pool *pool,
                                             const struct amqp_message *draft);
-// Returns an equal message for long-term keeping, whose body does not keep a larger buffer in
-// memory or charged to a budget. It may be the same message.
+// Returns an equal message for long-term keeping. Its body does not pin a larger buffer, in memory
+// or in a budget. It may be the same message.
 const struct amqp_message *amqp_message_compact(struct rt_slab_pool *pool,
                                                 const struct amqp_message *message);
 const struct amqp_message *amqp_message_hold(const struct amqp_message *message);

@@ -20,8 +20,8 @@ struct amqp_server;
 
 enum { AMQP_GRACE_MS_MIN = 1000 };  // of the setting `grace_ms`
 
-// Names a message within its queue, at every owner. A later message has a larger id. In a topic it
-// is the ledger and the entry; in a stream `low` is the offset.
+// Identifies a message within its queue, across changes of owner. A later message has a larger id.
+// In a topic it is the ledger and the entry; in a stream `low` is the offset.
 struct amqp_message_id {
     int64_t high, low;
 };
@@ -37,19 +37,19 @@ struct amqp_publish_origin {
     bool is_probe;       // set by a full queue: the repeat is refused unless it is stored already
 };
 
-// REQUESTS. Kinds with a star get one ANSWER, unless their `serial` is 0 or ENDED comes first.
-// Publishes are answered in their order; other answers may overtake them. Other requests do not
-// wait for earlier publishes.
+// REQUESTS. Kinds marked * get one ANSWER, unless their `serial` is 0 or ENDED comes first.
+// Publishes are answered in order. Other requests do not wait for earlier publishes, so their
+// answers may overtake.
 
 enum amqp_request_kind {
     AMQP_REQUEST_PUBLISH,  // * `publish`; OK means stored. A full memory queue delays the answer
     AMQP_REQUEST_CONSUME,  // * `consumer`, `consume`; the answer precedes the first delivery
     AMQP_REQUEST_CREDIT,   //   `consumer`, `credit`: is added to the consumer's credit
-    // * `consumer`: an id without CONSUME, which holds the messages of a channel's gets until its
-    // CLOSE. The answer is EMPTY, or a DELIVERY with the serial takes its place.
+    // * `consumer`: an id that needs no CONSUME; it holds the messages of a channel's gets until
+    // its CLOSE. The reply is EMPTY, or a DELIVERY with the request's serial.
     AMQP_REQUEST_GET,
     AMQP_REQUEST_SETTLE,  //   `consumer`, `settle`
-    // * `consumer`: no delivery follows the answer, which waits for an auto-delete. The consumer
+    // * `consumer`: the answer waits for any auto-delete, and no delivery follows it. The consumer
     // keeps its messages, and is forgotten when the last one is settled.
     AMQP_REQUEST_CANCEL,
     AMQP_REQUEST_CLOSE,    // * `consumer`: like CANCEL, and requeues all its messages
@@ -107,8 +107,8 @@ struct amqp_queue_request {
         struct {
             struct amqp_message_id id;
             enum amqp_outcome outcome;
-            // If this is not 0, the request settles nothing and `consumer` is 0. It only reports
-            // that the message has come back at least this often, which the queue may have missed.
+            // If this is not 0, the request settles nothing and `consumer` is 0. It only repeats
+            // the message's requeue count, which the queue may have missed.
             uint32_t failures;
         } settle;
         struct {
@@ -193,10 +193,11 @@ struct amqp_queue_host {
                                       const struct amqp_queue_address *address,
                                       amqp_queue_event_fn *on_event, void *context);
     void (*request)(struct amqp_attachment *attachment, const struct amqp_queue_request *request);
-    // Ends an attachment, whatever its state; no event follows. Its consumers are closed: at once,
-    // or with `may_return` after the grace time, unless another attachment has claimed them.
+    // Ends an attachment in any state; no event follows. Its consumers are closed at once. With
+    // `may_return` they are closed after the grace time instead, unless another attachment has
+    // claimed them.
     void (*detach)(struct amqp_attachment *attachment, bool may_return);
-    // Makes one attempt to delete the record of a queue that cannot be reached, on any broker.
+    // Makes one attempt to delete the record of an unreachable queue. Works on any broker.
     void (*remove_record)(struct amqp_server *server, const struct amqp_queue_address *address);
 };
 

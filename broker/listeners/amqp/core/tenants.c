@@ -53,8 +53,8 @@ static bool worker_has_capacity(const struct amqp_tenant *tenant, size_t bytes) 
            !rt_budget_is_tight(flight);
 }
 
-// Wakes the callers whose copies fit. A woken caller may not use its turn, so the timer runs while
-// any other one waits.
+// Wakes the callers whose copies fit. A woken caller might not make its copy, so the timer stays
+// armed while others wait.
 static void worker_wake(struct amqp_tenant *tenant, struct amqp_copy_worker *worker) {
     for (size_t bytes = worker->bytes; !rt_list_is_empty(&worker->waits);) {
         if (!worker_has_capacity(tenant, bytes))

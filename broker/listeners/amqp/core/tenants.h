@@ -1,5 +1,5 @@
-// What a tenant's connections and queues hold on one loop. The sums reach the tenant's account
-// (runtime/account.h) at the end of a turn, or at once when they have changed much.
+// The memory that a tenant's connections and queues hold on one loop. The sums go to the tenant's
+// account (runtime/account.h) at the end of a turn, or at once after a large change.
 //
 // Loop: the server's.
 #ifndef GEMINGA_BROKER_LISTENERS_AMQP_CORE_TENANTS_H
@@ -11,7 +11,7 @@
 
 // Messages above this size are admitted one by one.
 enum { AMQP_LARGE_BYTES = 64 << 10 };
-// Bodies of at least this size are looked up, so that they are kept and charged only once.
+// Bodies of at least this size are deduplicated, so that they are kept and charged only once.
 enum { AMQP_SHARED_BYTES = 8 << 10 };
 enum { AMQP_TARGET_BYTES = 320 };  // for a publish on its way to one queue
 
@@ -59,8 +59,9 @@ static inline bool amqp_tenant_is_tight(const struct amqp_tenant *tenant, enum a
     return rt_budget_is_tight(tenant->budgets[pool]);
 }
 
-// COPIES on their way to storage. A message for many queues stays one message until each queue has
-// had its turn. Only a copy frees the message's memory, so some copies are always permitted.
+// COPIES on their way to storage. A message for many queues is copied for each only when that
+// queue's turn comes. Its memory is freed only after all copies, so some copies are always
+// permitted.
 
 struct amqp_copy_wait {     // zeroed at first
     struct rt_flush *wake;  // runs when the caller should ask again

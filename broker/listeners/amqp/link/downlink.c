@@ -1,5 +1,5 @@
-// The downlink is the end of a stream that answers the calls. Without authorization any client can
-// make them, so everything in a call is checked.
+// The downlink is the server end of a stream between brokers. Without authorization any client can
+// call it, so everything in a call is checked.
 #include "broker/listeners/amqp/link/posts.h"
 #include "broker/listeners/amqp/link/streams.h"
 #include "broker/listeners/amqp/link/wire.h"

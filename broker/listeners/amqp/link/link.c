@@ -127,7 +127,7 @@ static void overdue_delete_enforce(const struct amqp_link *link) {
     }
 }
 
-// A link whose receivers only wait does not tick.
+// The tick stops while the link has only waiting receivers.
 static void on_tick(struct rt_timer *timer) {
     struct amqp_link *link = rt_container_of(timer, struct amqp_link, tick);
     amqp_requests_give_up(link, AMQP_LINK_TIMEOUT_MS, AMQP_QUEUE_FAILED);

@@ -48,7 +48,8 @@ struct amqp_link *amqp_link_get(struct amqp_links *links, uint64_t key,
 // Ends the link. The completions of its requests run in a later turn.
 void amqp_link_end(struct amqp_link *link, enum amqp_queue_result result);
 
-// Called when the link gets something to wait for, and when it loses a receiver.
+// Restarts the link's idle time and arms its tick. Called when it gets pending work or loses a
+// receiver.
 static inline void amqp_link_touch(struct amqp_link *link) {
     link->idle_ticks = 0;
     if (link->state == AMQP_LINK_ENDED)
@@ -88,8 +89,8 @@ struct amqp_request *amqp_requests_ask(struct amqp_link *link,
 void amqp_requests_forget(struct amqp_link *link, struct amqp_request *query);
 struct amqp_request *amqp_requests_find(const struct amqp_link *link, uint64_t serial);  // or NULL
 void amqp_requests_answer(struct amqp_link *link, const struct amqp_queue_event *answer);
-// Resends through a new pipe the pending publishes, and the pending requests among the first
-// `request_count` that the link has ever made.
+// Resends pending publishes through a new pipe. Resends other pending requests only if they are
+// among the link's first `request_count`.
 void amqp_requests_repeat(struct amqp_link *link, uint64_t request_count);
 // Completes the requests that are at least `age_ms` old with `result`.
 void amqp_requests_give_up(struct amqp_link *link, uint64_t age_ms, enum amqp_queue_result result);
@@ -114,7 +115,7 @@ void amqp_settlements_add(struct amqp_link *link, struct amqp_held *held);
 void amqp_settlements_add_abandoned(struct amqp_link *link, struct amqp_held *held);
 void amqp_settlements_flush(struct amqp_link *link, struct amqp_completion completion);
 void amqp_settlements_repeat(const struct amqp_link *link);
-// Forgets the first `count` settlements that the link has ever kept.
+// Forgets settlements up to number `count`, counted since the link opened.
 void amqp_settlements_forget(struct amqp_link *link, uint64_t count);
 
 // RECEIVERS (receiver.c)

@@ -51,16 +51,16 @@ struct amqp_letter {
 void amqp_link_publish_letter(struct amqp_server *server, const struct amqp_destination *queue,
                               const struct amqp_message *message, struct amqp_letter letter,
                               struct amqp_completion completion);
-// Sends DECLARE, PURGE, DELETE or STATS, and reads only `kind` and `deletion`. After any answer
-// but the two above the queue runs, and its topic exists.
+// Sends DECLARE, PURGE, DELETE or STATS; of `request` only `kind` and `deletion` are read. Any
+// result but DELETED and FAILED means that the queue runs and its topic exists.
 void amqp_link_ask(struct amqp_server *server, const struct amqp_destination *queue,
                    const struct amqp_queue_request *request, struct amqp_completion completion);
 
 // FOR THE LISTENER, on each loop
 
 void amqp_links_open(struct amqp_server *server);
-// Detaches from the queues of this loop; pending and later requests fail. Called before any other
-// folder's stop waits for a completion.
+// Detaches from the queues of this loop; pending and later requests fail. Runs before the other
+// modules stop, since they may wait for a completion.
 void amqp_links_stop(struct amqp_server *server, struct rt_task *stopped);
 // Waits until all receivers have closed and all completions have run.
 void amqp_links_close(struct amqp_server *server, struct rt_task *closed);

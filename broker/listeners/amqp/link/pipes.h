@@ -1,8 +1,8 @@
-// A pipe is one attachment to a queue, seen from the loop that sends the requests. It loses nothing
-// and keeps the order until it ends. A carrier takes the packets of many pipes to one loop of this
+// A pipe is one attachment to a queue, seen from the loop that sends the requests. It is lossless
+// and ordered until it ends. A carrier transports the packets of many pipes to one loop of this
 // broker (posts.h) or to another broker (streams.h).
 //
-// Loop: the sender's. No event runs within a call of the pipe's owner.
+// Loop: the sender's. No event runs within a call from the pipe's owner.
 #ifndef GEMINGA_BROKER_LISTENERS_AMQP_LINK_PIPES_H
 #define GEMINGA_BROKER_LISTENERS_AMQP_LINK_PIPES_H
 

@@ -70,7 +70,7 @@ static void packet_receive(struct amqp_post *post, const struct amqp_packet *pac
     HASH_FIND(hh, post->ends, &packet->pipe, sizeof(packet->pipe), end);
     assert(end);
     if (packet->kind == AMQP_PACKET_DETACH) return queue_end_detach(post, end, packet->may_return);
-    // Only a faulty stream from another broker has a request before ATTACHED.
+    // A request before ATTACHED is dropped; only a faulty stream from another broker sends one.
     if (end->is_attached) end->host->request(end->attachment, &packet->request);
 }
 

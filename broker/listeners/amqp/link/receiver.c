@@ -14,7 +14,7 @@ struct amqp_receiver {
     struct rt_list held;
     uint64_t settled_count;  // of the link, after this receiver's last settlement
 
-    // The consumer's settings, for a claim. Their credit is what was given and is not used yet.
+    // The consumer's settings, resent to claim it after a move. Their credit is the unused part.
     struct amqp_consume consume;
     struct broker_replay_start former_start;  // in a stream, before the last delivery
     struct amqp_credit unsent_credit;
@@ -207,7 +207,7 @@ static void on_claimed(void *context, uint64_t cookie, const struct amqp_queue_e
         consumer_lose(receiver);
 }
 
-// A consumer that is leaving is claimed too, because its end may have to delete the queue.
+// Claims a closing consumer, too, because its end may trigger the queue's auto-delete.
 static void receiver_claim(struct amqp_receiver *receiver) {
     const struct amqp_completion own = {.done = on_claimed, .context = receiver};
     claim_forget(receiver);
@@ -280,8 +280,8 @@ void amqp_receiver_close(struct amqp_receiver *receiver, struct amqp_completion 
     }
     receiver_request(receiver, AMQP_REQUEST_CLOSE,
                      (struct amqp_completion){on_close_step, receiver, AMQP_REQUEST_CLOSE});
-    // Counts a failure for each held message. Only a FLUSH after the CLOSE confirms these, and it
-    // keeps the link open for them.
+    // Counts a failure for each held message. These counts need a FLUSH after the CLOSE, which also
+    // keeps the link open until they are confirmed.
     for (struct rt_list *node; (node = rt_list_pop_front(&receiver->held));)
         amqp_settlements_add_abandoned(link, rt_container_of(node, struct amqp_held, node));
     if (link->settled_count > settled_count)

@@ -36,10 +36,10 @@ void amqp_receiver_credit(struct amqp_receiver *receiver, struct amqp_credit cre
 void amqp_receiver_cancel(struct amqp_receiver *receiver, struct amqp_completion completion);
 void amqp_receiver_get(struct amqp_receiver *receiver, struct amqp_completion completion);
 
-// Claims a message that the caller has taken as the former owner of the queue.
+// Claims a message that the caller took while it owned the queue.
 struct amqp_held *amqp_receiver_adopt(struct amqp_receiver *receiver, struct amqp_message_id id);
-// A message of a stream is released only within `delivered`, and so are all that are on their way
-// behind it. The stream then goes on with the first of them.
+// In a stream, a message may be released only within `delivered`, and all later ones in flight must
+// be released, too. The stream then resumes at the first of them.
 void amqp_receiver_settle(struct amqp_receiver *receiver, struct amqp_held *held,
                           enum amqp_outcome outcome);
 // Completes when the acknowledgements so far are stored.

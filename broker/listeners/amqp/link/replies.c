@@ -41,7 +41,7 @@ static void responder_end(struct responder *responder) {
     responder->on_event(responder->context, &ended);
 }
 
-// The first event comes within this call, which posts.c permits.
+// Delivers the first event before it returns, which posts.c permits.
 static struct amqp_attachment *responder_attach(struct amqp_server *server,
                                                 const struct amqp_queue_address *address,
                                                 amqp_queue_event_fn *on_event, void *context) {

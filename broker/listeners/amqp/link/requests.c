@@ -40,8 +40,8 @@ static void publish_send(const struct amqp_link *link, const struct publish *pub
     amqp_link_send(link, &request);
 }
 
-// Sends the unsent publishes, unless one that was given up is still unanswered: it no longer counts
-// against its publisher, but the queue still has it in memory.
+// Sends the unsent publishes, unless a timed-out one is still unanswered. That one no longer counts
+// against its publisher, but still takes memory at the queue.
 static void unsent_send(struct amqp_link *link) {
     if (link->state != AMQP_LINK_ATTACHED || link->overdue_sequence) return;
     rt_list_each (node, &link->unsent) {

@@ -9,8 +9,8 @@ enum {
     // How long an unregistered broker is waited for. A broker listens a moment before the others
     // see its registration.
     UNLISTED_MS = 3000,
-    // Attempts are limited, because a reply may be lost, and its publisher should not wait for a
-    // broker that has crashed.
+    // Limits the attempts to deliver a reply. Replies may be lost anyway, and the publisher should
+    // not wait for a crashed broker.
     REPLY_ATTEMPTS = 7,
 };
 

@@ -28,8 +28,8 @@ struct amqp_search {
 void amqp_search_start(struct amqp_search *search, unsigned failures);
 void amqp_search_abandon(struct amqp_search *search);  // harmless if it is not under way
 
-// Clients see and choose the addresses of reply boxes. So the `broker` of such a destination is not
-// a name, but the bytes of this hash, and only a registered broker is called.
+// Clients can see and forge the addresses of reply boxes. So such a destination has this hash in
+// `broker` instead of a name, and only a registered broker with that hash is called.
 uint64_t amqp_broker_hash(struct rt_bytes name);
 uint64_t amqp_own_broker_hash(const struct amqp_links *links);
 

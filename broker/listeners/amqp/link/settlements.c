@@ -1,6 +1,7 @@
 // Keeps the settlements that remove a message until a FLUSH has confirmed them. A requeue is not
-// repeated: the queue requeues every message that is not claimed, and a repeated claim could take
-// the message from its next consumer. For a quorum queue, its count of failures is repeated.
+// repeated, since the queue requeues every unclaimed message anyway, and a repeated claim could
+// take the message from its next consumer. For a quorum queue, the message's failure count is
+// repeated.
 #include "broker/listeners/amqp/link/link.h"
 
 enum {

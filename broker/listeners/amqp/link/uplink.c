@@ -1,4 +1,4 @@
-// The uplink is the end of a stream that makes the calls. It is freed after its first failure, and
+// The uplink is the client end of a stream between brokers. It is freed after its first failure, or
 // when it has no pipes.
 #include "broker/listeners/amqp/link/streams.h"
 #include "broker/listeners/amqp/link/wire.h"

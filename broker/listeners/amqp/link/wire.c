@@ -136,7 +136,7 @@ static void consume_read(struct rt_reader *r, struct amqp_consume *consume) {
 static void request_write(struct rt_writer *w, const struct amqp_queue_request *request) {
     enum amqp_request_kind kind = request->kind;
     rt_write_varint(w, kind);
-    // A settlement has no serial and a publish no consumer, so these places hold other fields.
+    // A settlement has no serial and a publish no consumer, so those slots carry other fields.
     rt_write_varint(w, kind == AMQP_REQUEST_SETTLE ? request->settle.failures : request->serial);
     rt_write_be64(w, kind == AMQP_REQUEST_PUBLISH ? request->publish.origin.identity
                                                   : request->consumer);

@@ -14,7 +14,8 @@ bool amqp_stream_call_read(struct rt_bytes bytes, struct broker_stream_call *cal
 
 // ONE DIRECTION OF A STREAM. Zeroed structs are ready for use.
 
-// Packets are encoded only when their piece is taken, so waiting ones share their messages.
+// Packets are encoded only when their bytes are about to be sent, so waiting packets still share
+// their messages.
 struct amqp_encoder {
     struct amqp_packets waiting;
     struct rt_buf head;  // of the packet that is being taken; empty: there is none

@@ -119,8 +119,8 @@ static bool is_over_limits(const struct amqp_call *call) {
     return (call->text.size && bytes > BODIES_BYTES_MAX) || of_role > ROLE_CALLS_MAX;
 }
 
-// Refuses invalid values of the flags that prevent a change, so that "True" or "1" does not count
-// as false.
+// Refuses invalid values of flags that guard against a change, so that "True" or "1" is not read as
+// false.
 static void guards_check(struct amqp_call *call) {
     static const char *const guards[] = {"if-empty", "if-unused", "dry-run", NULL};
     struct amqp_members query = {.object = call->arguments, .arena = &call->arena};

@@ -1,8 +1,8 @@
 // One request of an operator, from RabbitMQ's HTTP API or from the admin API.
 //
-// A call runs the steps of its operation in order, each in a turn of its own. A step brackets what
-// it starts with amqp_call_await and amqp_call_arrive, and the next step waits for all of that.
-// After a refusal no further step runs.
+// A call runs the steps of its operation in order, each in its own turn. A step calls
+// amqp_call_await for each operation that it starts, and amqp_call_arrive when that ends. The next
+// step waits for all of them. After a refusal no further step runs.
 //
 // Loop: the broker's first.
 #ifndef GEMINGA_BROKER_LISTENERS_AMQP_MANAGEMENT_CALL_H

@@ -5,7 +5,7 @@
 #include "broker/listeners/amqp/management/scopes.h"
 #include "runtime/text/form.h"
 
-// A vhost that an import has yet to create has no rules.
+// The vhost is NULL, and has no rules, if an import has yet to create it.
 bool amqp_change_is_permitted(struct amqp_guard *guard, const struct amqp_change_request *request) {
     if (!request->is_of_operator || broker_principal_is_superuser(guard->principal))
         return !guard->vhost || amqp_guard_change(guard, request);

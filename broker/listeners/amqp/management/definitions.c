@@ -63,7 +63,7 @@ static const char *default_key(struct amqp_definitions *file, size_t space) {
     return rt_arena_print(file->arena, "%zud", space);
 }
 
-// An import into one vhost ignores the defaults of a file that describes several.
+// An import into one vhost ignores the vhost defaults in a file that has several vhosts.
 static void vhost_read(struct amqp_definitions *file, struct amqp_definition *item,
                        json_t *object) {
     struct amqp_members members = {.object = object, .arena = file->arena};
@@ -244,7 +244,7 @@ static void user_read(struct amqp_definitions *file, struct amqp_definition *ite
     item->request.name = amqp_members_short(&members, "name", NULL);
     item->is_left_out = true;
     json_t *edit = amqp_user_edit(&members, item->request.name);
-    // Skips an invalid user, which widens no right. A template of definitions may have a variable
+    // Skips an invalid user, which is safe since it grants no right. A template may have a variable
     // in place of a hash.
     if (!edit)
         return sentence_add(file->is_strict ? file->faults : file->notes, item,
@@ -264,8 +264,8 @@ static void user_read(struct amqp_definitions *file, struct amqp_definition *ite
     json_array_append_new(file->users, edit);
 }
 
-// Reads a permission. An invalid topic permission is replaced by one that permits no key, because
-// without any the user could use every key.
+// Reads a permission. An invalid topic permission is replaced by one that permits no key, because a
+// user without a topic permission may use every key.
 static void permission_read(struct amqp_definitions *file, struct amqp_definition *item,
                             json_t *object) {
     struct amqp_members members = {.object = object, .arena = file->arena}, patterns = members;
@@ -310,8 +310,8 @@ static const struct section {
     {0},
 };
 
-// Policies are written from the highest priority down. Otherwise the length limit or TTL of a lower
-// one would drop messages of existing queues until the policy that overrides it arrives.
+// Sorts policies so that the highest priority is written first. Otherwise a lower one's length
+// limit or TTL would drop messages of existing queues until it is overridden.
 static int policy_compare(const void *left, const void *right) {
     const struct amqp_definition *a = left, *b = right;
     if (a->request.priority != b->request.priority)

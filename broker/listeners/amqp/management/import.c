@@ -72,8 +72,8 @@ static bool endpoint_exists(const struct amqp_vhost *vhost, bool is_exchange,
                        : amqp_queue_find(vhost, name) != NULL;
 }
 
-// Checks a binding against its ends. An exchange or queue that the vhost already has stays as it
-// is, whatever the file says.
+// Checks a binding against its source and destination. If the vhost already has one of them, that
+// definition counts, not the file's.
 static enum proto_amqp_code binding_check(const struct amqp_vhost *vhost,
                                           const struct amqp_definition *item,
                                           struct proto_amqp_error *error) {
@@ -145,9 +145,9 @@ static rt_err edits_admit(const struct broker_config *config, const json_t *edit
     return err;
 }
 
-// Leaves out all permissions if one is not admitted, since a permission without its topic
-// permissions would allow more. Where clients log in, the imported users would then have all
-// rights, so the caller has to agree.
+// If one permission is refused, omits them all, since a permission without its topic permissions
+// would allow more. With authentication on, the imported users would then have all rights, so the
+// caller has to agree.
 static void permissions_leave_out(struct amqp_call *call, struct amqp_definitions *file) {
     const struct broker_config *config = call->server->service->config;
     struct rt_why why = {{0}};
@@ -215,8 +215,8 @@ static void on_topic_checked(struct broker_partitions_query *query, rt_err err) 
     amqp_call_arrive(slot->call);
 }
 
-// Opens the queue if its topic exists: a queue subscribes when it first opens, and would miss that
-// topic's messages until then. Otherwise it stays closed until the first producer opens it.
+// Opens the queue if its topic exists. A queue subscribes when it first opens, and would miss the
+// topic's messages until then. Without a topic it stays closed until the first producer.
 static void queue_open_if_needed(struct slot *slot, const struct amqp_queue_definition *queue) {
     struct broker_name topic;
     if (!queue->topic.size || broker_name_parse(queue->topic, &topic)) return;
@@ -245,7 +245,7 @@ static void on_changed(struct amqp_change *change) {
     amqp_call_arrive(call);
 }
 
-// A batch has changes of one kind, so that no binding overtakes its ends.
+// A batch has changes of one kind, so no binding is made before its source and destination.
 static void batch_change(struct amqp_call *call) {
     struct import *import = call->state;
     const struct amqp_definitions *file = &import->file;

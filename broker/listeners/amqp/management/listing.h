@@ -8,9 +8,9 @@
 // As in RabbitMQ, `name` filters only together with `page`, and ignores the case of letters.
 void amqp_step_filter_rows(struct amqp_call *call);
 
-// A list of objects with a name in a vhost builds only the rows that it needs. Its first step notes
-// every object with amqp_selection_add. The next one is amqp_step_select_rows, which filters, cuts
-// the page if the names decide its order, and calls `make` for each object that remains.
+// Lists of named objects build only the rows that they need. The first step notes every object with
+// amqp_selection_add. Then amqp_step_select_rows filters, cuts the page if it is sorted by name,
+// and calls `make` for each remaining object.
 typedef void amqp_row_maker(const struct amqp_scope *scope, struct rt_bytes name);
 void amqp_selection_begin(struct amqp_call *call, amqp_row_maker *make);
 void amqp_selection_add(const struct amqp_scope *scope, struct rt_bytes name);

@@ -196,7 +196,7 @@ static void sample_record(struct amqp_meters *meters, const struct sample *sampl
         series_register(meters, meter, sample);
     meter->sampled_ns = now_ns;
     for (size_t i = 0; i < sample->count; i++) {
-        // A total that has fallen has begun again at 0.
+        // A total that has fallen was reset to 0.
         uint64_t value = sample->values[i];
         uint64_t more = value < meter->values[i] ? value : value - meter->values[i];
         meter->values[i] = value;

@@ -17,8 +17,8 @@ json_t *amqp_meters_queue_json(const struct amqp_server *server,
                                const struct amqp_queue_stats *stats);
 json_t *amqp_meters_exchange_json(const struct amqp_server *server, struct rt_bytes space,
                                   const struct amqp_exchange *exchange);
-// The same for all queues of the vhost that are open on this loop, or NULL if none is. `checksum`
-// is the sum of their checksums, which tells one set of queues from another.
+// Returns the sums for all of the vhost's queues that are open on this loop, or NULL if none is.
+// `checksum` is the sum of their checksums, and identifies the set of queues.
 json_t *amqp_meters_sums_json(struct amqp_server *server, const struct amqp_vhost *vhost,
                               uint64_t *checksum);
 uint64_t amqp_queue_checksum(const struct amqp_queue_address *address);

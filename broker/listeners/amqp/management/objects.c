@@ -123,7 +123,7 @@ static void declaration_read(struct amqp_members *members, struct amqp_change_re
         amqp_members_fail(members, "exclusive", "needs an AMQP connection");
 }
 
-// The type stays empty if the vhost names none, which RabbitMQ may export as "undefined".
+// The type stays empty if the vhost has none. RabbitMQ may export that as "undefined".
 static void queue_type_read(struct amqp_members *members, struct amqp_change_request *request) {
     static const char name[] = "default_queue_type";
     struct rt_bytes type = amqp_members_short(members, name, "");

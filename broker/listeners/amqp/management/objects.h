@@ -11,7 +11,7 @@ json_t *amqp_exchange_json(const struct amqp_exchange *exchange, const char *vho
 json_t *amqp_queue_json(const struct amqp_queue_definition *queue, const char *vhost);
 json_t *amqp_binding_json(const struct amqp_binding *binding, const char *vhost);
 json_t *amqp_policy_json(const struct amqp_policy *policy, const char *vhost);
-// The text by which a path names one of the bindings between two ends.
+// Returns the key by which a path identifies one binding between a source and a destination.
 json_t *amqp_binding_properties_key(struct rt_bytes key, struct rt_bytes arguments);
 
 // Gives the queue this type, unless it is NULL or the arguments name one.

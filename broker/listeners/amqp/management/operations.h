@@ -9,8 +9,8 @@
 // queue_calls.c
 extern const struct amqp_operation amqp_list_queues, amqp_show_queue, amqp_purge_queue,
     amqp_delete_queue;
-// Sets the rows to counts and rates whose sums are those of all queues. Each row has "vhost", and
-// stands for one or more of its queues. It has no counts if they are not known.
+// Fills the rows with partial sums of counts and rates, which together cover all queues. Each row
+// has "vhost", and stands for one or more of its queues. Unknown counts are omitted.
 void amqp_step_sum_queues(struct amqp_call *call);
 // Returns the queue that the request names. Refuses the call instead if the queue is missing or
 // exclusive, or the caller may not do `operation` (BROKER_OP_READ or BROKER_OP_DELETE) on it.

@@ -38,7 +38,7 @@ static void global_parameters_answer(struct amqp_call *call) {
                              broker_service_cluster(call->server->service));
 }
 
-// Limits belong to tenants here, so no vhost or user has one.
+// In Geminga limits belong to tenants, so no vhost or user has any.
 static void limits_answer(struct amqp_call *call) {
     call->answer = json_array();
 }

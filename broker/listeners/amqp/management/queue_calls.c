@@ -123,8 +123,8 @@ static void queues_collect(struct amqp_call *call) {
     }
 }
 
-// COUNTING. A fan-out query finds the queues that run. Each other queue is asked over a link, which
-// starts it, and a second fan-out query finds its broker.
+// COUNTING. A fan-out query finds the running queues. Each idle queue is then asked over a link,
+// which starts it, and a second fan-out query finds its broker.
 
 struct idle_queue {
     struct idle_queue *next;
@@ -164,7 +164,7 @@ static void fanout_start(struct amqp_call *call, amqp_step *next) {
 }
 
 // Drops the rows without a state: their queues were deleted meanwhile. If a queue is down, a
-// request by name or regex fails, since an autoscaler would take a missing count for 0.
+// request by name or regex fails, since an autoscaler would read a missing count as 0.
 static void counting_end(struct amqp_call *call) {
     const struct counting *counting = call->state;
     json_t *rows = amqp_call_keep(call, json_array());
@@ -282,8 +282,8 @@ const struct amqp_operation amqp_list_queues = {.steps = {amqp_step_open_vhosts,
                                                           amqp_step_select_rows, queues_count,
                                                           amqp_step_answer_rows}};
 
-// SUMS. Each loop adds up the queues that run on it. If these are not exactly the queues that are
-// defined, the queues are counted one by one, which starts the idle ones.
+// SUMS. Each loop adds up the queues that run on it. If these differ from the defined queues, the
+// queues are counted one by one, which starts the idle ones.
 
 static bool sums_are_complete(const struct amqp_call *call) {
     uint64_t difference = 0;

@@ -33,7 +33,8 @@ const struct amqp_api_route amqp_api_routes[] = {
     {"GET", "/api/health/checks/is-in-service", &amqp_check_health, NULL},
     {"GET", "/api/health/checks/ready-to-serve-clients", &amqp_check_health, NULL},
     {"GET", "/api/health/checks/metadata-store/initialized", &amqp_check_health, NULL},
-    // A broker has no replica of a queue, so none loses its quorum when the broker stops.
+    // Always healthy: brokers hold no replicas of queues, so stopping one costs no queue its
+    // quorum.
     {"GET", "/api/health/checks/node-is-quorum-critical", &amqp_check_health, NULL},
     {"GET", "/api/health/checks/port-listener/:name", &amqp_check_port, NULL},
     {"GET", "/api/health/checks/protocol-listener/:name", &amqp_check_protocols, NULL},

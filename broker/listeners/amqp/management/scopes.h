@@ -24,8 +24,8 @@ void amqp_step_create_vhosts(struct amqp_call *call);
 struct amqp_guard amqp_scope_guard(const struct amqp_scope *scope);
 // The bits of enum amqp_right that the caller's tags give.
 unsigned amqp_call_tag_rights(const struct amqp_call *call);
-// Whether the caller is a stored user of the cluster with no management tag and no superuser
-// rights. Only a grant or a tenant role opens this API to such a user.
+// Whether the caller is a stored user without a management tag or superuser rights. Such a user
+// needs a grant or a tenant role to use this API.
 bool amqp_call_lacks_tags(const struct amqp_call *call);
 
 struct amqp_scope *amqp_cluster_scope(struct amqp_call *call);  // for requests without a namespace

@@ -110,8 +110,8 @@ void amqp_step_export_permissions(struct amqp_call *call) {
 
 // EDITS
 
-// Sets the status from the result of the edit. Only removals come with several results, and a
-// missing user is no error then.
+// Sets the status from the edit's result. Only removals have several results; for them a missing
+// user is no error.
 static void on_edited(struct amqp_scope *scope, const struct broker_manage_result *result) {
     struct amqp_call *call = scope->call;
     if (result->error)
@@ -153,8 +153,8 @@ static void idle_users_collect(struct amqp_call *call) {
     walk_start(call, (struct walk){.visit = user_visit, .rows = call->rows, .left_out = permitted});
 }
 
-// Creates or updates a user. A superuser is shown with the tag administrator, so tags that lack it
-// clear the superuser flag.
+// Creates or updates a user. Superusers are shown with the tag administrator, so setting tags
+// without it clears the superuser flag.
 static void user_put(struct amqp_call *call) {
     struct amqp_members members = {.object = call->body, .arena = &call->arena};
     json_t *edit = amqp_user_edit(&members, user_argument(call));

@@ -21,9 +21,9 @@ void amqp_grace_check(struct amqp_queue *queue) {
         queue->grace.end_ns = 0;
 }
 
-// Keeps the previous owner's consumer count for half of the grace time, in case the queue moves
-// again at once. If it were kept longer, frequent moves and one dead consumer could pause the queue
-// forever.
+// Keeps the previous owner's consumer count stored for half of the grace time, in case the queue
+// moves again at once. If it stayed longer, frequent moves and one dead consumer could pause the
+// queue forever.
 void amqp_grace_store_notes(struct amqp_queue *queue) {
     struct amqp_backlog_notes *noted = &queue->grace.noted;
     if (!queue->backlog->kind->note) return;
@@ -67,7 +67,7 @@ static bool claim_grant(struct amqp_queue_consumer *consumer, struct amqp_messag
         if (!queue->grace.end_ns) return false;
         queue->taken.ended_total++;
     }
-    // A consumer that has lost a message and got it again claims it twice. The second claim fails.
+    // A consumer claims a message twice if it lost it and got it again. The second claim fails.
     if (taken->place == AMQP_PLACE_HELD && (taken->holder != consumer || !taken->awaits_claim))
         return false;
     amqp_queue_consumer_hold(consumer, taken);

@@ -2,9 +2,9 @@
 
 #include <assert.h>
 
-// THE LINE of consumers is ordered by priority, then turn. As in RabbitMQ, a consumer without
-// capacity leaves the line only when its turn comes. With a single active consumer, the line is the
-// order of succession instead.
+// THE LINE of consumers is ordered by priority, then round robin. As in RabbitMQ, a consumer
+// without capacity leaves the line only when its turn comes. With a single active consumer, the
+// line is the order of succession instead.
 
 static bool consumer_precedes(const struct rt_pqueue_node *a, const struct rt_pqueue_node *b) {
     const struct amqp_queue_consumer *x = rt_container_of(a, struct amqp_queue_consumer, node);
@@ -44,9 +44,9 @@ struct amqp_queue_consumer *amqp_queue_consumers_next(struct amqp_queue *queue) 
     return consumer;
 }
 
-// Gives a consumer its turn back. Consumers that share a channel's prefetch are all offered its
-// capacity, and release deliveries that arrive too late. If those counted as a turn, the same
-// consumer would come first each time.
+// Gives a consumer its turn back. Consumers that share a channel's prefetch are each offered all of
+// it, and release the deliveries that exceed it. If a released delivery used up a turn, the same
+// consumer would always win.
 static void turn_give_back(struct amqp_queue *queue, struct amqp_queue_consumer *consumer) {
     if (consumer->role != AMQP_ROLE_SUBSCRIBER || consumer->is_owed_turn ||
         queue->terms->has_single_active_consumer)
@@ -191,8 +191,8 @@ void amqp_queue_consumer_decide(struct amqp_queue_consumer *consumer) {
     queue->consumers.has_had_one = true;
     line_join(queue, consumer);
 
-    // An outranked consumer also reports `was_active`, so in the grace time the higher priority
-    // wins.
+    // An outranked consumer also reports `was_active`, so during the grace time priority breaks the
+    // tie.
     struct amqp_queue_consumer *rival = queue->consumers.sole;
     bool is_active = queue->terms->has_single_active_consumer && terms->was_active &&
                      (!rival || (queue->grace.end_ns && terms->priority > rival->terms.priority));
@@ -275,8 +275,8 @@ void amqp_queue_consumer_settle(struct amqp_queue_consumer *consumer, struct amq
         consumer->lost_count--;
 }
 
-// For an unclaimed message the link has lost either the delivery or the requeue, so it counts as
-// redelivered.
+// Marks unclaimed messages as redelivered, since the link may have lost either the delivery or the
+// requeue.
 void amqp_queue_consumer_release_unclaimed(struct amqp_queue_consumer *consumer) {
     rt_list_each_safe (node, &consumer->unclaimed) {
         struct amqp_taken *taken = rt_container_of(node, struct amqp_taken, link);

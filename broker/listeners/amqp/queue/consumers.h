@@ -23,8 +23,8 @@ struct amqp_queue_consumer {
     struct rt_list held;       // in the order of delivery
     struct rt_list unclaimed;  // held since an earlier attachment
     uint64_t held_count;       // of both lists
-    // The number of messages that it claimed too late or got from a stream. They count against its
-    // prefetch until the client settles them.
+    // The number of messages that this consumer claimed too late or got from a stream. They count
+    // against its prefetch until the client settles them.
     uint64_t lost_count;
     uint64_t busy_ns;  // its last settlement, or the first delivery after it had settled all
     uint32_t open_gets;

@@ -97,22 +97,23 @@ static bool window_has_capacity(const struct amqp_dead_letters *letters) {
     return letters->count < LETTERS_MAX && letters->bytes < LETTER_BYTES_MAX;
 }
 
-// In the grace time the former owner may still claim a message whose copies it has sent.
+// No letter starts during the grace time, when the former owner may still claim a message whose
+// copies it has sent.
 static bool letters_may_begin(const struct amqp_queue *queue) {
     return !queue->grace.end_ns && !queue->server->queues->drain_end_ns;
 }
 
-// DENIALS. A Deny on a topic of the queue holds for its dead letters.
+// DENIALS. A Deny rule on one of the queue's topics also applies to its dead letters.
 
-// Returns the topic whose Deny rules count for `target`. A target with x-pulsar-topic also writes
-// to that topic, and a Deny on it closes the target's own topic too.
+// Returns the topic whose Deny rules apply to `target`. That is its x-pulsar-topic if it has one:
+// it writes there, and a Deny on that topic also covers its own.
 static struct rt_bytes topic_of(const struct amqp_queue_definition *target) {
     if (!target) return RT_BYTES_LITERAL("");
     return target->terms.pulsar_topic.size ? target->terms.pulsar_topic : target->topic;
 }
 
-// Whether `target` is under every Deny that the queue's messages are under. If `target` is NULL,
-// whether those messages are under no Deny at all.
+// Whether every Deny on the queue's messages also applies to `target`. If `target` is NULL, whether
+// the queue's messages have no Deny at all.
 static bool keeps_denials(struct amqp_dead_letters *letters,
                           const struct amqp_queue_definition *target) {
     const struct amqp_queue *queue = letters->queue;
@@ -135,9 +136,9 @@ static void on_origins(struct broker_origins_wait *wait) {
     amqp_queue_wake(rt_container_of(wait, struct amqp_dead_letters, origins_wait)->queue);
 }
 
-// Other protocols do not look at the history of a letter. So the queue's topics are first stored
-// as origins of each target's topic. Returns whether all targets have them; if not, the queue
-// is woken to ask again.
+// Records the queue's topics as origins of each target's topic, since other protocols do not check
+// a dead letter's history. Returns whether that is stored for all targets; if not, the queue is
+// woken to retry.
 static bool origins_record(struct amqp_dead_letters *letters, const struct amqp_route *route) {
     const struct amqp_queue *queue = letters->queue;
     const struct broker_service *service = queue->server->service;
@@ -448,16 +449,16 @@ void amqp_dead_letters_add_refused(struct amqp_queue *queue, const struct amqp_m
                                    const struct amqp_publish_origin *origin,
                                    struct amqp_passing *passing) {
     struct amqp_dead_letters *letters = letters_ensure(queue);
-    // A refused publish cannot wait for a target that lacks a Deny, so it is dropped under any
-    // Deny.
+    // Drops the publish if any Deny applies to the queue, since it cannot wait for a target with
+    // the same Deny.
     if (letters->bytes >= REFUSED_BYTES_MAX || !keeps_denials(letters, NULL) ||
         !rt_budget_admits(queue->tenant->budgets[AMQP_POOL_FLIGHT], message->body.size))
         return;
     struct letter *letter = letter_new(letters, amqp_message_footprint(message));
     letter->refused = amqp_message_compact(rt_loop_slabs(queue->server->loop), message);
     if (passing) {
-        // The sender may retry. Targets that have stored the letter by then recognise this
-        // identity.
+        // The sender may retry. This identity lets targets that already have the letter detect the
+        // repeat.
         letter->of_refused =
             (struct amqp_letter){rt_siphash(queue->id, origin->identity, RT_BYTES_LITERAL("")),
                                  origin->is_repeat || origin->is_copy};

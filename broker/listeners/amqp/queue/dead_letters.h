@@ -1,7 +1,7 @@
 // Publishes dead messages to the dead-letter exchange, in the order of their deaths. A message is
-// acknowledged when each target has stored its copy or is gone. If a target refuses it or does not
-// answer, the message waits aside and is sent again later, to the targets that still lack it.
-// With the strategy at-least-once it also waits until at least one queue has stored it.
+// acknowledged when each target has stored its copy or is gone. If a target refuses or does not
+// answer, the message is set aside and resent later to the targets that still lack it. With the
+// strategy at-least-once it also waits until at least one queue has stored it.
 #ifndef GEMINGA_BROKER_LISTENERS_AMQP_QUEUE_DEAD_LETTERS_H
 #define GEMINGA_BROKER_LISTENERS_AMQP_QUEUE_DEAD_LETTERS_H
 

@@ -91,8 +91,8 @@ static bool queue_has_expired(struct amqp_queue *queue) {
            amqp_queue_is_due_or_arm(queue, queue->used_ns + expires_ms * RT_NS_PER_MS);
 }
 
-// Tells the other regions whether the queue is unused here. Returns whether its deletion is due in
-// all regions.
+// Tells the other regions whether the queue is unused in this one. Returns whether its deletion is
+// due in all regions.
 static bool regions_agree(struct amqp_queue *queue, bool is_due) {
     struct amqp_backlog *backlog = queue->backlog;
     if (!backlog->kind->note_unused) return is_due;
@@ -137,8 +137,8 @@ void amqp_deletion_follow_declare(struct amqp_queue *queue) {
     if (queue->postponed_total && queue_is_abandoned(queue)) queue->consumers.has_had_one = false;
 }
 
-// Whether an automatic deletion is due. Messages about to be dead-lettered go first: a queue that
-// delays messages by a TTL often has an x-expires that is only a little longer.
+// Whether an automatic deletion is due. It waits for messages that are about to be dead-lettered,
+// since a queue that delays messages by a TTL often has an x-expires only a little longer.
 static bool deletion_is_due(struct amqp_queue *queue, bool is_calm) {
     if (!is_calm && queue->terms->has_dead_letter_exchange) return false;
     if (!queue_is_abandoned(queue)) return !queue->taken.dead && queue_has_expired(queue);

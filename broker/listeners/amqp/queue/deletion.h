@@ -1,6 +1,6 @@
-// Deleting a queue: on request, after its last consumer, or by x-expires. The queue pauses, lets
-// its dead letters leave, and removes its record. If that fails, it goes on as before.
-// Without a request, a queue is not deleted while it has dead letters.
+// Deleting a queue: on request, after its last consumer, or by x-expires. The queue pauses,
+// finishes sending its dead letters, and removes its record. If that fails, it goes on as before.
+// An automatic deletion waits while the queue has dead letters.
 #ifndef GEMINGA_BROKER_LISTENERS_AMQP_QUEUE_DELETION_H
 #define GEMINGA_BROKER_LISTENERS_AMQP_QUEUE_DELETION_H
 
@@ -8,7 +8,7 @@
 
 // Begins the deletion unless it is under way. `asker` gets its reply when the deletion ends.
 void amqp_deletion_request(struct amqp_queue *queue, struct amqp_asker asker, bool if_empty);
-// Whether publishes wait, since the queue is being deleted on condition that it is empty.
+// Whether publishes have to wait because an if-empty deletion is under way.
 bool amqp_deletion_bars_publishes(const struct amqp_queue *queue);
 // Answers a CANCEL or CLOSE, after the auto-delete that it may cause.
 void amqp_deletion_follow_cancel(struct amqp_queue *queue, struct amqp_asker asker);

@@ -24,7 +24,7 @@ static uint64_t expiry_ms_of(const struct amqp_queue *queue, const struct amqp_t
     return traits->ready_ms + (ttl_ms ? ttl_ms + 1 : 0);
 }
 
-// Whether the head is a new message and some consumer has had capacity ever since `time_ms`.
+// Whether the head was never requeued, and some consumer has had capacity ever since `time_ms`.
 static bool head_is_awaited(const struct amqp_queue *queue, const struct amqp_head *head,
                             uint64_t time_ms) {
     return !head->returned && queue->consumers.with_room &&
@@ -44,8 +44,8 @@ static bool queue_may_drop(const struct amqp_queue *queue) {
     return queue->terms->overflow == AMQP_OVERFLOW_DROP_HEAD && queue->taken.dead < DEAD_MAX;
 }
 
-// Whether the queue seems to exceed its length limit. Unlike head_overflows, this counts entries
-// that may turn out not to be ready messages.
+// Whether the queue seems to exceed its length limit. Unlike head_overflows, this also counts
+// entries that may turn out to hold no ready message.
 static bool queue_seems_too_long(const struct amqp_queue *queue) {
     return queue->terms->length_max != AMQP_NO_LIMIT && queue_may_drop(queue) &&
            amqp_queue_counts(queue).ready > queue->terms->length_max;
@@ -63,7 +63,7 @@ static bool head_overflows(const struct amqp_queue *queue, const struct amqp_hea
 }
 
 // Takes the head as a dead message. Messages die only as fast as their dead-letter copies are
-// stored, unless a client waits behind them.
+// stored, unless a client waits for a later message.
 static enum step head_dead_letter(struct amqp_queue *queue, const struct amqp_head *head,
                                   enum amqp_death_reason reason) {
     bool has_room = amqp_dead_letters_have_capacity(queue);
@@ -77,7 +77,7 @@ static enum step head_dead_letter(struct amqp_queue *queue, const struct amqp_he
     return STEP_DONE;
 }
 
-// Expires the messages that a get has uncovered at the head, so that its reply does not count them.
+// After a get, expires the messages now at the head, so that the get's reply does not count them.
 static void uncovered_expire(struct amqp_queue *queue) {
     uint64_t now_ms = amqp_queue_wall_ms(queue);
     struct amqp_head head;
@@ -145,8 +145,8 @@ static bool may_keep_head(const struct amqp_queue *queue, const struct amqp_head
     return !rt_budget_is_scarce(flight) && (is_polled || head->traits.size <= AMQP_LARGE_BYTES);
 }
 
-// Handles a head that no client wants, which was read only for its expiry. If it takes too much
-// memory, it is released and not read again for a while.
+// Handles a head that was read only to check its expiry. If it takes too much memory, it is
+// released and not read again for a while.
 static enum step head_leave_queued(struct amqp_queue *queue, const struct amqp_head *head,
                                    uint64_t now_ms) {
     const uint64_t expiry_ms = expiry_ms_of(queue, &head->traits);

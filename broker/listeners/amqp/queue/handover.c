@@ -38,8 +38,8 @@ static void on_owner_reached(void *context, uint64_t cookie,
     handover_advance(context);
 }
 
-// Nothing is settled before the new owner has answered: it ends its grace time early only if it
-// finds each expected holder with messages.
+// Settles nothing before the new owner has answered. That owner ends its grace time early only if
+// it finds every expected holder still holding messages.
 struct amqp_handover *amqp_handover_start(const struct amqp_queue *queue, size_t count) {
     static const struct amqp_receiver_events no_events;
     const struct amqp_destination destination = amqp_destination_of(queue->definition);

@@ -37,8 +37,8 @@ static struct amqp_taken *returned_first(struct amqp_queue *queue, bool wants_bo
     return NULL;
 }
 
-// Whether this requeued message's body alone makes memory tight. The backlog's first message then
-// cannot be read to compare their priorities.
+// Whether this requeued message's body is the only reason that memory is tight. The backlog's first
+// message then cannot be read to compare priorities.
 static bool fills_memory(const struct amqp_queue *queue, const struct amqp_taken *returned) {
     const struct rt_budget *flight = queue->tenant->budgets[AMQP_POOL_FLIGHT];
     const size_t size = returned && returned->message ? returned->message->body.size : 0;

@@ -1,7 +1,7 @@
-// Requests whose answers depend on the messages of the queue: GET, FLUSH, DECLARE, PURGE, DELETE
-// and STATS. RabbitMQ delivers, expires and drops messages before it looks at the next request.
-// Here that may need reads, so an inquiry waits until the queue is calm, but only for a limited
-// time.
+// Requests whose answers depend on the queue's messages: GET, FLUSH, DECLARE, PURGE, DELETE and
+// STATS. RabbitMQ delivers, expires and drops messages before it handles the next request. In
+// Geminga that may need reads, so such a request waits, for a limited time, until the queue is calm
+// (dispatch.h).
 #ifndef GEMINGA_BROKER_LISTENERS_AMQP_QUEUE_INQUIRIES_H
 #define GEMINGA_BROKER_LISTENERS_AMQP_QUEUE_INQUIRIES_H
 

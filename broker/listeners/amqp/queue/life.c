@@ -71,7 +71,8 @@ static void queue_end_continue(struct amqp_queue *queue) {
         queue->state = AMQP_STATE_CLOSING;
         if (queue->backlog) queue->backlog->kind->close(queue->backlog, queue->is_record_gone);
     }
-    // Without bookies the backlog may close long after another broker has taken the queue.
+    // Ends new attachments now: without bookies, the backlog may close long after the queue has
+    // moved.
     if (queue->backlog && queue->end == AMQP_QUEUE_MOVED) attachments_end(queue, &queue->newcomers);
     if (queue->backlog) return;
     if (queue->state == AMQP_STATE_CLOSING) queue_finish(queue);
@@ -218,7 +219,8 @@ static void on_synced(struct amqp_vhost_sync *sync, rt_err err) {
     backlog_open(queue, record);
 }
 
-// A stored queue always syncs: an outdated record would create the topic of a deleted queue.
+// A stored queue always syncs first, since an outdated record would recreate the topic of a deleted
+// queue.
 static void on_vhost_opened(struct amqp_vhost_hold *hold, rt_err err) {
     struct amqp_queue *queue = rt_container_of(hold, struct amqp_queue, hold);
     if (queue->state != AMQP_STATE_OPENING) return;

@@ -28,17 +28,17 @@ enum verdict { VERDICT_APPEND, VERDICT_REFUSE, VERDICT_WAIT };
 enum { EXCESS_MAX = 4096, EXCESS_BYTES_MAX = 4 << 20, PACE = 256, PACE_BYTES = 1 << 20 };
 
 // The longest wait for a refused message to be dead-lettered, since later replies wait behind it.
-// Its target may be unreachable, or may dead-letter to this queue and wait for one of those
-// replies.
+// The target may be unreachable, or may itself dead-letter to this queue and so wait for one of
+// those replies.
 enum { PASSING_MS = 2000 };
 
 static bool exceeds_by(uint64_t value, uint64_t limit, uint64_t excess) {
     return value > limit && value - limit > excess;
 }
 
-// Whether a publish must wait so that dropping keeps up, since a message is read before it is
-// dropped. Far above its limit, a queue stores fewer messages at once than it drops. A publish
-// waits only for earlier appends, never for dead letters.
+// Whether a publish must wait so that drop-head keeps up, since each message is read before it is
+// dropped. Far above its limit, a queue stores more slowly than it drops. A publish waits only for
+// earlier appends, never for dead letters.
 static bool outruns_dropping(const struct amqp_queue *queue) {
     const struct amqp_queue_terms *terms = queue->terms;
     uint64_t count = queue->publishes.appending, bytes = queue->publishes.appending_bytes;
@@ -56,8 +56,8 @@ static bool is_within_limits(const struct amqp_queue_terms *terms, uint64_t leng
                             : length < terms->length_max && bytes + size <= terms->bytes_max;
 }
 
-// Decides whether a publish is appended, refused or waits. Neither messages bound for a consumer
-// with capacity nor entries that may turn out not to be messages may make the queue look full.
+// Decides whether a publish is appended, is refused or waits. It waits if the queue may only seem
+// full: a consumer with capacity may take messages, or counted entries may turn out to hold none.
 static enum verdict verdict_of(const struct amqp_queue *queue, const struct amqp_message *message) {
     const struct amqp_queue_terms *terms = queue->terms;
     const size_t size = message->body.size;
@@ -108,8 +108,8 @@ static void answers_send(struct amqp_queue *queue) {
     }
 }
 
-// Refuses a publish. If it has an identity, its sender (a queue or an MQTT shard) keeps it until it
-// is accepted. It counts as accepted only once its dead letter is stored.
+// Refuses a publish. One with an identity comes from a queue or an MQTT shard, which keeps it until
+// it is accepted. It counts as accepted only once its dead letter is stored.
 static void publish_refuse(struct amqp_queue *queue, struct publish *publish) {
     publish->result = AMQP_QUEUE_REFUSED;
     publish->passing_end_ns = amqp_queue_now_ns(queue) + PASSING_MS * RT_NS_PER_MS;
@@ -124,8 +124,8 @@ static bool is_probing(const struct amqp_queue *queue) {
     return rt_container_of(queue->publishes.unanswered.prev, struct publish, link)->origin.is_probe;
 }
 
-// Whether to check for a duplicate before refusing: a repeat or a copy may be one of the messages
-// that fill the queue. A queue in memory recognises only dead letters.
+// Whether to check for a duplicate before refusing. A repeat or a copy may already be in the full
+// queue. An in-memory queue recognises only duplicate dead letters.
 static bool needs_probe(const struct amqp_queue *queue, const struct publish *publish) {
     return (publish->origin.is_repeat || publish->origin.is_copy) &&
            (queue->definition->topic.size || publish->origin.identity);
@@ -147,8 +147,8 @@ static bool publish_decide(struct amqp_queue *queue, struct publish *publish) {
     enum verdict verdict = verdict_of(queue, publish->message);
     if (verdict == VERDICT_WAIT) return false;
     if (verdict == VERDICT_REFUSE && needs_probe(queue, publish)) {
-        // Waits for appends under way, since repeats among them may count twice. If they are
-        // probes, the queue is known to be full without them.
+        // Waits for pending appends, since repeats among them may be counted twice. Pending
+        // duplicate checks need no wait: the queue is full without them.
         if (queue->publishes.appending && !is_probing(queue)) return false;
         if (!copy_begin(queue, publish)) return false;
         publish->origin.is_probe = true;

@@ -146,7 +146,8 @@ static inline bool amqp_queue_is_paused(const struct amqp_queue *queue) {
     return queue->grace.end_ns || queue->is_purging || queue->deletion;
 }
 
-// Counts a published or delivered message as load of this broker. A topic counts its own.
+// Counts a published or delivered message in this broker's load. A stored queue's topic does that
+// itself.
 static inline void amqp_queue_count_load(const struct amqp_queue *queue, size_t bytes) {
     if (queue->definition->topic.size) return;
     queue->server->service->pinned_messages++;
@@ -154,7 +155,7 @@ static inline void amqp_queue_count_load(const struct amqp_queue *queue, size_t 
 }
 
 uint64_t amqp_queue_wall_ms(const struct amqp_queue *queue);
-// The queue keeps only its earliest alarm, so each run of its work asks again.
+// The queue keeps only its earliest alarm, so callers set theirs again on each run.
 void amqp_queue_wake_after(struct amqp_queue *queue, uint64_t delay_ms);
 // Returns whether the loop's time has reached the deadline, and sets the alarm if it has not.
 bool amqp_queue_is_due_or_arm(struct amqp_queue *queue, uint64_t deadline_ns);

@@ -38,8 +38,8 @@ void amqp_reader_settle(struct amqp_queue_consumer *consumer, struct amqp_messag
     amqp_queue_consumer_make_due(consumer);
 }
 
-// Admits a new consumer once its start position is known. If it asked for the next message, it must
-// get all that is published after the reply, even if the stream moves before its first delivery.
+// Admits a new consumer once its start position is known. One that starts at the next message must
+// get everything published after the reply, even if the stream moves before its first delivery.
 static void applicant_admit(struct amqp_queue_consumer *consumer) {
     struct broker_replay_start place;
     if (!broker_replay_place(consumer->replay, &place)) return;

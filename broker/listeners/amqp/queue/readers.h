@@ -1,5 +1,5 @@
-// The consumers of a stream. Each has a replay of its own, and holds no messages: a settlement only
-// gives its prefetch back. Its link knows where it is, and tells the next owner.
+// The consumers of a stream. Each reads with its own replay and holds no messages: a settlement
+// only frees prefetch. Its link tracks its position, and tells the next owner.
 #ifndef GEMINGA_BROKER_LISTENERS_AMQP_QUEUE_READERS_H
 #define GEMINGA_BROKER_LISTENERS_AMQP_QUEUE_READERS_H
 

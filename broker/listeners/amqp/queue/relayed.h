@@ -1,6 +1,6 @@
-// The bodies that other brokers have sent, until their queues have answered. A message arrives once
-// for each queue whose link was not open yet, or was opened again. Equal bodies are kept and
-// charged only once.
+// Deduplicates the bodies that other brokers have sent, until their queues have answered. A message
+// arrives separately for each queue whose link was not open yet, or was reopened. Equal bodies are
+// kept and charged only once.
 #ifndef GEMINGA_BROKER_LISTENERS_AMQP_QUEUE_RELAYED_H
 #define GEMINGA_BROKER_LISTENERS_AMQP_QUEUE_RELAYED_H
 

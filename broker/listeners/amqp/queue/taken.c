@@ -2,7 +2,7 @@
 
 #include <assert.h>
 
-// With this many returned messages in memory, no more are requeued behind the backlog.
+// With this many requeued messages in memory, no more are requeued behind the backlog.
 enum { RETURNED_MAX = 100000 };
 enum {
     TAKEN_BYTES = sizeof(struct amqp_taken) + 64,  // with its bucket, and its state in the backlog
@@ -15,7 +15,7 @@ enum {
     ROOM_POLL_MS = 100,
     PREFETCH_IDLE_MS = 1000
 };
-// A bit in a returned message's rank that sorts it after the messages requeued to the front.
+// A bit in a requeued message's rank that sorts it after the messages requeued to the front.
 #define ORDER_AT_END (UINT64_C(1) << 63)
 
 struct fetch {
@@ -94,8 +94,8 @@ void amqp_taken_raise_failures(struct amqp_queue *queue, struct amqp_message_id 
     if (taken && taken->traits.failures < count) taken->traits.failures = count;
 }
 
-// The priority is not known yet. Assuming the highest gets the message read before any that it
-// might have to precede.
+// The priority is not known yet. Assumes the highest, so that the message is read before any that
+// it may outrank.
 struct amqp_taken *amqp_taken_claim(struct amqp_queue *queue, struct amqp_message_id id) {
     if (!queue->backlog->kind->claim(queue->backlog, id)) return NULL;
     const struct amqp_traits traits = {.id = id,
@@ -219,7 +219,7 @@ bool amqp_taken_have_capacity(struct amqp_queue *queue) {
     return false;
 }
 
-// Frees prefetched bodies. Stops at one that is still being fetched, and keeps all behind it.
+// Frees prefetched bodies, up to the first one that is still being fetched.
 static void prefetched_give_back(struct amqp_queue *queue) {
     for (struct amqp_taken *taken;
          (taken = amqp_taken_first(&queue->taken.prefetched)) && taken->message;) {

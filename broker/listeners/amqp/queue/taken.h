@@ -1,5 +1,5 @@
-// The messages that a queue has taken from its backlog and not acknowledged there. Such a message
-// has a body only shortly before it is delivered again or dead-lettered.
+// The messages that a queue has taken from its backlog and not yet acknowledged there. Their bodies
+// are in memory only shortly before a redelivery or dead-lettering.
 #ifndef GEMINGA_BROKER_LISTENERS_AMQP_QUEUE_TAKEN_H
 #define GEMINGA_BROKER_LISTENERS_AMQP_QUEUE_TAKEN_H
 
@@ -77,20 +77,21 @@ void amqp_taken_fetch(struct amqp_queue *queue, struct amqp_taken *taken);
 void amqp_taken_drop_body(struct amqp_taken *taken);
 // Returns whether the tenant has memory for one more taken message. Otherwise the alarm is set.
 bool amqp_taken_have_capacity(struct amqp_queue *queue);
-// Ends the work of a turn: charges the tenant, and gives back bodies that no client takes.
+// Called at the end of a turn: charges the tenant, and frees prefetched bodies that no client
+// takes.
 void amqp_taken_review(struct amqp_queue *queue);
 // Raises the failure count of a quorum queue's message, taken or not, to at least `count`.
 void amqp_taken_raise_failures(struct amqp_queue *queue, struct amqp_message_id id, uint32_t count);
 
-// Whether a dead message waits until another region has removed it, or cannot be reached any more.
-// A consumer may hold it there, and only one region is to make its dead letter.
+// Whether a dead message is left to another region, until that region has removed it or is
+// unreachable. A consumer there may hold it, and only one region may dead-letter it.
 static inline bool amqp_taken_awaits_region(const struct amqp_taken *taken) {
     return taken->traits.is_judged_elsewhere &&
            (taken->reason == AMQP_DEATH_EXPIRED || taken->reason == AMQP_DEATH_MAXLEN);
 }
 
-// Whether a dead message that no queue takes is kept for an administrator. Without a dead-letter
-// exchange, a rejection, a TTL and a length limit are requests to drop it.
+// Whether a dead message that no queue accepts is kept for an administrator. Without a dead-letter
+// exchange only a delivery limit parks; a rejection, TTL or length limit drops.
 static inline bool amqp_taken_may_park(const struct amqp_queue *queue,
                                        const struct amqp_taken *taken) {
     return queue->backlog->kind->park && !taken->is_missing &&

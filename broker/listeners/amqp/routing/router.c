@@ -167,8 +167,8 @@ static struct router_node *wildcard_ensure(struct amqp_router *router, struct ro
     return *wildcard;
 }
 
-// A run of wildcards matches the same keys as its * followed by one #. So "#.*.#" takes the path
-// of "*.#", and a # has no wildcard as its child.
+// Normalizes each run of wildcards to its *s followed by one #, which matches the same keys. So
+// "#.*.#" takes the path of "*.#", and a # never has a wildcard as its child.
 static struct router_node *topic_path_ensure(struct amqp_router *router, struct rt_bytes key) {
     struct router_node *node = router->root;
     struct rt_bytes text;

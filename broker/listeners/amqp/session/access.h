@@ -7,8 +7,8 @@
 #include "broker/listeners/amqp/core/server.h"
 #include "broker/service/identity.h"
 
-// Rights in a vhost come from the grants of its namespace. A role with a RabbitMQ permission gets
-// write and read instead, which the permission's patterns then narrow (guard.h).
+// Rights in a vhost come from the grants of its namespace. A role with a RabbitMQ permission
+// instead gets write and read, narrowed by that permission's patterns (guard.h).
 enum amqp_right {
     AMQP_RIGHT_WRITE = 1,   // produce: publish
     AMQP_RIGHT_READ = 2,    // consume: consume, get, bind, unbind, purge and delete

@@ -1,7 +1,7 @@
-// What the steps of commands share: replies, errors, and waiting.
+// Helpers for the steps of commands: replies, errors, and waiting.
 //
-// A function that takes `again` returns false or NULL if the step has to return. Then the command
-// has failed, or it waits and goes on with that step.
+// A function that takes `again` returns false or NULL if the calling step has to return. The
+// command has then either failed, or waits and later continues with the step `again`.
 #ifndef GEMINGA_BROKER_LISTENERS_AMQP_SESSION_CHANNEL_H
 #define GEMINGA_BROKER_LISTENERS_AMQP_SESSION_CHANNEL_H
 

@@ -70,8 +70,8 @@ static void do_access_request(struct amqp_channel *channel,
 
 // RUNNING
 
-// The most frequent methods come first. A method without a step is ignored: close-ok follows closes
-// that have crossed, and some clients answer the broker's basic.cancel.
+// The most frequent methods come first. A method without a step is ignored: close-ok arrives when
+// both sides close at once, and some clients answer the broker's basic.cancel.
 static const struct {
     uint32_t id;
     amqp_step_fn *step;

@@ -61,8 +61,8 @@ static void publish_fail(struct publish *publish, enum amqp_queue_result result)
     if (publish->channel && publish->is_committed) publish->channel->answer.result = result;
 }
 
-// Reports a lost message by closing, the only way without confirms. As in RabbitMQ, a queue whose
-// x-overflow refuses the message causes no error.
+// Reports a lost message by closing the channel or connection, the only way without confirms. As in
+// RabbitMQ, a refusal by a queue's x-overflow causes no error.
 static void loss_report(const struct publish *publish) {
     struct amqp_channel *channel = publish->channel;
     const char *text =
@@ -94,8 +94,8 @@ static void publish_count_down(struct publish *publish) {
     publish_free(publish);
 }
 
-// DELETED QUEUES count as confirmed. But another broker may have declared the name again before
-// the publish, which has then missed that queue.
+// DELETED QUEUES count as confirmed. But another broker may have redeclared the name before the
+// publish, which has then missed the new queue.
 
 static int name_hash_compare(const void *left, const void *right) {
     const uint32_t a = (uint32_t) * (const uint64_t *)left,
@@ -108,12 +108,12 @@ static uint64_t cookie_of(const struct amqp_queue_definition *queue) {
     return queue->address.id << COOKIE_ID_SHIFT | (queue->topic.size ? COOKIE_STORED : 0) | hash;
 }
 
-// Whether the publish has missed a redeclared queue. The record of a queue in memory can also
-// outlast its broker, which justifies a nack but not a close.
+// Whether the publish has missed a redeclared queue. An in-memory queue's record can also outlast
+// its broker; that case gets a nack, but does not close the channel.
 static bool publish_has_missed_queue(const struct publish *publish) {
     const struct amqp_route route = amqp_route_message(publish->conn->hold.vhost, publish->message);
     if (route.is_too_costly) return true;
-    // An exchange that had known of the deletion would have chosen one of the remaining queues.
+    // Had the exchange known of the deletion, it would have chosen one of the remaining queues.
     if (route.has_choice && publish_is_answered(publish)) return true;
     size_t count = publish->deleted.size / sizeof(uint64_t);
     qsort(publish->deleted.data, count, sizeof(uint64_t), name_hash_compare);
@@ -273,7 +273,8 @@ void amqp_confirms_abandon(struct amqp_channel *channel) {
         struct publish *publish = rt_container_of(node, struct publish, link);
         if (publish->result != AMQP_QUEUE_OK) failure_report(channel, publish);
         publish->channel = NULL;
-        // If an error has closed the channel, it also reports the failure of its open publishes.
+        // If an error has closed the channel, that error already reports the failure of its open
+        // publishes.
         publish->is_orphan =
             publish->awaited && !publish_is_answered(publish) && amqp_channel_is_open(channel);
         channel->conn->orphans += publish->is_orphan;

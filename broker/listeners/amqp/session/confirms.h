@@ -16,8 +16,9 @@ void amqp_confirms_refuse(struct amqp_channel *channel);
 void amqp_confirms_return(struct amqp_channel *channel, const struct amqp_message *message);
 // Answers the publishes whose turn has come.
 void amqp_confirms_flush(struct amqp_channel *channel);
-// Whether the channel's publishes are in their queues; if not, it is woken when they are. A full
-// queue in memory is not awaited for long, since the next command may be the one that empties it.
+// Whether the channel's publishes have reached their queues; if not, it is woken when they have.
+// The wait for a full in-memory queue is short, since the next command may be the one that empties
+// it.
 bool amqp_confirms_have_arrived(struct amqp_channel *channel, amqp_step_fn *again);
 // Detaches the open publishes, which continue without the channel. If a publish without confirms
 // fails later, the connection is closed.

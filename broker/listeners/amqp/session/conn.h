@@ -1,4 +1,5 @@
-// Wakes and ends connections. Nothing is freed here: that happens in the turn of the sessions.
+// Wakes and ends connections. Nothing is freed in this file; that happens in the sessions' next
+// turn.
 #ifndef GEMINGA_BROKER_LISTENERS_AMQP_SESSION_CONN_H
 #define GEMINGA_BROKER_LISTENERS_AMQP_SESSION_CONN_H
 
@@ -25,8 +26,8 @@ void amqp_conn_fail(struct amqp_conn *conn, uint32_t cause, enum proto_amqp_code
 // Ends the connection without sending a method, except a close-ok that is still owed. `reason` is
 // for the log, or NULL.
 void amqp_conn_hang_up(struct amqp_conn *conn, const char *reason);
-// Ends AMQP_CONN_FINISHING with close-ok, if the client has asked for the end and all its earlier
-// commands are complete. Otherwise the client gets 320.
+// Ends AMQP_CONN_FINISHING. Sends close-ok if the client has asked to close and all its earlier
+// commands are complete. Otherwise the client gets error 320.
 void amqp_conn_conclude(struct amqp_conn *conn);
 
 #endif

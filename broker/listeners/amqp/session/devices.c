@@ -333,8 +333,8 @@ static uint64_t transfer_route(struct transfer *transfer) {
         target->name.size = (uint8_t)queue->address.name.size;
         memcpy(target->name.data, queue->address.name.data, target->name.size);
         target->is_settled |= transfer_has_served(transfer, target->id);
-        // Skips a queue whose x-pulsar-topic is the data topic: it reads the message there, and
-        // would write it back.
+        // Skips a queue whose x-pulsar-topic is MQTT's data topic. The queue reads the message from
+        // there, and would write it back.
         target->is_settled |= rt_bytes_equal(queue->terms.pulsar_topic, transfer->data_topic);
         if (!target->is_settled) target_send(transfer, i, queue);
     }

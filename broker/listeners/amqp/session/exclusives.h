@@ -6,7 +6,7 @@
 
 // `queue` must be the vhost's own definition. Does nothing if the connection has it already.
 void amqp_exclusives_add(struct amqp_conn *conn, const struct amqp_queue_definition *queue);
-// Deletes all exclusive queues. The connection is woken when its `deletions` fall.
+// Deletes all exclusive queues. The connection is woken whenever its count `deletions` falls.
 void amqp_exclusives_delete(struct amqp_conn *conn);
 
 #endif

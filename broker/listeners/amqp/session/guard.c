@@ -47,7 +47,8 @@ static bool name_check(struct amqp_guard *guard, enum broker_resource resource,
                        enum broker_operation operation, struct rt_bytes name, unsigned grants) {
     struct broker_access access = access_of(guard, resource, operation, name);
     const enum broker_verdict verdict = broker_principal_ruling(guard->principal, &access).verdict;
-    // Rights that came from a RabbitMQ permission are no grants: they end with that permission.
+    // Rights from a RabbitMQ permission do not count as grants, since they end with that
+    // permission.
     const unsigned granted = guard->rights & AMQP_RIGHT_RULED ? 0 : guard->rights;
     const unsigned missing = verdict == BROKER_RULES_SILENT ? grants & ~granted : 0;
     if (!missing && verdict_permits(guard, verdict)) return true;
@@ -206,8 +207,8 @@ static bool all_queues_check(struct amqp_guard *guard, enum broker_operation ope
     return true;
 }
 
-// Checks the queues that an exchange can reach with any key. Behind another exchange, every queue
-// counts as reached.
+// Checks all queues that an exchange can reach, whatever the key. If it leads to another exchange,
+// all of the vhost's queues are checked.
 static bool destinations_check(struct amqp_guard *guard, struct rt_bytes name) {
     const struct amqp_exchange *exchange = amqp_exchange_find(guard->vhost, name);
     struct rt_bytes alternate;
@@ -250,7 +251,7 @@ static bool dead_letters_check(struct amqp_guard *guard, struct rt_bytes name,
                       key_argument[] = "x-dead-letter-routing-key";
     const struct amqp_queue_definition *former = amqp_queue_find(guard->vhost, name);
     struct rt_bytes exchange, key;
-    // Checks the key as a queue name, since a policy may add the default exchange.
+    // Checks the dead-letter key as a queue name, since a policy may add the default exchange.
     if (!proto_amqp_find_string(arguments, exchange_argument, &exchange))
         return !proto_amqp_find_string(arguments, key_argument, &key) ||
                queue_write_check(guard, key);
@@ -340,7 +341,7 @@ bool amqp_guard_change(struct amqp_guard *guard, const struct amqp_change_reques
     case AMQP_DELETE_EXCHANGE:
         return name_check(guard, BROKER_ON_EXCHANGE, BROKER_OP_CONFIGURE, name, AMQP_RIGHT_READ);
     case AMQP_DECLARE_QUEUE:
-        // Checks a sample name. The topology generates the real one in the same form.
+        // Checks a generated name, of the same form as the one that the topology will generate.
         if (!name.size)
             name = amqp_name_generate(rt_loop_machine(guard->principal->service->loop), "amq.gen-",
                                       &room);

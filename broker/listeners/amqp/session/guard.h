@@ -1,10 +1,10 @@
-// Asks the rules what a client may do in a vhost, for connections and for the management API. The
-// requests are the checks that RabbitMQ makes of its permissions. Where no rule applies, the
+// Checks against the rules what a client may do in a vhost, for connections and for the management
+// API. The checks are those that RabbitMQ makes of its permissions. Where no rule applies, the
 // grants decide.
 //
 // A message that reaches a stored queue is written to a topic, so a Deny on that topic counts. A
-// permission of RabbitMQ gives no right to the topic of x-pulsar-topic. Dead letters have no
-// publisher, so the client that makes a way for them needs these rights for the queues on it.
+// RabbitMQ permission gives no right to the topic of x-pulsar-topic. Dead letters have no
+// publisher, so the client that configures their route needs these rights for the queues on it.
 //
 // Loop: the vhost's.
 #ifndef GEMINGA_BROKER_LISTENERS_AMQP_SESSION_GUARD_H
@@ -37,8 +37,8 @@ bool amqp_guard_keys(struct amqp_guard *guard, const struct amqp_message *messag
 // Checks BROKER_OP_READ, _WRITE or _DELETE on the topics of a queue.
 bool amqp_guard_storage(struct amqp_guard *guard, enum broker_operation operation,
                         const struct amqp_queue_definition *queue);
-// Checks a message before delivery. Refuses it if Read is denied on the topics of a queue in which
-// it has died, even if the Deny is newer than the death.
+// Checks a message before delivery. Refuses a dead letter if Read is denied on the topics of a
+// queue where it died, even if the Deny was added later.
 bool amqp_guard_origins(struct amqp_guard *guard, const struct amqp_message *message);
 // Checks declares, the deletion of an exchange, bindings and policies.
 bool amqp_guard_change(struct amqp_guard *guard, const struct amqp_change_request *request);

@@ -126,7 +126,8 @@ static void channel_frame_receive(struct amqp_conn *conn, const struct proto_amq
     if (channel->state != AMQP_CHANNEL_CLOSING)
         return amqp_conn_fail(conn, expected->cause, PROTO_AMQP_UNEXPECTED_FRAME,
                               "expected %s frame instead", expected->fault);
-    // A client that is told of the channel's close may stop in the middle of a message.
+    // Discards the incomplete message, since a client may stop sending it when its channel is
+    // closed.
     amqp_pressure_clear_incoming(channel);
     if (frame->type == PROTO_AMQP_FRAME_METHOD) method_receive(channel, frame->payload);
 }

@@ -9,8 +9,8 @@ static struct rt_writer output_reserve(struct amqp_conn *conn, size_t size) {
     return rt_writer_over(rt_conn_reserve(&conn->net.stream, size), size);
 }
 
-// Counts output other than deliveries while the socket is full. Such output is limited by not
-// reading requests, whereas credit limits deliveries.
+// Counts output other than deliveries while the socket is full. That output is limited by pausing
+// the input; deliveries are limited by credit.
 static void unread_bytes_add(struct amqp_conn *conn, uint32_t method_id, size_t size) {
     if (method_id != PROTO_AMQP_BASIC_DELIVER && rt_conn_is_full(&conn->net.stream))
         conn->unread_bytes += size;

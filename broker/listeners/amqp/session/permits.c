@@ -73,8 +73,8 @@ static void on_rights_rechecked(struct amqp_rights_check *check, rt_err err, uns
                    AMQP_TEXT(conn->vhost_name));
 }
 
-// Removes a right. If none is left, checks again before closing: the role may have got the other
-// right in exchange.
+// Removes a right. If none is left, rechecks before closing, since the role may have been granted
+// another right instead.
 static void right_lose(struct amqp_conn *conn, enum amqp_right right) {
     conn->rights &= ~(unsigned)right;
     clearance_forget(conn);

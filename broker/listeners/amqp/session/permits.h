@@ -1,5 +1,5 @@
-// What a connection may do. A right that it has is watched, so its use costs nothing. A right that
-// it lacks is looked up again before a refusal. channel.h explains `again`.
+// What a connection may do. Rights that it has are cached and watched, so using them costs nothing.
+// A missing right is looked up again before a refusal. channel.h explains `again`.
 #ifndef GEMINGA_BROKER_LISTENERS_AMQP_SESSION_PERMITS_H
 #define GEMINGA_BROKER_LISTENERS_AMQP_SESSION_PERMITS_H
 

@@ -58,8 +58,8 @@ static enum level level_of(const struct amqp_conn *conn) {
     return rt_share_admits(limit, used, own, 0) ? LEVEL_SCARCE : LEVEL_EXHAUSTED;
 }
 
-// Whether there is memory for the announced body and its first copy. Paused connections keep their
-// buffers, so a body does not wait while the tenant publishes nothing else.
+// Whether there is memory for the announced body and its first copy. A body never waits while the
+// tenant publishes nothing else, since paused connections would keep their buffers.
 static bool body_has_memory(const struct amqp_conn *conn) {
     const struct rt_budget *flight = conn->tenant->budgets[AMQP_POOL_FLIGHT];
     return rt_budget_admits(flight, 2 * conn->announcer->incoming.body_size) ||
@@ -73,7 +73,7 @@ static bool conn_has_memory(struct amqp_conn *conn) {
     if (moving >= (size_t)conn->server->settings->publish_bytes_max) return false;
     if (level != LEVEL_PLENTY && moving >= SCARCE_SHARE_BYTES) return false;
     if (conn->announcer && !body_has_memory(conn)) return false;
-    // Only further input can free the memory of incomplete messages, so waiting would never end.
+    // Goes on reading, since only further input can free the memory of incomplete messages.
     if (!moving && held[AMQP_MEMORY_INCOMPLETE] > SCARCE_SHARE_BYTES) return true;
     return level != LEVEL_EXHAUSTED && ((conn->uncommitted_bytes && !moving) ||
                                         !broker_principal_role_is_full(&conn->principal));

@@ -1,6 +1,6 @@
 // The memory of a connection, and whether its socket is read.
 //
-// For lack of room the reading stops only at a publish. So a connection that has stopped
+// When memory is short, reading pauses only at a publish. So a connection that has stopped
 // publishing can always acknowledge, and one that only consumes is never held up.
 #ifndef GEMINGA_BROKER_LISTENERS_AMQP_SESSION_PRESSURE_H
 #define GEMINGA_BROKER_LISTENERS_AMQP_SESSION_PRESSURE_H

@@ -33,8 +33,8 @@ static void state_time_out(struct amqp_conn *conn) {
     if (!conn->net.is_closed) rt_conn_close(&conn->net.stream, RT_OK);
 }
 
-// Sends a heartbeat if one is due. A blocked connection always gets them: while a socket is not
-// read, only a write shows that its client has gone.
+// Sends a heartbeat if one is due. A blocked connection always gets heartbeats: its socket is not
+// read, so only a write shows that its client has gone.
 static void heartbeat_send(struct amqp_conn *conn) {
     if (!conn->heartbeat_s && !conn->is_blocked) return;
     uint64_t half_ns = (conn->heartbeat_s ? conn->heartbeat_s : PROBE_S) * RT_NS_PER_S / 2;

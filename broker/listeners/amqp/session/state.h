@@ -253,7 +253,7 @@ static inline bool amqp_channel_is_open(const struct amqp_channel *channel) {
     return channel->state == AMQP_CHANNEL_OPEN && channel->conn->state < AMQP_CONN_CLOSING;
 }
 
-// How RabbitMQ's texts name a queue or an exchange: the format, and its arguments.
+// The format and arguments that name a queue or an exchange as RabbitMQ's error texts do.
 #define AMQP_NAMED "'%.*s' in vhost '%s'"
 #define AMQP_NAME_IN(channel, name) AMQP_TEXT(name), amqp_vhost_name((channel)->conn->hold.vhost)
 

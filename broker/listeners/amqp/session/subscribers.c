@@ -75,7 +75,7 @@ void amqp_subscriber_retire(struct amqp_subscriber *subscriber) {
     amqp_subscriber_close_if_idle(subscriber);
 }
 
-// Withdraws all credit first, or the messages of one consumer would be requeued to the next.
+// Withdraws all credit first, or one consumer's requeued messages would be delivered to the next.
 void amqp_subscribers_close(struct amqp_channel *channel) {
     for (struct amqp_subscriber *at = channel->consumers; at; at = at->hh.next) {
         if (!at->queue) continue;
@@ -158,8 +158,8 @@ static void on_recalled(void *context, uint64_t cookie, const struct amqp_queue_
     amqp_subscriber_unref(subscriber);
 }
 
-// Keeps deliveries in flight from overtaking a message that is given back. Sends a STATS request,
-// since the reply to any request arrives behind them.
+// Keeps deliveries in flight from overtaking a message that is given back. A STATS request serves
+// as a barrier, since its reply arrives after them.
 static void recall_begin(struct amqp_subscriber *subscriber) {
     const struct amqp_destination queue = amqp_destination_of(subscriber->queue);
     subscriber->is_recalling = true;
@@ -184,8 +184,8 @@ static void on_memory(struct rt_account_wait *wait) {
 }
 
 // Whether there is memory to copy a message into the output; many connections may do so at once.
-// The message itself does not count, since it may be what makes memory tight. Its entry may never
-// fit beside it, so one of the connections that have waited for memory delivers in any case.
+// The message itself is not counted, since it may be what makes memory tight. It may never fit
+// together with its stored entry, so one connection that has already waited delivers regardless.
 static bool output_has_memory(struct amqp_subscriber *subscriber, size_t size) {
     struct amqp_conn *conn = subscriber->channel->conn;
     const struct rt_budget *flight = conn->tenant->budgets[AMQP_POOL_FLIGHT];

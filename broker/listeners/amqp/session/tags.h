@@ -12,7 +12,8 @@ struct amqp_unacked {
     struct amqp_subscriber *subscriber;
 };
 
-// Zeroed at first. The items from `first` to `end` are sorted by tag, and the first is no gap.
+// Zeroed at first. The items from `first` to `end` are sorted by tag, and the first one is never a
+// gap.
 struct amqp_tags {
     struct amqp_unacked *items;
     size_t first, end, capacity;

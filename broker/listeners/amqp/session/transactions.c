@@ -125,8 +125,8 @@ static void commit_settle(struct amqp_channel *channel, const struct proto_amqp_
     rt_buf_fini(&channel->uncommitted_acks);
 }
 
-// A full queue in memory may be waiting for the settlements of this very commit. Only the
-// settlements of such target queues go ahead of the publishes.
+// Sends ahead of the publishes only the settlements for target queues that are in memory and full,
+// since those may be waiting for this commit.
 static void commit_free_capacity(struct amqp_channel *channel,
                                  const struct proto_amqp_method *method) {
     size_t count, kept = 0;
@@ -214,8 +214,8 @@ static bool publish_is_permitted(struct amqp_channel *channel, const struct unco
     return may;
 }
 
-// Whether a queue that an exchange chose has been deleted since. The exchange would now choose
-// another, which lacks the message.
+// Whether a queue that an exchange chose for the message has been deleted since. The exchange would
+// now choose another queue, which lacks the message.
 static bool publish_has_lost_choice(const struct amqp_channel *channel,
                                     const struct uncommitted *publish) {
     struct rt_reader r = rt_reader_over(rt_buf_bytes(&publish->targets));

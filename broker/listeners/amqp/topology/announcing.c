@@ -1,6 +1,6 @@
-// The reply to a bind or a policy waits until the other brokers route by it. In a round, the
+// The reply to a bind or a policy waits until the other brokers route by it. In each round, the
 // topology writer asks each of them to sync the vhost. A broker that times out learns of the change
-// from the metadata service, and later rounds leave it out until its call has ended.
+// from the metadata service. Later rounds skip that broker until its call has ended.
 #include "broker/listeners/amqp/topology/writer.h"
 #include "broker/service/rpc/remote.h"
 

@@ -28,8 +28,8 @@ static enum amqp_arrival_step alias_change(struct amqp_arrival *self, enum amqp_
                                                        .copied_id = alias});
 }
 
-// Handles the report that the cluster with the id `own` has seen `other` alive. Only then are the
-// two known to be twins, and not a deleted queue and its successor.
+// Handles the report that the cluster whose id for a queue is `own` has also seen it as `other`.
+// Only that proves two ids to be twins, and not a deleted queue and its successor.
 static enum amqp_arrival_step twin_confirm(struct amqp_arrival *self,
                                            const struct amqp_model *model, uint64_t own,
                                            uint64_t other) {
@@ -90,10 +90,9 @@ static enum amqp_arrival_step end_add(struct amqp_arrival *self, const struct am
                                     .copied_id = record->id});
 }
 
-// Removes one id of an exchange or queue, which is deleted with its last id, so a cluster deletes
-// only what it has known. Another cluster does not know the queues in memory that keep an
-// auto-delete exchange in use here. That exchange gets a new id, under which it is replicated
-// again.
+// Removes one id of an exchange or queue. The object is deleted with its last id, so a cluster
+// deletes only what it has seen. An auto-delete exchange may still be used by local in-memory
+// queues, which other clusters do not know. It then gets a new id, and is replicated again.
 static enum amqp_arrival_step end_remove(struct amqp_arrival *self, const struct amqp_end *end,
                                          uint64_t id) {
     const struct amqp_exchange_item *exchange = end->exchange;

@@ -22,7 +22,7 @@ struct amqp_arrival {
 
     struct amqp_change_request request;  // borrows from the arrival and from the model
     struct rt_buf offer;
-    // The local queue, if the request or the offer is to merge it with the one that has `twin_id`.
+    // The local queue, if `request` or `offer` merges it with the queue that has `twin_id`.
     const struct amqp_queue_item *twin;
     uint64_t twin_id;
     struct rt_buf memory;  // the record in `value`, if the request is made from that

@@ -1,5 +1,5 @@
-// Declares, deletes, binds and unbinds, with RabbitMQ's checks, codes and words. A change syncs by
-// itself before it is refused because of the vhost's state. Nothing here checks a permission.
+// Declares, deletes, binds and unbinds, with RabbitMQ's checks, codes and texts. Before a change is
+// refused because of the vhost's state, it syncs the vhost. No permission is checked.
 //
 // Any number of changes may be under way. Changes of one exchange, queue, binding or policy keep
 // their order; a caller awaits a declare before it binds.
@@ -19,8 +19,8 @@ enum amqp_action {
     // `is_exclusive`, `connection`. The topic of a new queue is created by its first attachment.
     AMQP_DECLARE_QUEUE,
     // `name`, `queue_id`: removes the record, its bindings, and the auto-delete exchanges that this
-    // leaves unused. A client's queue.delete goes to the queue's engine first. For a queue in
-    // memory the attempts go on after an error.
+    // leaves unused. A client's queue.delete goes to the running queue first. For an in-memory
+    // queue the deletion is retried after an error.
     AMQP_DELETE_QUEUE,
     // `source`, `name` (the destination), `is_to_exchange`, `key`, `arguments`, `connection`
     AMQP_BIND,
@@ -43,8 +43,8 @@ struct amqp_change_request {
     bool is_to_exchange, is_of_operator;
     int32_t priority;
     uint64_t queue_id;
-    // If not 0, a declare, bind or unbind copies what another cluster has. A new exchange or queue
-    // gets this id, and a binding from the default exchange is an alias.
+    // If not 0, the declare, bind or unbind replicates another cluster's change. A new exchange or
+    // queue gets this id. A binding from the default exchange then stands for an alias.
     uint64_t copied_id;
     uint64_t connection;  // random, since all brokers share these ids; 0: the management API
 };
@@ -53,7 +53,7 @@ struct amqp_change_request {
 struct amqp_change {
     void (*done)(struct amqp_change *change);
 
-    // The results. Code 0 is success. After 541 the change may have been made.
+    // The results. Code 0 is success. After 541 (internal error) the change may have been made.
     struct proto_amqp_error error;
     bool has_changed;  // something was created, replaced or removed
     // After a successful AMQP_DECLARE_QUEUE: the queue of the vhost, as from amqp_queue_find.
@@ -62,9 +62,9 @@ struct amqp_change {
     struct amqp_job *job;  // private
 };
 
-// Returns true if the results are there at once, as for most repeated declares. Otherwise `done` is
-// called, when all loops have the change. The request is copied. With `change` NULL no result is
-// reported, and the caller need not hold the vhost any longer.
+// Returns true if the results are ready at once, as for most repeated declares. Otherwise `done` is
+// called once all loops have the change. The request is copied. If `change` is NULL, no result is
+// reported, and the caller need not keep holding the vhost.
 bool amqp_change_start(struct amqp_change *change, struct amqp_vhost *vhost,
                        const struct amqp_change_request *request);
 // Cancels the callback: `done` is not called, and the struct may be freed. The change continues,
@@ -72,8 +72,8 @@ bool amqp_change_start(struct amqp_change *change, struct amqp_vhost *vhost,
 // under way.
 void amqp_change_abandon(struct amqp_change *change);
 
-// Makes the checks that a request has to pass in an empty vhost, apart from the existence of what
-// it names. Pure.
+// Makes the checks that do not depend on the vhost's contents. It does not check that the named
+// objects exist. Pure.
 enum proto_amqp_code amqp_change_check(const struct amqp_change_request *request,
                                        struct rt_bytes space, const char *vhost_name,
                                        struct proto_amqp_error *error);

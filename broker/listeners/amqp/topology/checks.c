@@ -16,7 +16,7 @@
 
 // SETTINGS: the arguments of queues. Policies name them without "x-".
 
-// The forms before FLAG are numbers, and those after it are strings.
+// The value types. Those before FLAG are numbers, and those after it are strings.
 enum form {
     ANYTHING,
     INTEGER,
@@ -297,8 +297,8 @@ static enum proto_amqp_code replicated_check(const struct amqp_resource *queue,
                   AMQP_RESOURCE_OF(queue));
 }
 
-// Refuses a name with the parked suffix. Such a queue would share its topic with the parked
-// messages of another queue, which its users may have no permission to read.
+// Refuses a name that ends in BROKER_PARKED_SUFFIX. Such a queue would share its topic with another
+// queue's parked messages, which its users may not be allowed to read.
 static enum proto_amqp_code suffix_check(const struct amqp_resource *queue, struct rt_bytes name) {
     if (!rt_bytes_ends_with(name, BROKER_PARKED_SUFFIX)) return PROTO_AMQP_OK;
     return proto_amqp_error_set(queue->error, PROTO_AMQP_ACCESS_REFUSED,
@@ -312,7 +312,7 @@ enum proto_amqp_code amqp_check_new_queue(const struct amqp_resource *queue, str
                                           const struct amqp_change_request *request) {
     const struct amqp_queue_terms terms =
         amqp_queue_terms_of(request->arguments, (struct amqp_queue_policies){0});
-    // A copied queue skips the name checks, since another cluster may have generated its name.
+    // A replicated queue skips the name checks, since another cluster may have generated its name.
     enum proto_amqp_code code =
         request->copied_id ? PROTO_AMQP_OK : prefix_check(queue, request->name);
     if (!code && !request->copied_id) code = suffix_check(queue, request->name);

@@ -13,14 +13,14 @@ struct amqp_resource {
     const char *vhost;
     struct proto_amqp_error *error;
 };
-// A format and its arguments.
+// A printf format and its arguments.
 #define AMQP_RESOURCE "%s '%.*s' in vhost '%s'"
 #define AMQP_RESOURCE_OF(resource) (resource)->kind, AMQP_TEXT((resource)->name), (resource)->vhost
 
 enum proto_amqp_code amqp_refuse_missing(const struct amqp_resource *resource);
 enum proto_amqp_code amqp_refuse_locked(const struct amqp_resource *queue);
 
-// The name in the request of a server-named queue is empty.
+// For a server-named queue, the request's name is empty.
 enum proto_amqp_code amqp_check_new_queue(const struct amqp_resource *queue, struct rt_bytes space,
                                           const struct amqp_change_request *request);
 enum proto_amqp_code amqp_check_same_queue(const struct amqp_resource *queue,

@@ -1,6 +1,6 @@
-// Passes a topology writer's changes to the other loops, in rounds. A round ends when every loop
-// has applied its part, and only then are the jobs answered. So a client that has its answer finds
-// the change through any connection to this broker.
+// Passes a topology writer's changes to the other loops, in rounds. The jobs are answered only when
+// every loop has applied the round's changes. So a client that has its answer sees the change
+// through any connection to this broker.
 #include "broker/listeners/amqp/topology/writer.h"
 #include "proto/amqp/tables.h"
 
@@ -60,7 +60,7 @@ static void changes_apply(struct rt_task *task) {
         rt_reader_over(rt_bytes_skip(rt_buf_bytes(&copy->sent), copy->applied_size));
     for (unsigned i = 0; i < CHANGES_PER_TURN && rt_reader_left(&r); i++) {
         const struct broker_folder_record change = change_read(&r);
-        // The topology writer has logged an error.
+        // The topology writer has already logged any error.
         RT_IGNORE(amqp_model_apply(&vhost->model, &change));
     }
     copy->applied_size = copy->sent.size - rt_reader_left(&r);

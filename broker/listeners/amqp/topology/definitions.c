@@ -10,7 +10,7 @@
 #define TWIN_PREFIX "twin/"
 #define BINDING_PREFIX "binding/"
 
-// A binding's arguments above this size appear in its key as a digest.
+// A binding's arguments that exceed this size are replaced by a digest in its key.
 enum { KEY_ARGUMENTS_MAX = 768, ID_FIELD_SIZE = AMQP_ID_DIGITS + 1, DIGEST_SIGN = '#' };
 
 // KEYS
@@ -56,7 +56,7 @@ const char *amqp_twin_key(uint64_t own, uint64_t other, struct rt_buf *key) {
     return key_terminate(key);
 }
 
-// Reads the id behind the key's first slash, or with `index` 1 the next one. Returns 0 for none.
+// Reads the id after the key's first slash or, if `index` is 1, the next id. Returns 0 for none.
 static uint64_t key_id(const char *key, size_t index) {
     const char *slash = strchr(key, '/');
     const struct rt_bytes rest = rt_bytes_of(slash ? slash + 1 : "");
@@ -86,8 +86,8 @@ static const struct amqp_item *item_of(const struct amqp_end *end) {
     return end->exchange ? &end->exchange->item : &end->queue->item;
 }
 
-// Prefers an alias for an auto-delete exchange: another cluster may have deleted its own id while
-// it is in use here.
+// Prefers an alias for an auto-delete exchange: another cluster may have deleted the original id
+// while the exchange is still used locally.
 static uint64_t preferred_id(const struct amqp_end *end) {
     const uint64_t alias = amqp_end_next_id(end, end->id);
     return alias && end->exchange && end->exchange->exchange.is_auto_delete ? alias : end->id;
@@ -163,8 +163,8 @@ static bool has_key(const struct amqp_record *record, const char *key) {
     return is_equal;
 }
 
-// Returns the item's definition, with the ids taken from `key`, if its key is then `key`. Otherwise
-// returns an empty one.
+// Returns the item's definition if it matches `key` once its ids are replaced by those in `key`.
+// Otherwise returns an empty one.
 static struct amqp_definition candidate_check(const struct amqp_item *item, const char *key) {
     struct amqp_definition found = {item, {.flags = 0}};
     struct amqp_record *record = &found.record;

@@ -16,8 +16,8 @@ const char *amqp_twin_key(uint64_t own, uint64_t other, struct rt_buf *key);
 bool amqp_twin_key_parse(const char *key, uint64_t *own, uint64_t *other);
 
 typedef void amqp_definition_key_fn(void *context, const char *key);
-// Visits the keys of a record, and none if it stays in its cluster. With `visits_all` these are all
-// keys under which any cluster may have sent it.
+// Visits the keys of a record; a record that is not replicated has none. `visits_all`: visits every
+// key under which any cluster may have sent it.
 void amqp_definition_keys_visit(const struct amqp_item *item, bool visits_all,
                                 amqp_definition_key_fn *visit, void *context);
 

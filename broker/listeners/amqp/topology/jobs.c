@@ -73,13 +73,13 @@ static void job_begin(struct amqp_writer *writer, struct amqp_job *job) {
     rt_list_init(&job->progress.link);
     rt_list_init(&job->progress.rivals);
     rt_timer_init(&job->progress.pause, writer->server->loop, on_pause_over, "amqp.job_pause");
-    // In a long outage a sync fails at once, so unroutable messages do not each hold up their
+    // In a long outage a sync fails at once. Otherwise each unroutable message would hold up its
     // channel for seconds.
     writer->is_cut_off &= broker_service_lacks_metadata(writer->server->service);
     if (job->is_sync && writer->is_cut_off) return job_finish(job, RT_EUNREACHABLE);
     if (job->is_sync) return job_sync(job);
-    // With a shared folder and a reachable metadata service, sync first: another broker may just
-    // have deleted what a client declares or binds again.
+    // Syncs first if other brokers share the folder and the metadata service is reachable. One of
+    // them may just have deleted what a client redeclares or rebinds.
     job->is_model_trusted = !broker_folder_is_shared(writer->folder) ||
                             broker_service_lacks_metadata(writer->server->service);
     HASH_FIND(progress.hh, writer->subjects, &job->subject, sizeof(job->subject), rival);
@@ -102,8 +102,8 @@ void amqp_jobs_answer(struct rt_list *jobs) {
     while (!rt_list_is_empty(jobs)) job_answer(job_of(rt_list_pop_front(jobs)));
 }
 
-// Cancels the job if the namespace has a new topology writer, which does not serve the former one's
-// copies.
+// Cancels the job if the namespace has a new topology writer, which does not serve the former
+// writer's vhost copies.
 void amqp_job_receive(struct rt_task *task) {
     struct amqp_job *job = rt_container_of(task, struct amqp_job, task);
     const struct amqp_server *caller = job->vhost->server;
@@ -123,7 +123,7 @@ void amqp_jobs_delete_queue(struct amqp_writer *writer, struct rt_bytes name, ui
 
 // FAILING
 
-// Fails a job. Then deletes in the background what no client comes back for: a queue in memory
+// Fails a job. Then deletes in the background what no client will clean up: an in-memory queue
 // whose deletion has failed, or a private queue whose declare has failed.
 static void job_fail(struct amqp_job *job, rt_err err) {
     struct amqp_writer *writer = job->progress.writer;
@@ -181,10 +181,10 @@ void amqp_jobs_expire(struct amqp_writer *writer) {
 
 // RUNNING
 
-// Makes a routing change wait until it is announced: other brokers notice a missing exchange or
-// queue by themselves, but not a binding or a policy. A repeated bind waits too, since the first
-// may not have been answered yet. So does the deletion of a queue that an exchange may choose,
-// whose messages would reach no other queue.
+// Makes a routing change wait until other brokers are told of it. They notice a missing exchange or
+// queue by themselves, but not a missing binding or policy. A repeated bind waits too, since the
+// first may be unanswered. So does the deletion of a queue that an exchange may choose, since
+// messages sent to it would reach no other queue.
 static void job_announce(struct amqp_job *job) {
     struct amqp_writer *writer = job->progress.writer;
     enum amqp_action action = job->intent.request.action;

@@ -116,8 +116,8 @@ static rt_err policy_check(struct broker_definition_worker *worker, const struct
                       (const char *)harmed->queue.address.name.data);
 }
 
-// Refuses an arriving queue if a local policy could remove its messages. The queue with this id is
-// to be created here, or merged with `item`, which has its name and arguments.
+// Refuses a queue from another cluster if a local policy could remove its messages. The queue with
+// this id is to be created locally, or merged with `item`, which has the same name and arguments.
 static rt_err queue_check(struct broker_definition_worker *worker,
                           const struct amqp_queue_item *item, uint64_t id, struct rt_why *why) {
     const struct amqp_queue_terms bare =

@@ -412,8 +412,8 @@ rt_err amqp_model_apply(struct amqp_model *model, const struct broker_folder_rec
         added = item_new(model, change, is_unreadable ? 0 : record.kind);
         item_add(model, added);
     }
-    // Replaces a policy in one step. In a gap between its two states another policy could apply to
-    // a queue.
+    // Replaces a policy in one step. Between a separate removal and addition, another policy could
+    // apply to a queue.
     if (as_policy(former) || as_policy(added))
         amqp_policies_replace(model, as_policy(former), as_policy(added));
     rt_free(former);

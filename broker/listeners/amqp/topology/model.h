@@ -26,8 +26,8 @@ struct amqp_item {
     struct amqp_key key;
 };
 
-// An exchange or queue as one end of bindings. It exists for each id that a record has or a binding
-// names.
+// An exchange or queue as the source or destination of bindings. One exists for each id that a
+// record has or a binding refers to.
 struct amqp_end {
     UT_hash_handle hh;
     uint64_t id;
@@ -138,7 +138,7 @@ static inline bool amqp_terms_drop_head(const struct amqp_queue_terms *terms) {
             terms->stream.bytes != AMQP_NO_LIMIT);
 }
 
-// policies.c. These two choose the policies of a new item, and derive what follows from them.
+// policies.c. These two choose the policies of a new item, and derive its effective settings.
 void amqp_policies_apply_to_queue(const struct amqp_model *model, struct amqp_queue_item *item);
 void amqp_policies_apply_to_exchange(const struct amqp_model *model,
                                      struct amqp_exchange_item *item);

@@ -49,8 +49,8 @@ static struct broker_folder_edit *item_delete(struct amqp_plan *plan,
     return edit_add(plan, BROKER_FOLDER_DELETE, item->key, RT_BYTES_LITERAL(""));
 }
 
-// Adds an edit of the id's marker, since versions cannot tell a record from a successor with the
-// same name.
+// Adds an edit of the id's marker record, since versions cannot tell a record from a recreated one
+// with the same name.
 static void marker_edit(struct amqp_plan *plan, enum broker_folder_verb verb, uint64_t id) {
     if (id >= AMQP_BUILT_IN_IDS) edit_add(plan, verb, amqp_marker_key(id), RT_BYTES_LITERAL(""));
 }
@@ -145,8 +145,8 @@ static enum proto_amqp_code exchange_delete(const struct planner *self) {
     return PROTO_AMQP_OK;
 }
 
-// Whether the queue is kept only in memory. The remaining non-durable queues are stored, since
-// applications let them grow.
+// Whether the queue is kept only in memory. Other non-durable queues are stored, since applications
+// let them grow.
 static bool lives_in_memory(const struct amqp_change_request *request) {
     struct amqp_queue_terms terms =
         amqp_queue_terms_of(request->arguments, (struct amqp_queue_policies){0});
@@ -244,8 +244,8 @@ static enum proto_amqp_code queue_delete(const struct planner *self) {
         if (self->plan->count == BINDINGS_WITH_QUEUE_MAX) break;
         const struct amqp_binding_item *binding =
             rt_container_of(node, struct amqp_binding_item, incoming);
-        // An orphaned binding is left to the sweep, whose writes would make this write fail
-        // repeatedly.
+        // Skips an orphaned binding. The sweep deletes those, and its writes would keep conflicting
+        // with this one.
         if (binding->rule) item_delete(self->plan, &binding->item);
     }
     self->plan->deletes_candidate = is_choice_candidate(current->end);

@@ -1,5 +1,5 @@
 // Turns a request and a model into a refusal, or into the record edits that carry it out. Pure. The
-// edits fail together if the model was out of date in a way that matters.
+// edits fail as a whole if a relevant part of the model was out of date.
 #ifndef GEMINGA_BROKER_LISTENERS_AMQP_TOPOLOGY_PLAN_H
 #define GEMINGA_BROKER_LISTENERS_AMQP_TOPOLOGY_PLAN_H
 
@@ -47,7 +47,8 @@ struct amqp_plan {
 enum proto_amqp_code amqp_plan_build(struct amqp_plan *plan, const struct amqp_model *model,
                                      const struct amqp_intent *intent,
                                      struct proto_amqp_error *error);
-// Adds the deletion of an orphan, a tombstone, or an exchange that has not been bound since.
+// Adds the deletion of an orphan, a tombstone, or an unused exchange. It fails if the exchange was
+// bound meanwhile.
 void amqp_plan_add_removal(struct amqp_plan *plan, const struct amqp_item *item);
 void amqp_plan_fini(struct amqp_plan *plan);
 

@@ -17,8 +17,8 @@ struct amqp_topology {
     amqp_discard_fn *discard;
     struct amqp_walk *walk;  // on the first loop, like the next
     struct broker_gap_source gaps;
-    // Counts the vhosts that have not ended, jobs, topology writers and the walk. Other loops may
-    // post to these.
+    // Counts everything that other loops may post to: vhosts that have not ended, jobs, topology
+    // writers and the walk.
     size_t refs;
     bool is_stopping;
     struct rt_task *stopped;

@@ -1,9 +1,9 @@
 // Removes the records that deletions leave behind. The broker that has deleted something sweeps at
-// once. If it has crashed, the walk of any other broker starts a sweep.
+// once. If it has crashed, any other broker's background walk (walk.c) starts a sweep.
 //
-// Records arrive in any order, so a binding may look like an orphan, and an exchange unused, only
-// because other records are still on their way. An item is therefore removed only after a sync that
-// began when it had been seen. Ids never return, and a later bind changes the exchange's version.
+// Records arrive in any order. A binding may look like an orphan, or an exchange unused, only
+// because other records are still on their way. So an item is removed only after a sync that began
+// after the item was seen. Ids are never reused, and a later bind changes the exchange's version.
 #include "broker/listeners/amqp/topology/writer.h"
 
 enum { EDITS_MAX = 500, CONFLICTS_MAX = 8 };
@@ -51,8 +51,8 @@ static void sweep_plan(struct amqp_writer *writer) {
     synced_removals_add(sweep, &model->discarded);
 }
 
-// Nothing is swept while a record is unreadable: it may be the missing end of a binding, or the
-// binding of an exchange.
+// Nothing is swept while a record is unreadable: it may be an orphan's missing exchange or queue,
+// or an unused exchange's binding.
 static bool has_work(const struct amqp_model *model) {
     return rt_list_is_empty(&model->unreadable) &&
            !(rt_list_is_empty(&model->unused) && rt_list_is_empty(&model->orphans) &&

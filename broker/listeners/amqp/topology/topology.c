@@ -73,7 +73,7 @@ static void on_opened(struct amqp_vhost_hold *hold, rt_err err) {
     amqp_vhost_sync_start(&request->sync, hold->vhost);
 }
 
-// Replies at once if the vhost is not open here, since opening it later begins with a sync.
+// Replies at once if this broker has not opened the vhost, since opening it begins with a sync.
 static void on_sync_request(struct broker_remote_request *remote) {
     struct amqp_server *server = remote->context;
     if (server->is_stopping || !amqp_vhost_find(server, remote->bytes))

@@ -10,8 +10,9 @@ void amqp_topology_open(struct amqp_server *server);
 void amqp_topology_stop(struct amqp_server *server, struct rt_task *stopped);
 void amqp_topology_close(struct amqp_server *server, struct rt_task *closed);
 
-// The deletion of a stored queue leaves a tombstone, since the broker may crash before the topic is
-// deleted. The owner of the topic finds it within seconds, and removes it after a discard.
+// Deleting a stored queue leaves a tombstone, since the broker may crash before the topic is
+// deleted. The topic's owner finds the tombstone within seconds, discards the topic, and removes
+// the tombstone.
 struct amqp_discard {
     struct amqp_queue_address address;
     struct rt_bytes topic, pulsar_topic;  // full names, as in the queue's definition

@@ -1,5 +1,6 @@
-// The definition kind that replicates a vhost's records between clusters, and the report of queues
-// that are not replicated. An operation opens and syncs the vhost if the worker has none.
+// Replicates a vhost's records between clusters, as a kind of broker/service/definitions, and
+// reports the queues that are not replicated. An operation opens and syncs the vhost if the worker
+// has none.
 #include "broker/listeners/amqp/topology/arrivals.h"
 #include "broker/listeners/amqp/topology/limits.h"
 #include "broker/listeners/amqp/topology/writer.h"
@@ -183,7 +184,8 @@ static void on_opened(struct amqp_vhost_hold *hold, rt_err err) {
     amqp_vhost_sync_start(&self->sync, hold->vhost);
 }
 
-// A definition that was sent before the queues became local must not look deleted.
+// Fails if the namespace keeps its queues local, so that definitions sent earlier do not look
+// deleted.
 static void on_step(struct rt_flush *flush) {
     struct worker *self = rt_container_of(flush, struct worker, step);
     if (!self->operation || self->is_waiting || !self->regions.region.is_known) return;

@@ -1,7 +1,6 @@
 // A vhost on one loop: a copy of its exchanges, queues, bindings and policies. It has every change
-// that this broker has answered, and gets the declares and deletes of other brokers a moment later.
-// So a caller syncs before it concludes that something is missing. route.h routes, and change.h
-// changes a vhost.
+// that this broker has confirmed, and gets other brokers' changes a moment later. So a caller syncs
+// before it concludes that something is missing. route.h routes, and change.h changes a vhost.
 //
 // Loop: the server's. Callbacks run in a later turn, and may call all functions of these headers.
 // What a function returns is valid until the caller returns to the loop.
@@ -107,7 +106,7 @@ const struct amqp_policy *amqp_exchange_policy(const struct amqp_exchange *excha
 const struct amqp_policy *amqp_queue_policy(const struct amqp_queue_definition *queue,
                                             bool is_of_operator);
 
-// Whether this is the queue's id, here or in another cluster that has declared it too.
+// Whether this is the queue's id, in this cluster or in another that has also declared it.
 bool amqp_queue_has_id(const struct amqp_queue_definition *queue, uint64_t id);
 
 // Like amqp_queue_find, but sets 404, or 405 for the exclusive queue of another connection.
@@ -120,8 +119,8 @@ const struct amqp_queue_definition *amqp_queue_access(const struct amqp_vhost *v
 enum amqp_queue_news {
     AMQP_NEWS_TERMS,    // A policy may have changed its terms.
     AMQP_NEWS_DELETED,  // The watch has ended, as after the next two.
-    // The record of a queue in memory has ended with this broker's metadata session. The connection
-    // of an exclusive queue has to be closed, so that its client declares it again.
+    // An in-memory queue's record was lost with this broker's metadata session. The connection of
+    // an exclusive queue has to be closed, so that its client declares it again.
     AMQP_NEWS_LOST,
     AMQP_NEWS_VHOST_GONE  // The deletion of the namespace decides about the queue's topic.
 };

@@ -1,9 +1,9 @@
 // Background work that no client asks for. Every broker opens all vhosts that have records, and
 // walks through them in rounds. A round looks up the topics of tombstones and of queues with
-// timers, which gives their bundles an owner. Each broker then visits what it owns, on the topic's
-// loop, to start the queue or discard the topic, so no leader is needed. Other stored queues are
-// visited less often and started if they have messages, so that they have metrics after a restart
-// or a move.
+// timers, so that their bundles get an owner. Each broker then visits the topics that it owns, on
+// their loops, to start the queue or discard the topic. So no leader is needed. Other stored queues
+// are visited less often and started if they have messages, so that they have metrics after a
+// restart or a move.
 #include "broker/listeners/amqp/topology/writer.h"
 #include "broker/service/backlogs/probe.h"
 #include "broker/service/survey.h"
@@ -217,7 +217,7 @@ static bool gets_metrics(struct amqp_walk *walk, const struct amqp_queue_definit
            walk->metered++ < walk->server->settings->metered_max;
 }
 
-// A new tombstone waits for a round, since the queue's engine is probably deleting the topic.
+// A new tombstone is skipped for one round, since the queue itself is probably deleting the topic.
 static void vhost_walk(struct amqp_walk *walk, struct amqp_writer *writer) {
     const struct amqp_model *model = &writer->vhost->model;
     bool meters = writer->walks++ % ROUNDS_PER_METERING == 0;

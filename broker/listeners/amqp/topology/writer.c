@@ -60,8 +60,8 @@ static void folder_open(struct amqp_writer *writer) {
     broker_folder_sync(writer->folder);
 }
 
-// THE NAMESPACE. A document's snapshot says whether the namespace exists, even if there is no
-// document.
+// THE NAMESPACE. It is watched through a document, whose snapshot shows whether the namespace
+// exists even if the document does not.
 
 static void spaces_list(const json_t *document, struct rt_bytes space, json_t *spaces) {
     (void)document;

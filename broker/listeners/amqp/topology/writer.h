@@ -1,6 +1,6 @@
-// The topology writer of a vhost is the only one in its broker that talks to the metadata service
-// about it. It applies each change to the first loop's vhost, and passes it on to the copies of
-// other loops.
+// A vhost's topology writer is the only code in its broker that talks to the metadata service about
+// that vhost. It applies each change to the first loop's vhost, and passes it on to the other
+// loops' copies.
 //
 // Loop: the broker's first.
 #ifndef GEMINGA_BROKER_LISTENERS_AMQP_TOPOLOGY_WRITER_H
@@ -55,8 +55,8 @@ struct amqp_writer {
 
     struct amqp_sweep {
         bool is_wanted;
-        // For each item seen up to this clock, all records that existed at that time have been seen
-        // too.
+        // Items seen up to this clock are safe to judge: all records that existed at that time have
+        // been seen, too.
         uint64_t settled_clock;
         uint64_t ticket, ticket_clock;  // of the sync under way
         unsigned conflicts;
@@ -90,7 +90,7 @@ void amqp_writer_end(struct amqp_writer *writer, rt_err reason);
 
 // jobs.c
 void amqp_job_receive(struct rt_task *task);
-// Deletes a queue with a job that waits through any outage.
+// Deletes a queue with a job that keeps waiting during any outage.
 void amqp_jobs_delete_queue(struct amqp_writer *writer, struct rt_bytes name, uint64_t id);
 void amqp_jobs_advance(struct amqp_writer *writer);
 // Finishes the cascading jobs whose changes were made up to this clock.

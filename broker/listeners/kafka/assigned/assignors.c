@@ -6,7 +6,8 @@
 #include "runtime/heap.h"
 #include "runtime/mem.h"
 
-// Only long chains of different subscriptions need more passes. They stay slightly unbalanced.
+// Only long chains of different subscriptions would need more passes. Such groups stay slightly
+// unbalanced.
 enum { PASSES_MAX = 32 };
 
 struct balance {
@@ -29,7 +30,7 @@ static void heap_index_record(const void *member, size_t at, const void *balance
     self->places[*(const uint32_t *)member] = (uint32_t)at;
 }
 
-// Moves the member at `place` to where its load belongs.
+// Moves the member at `place` to its position in the heap, by load.
 static void heap_sift(struct balance *self, uint32_t place) {
     const uint32_t member = self->heap[place];
     const struct rt_pqueue_order order = {sizeof(member), is_less_loaded, heap_index_record, self};

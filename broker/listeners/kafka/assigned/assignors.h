@@ -14,8 +14,8 @@ struct kafka_assignor_topic {
     uint32_t subscriber_count, partition_count;
 };
 
-// Moves partitions until no member has two more than a member that could take one of them. If all
-// members have the same topics, it moves as few as possible.
+// Moves partitions until no member has two more than another member that could take one of them. If
+// all members have the same topics, it moves as few as possible.
 void kafka_assign_uniform(const struct kafka_assignor_topic *topics, size_t topic_count,
                           uint32_t member_count);
 

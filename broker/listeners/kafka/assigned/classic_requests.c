@@ -34,7 +34,7 @@ static int16_t sender_admit(const struct kafka_group_call *call, struct rt_bytes
     return 0;
 }
 
-// JOINGROUP is a heartbeat with all fields. No member becomes the leader.
+// JOINGROUP is handled as a heartbeat with all fields. No member becomes the leader.
 
 struct join {
     struct kafka_beat_call beat;
@@ -75,8 +75,8 @@ static bool protocol_is_supported(const struct kafka_member_state *state, struct
     return !kafka_member_is_classic(state);
 }
 
-// Whether the joining member shares a protocol with the classic members. They need one once the
-// group is classic again.
+// Whether the joining member shares a protocol with the classic members. They need a common one if
+// the group becomes classic again.
 static bool shares_protocol(const struct kafka_roster *roster,
                             const struct proto_kafka_join_group_request *body) {
     for (size_t i = 0; i < body->protocols_count; i++) {

@@ -30,9 +30,8 @@ void kafka_configured_groups_serve(struct kafka_server *server) {
     broker_remote_handler_add(server->service, &handler);
 }
 
-// AT THE CONNECTION. A coordinator on another broker can be reached only by a key. So the keys 0,
-// 1, 2 and so on are mapped to coordinators, which asks no broker, until each coordinator has had
-// one.
+// AT THE CONNECTION. A coordinator on another broker can be addressed only by a key. So the keys 0,
+// 1, 2 and so on are mapped to coordinators, locally, until there is a key for each coordinator.
 
 struct search {
     struct kafka_request *request;

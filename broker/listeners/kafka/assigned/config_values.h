@@ -20,8 +20,8 @@ enum kafka_group_setting {
 };
 enum { KAFKA_SHARE_START_LATEST = -1, KAFKA_SHARE_START_EARLIEST = -2 };
 
-// A partition's leader hands out no record under configs that it has cached for longer than this.
-// So a change is confirmed only after this time plus a margin.
+// A partition's leader uses cached configs for at most this long when it hands out records. So a
+// change is confirmed only after this time plus a margin.
 enum { KAFKA_SHARE_CONFIGS_LIFE_MS = 2000, KAFKA_SHARE_CONFIGS_MARGIN_MS = 250 };
 
 // Returns KAFKA_GROUP_SETTINGS for an unknown name.

@@ -43,7 +43,7 @@ static const struct proto_kafka_consumer_protocol_assignment *assignment_decode(
     return versioned_decode(&proto_kafka_consumer_protocol_assignment_table, bytes, arena);
 }
 
-// Sets `id`, or leaves it NULL for a topic that does not matter. Returns false if the topic is not
+// Sets `id`, or leaves it NULL for a topic that can be ignored. Returns false if the topic is not
 // known.
 typedef bool id_find_fn(const void *source, struct rt_bytes name,
                         const struct proto_kafka_uuid **id);

@@ -1,7 +1,7 @@
 // Classic members in a consumer group, and the conversion of a group between the protocols. Pure.
 //
-// A classic member's generation is its epoch. It reports what it owns only when it joins, so it is
-// told to join again for each step towards its target.
+// A classic member's generation is its epoch. It reports its partitions only when it joins, so it
+// is told to rejoin for each step towards its target assignment.
 #ifndef GEMINGA_BROKER_LISTENERS_KAFKA_ASSIGNED_CONVERSION_H
 #define GEMINGA_BROKER_LISTENERS_KAFKA_ASSIGNED_CONVERSION_H
 

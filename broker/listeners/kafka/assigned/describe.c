@@ -1,4 +1,5 @@
-// Both types are described as consumer groups, and share groups are converted at the end.
+// Both kinds of group are described as consumer groups; for share groups the result is converted at
+// the end.
 #include "broker/listeners/kafka/assigned/describe.h"
 
 #include "broker/listeners/kafka/assigned/group_state.h"

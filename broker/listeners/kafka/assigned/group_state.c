@@ -12,10 +12,10 @@ enum {
     LOOKUP_MS = 1000,
     LOOKUP_MS_PER_TOPIC = 2,
     UNSETTLED_INTERVAL_MS = 500,  // of a member that waits for partitions
-    // A pause after each plan lets the changes of a large group share the next one.
+    // A pause after each assignment plan, which batches a large group's changes into the next one.
     PLAN_INTERVAL_NS_PER_ITEM = 10000,
     PLAN_INTERVAL_MAX_MS = 5000,
-    // In a group with more members than this, they match their patterns less often than they send
+    // In a group larger than this, members match their patterns less often than they send
     // heartbeats.
     MATCHES_PER_INTERVAL = 16,
     WITHHELD_INTERVALS_MAX = 2,
@@ -39,8 +39,9 @@ static rt_err records_append(struct kafka_group_state *self, const struct broker
     return err;
 }
 
-// PATTERNS. Each member matches its own, with its permissions. Plans leave a new topic out until
-// the others have matched, too. The first member would get all its partitions otherwise.
+// PATTERNS. Each member matches its own pattern, with its own permissions. A new topic is left out
+// of plans until the other members have matched, too. Otherwise the first would get all its
+// partitions.
 
 static bool pattern_is_shared(const struct kafka_roster *roster,
                               const struct kafka_roster_member *member) {
@@ -51,8 +52,8 @@ static bool pattern_is_shared(const struct kafka_roster *roster,
     return false;
 }
 
-// Keeps the member's newly matched topics out of plans for now. Once there is a plan, an unknown
-// topic is in no member's target.
+// Keeps the member's newly matched topics out of plans for now. Once a plan exists, a topic that is
+// still unknown cannot be in any member's target.
 static void new_topics_withhold(struct kafka_group_state *self,
                                 const struct kafka_roster_member *member) {
     const struct kafka_roster *roster = &self->roster;
@@ -271,7 +272,7 @@ struct downgrade {
     struct coord_group *group;
 };
 
-// The group state is gone if the records were applied.
+// On success the group's state is already freed.
 static void on_downgraded(struct broker_machine_write *write,
                           const struct broker_refusal *refusal) {
     struct downgrade *downgrade = rt_container_of(write, struct downgrade, write);

@@ -18,8 +18,8 @@ static void *group_open(struct coord_group *group) {
     return kafka_group_state_new(group, false);
 }
 
-// A commit may race with the heartbeat that raises the epoch. That is harmless unless the member
-// has given up a partition in between.
+// Accepts a slightly old epoch, since a commit may race with the heartbeat that raises it, unless
+// the member has given up a partition in between.
 static int16_t member_check(struct coord_group *group, const struct kafka_member_claim *claim) {
     const struct kafka_roster *roster = roster_of(group);
     bool commits = claim->use == KAFKA_OFFSETS_COMMIT;

@@ -18,7 +18,7 @@ struct planned_topic {
     struct kafka_roster_topic *topic;
 };
 
-// The order of members and topics does not depend on the order of the records.
+// Members and topics are sorted, so that the plan does not depend on the order of the records.
 struct planning {
     struct kafka_roster *roster;
     struct rt_arena arena;

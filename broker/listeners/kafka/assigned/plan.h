@@ -1,6 +1,6 @@
-// The plan of a group: the target of each member. Only its digest is stored. A new coordinator
-// makes the plan again from the partitions that the members have, and a group that was stable gets
-// the same plan and keeps its epoch. Pure.
+// The plan of a group: the target assignment of each member. Only its digest is stored. A new
+// coordinator rebuilds the plan from the members' partitions; a stable group gets the same plan and
+// keeps its epoch. Pure.
 #ifndef GEMINGA_BROKER_LISTENERS_KAFKA_ASSIGNED_PLAN_H
 #define GEMINGA_BROKER_LISTENERS_KAFKA_ASSIGNED_PLAN_H
 

@@ -58,7 +58,7 @@ static bool may_own_any(const struct kafka_beat *beat, struct kafka_partition_se
            (!beat->owned.items || kafka_partition_set_count_common(set, beat->owned));
 }
 
-// After an error or a lost answer a client sends all fields again.
+// Whether all fields are set, as a client sends them after an error or a lost answer.
 static bool may_have_missed_answer(const struct kafka_roster *roster,
                                    const struct kafka_beat *beat) {
     if (roster->is_shared) return beat->named.items != NULL;
@@ -163,8 +163,7 @@ struct kafka_beat_outcome kafka_beat_decide(const struct kafka_roster *roster,
     bool is_alike = member && kafka_member_has_same_subscription(&state, &member->state);
     bool has_plan = is_alike && member->target.items && kafka_plan_is_stored(roster);
     if (has_plan) state_reconcile(roster, member, beat, &state, arena);
-    // A client reports only once that it has given partitions up, so such a heartbeat waits for the
-    // plan.
+    // A client reports revoked partitions only once, so such a heartbeat waits for the plan.
     bool reports = state.revoking.items_count && beat->owned.items;
     outcome.awaits_plan = !has_plan && (!is_alike || reports || state.epoch == KAFKA_EPOCH_JOINS);
     outcome.tells_assignment = !member || may_have_missed_answer(roster, beat) ||

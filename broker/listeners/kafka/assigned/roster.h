@@ -100,7 +100,7 @@ struct kafka_roster {
 void kafka_roster_fini(struct kafka_roster *roster);
 // Fails with RT_ECORRUPT, and changes nothing, if the record is not understood.
 rt_err kafka_roster_apply(struct kafka_roster *roster, const struct broker_record *record);
-// Notes what the directory says of a topic, if the group still has it.
+// Records what the topic directory knows of a topic, if the group still uses it.
 void kafka_roster_learn_topic(struct kafka_roster *roster, struct rt_bytes name,
                               struct proto_kafka_uuid id, uint32_t partitions);
 void kafka_roster_count_settled(struct kafka_roster *roster);  // after the targets have changed

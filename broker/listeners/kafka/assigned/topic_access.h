@@ -13,8 +13,8 @@
 struct broker_access kafka_group_topic_access(struct kafka_request *request, struct rt_bytes group,
                                               struct rt_bytes topic,
                                               enum broker_operation operation);
-// What a request does with the topics of a group. Topics that it does not name use
-// KAFKA_TOPICS_FILTERED.
+// What a request does with the topics of a group. KAFKA_TOPICS_FILTERED is for topics that the
+// request does not list itself.
 enum kafka_topic_use { KAFKA_TOPICS_READ, KAFKA_TOPICS_DESCRIBED, KAFKA_TOPICS_FILTERED };
 // As kafka_request_check_access(), with a verdict for each name.
 void kafka_group_topics_check(struct kafka_request *request, struct rt_bytes group,

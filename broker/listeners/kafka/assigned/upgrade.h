@@ -1,6 +1,6 @@
-// The first member with the consumer protocol converts a classic group that has members. Classic
-// assignments name their topics, so its heartbeat goes to the coordinator twice, and the ids of the
-// topics are looked up in between.
+// Converts a non-empty classic group when the first member with the consumer protocol joins.
+// Classic assignments have topic names, not ids. So that member's heartbeat goes to the coordinator
+// twice, and the ids are looked up in between.
 #ifndef GEMINGA_BROKER_LISTENERS_KAFKA_ASSIGNED_UPGRADE_H
 #define GEMINGA_BROKER_LISTENERS_KAFKA_ASSIGNED_UPGRADE_H
 

@@ -65,8 +65,8 @@ int32_t kafka_authorized_operations(enum broker_resource resource,
 struct known_accesses {
     struct broker_known_accesses permitted;
     struct broker_tenant_uses tenants;
-    // The connection's namespace was found to exist while broker_space_end_ms() returned
-    // `space_end_ms`.
+    // Set once the connection's namespace was found to exist. `space_end_ms` is what
+    // broker_space_end_ms() returned then.
     bool has_found_space;
     uint64_t space_end_ms;
     uint64_t generation;  // of the tables, when that value was last compared
@@ -147,8 +147,8 @@ static void on_claimed(void *context, rt_err err) {
     check_continue(check);
 }
 
-// The two offset requests do not count as joining, since tools use them to set the offsets of other
-// roles' groups.
+// Claims ownership of a group or id that has no owner. Altering offsets does not count as joining,
+// since tools do that for other roles' groups.
 static bool next_access_claim(struct access_check *check) {
     const struct proto_kafka_api *api = check->request->handler->api;
     const bool joins =
@@ -210,8 +210,8 @@ static void check_continue(struct access_check *check) {
     check_end(check->request);
 }
 
-// Gives a superuser its tenant's account. Other principals get it when their grants are watched,
-// but a superuser's are not.
+// Charges a superuser to the topic's tenant. For other principals that happens when their grants
+// are watched, but a superuser's are not.
 static void superuser_use_tenant(struct kafka_conn *conn, const struct broker_access *access) {
     if (access->topic && broker_principal_is_superuser(&conn->principal))
         broker_principal_use_tenant(&conn->principal, access->topic->tenant);
@@ -238,9 +238,9 @@ static void on_tables(struct broker_manage_request *tables) {
     check_begin(rt_container_of(tables, struct access_check, tables));
 }
 
-// Refreshes this broker's copy of the namespace deletions, by an empty edit. The namespace may be
-// newer than that copy, and with a slow clock its first records would seem to belong to the deleted
-// one.
+// Refreshes this broker's copy of the namespace deletion times, by an empty edit. The namespace may
+// have been recreated since. With a slow clock, its first records would then seem to belong to the
+// deleted one.
 static void tables_await(struct access_check *check) {
     const struct kafka_conn *conn = check->request->conn;
     const char *tenant =
@@ -295,8 +295,8 @@ static void namespace_find(struct access_check *check) {
 
 // STARTING
 
-// A request checks groups and transactional ids separately from topics, so the first access gives
-// the kind of all.
+// The first access gives the kind of all, since a request checks groups and transactional ids
+// separately from topics.
 static void check_start(struct kafka_request *request, const struct broker_access *accesses,
                         size_t count, bool lists_operations, kafka_verdicts_fn *done) {
     struct access_check *check = request->check = rt_arena_alloc(&request->arena, sizeof(*check));

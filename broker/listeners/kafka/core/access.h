@@ -37,8 +37,8 @@ struct broker_access kafka_group_access(const struct kafka_conn *conn, struct rt
 // Like kafka_group_access, with the grant `produce`.
 struct broker_access kafka_txn_access(const struct kafka_conn *conn, struct rt_bytes id,
                                       enum broker_operation operation);
-// Kafka's cluster is the connection's namespace. The grants are as for a topic, and a grant on any
-// one topic suffices.
+// Kafka's cluster resource stands for the connection's namespace. The grants are as for a topic,
+// and a grant on any one topic suffices.
 struct broker_access kafka_cluster_access(const struct kafka_conn *conn,
                                           enum broker_operation operation);
 

@@ -14,8 +14,8 @@ enum {
     ITEM_BYTES = 384,
     HUGE_BYTES = 8 << 20,
     HUGE_PAUSE_NS_PER_BYTE = 120,
-    // Polled because room in a share of memory depends on all other shares, so no release can
-    // announce it. A reservation needs more than rt_account_await_memory waits for.
+    // Polled because room in a memory share depends on all other shares, so no release can announce
+    // it. rt_account_await_memory waits for less room than a reservation needs.
     ROOM_POLL_MS = 5,
 };
 
@@ -70,8 +70,8 @@ static struct kafka_request *request_of(struct rt_list *node) {
 }
 
 // Whether the request may overdraw its budget. Requests of one connection overdraw together, since
-// one may wait for an earlier one. Once the whole budget is exceeded, all accounts share one
-// overdraft.
+// one may wait for an earlier one. Once the broker's whole budget is exceeded, only one connection
+// of all accounts may.
 static bool may_overdraw(const struct kafka_request *request, const struct rt_budget *budget) {
     const struct rt_budget *whole = rt_flight_budget(request->server->loop, NULL);
     bool is_exceeded = rt_budget_used(whole) > rt_budget_room(whole), is_free = true;
@@ -83,9 +83,9 @@ static bool may_overdraw(const struct kafka_request *request, const struct rt_bu
     return is_free;
 }
 
-// Returns a pointer to the end of the account's pause between huge requests, or NULL if none
-// applies. Decoding, preparing and encoding such a request cannot yield and take up to 100 ms, so
-// they are spaced out while other accounts use the loop.
+// Returns a pointer to the end time of the account's pause between huge requests, or NULL if none
+// applies. Decoding, preparing and encoding such a request take up to 100 ms without yielding. So
+// these requests are spaced out while other accounts use the loop.
 static uint64_t *huge_pause_of(const struct kafka_request *request) {
     if (request->is_handled || request->memory.wanted <= HUGE_BYTES) return NULL;
     struct rt_account *account = broker_principal_account(&request->conn->principal);

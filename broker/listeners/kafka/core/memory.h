@@ -1,10 +1,10 @@
 // The memory and the time of requests, which are charged to the account of their connection.
 //
-// A request reserves what it expects to take before it takes it: at its start by the number of its
-// items, and again before it lists or expands something. A small reservation is granted at once. A
-// large one waits while it would make the account's memory in flight scarce. Waiting requests hold
-// their frames, which may be what fills that memory. So on each loop one connection of an account
-// may overdraw.
+// A request reserves memory before it uses it: at its start, by the number of its items, and again
+// before it lists or expands something. A small reservation is granted at once. A large one waits
+// while it would make the account's memory in flight scarce. Waiting requests hold their frames,
+// which may be what fills that memory. To avoid a deadlock, one connection of an account may
+// overdraw on each loop.
 //
 // Loop: that of the connection.
 #ifndef GEMINGA_BROKER_LISTENERS_KAFKA_CORE_MEMORY_H
@@ -26,15 +26,15 @@ size_t kafka_request_estimate(const struct kafka_request *request, size_t names,
 // Otherwise `granted` runs in a later turn, also if the connection has closed. A request that asks
 // for more than kafka_request_bytes_max() is ended instead, and its connection is closed.
 bool kafka_request_reserve(struct kafka_request *request, size_t more, kafka_step_fn *granted);
-// Gives back what was reserved and not taken, and charges what was taken beyond it. Called before
-// a long wait.
+// Releases the unused part of the reservation, and charges any use beyond it. Called before a long
+// wait.
 void kafka_request_charge_memory(struct kafka_request *request);
 // Charges `more` bytes for a response that grows with stored state, on any loop that has the arena.
 // Returns 0, COORDINATOR_LOAD_IN_PROGRESS if memory is short now, or INVALID_REQUEST if the request
 // is too large. After an error all later calls return it too.
 int16_t kafka_request_grow_memory(struct kafka_request *request, size_t more);
 
-// Runs `step` in a later turn, when the account has its turn, and counts its time.
+// Runs `step` in a later turn, when the account is scheduled, and charges its time.
 void kafka_request_yield(struct kafka_request *request, kafka_step_fn *step);
 
 // FOR THE CONNECTION

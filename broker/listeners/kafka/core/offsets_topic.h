@@ -1,5 +1,5 @@
-// The topic __consumer_offsets of a namespace, for the modules that show it. It is a view of the
-// coordinators' state (groups/offsets_topic), and exists unless a stored topic has the name.
+// The virtual topic __consumer_offsets of a namespace. It is a view of the coordinators' state
+// (groups/offsets_topic), and exists unless a stored topic has that name.
 //
 // Loop: that of the connection.
 #ifndef GEMINGA_BROKER_LISTENERS_KAFKA_CORE_OFFSETS_TOPIC_H
@@ -22,8 +22,8 @@ struct kafka_offsets_read {
     // Runs once, in a later turn, with Kafka's error or 0.
     void (*done)(struct kafka_offsets_read *read, int16_t error);
 
-    // Results. After a fetch `answer.offset` is the end if no record is left, else the one asked
-    // for.
+    // Results. After a fetch, `answer.offset` is the log's end if no record is left, and otherwise
+    // the requested offset.
     struct broker_offset_answer answer;
     struct rt_buf batch;  // empty if there is nothing to read; the caller frees it
 

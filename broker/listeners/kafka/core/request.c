@@ -7,8 +7,8 @@
 
 enum { ENCODED_KEPT_BYTES_MAX = 1 << 20, TEXT_COPIES = 4 };
 
-// A piece of a field of records. The pieces of a field form a ring, and the field points to the
-// last one.
+// One piece of a response's records field. The pieces form a ring, and the field points to the last
+// one.
 struct kafka_output {
     struct kafka_output *next, *next_of_request;
     struct rt_slice slice;  // without a slab, its bytes are in the request's arena
@@ -61,7 +61,7 @@ static void response_send(const struct kafka_request *request) {
     rt_conn_send(stream, rt_bytes_skip(request->encoded, sent));
 }
 
-// Sends the responses that have no unanswered request in front of them.
+// Sends the responses that no unanswered request precedes.
 static void request_end(struct kafka_request *request) {
     struct kafka_conn *conn = request->conn;
     assert(!request->is_ended && rt_loop_is_current(request->server->loop));

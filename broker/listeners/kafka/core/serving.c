@@ -29,7 +29,8 @@ static struct kafka_request *request_of(struct rt_list *node) {
 
 // STARTING REQUESTS
 
-// A request waits for memory only while its connection has others running, which will free some.
+// A request waits for memory only while its connection has other requests running, which will free
+// some.
 static bool request_may_start(struct kafka_conn *conn, const struct kafka_request *request) {
     if (conn->is_closed || conn->server->is_stopping || rt_timer_is_armed(&conn->throttle) ||
         rt_conn_is_full(&conn->net.stream))
@@ -217,8 +218,8 @@ static void on_drained(struct rt_conn *stream) {
     kafka_conn_advance_later(conn_of(stream));
 }
 
-// May run within broker_net_conn_accept. Without its endpoint the connection would count as a
-// stand-in, which has no socket to close.
+// May run within broker_net_conn_accept. Sets the endpoint first: a connection without one counts
+// as a stand-in (stand_in.h), which has no socket to close.
 static void on_admission(struct broker_net_conn *net) {
     struct kafka_conn *conn = conn_of_net(net);
     conn->endpoint = broker_net_conn_endpoint(net);

@@ -1,6 +1,6 @@
-// Runs one request for a client that has proven its roles elsewhere. The request has a connection
-// of its own, without a socket and an `endpoint`, so it gets the permissions, limits and audit
-// lines of any other. Its handler finds no nodes, and must not send records, or need to be hurried.
+// Runs one request for a client that was authenticated outside of this listener. The request gets
+// its own connection, without a socket or an `endpoint`, so the usual permissions, limits and audit
+// lines apply. Its handler finds no broker nodes. It must not send records or depend on `hurry`.
 //
 // Loop: the server's.
 #ifndef GEMINGA_BROKER_LISTENERS_KAFKA_CORE_STAND_IN_H

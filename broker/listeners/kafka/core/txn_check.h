@@ -1,9 +1,10 @@
-// Asks the coordinator of a transactional id, on whichever broker, whether a producer's open
-// transaction includes a partition or group (KIP-890), and for its id in Pulsar. For version 2 of
-// the protocol the coordinator first adds the partition or group, and opens a transaction for it.
+// Asks the coordinator of a transactional id, on any broker, whether a producer's open transaction
+// includes a partition or group (KIP-890). The answer also has the transaction's Pulsar id. With
+// version 2 of the protocol, the coordinator first adds the partition or group, and opens a
+// transaction for it.
 //
-// A producer's next transaction opens only after the former has ended on all its partitions and
-// groups. So a partition may keep the answer while that transaction is open on it.
+// A producer's next transaction opens only after the previous one has ended on all its partitions
+// and groups. So a partition may cache the answer while that transaction is open on it.
 //
 // Loop: that of any service.
 #ifndef GEMINGA_BROKER_LISTENERS_KAFKA_CORE_TXN_CHECK_H
@@ -17,8 +18,7 @@ enum kafka_txn_verdict {
     // The verdict is not known now. Produce answers NOT_ENOUGH_REPLICAS, TxnOffsetCommit
     // COORDINATOR_NOT_AVAILABLE.
     KAFKA_TXN_UNDECIDED,
-    // After any of the following verdicts, no group is told the end of an earlier transaction any
-    // more.
+    // After any of the following verdicts, no group will be told the end of an earlier transaction.
     KAFKA_TXN_NOT_ADDED,         // INVALID_TXN_STATE
     KAFKA_TXN_FENCED,            // INVALID_PRODUCER_EPOCH
     KAFKA_TXN_UNKNOWN_PRODUCER,  // INVALID_PRODUCER_ID_MAPPING

@@ -55,8 +55,8 @@ static void feature_append(struct proto_kafka_api_versions_response *response, c
     response->finalized_features[at].max_version_level = level;
 }
 
-// Tools look for the features of groups before they use the newer kinds. A producer takes the
-// features with the highest epoch, and expects them of all brokers.
+// Lists the features. Tools check the group features before they use the newer kinds of group. A
+// producer assumes that all brokers have the features with the highest epoch.
 static void features_list(struct kafka_request *request) {
     struct proto_kafka_api_versions_response *response = request->response;
     response->supported_features =

@@ -74,7 +74,8 @@ static void poll_round_start(struct kafka_request *request) {
     size_t quota_max = kafka_quota_fetch_bytes_max(request);
     if (round->bytes_max > quota_max) round->bytes_max = quota_max;
     if (round->bytes_min > quota_max) round->bytes_min = quota_max;
-    // A minimum of 1 becomes 0, so that a gap, which has no bytes, also triggers a response.
+    // A minimum of 1 becomes 0, so that a gap in the offsets, which has no bytes, also triggers a
+    // response.
     if (round->bytes_min <= 1 ||
         !broker_principal_admits(principal, round->bytes_min, request->conn->software))
         round->bytes_min = 0;

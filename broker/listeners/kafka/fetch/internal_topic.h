@@ -1,5 +1,5 @@
-// The partitions of __consumer_offsets in a Fetch. They have no item in the poll: their
-// coordinators are asked before each round, which then waits only for a short time.
+// The partitions of __consumer_offsets in a Fetch. They are not part of the poll. Their
+// coordinators are asked before each round, and the round then waits only briefly.
 //
 // Loop: that of the connection.
 #ifndef GEMINGA_BROKER_LISTENERS_KAFKA_FETCH_INTERNAL_TOPIC_H

@@ -223,7 +223,8 @@ void kafka_list_offsets_handle(struct kafka_request *request) {
 }
 
 // OFFSET FOR LEADER EPOCH. A new owner never truncates a log, so each epoch lasts to the log's end.
-// That end is confirmed, since a client would take a former owner's stale end for a truncation.
+// The answer is a confirmed end, since a client would read a former owner's stale end as a
+// truncation.
 
 static void epoch_topic_add(struct errands *all, size_t index,
                             struct proto_kafka_offset_for_leader_epoch_response_topic *out) {

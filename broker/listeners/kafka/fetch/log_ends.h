@@ -5,7 +5,7 @@
 #include "broker/listeners/kafka/core/request.h"
 
 // In ListOffsets of the admin API (core/stand_in.h), this timestamp plus an offset asks for the
-// number of records from that offset on. Brokers of 0.4 answer UNSUPPORTED_VERSION.
+// number of records from that offset on. Brokers of Geminga 0.4 answer UNSUPPORTED_VERSION.
 #define KAFKA_LAG_FROM INT64_MIN
 
 void kafka_list_offsets_handle(struct kafka_request *request);

@@ -58,8 +58,9 @@ static void batch_rest_append(struct filling *self, struct proto_kafka_records *
                                (struct rt_slice){entry.slab, rest.data, rest.size});
 }
 
-// Whether a gap is sent as a marker. kafkajs does not get past a batch without records. The clients
-// that hand a marker to the application, kafka-go and kafka-python 2.0, fetch with older versions.
+// Whether a gap in the offsets is sent as a transaction marker, since kafkajs gets stuck at an
+// empty batch. kafka-go and kafka-python 2.0 would hand a marker to the application, but they fetch
+// with older versions.
 static bool is_gap_a_marker(const struct filling *self, bool has_transactions) {
     return has_transactions || self->request->header.api_version == KAFKAJS_VERSION;
 }
@@ -125,8 +126,8 @@ static void throttle_record(struct filling *self, const struct broker_poll_item 
     if (!self->throttle_ns || wait_ns < self->throttle_ns) self->throttle_ns = wait_ns;
 }
 
-// Gives the consumer an error until it seeks past a partial message. Sending a part would give a
-// wrong value, a null value would be a tombstone, and a gap a silent loss.
+// Gives the consumer an error until it seeks past a chunked message that is too large. A part of it
+// would be a wrong value, a null value a tombstone, and a gap a silent loss.
 static bool partial_entry_refuse(struct filling *self,
                                  const struct kafka_session_partition *partition) {
     const struct broker_polled *polled = &partition->item->polled;

@@ -197,7 +197,7 @@ static void idle_partitions_expire(struct kafka_session *session) {
 
 // SESSIONS
 
-// The sessions with an id that one account has on this loop.
+// One account's fetch sessions with an id on this loop.
 struct kafka_session_holder {
     struct rt_account *account;  // held
     size_t count;

@@ -105,8 +105,8 @@ int16_t kafka_targets_partition(const struct kafka_targets *targets, size_t inde
     return PROTO_KAFKA_NONE;
 }
 
-// Never reports an unknown topic, since its log may be about to be created. Only the directory does
-// that.
+// Never reports an unknown topic, since its log may be about to be created. Only the topic
+// directory reports that.
 int16_t kafka_offsets_error(enum broker_offset_outcome outcome) {
     switch (outcome) {
     case BROKER_OFFSETS_OK: return PROTO_KAFKA_NONE;

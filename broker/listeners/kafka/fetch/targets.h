@@ -31,7 +31,8 @@ void kafka_targets_find(struct kafka_targets *targets, struct broker_access acce
 // has to be read.
 void kafka_targets_find_at_once(struct kafka_targets *targets, struct broker_access access,
                                 void (*done)(struct kafka_targets *targets));
-// The error for a partition of __consumer_offsets. Only requests that read serve it nevertheless.
+// The error for a partition of __consumer_offsets. Requests that read ignore it and serve the
+// partition.
 enum { KAFKA_TARGET_IS_INTERNAL = PROTO_KAFKA_INVALID_TOPIC_EXCEPTION };
 // Returns the error of a partition, or else sets its name. `name` may be NULL.
 int16_t kafka_targets_partition(const struct kafka_targets *targets, size_t index,

@@ -132,9 +132,9 @@ static void topic_find(struct filling *self) {
 
 // CHOOSING THE TOPIC
 
-// Whether the topic may be a restored one. An uncached topic counts as not restored without the
-// metadata service, since a lookup would fail each new group. A restore commits its groups'
-// offsets, so they depend on the mirrors only until it has ended.
+// Whether the topic may be a restored one. While the metadata service is unreachable, an uncached
+// topic counts as not restored, since a lookup would fail for each new group. A restore commits its
+// groups' offsets, so they depend on the mirrors only until it has ended.
 static bool may_be_restored(const struct filling *self) {
     struct kafka_server *server = self->request->server;
     const struct kafka_topic *cached =

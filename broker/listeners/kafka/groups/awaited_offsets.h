@@ -1,6 +1,6 @@
 // A group's position from another region is committed only once its topic is loaded and the group
-// has no members (broker/service/mirrors/commits.h). Until then the topic's owner knows where the
-// group goes on. A consumer that got no offset instead would jump, by default to the end.
+// has no members (broker/service/mirrors/commits.h). Until then only the topic's owner knows this
+// awaited offset. A consumer that got no offset would reset its position, by default to the end.
 //
 // Loop: that of the connection.
 #ifndef GEMINGA_BROKER_LISTENERS_KAFKA_GROUPS_AWAITED_OFFSETS_H
@@ -9,7 +9,7 @@
 #include "broker/listeners/kafka/core/request.h"
 #include "proto/kafka/offsets.h"
 
-// Fills the awaited offset, if any, into an OffsetFetch response, for each partition of a
+// Fills awaited offsets into an OffsetFetch response. This applies to each partition of a
 // replicated or restored topic that has neither an offset nor an error. A topic whose policies
 // cannot be read counts as replicated. A group whose topic or owner cannot be asked gets the error
 // COORDINATOR_LOAD_IN_PROGRESS. `has_asked` says whether an owner was asked. `done` may run before

@@ -37,7 +37,7 @@ struct kafka_group_api {
     // On the connection's loop, after the last group: ends the request. If NULL, the response is
     // sent.
     void (*finish)(struct kafka_request *request);
-    // For an API of one group whose calls wait for long. On the coordinator's loop: forgets the
+    // For a single-group API whose calls wait long. Runs on the coordinator's loop and forgets the
     // call, because its client has gone or the broker stops. The call then fails by itself.
     void (*withdraw)(struct kafka_group_call *call);
     bool takes_empty_name;

@@ -1,9 +1,9 @@
-// DeleteGroups, one group after the other. A deletion drops the group's place in each of its
-// topics, so the client has to be a reader of each topic that exists. For committed offsets an ACL
+// DeleteGroups, one group after the other. A deletion drops the group's position in each of its
+// topics, so the client needs the right to read each one that exists. For committed offsets an ACL
 // that allows Delete on the group is enough, as in Kafka.
 //
 // The coordinator lists the topics, and the connection's loop checks them. The coordinator then
-// deletes the group if it has no other topics meanwhile.
+// deletes the group unless it has gained other topics meanwhile.
 #include "broker/listeners/kafka/core/memory.h"
 #include "broker/listeners/kafka/core/sets.h"
 #include "broker/listeners/kafka/fetch/targets.h"

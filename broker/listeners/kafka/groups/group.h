@@ -29,9 +29,9 @@ struct kafka_member_claim {
     int32_t epoch;  // the generation, or the member's epoch
 };
 
-// The requests of the classic protocol, for another kind of group while that has members. They run
-// as in struct kafka_group_api. A join has passed the checks that need no group, and its response
-// has the member's id.
+// Handlers with which a non-empty group of another kind serves classic requests. They run as in
+// struct kafka_group_api. A join has passed the checks that need no group, and its response has the
+// member's id.
 struct kafka_classic_calls {
     void (*join)(struct kafka_group_call *call);
     void (*sync)(struct kafka_group_call *call);  // it does not wait
@@ -48,8 +48,8 @@ struct kafka_kind_calls {
     // DeleteGroups, for a group without members: removes what the group has elsewhere, then calls
     // kafka_group_call_delete() or kafka_group_call_fail(). May be NULL.
     void (*prepare_deletion)(struct coord_group *group, struct kafka_group_call *call);
-    // Puts the __consumer_offsets records for the kind's record with this key into the log. Unless
-    // `exists`, these are tombstones, and the group may be of another kind. May be NULL.
+    // Writes the __consumer_offsets records that show this kind's record with this key. If `exists`
+    // is false they are tombstones, and the group may be of another kind by now. May be NULL.
     void (*show)(const struct coord_group *group, struct rt_bytes key, bool exists,
                  struct kafka_offsets_log *log);
     const struct kafka_classic_calls *classic_calls;  // may be NULL

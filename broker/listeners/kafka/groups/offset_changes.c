@@ -134,8 +134,8 @@ static int16_t committer_check(struct coord_group *group, const struct kafka_mem
                                                        : PROTO_KAFKA_ILLEGAL_GENERATION;
 }
 
-// In a namespace without free memory, existing offsets can still be moved. Transactions may do
-// that, too, with as many pending offsets as the group has committed ones.
+// Even in a namespace without free memory, existing offsets can be updated. A transaction may do
+// so, too, while the group has fewer pending offsets than committed ones.
 static bool commit_fits(struct coord_group *group, const struct change *change) {
     bool replaces = change->claim.use == KAFKA_OFFSETS_COMMIT ||
                     HASH_COUNT(group->records[COORD_SECTION_PENDING]) <

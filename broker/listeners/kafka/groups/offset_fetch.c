@@ -1,7 +1,7 @@
-// OffsetFetch. A consumer that gets no offset jumps, and one that gets an old offset reads twice.
-// So the coordinator reads its offsets only after an append, which proves that no other broker has
-// taken over. Then the connection's loop leaves out offsets of topics that were deleted or are
-// forbidden, and adds those that await their commit (awaited_offsets.h).
+// OffsetFetch. A consumer that gets no offset resets its position, and one that gets a stale offset
+// reads messages twice. So the coordinator reads its offsets only after an append, which proves
+// that no other broker has taken over. The connection's loop then omits deleted and forbidden
+// topics, and adds offsets that await their commit (awaited_offsets.h).
 #include <assert.h>
 #include <stdlib.h>
 
@@ -250,8 +250,8 @@ static void response_send(struct kafka_request *request) {
 
 static void offsets_read(struct kafka_request *request);
 
-// An owner may have no awaited offset because it has just been committed, so the coordinator is
-// asked again.
+// Asks the coordinator again, since a topic's owner no longer has an awaited offset that was just
+// committed.
 static void on_awaited_offsets(struct kafka_request *request, bool has_asked) {
     const struct proto_kafka_offset_fetch_response *response = request->response;
     struct fetch *fetch = request->state;

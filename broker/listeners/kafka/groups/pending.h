@@ -1,6 +1,6 @@
 // Ends the pending offsets of transactions. The transaction's coordinator reports each end
-// (txn_end.h). Offsets stored after that report would block their group for ever, so the group's
-// coordinator asks about transactions that stay pending.
+// (txn_end.h). Offsets stored after that report would block their group for ever. So the group's
+// coordinator also asks about transactions that stay pending.
 #ifndef GEMINGA_BROKER_LISTENERS_KAFKA_GROUPS_PENDING_H
 #define GEMINGA_BROKER_LISTENERS_KAFKA_GROUPS_PENDING_H
 

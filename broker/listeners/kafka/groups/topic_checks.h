@@ -1,5 +1,5 @@
-// Checks the topics of a request about offsets: whether the client may use them, and which
-// topics have these names now.
+// Checks the topics of a request about offsets: whether the client may use them, and which topic
+// each name currently refers to.
 //
 // Loop: that of the connection.
 #ifndef GEMINGA_BROKER_LISTENERS_KAFKA_GROUPS_TOPIC_CHECKS_H

@@ -11,7 +11,7 @@
 #include "proto/kafka/offsets.h"
 #include "proto/kafka/shares.h"
 
-// LISTING. While a coordinator moves, two brokers may name its groups.
+// LISTING. While a coordinator moves, two brokers may both list its groups.
 
 static void list_request_build(struct kafka_job *job, size_t index, void *body,
                                struct broker_remote_call *call, struct rt_arena *arena) {

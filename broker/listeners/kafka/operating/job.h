@@ -1,6 +1,6 @@
-// A request of the admin API that is answered as Kafka's own tools would answer it: by rounds of
-// Kafka's requests, which run with the user's rights at the coordinator or at the owners of
-// partitions. Each step ends by starting one further step, or by ending the job.
+// A request of the admin API that is answered as Kafka's own tools would do it: by rounds of Kafka
+// requests. These run with the user's rights, at the coordinator or at the owners of partitions.
+// Each step ends by starting one further step, or by ending the job.
 //
 // Loop: the broker's first.
 #ifndef GEMINGA_BROKER_LISTENERS_KAFKA_OPERATING_JOB_H
@@ -22,8 +22,8 @@ typedef void kafka_job_step(struct kafka_job *job);
 struct kafka_round {
     const struct proto_kafka_api *api;  // NULL: KAFKA_ASK_GROUP, with JSON as the response
     int16_t version;
-    // Fills `body`, which has its defaults. May set the `topic` to whose owner it goes, or the
-    // `broker`; otherwise this broker is asked.
+    // Fills in `body`, which starts with its defaults. May route the call by setting its `topic`
+    // (to that topic's owner) or its `broker`. Otherwise it goes to this broker.
     void (*prepare)(struct kafka_job *job, size_t index, void *body,
                     struct broker_remote_call *call, struct rt_arena *arena);
     int16_t (*take)(struct kafka_job *job, size_t index, void *response);  // returns Kafka's error

@@ -8,7 +8,7 @@
 
 enum { ITEMS_MAX = 20000 };  // groups, members, offsets and assigned partitions of one answer
 
-// Visits one coordinator after the other. It outlives a request that is abandoned.
+// A listing visits one coordinator after the other. It lives on if its request is abandoned.
 struct listing {
     struct broker_machine_call visit;
     struct broker_machines *machines;

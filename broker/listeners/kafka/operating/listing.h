@@ -1,4 +1,5 @@
-// Lists what the coordinators of this broker have of a namespace, for its tenant's administrators.
+// Lists a namespace's groups or transactions at this broker's coordinators, for the tenant's
+// administrators.
 //
 // Loop: the broker's first.
 #ifndef GEMINGA_BROKER_LISTENERS_KAFKA_OPERATING_LISTING_H

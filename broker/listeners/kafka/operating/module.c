@@ -11,7 +11,7 @@ struct operating {
     struct kafka_server *server;
 };
 
-// The method and the last part of the path, as broker/http/cluster has them.
+// A job's name is the HTTP method and the last path segment of its route in broker/http/cluster.
 static const struct {
     const char *name;
     kafka_job_step *first;

@@ -11,10 +11,10 @@ void kafka_job_delete_group(struct kafka_job *job);
 // Checks that the user may describe the group. Sets the rows to its committed partitions, with
 // `offset`. A group that does not exist has none.
 void kafka_job_find_group(struct kafka_job *job, kafka_job_step *then);
-// Adds a row for each other partition of the topics in the group's rows, unless it is a share
-// group, and locates all rows.
+// Adds rows for the remaining partitions of the group's topics, except for a share group. Then
+// locates all rows (partitions.h).
 void kafka_job_locate_group(struct kafka_job *job, kafka_job_step *then);
-// These are about the group that was found.
+// These getters describe the group found by kafka_job_find_group().
 json_t *kafka_job_group(const struct kafka_job *job);  // as in group_json.h; NULL: it is absent
 bool kafka_job_is_share_group(const struct kafka_job *job);
 struct rt_bytes kafka_job_coordinator(const struct kafka_job *job);  // the full name of a partition

@@ -14,10 +14,11 @@ struct rt_bytes kafka_row_topic(const json_t *row);
 int64_t kafka_row_number(const json_t *row, const char *member);  // -1: it has none
 void kafka_row_set(json_t *row, const char *member, int64_t number);
 
-// Finds the topics of the rows, and replaces a row with KAFKA_ALL_PARTITIONS by one row per
-// partition. A topic that does not exist keeps its row: only a request may tell the user about it.
+// Looks up the topic of each row, and expands a row with KAFKA_ALL_PARTITIONS to one row per
+// partition. A missing topic keeps its row, since only a Kafka request may tell the user that it is
+// missing.
 void kafka_rows_locate(struct kafka_job *job, kafka_job_step *then);
-// Sets `member` of each located row to the offset at this time, if there is one.
+// Sets the JSON `member` of each located row to the offset for `timestamp`, if there is one.
 void kafka_rows_ask_offsets(struct kafka_job *job, const char *member, int64_t timestamp,
                             kafka_job_step *then);
 // Sets `lag` of each located row to the number of records from its `offset` on, if the partition's

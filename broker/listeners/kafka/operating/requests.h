@@ -9,9 +9,9 @@
 // prefix.
 #define KAFKA_ASK_OWNER "kafka.ask-owner"
 #define KAFKA_ASK_BROKER "kafka.ask-broker"
-// This handler's key is that of a group. It checks no permission, and replies with a JSON object:
-// `coordinator` is the partition that has the group, `group` is as in group_json.h or absent, and
-// `complete` says that nothing was left out of `group`.
+// This handler takes a group's key and checks no permission. It replies with a JSON object:
+// `coordinator` is the partition that stores the group, `group` is as in group_json.h or absent,
+// and `complete` says that nothing was left out of `group`.
 #define KAFKA_ASK_GROUP "kafka.ask-group"
 
 // Returns false if a role is not UTF-8.

@@ -178,7 +178,7 @@ static bool number_read(const char **text, int64_t *number) {
     return count > 0 && count <= 18;
 }
 
-// Returns what is wrong, or NULL.
+// Returns an error message, or NULL.
 static const char *partitions_read(struct kafka_job *job, json_t *chosen) {
     const char *text = kafka_job_argument(job, "partitions");
     int64_t partition = KAFKA_ALL_PARTITIONS;

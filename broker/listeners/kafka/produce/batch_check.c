@@ -45,8 +45,8 @@ static void check_on_worker(struct rt_work *work) {
 
 static void on_check_done(struct rt_work *work);
 
-// Runs the first check on the loop's own extra thread, since the machine's workers also serve a
-// standalone's disks.
+// Runs the first queued check on the loop's own extra thread, since in a standalone the shared
+// workers also do the disk I/O.
 static void first_check_submit(struct kafka_server *server) {
     struct kafka_batch_check *first =
         rt_container_of(server->batch_checks.next, struct kafka_batch_check, link);

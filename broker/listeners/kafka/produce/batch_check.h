@@ -1,6 +1,6 @@
-// Checks a produced batch, and gives it the codec of its topic. The size of its expanded records is
-// not known before. So it is tried with a small limit on the event loop, and then with growing
-// limits on a thread, for each of which the request reserves the memory.
+// Checks a produced batch, and converts it to its topic's codec. The decompressed size is unknown
+// in advance. So the check first runs on the event loop with a small size limit, and then on a
+// thread with growing limits. The request reserves the memory for each limit.
 //
 // Loop: that of the connection.
 #ifndef GEMINGA_BROKER_LISTENERS_KAFKA_PRODUCE_BATCH_CHECK_H

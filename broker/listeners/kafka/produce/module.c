@@ -3,7 +3,7 @@
 #include "broker/listeners/kafka/produce/handlers.h"
 #include "broker/listeners/kafka/produce/routes.h"
 
-// Produce is offered from version 0, without which older librdkafka compresses nothing.
+// Produce is offered from version 0, because older librdkafka otherwise disables compression.
 static const struct kafka_handler handlers[] = {
     {&proto_kafka_produce_api, 0, 12, .handle = kafka_produce_handle, .overlaps = true},
     {&proto_kafka_describe_producers_api, 0, 0, .handle = kafka_describe_producers_handle},

@@ -1,5 +1,6 @@
-// Produce, on the connection's loop. Each request in turn finds its topics, checks its batches and
-// sends one packet to each loop concerned. From then on the requests overlap.
+// Produce, on the connection's loop. One request at a time finds its topics, checks its batches and
+// posts them to their partitions' loops, one packet per loop. After that, requests run
+// concurrently.
 #include <assert.h>
 
 #include "broker/listeners/kafka/core/memory.h"
@@ -181,7 +182,7 @@ static struct broker_batch_rules rules_of(const struct kafka_request *request,
                                        .after_max_ms = configs->timestamp_after_max_ms};
 }
 
-// Names all bad records or none, since clients tell the application that the unnamed ones were
+// Reports all bad records or none, since clients tell the application that unreported records were
 // good.
 static void bad_records_report(struct production *self, const struct broker_batch_verdict *verdict,
                                struct proto_kafka_produce_response_partition *answer) {
@@ -292,7 +293,7 @@ static bool next_batch_check(struct production *self) {
     return true;
 }
 
-// The clock is read only after a codec may have run.
+// Reads the clock only if the last batch may have been compressed or decompressed.
 static bool should_yield(struct production *self, size_t taken) {
     struct kafka_conn *conn = self->request->conn;
     if (!taken || taken == KAFKA_ITEMS_PER_STEP) return taken;
@@ -318,8 +319,8 @@ static void batches_route(struct kafka_request *request) {
     packets_send(self);
 }
 
-// Accounts for the time of routing: after a lookup the request runs outside its connection's turn,
-// whose time is counted.
+// Charges the routing time to the account itself: after a lookup the request runs outside its
+// connection's turn, so nothing else counts that time.
 static void batches_begin(struct kafka_request *request) {
     struct rt_account *account = broker_principal_account(&request->conn->principal);
     struct rt_loop *loop = request->server->loop;

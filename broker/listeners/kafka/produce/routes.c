@@ -60,7 +60,8 @@ static void routes_sweep(struct rt_timer *timer) {
     }
 }
 
-// The senders lie in the connection's arena, since retiring writers keep the connection in memory.
+// The senders are allocated in the connection's arena. That is safe, since a retiring writer keeps
+// the connection alive.
 static struct kafka_sender *senders_new(struct kafka_conn *conn) {
     struct rt_arena *arena = &conn->arena;
     unsigned count = conn->server->service->count;

@@ -24,8 +24,8 @@ struct kafka_routes {
 struct kafka_routes *kafka_routes_of(struct kafka_conn *conn);
 void kafka_routes_forget(struct kafka_conn *conn);
 
-// The topic must have a legal name. May return NULL for a partition that is not known to exist, if
-// the connection has named too many of these. If the connection's account has no free memory,
+// The topic must have a legal name. May return NULL if the partition is not known to exist and the
+// connection has named too many such partitions. If the connection's account is out of memory,
 // closes the connection and returns NULL from then on, so that no batch overtakes the refused one.
 struct kafka_route *kafka_route_get(struct kafka_routes *routes, const struct kafka_topic *topic,
                                     int32_t partition);

@@ -11,7 +11,7 @@
 enum { ATTACH_TIMEOUT_MS = 20000 };  // below the 30 s after which clients give a request up
 
 // DETACHED -> ATTACHING -> READY -> LEAVING -> DETACHED. A refusal leads from ATTACHING to LEAVING.
-// It attaches again only after the last receipt, so that no batch overtakes an earlier one.
+// A writer attaches again only after its last receipt, so that no batch overtakes an earlier one.
 enum writer_state { WRITER_DETACHED, WRITER_ATTACHING, WRITER_READY, WRITER_LEAVING };
 
 // The last request to a transaction's coordinator.
@@ -78,8 +78,8 @@ static void on_published(void *context, const struct service_receipt *receipt) {
     batch->answer->log_start_offset = service_producer_start_offset(self->producer);
     if (self->throttled_until_ns > batch->packet->throttled_until_ns)
         batch->packet->throttled_until_ns = self->throttled_until_ns;
-    // Checks the acks again: the failure of another producer's entry may have cancelled the minimum
-    // that batch_publish() demanded. A batch with a producer id has renewed it
+    // Checks the number of acks again: a failed entry of another producer may have cancelled the
+    // minimum that batch_publish() set. A batch with a producer id has set that minimum again
     // (broker/features/idempotence).
     if (!receipt->err && !is_duplicate && batch->acks_min > 1 &&
         service_producer_lacks_acks(self->producer, batch->acks_min))
@@ -230,8 +230,8 @@ static void batch_publish(struct kafka_writer *self, struct kafka_batch *batch) 
     *(struct kafka_batch **)note = batch;
 }
 
-// TRANSACTIONS. The coordinator's answer holds until the transaction ends on the partition. The
-// next batch asks again, and so learns that its producer was fenced, or that it comes too late.
+// TRANSACTIONS. The coordinator's answer is cached until the transaction ends on the partition. The
+// next batch then asks again, and so learns if its producer was fenced or the batch is too late.
 
 static bool is_txn_known(const struct kafka_writer *self, const struct kafka_batch *batch) {
     const struct writer_txn *txn = self->txn;

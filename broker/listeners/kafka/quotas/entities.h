@@ -24,8 +24,9 @@ struct kafka_quota_entity kafka_quota_key_read(struct rt_bytes key);  // borrows
 void kafka_quota_rates_read(const struct broker_entry *entry, int64_t rates[KAFKA_QUOTA_RATES]);
 
 // Returns a client's limit in bytes per second, by Kafka's precedence of entities, or 0 for no
-// limit. `client` has both names on entry. The parts that the deciding entity lacks become absent,
-// so that it then names all clients that share the rate. Unreadable entries are skipped.
+// limit. On entry `client` has both user and client id. On return it keeps only the parts that the
+// matching entity has, and so names all clients that share the rate. Unreadable entries are
+// skipped.
 int64_t kafka_quota_find(const struct broker_table *table, enum kafka_quota_rate rate,
                          struct kafka_quota_entity *client);
 

@@ -6,7 +6,7 @@
 #include "runtime/hash.h"
 
 enum { REPORT_MS = 50, SWEEP_MS = 10000, BUCKETS_MAX = 100000 };
-// A longer debt is forgiven, so that the bucket of a client that has left ends.
+// Caps a bucket's debt, so that the bucket of a client that has left can expire.
 #define DEBT_NS_MAX (300 * RT_NS_PER_S)
 
 struct bucket_id {

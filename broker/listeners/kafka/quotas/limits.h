@@ -18,7 +18,7 @@ size_t kafka_quota_fetch_bytes_max(struct kafka_request *request);
 // Charges the records of a fetch, pauses the connection, and raises `*throttle_ms` to that pause.
 void kafka_quota_charge_fetch(struct kafka_request *request, size_t bytes, int32_t *throttle_ms);
 
-// For the module.
+// Called by module.c.
 void kafka_quota_limits_open(struct kafka_server *server);
 void kafka_quota_limits_forget(struct kafka_conn *conn);
 void kafka_quota_limits_close(struct kafka_server *server);

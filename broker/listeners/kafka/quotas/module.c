@@ -141,7 +141,7 @@ static const char *entity_read(const struct proto_kafka_alter_client_quotas_requ
     return entry->entity_count ? NULL : "The entity is empty";
 }
 
-// Removing a quota that cannot be set succeeds, since tools remove all that they do not want.
+// Removing an unsupported quota succeeds, since tools remove every quota that they do not want.
 static const char *ops_read(const struct proto_kafka_alter_client_quotas_request_entry *entry,
                             json_t *set) {
     static const char *const keys[] = {"producer_byte_rate", "consumer_byte_rate",

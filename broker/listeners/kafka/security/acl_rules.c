@@ -59,7 +59,8 @@ bool kafka_acl_of_grant(const json_t *grant, struct rt_arena *arena, struct kafk
     struct broker_name name = {.local = rt_bytes_of(group ? group : "*")};
     if (!role || !(group || produces || consumes) || (group && is_wildcard(name.local)))
         return false;
-    // Skips a grant on a single partition: an ACL with that name would be about another topic.
+    // Skips a grant on a single partition: as an ACL, the partition's name would mean a different
+    // topic.
     if (topic && (broker_name_parse(rt_bytes_of(topic), &name) || !name.is_persistent ||
                   name.partition >= 0))
         return false;

@@ -14,7 +14,8 @@ struct kafka_acl {
     struct rt_bytes name, principal, host;
 };
 
-// Both results borrow their texts. The first fails with RT_EINVAL if the ACL cannot be stored.
+// These two conversions borrow the strings of their input. The first fails with RT_EINVAL if the
+// ACL cannot be stored.
 rt_err kafka_acl_to_rule(const struct kafka_acl *acl, struct broker_rule *rule, struct rt_why *why);
 struct kafka_acl kafka_acl_of_rule(struct rt_bytes principal, const struct broker_acl *rule);
 // Returns an edit of BROKER_MANAGE_EDIT_RULES. `verb` is "add" or "remove".

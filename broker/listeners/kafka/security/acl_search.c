@@ -118,7 +118,8 @@ static void on_rules_current(struct kafka_request *request,
     kafka_security_manage(request, BROKER_MANAGE_LIST_GRANTS, NULL, on_grants);
 }
 
-// Starts with an empty edit, after which this broker has the rules made earlier at other brokers.
+// First makes an empty edit of the rules, which brings this broker up to date with edits made at
+// other brokers.
 void kafka_acl_search_start(struct kafka_request *request) {
     kafka_security_manage(request, BROKER_MANAGE_EDIT_RULES, json_array(), on_rules_current);
 }

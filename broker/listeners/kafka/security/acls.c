@@ -71,7 +71,8 @@ static void acl_audit(struct kafka_request *request, const struct kafka_acl *acl
 
 // DESCRIBING
 
-// The ACLs of a resource follow each other, and so do their entries in `entry`.
+// Adds an ACL to the response. The ACLs of one resource come in a row, so their `entry` slots form
+// one array.
 static void acl_describe(struct proto_kafka_describe_acls_response *response,
                          const struct kafka_acl *acl,
                          struct proto_kafka_describe_acls_response_acl *entry) {
@@ -191,8 +192,8 @@ void kafka_create_acls_handle(struct kafka_request *request) {
     call_start(request, BROKER_OP_ALTER, creation_start, creation_answer);
 }
 
-// DELETING. Grants are deleted first, so that a failure in between leaves no grant without its
-// Deny.
+// DELETING. Grants are deleted before rules, so that a failure in between cannot lift a Deny while
+// its grant remains.
 
 static void deletion_answer(struct kafka_request *request,
                             const struct kafka_security_result *result) {

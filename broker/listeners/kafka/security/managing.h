@@ -17,8 +17,8 @@ struct kafka_security_result {
 typedef void kafka_security_done_fn(struct kafka_request *request,
                                     const struct kafka_security_result *result);
 
-// Runs the action in the connection's namespace. Takes over the reference to `value`. For rules
-// and grants the caller has checked the right.
+// Runs the action in the connection's namespace. Takes over the reference to `value`. For actions
+// on rules and grants, the caller checks the permission first.
 void kafka_security_manage(struct kafka_request *request, enum broker_manage_action action,
                            json_t *value, kafka_security_done_fn *done);
 // Whether this can be the name of a role or of a group.

@@ -12,7 +12,7 @@ static bool user_name_is_valid(struct rt_bytes name) {
     return kafka_security_name_is_valid(name) && !memchr(name.data, '/', name.size);
 }
 
-// `error` is Kafka's.
+// `error` is a Kafka error code.
 static void request_audit(struct kafka_request *request, struct rt_bytes name, int16_t error) {
     const bool is_denied = error == PROTO_KAFKA_CLUSTER_AUTHORIZATION_FAILED;
     const char *resource =
@@ -31,7 +31,8 @@ static void request_audit(struct kafka_request *request, struct rt_bytes name, i
 
 // DESCRIBING
 
-// Returns false if the user has no hash for SCRAM. The result is then not counted.
+// Adds the user's result to the response. Returns false, and adds none, if the user has no SCRAM
+// hash.
 static bool user_describe(struct kafka_request *request, struct rt_bytes name) {
     struct proto_kafka_describe_user_scram_credentials_response *response = request->response;
     struct proto_kafka_describe_user_scram_credentials_response_result *result =
@@ -101,7 +102,7 @@ void kafka_describe_users_handle(struct kafka_request *request) {
 
 // CHANGING. Each user has one result, and its changes are stored all or none.
 
-// The state of the request is an array with an object of mechanisms for each result.
+// The request's `state` is a JSON array with one object per result, keyed by mechanism.
 
 static void user_refuse(struct kafka_request *request, size_t at, int16_t error,
                         struct rt_bytes why) {

@@ -5,8 +5,8 @@
 #include "broker/service/leases/terms.h"
 #include "proto/kafka/shares.h"
 
-// Appends struct broker_lease_settlement. Returns Kafka's error or 0. `renew_error` is the result
-// for a renewal, if it is not 0.
+// Appends items of struct broker_lease_settlement. Returns a Kafka error code or 0. A nonzero
+// `renew_error` is returned if an acknowledgement is a renewal.
 int16_t kafka_share_acks_read(const struct proto_kafka_share_partition *partition,
                               int16_t renew_error, struct rt_buf *settlements);
 

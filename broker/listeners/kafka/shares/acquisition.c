@@ -52,8 +52,8 @@ static void acquisition_continue(struct kafka_share_exchange *self) {
     struct kafka_request *request = self->request;
     if (self->is_taking) return;
     bool wants_more = appetite->messages > 0 && appetite->bytes > 0 && !request->conn->is_closed;
-    // The terms have expired, so reply now. The client fetches again at once, and they are reread
-    // then.
+    // The group's cached terms (terms.h) have expired, so reply now. The client's next fetch
+    // follows at once and rereads them.
     if (!rt_list_is_empty(&self->ready) && rt_loop_now(self->timer.loop) >= self->terms_end_ns) {
         self->is_due = true;
     } else if (wants_more && !rt_list_is_empty(&self->ready)) {
@@ -109,8 +109,8 @@ static void on_timer(struct rt_timer *timer) {
     wait_end(rt_container_of(timer, struct kafka_share_exchange, timer)->request);
 }
 
-// A partition that is chosen at random is asked first, whichever loop it has. Otherwise the
-// partitions that answer soonest could starve the others.
+// Asks a random partition first, whichever loop it is on. Otherwise the partitions that answer
+// soonest could starve the others.
 void kafka_share_acquire(struct kafka_share_exchange *exchange,
                          void (*done)(struct kafka_share_exchange *exchange)) {
     struct kafka_request *request = exchange->request;

@@ -62,7 +62,7 @@ void kafka_fanouts_serve(struct kafka_server *server) {
 
 // THE FAN-OUT
 
-// A stop whose partition is called.
+// A partition (stop) to call, with its topic.
 struct kafka_fanout_target {
     struct kafka_fanout_stop *stop;
     const struct kafka_topic *topic;

@@ -47,7 +47,7 @@ struct kafka_fanout {
 };
 void kafka_fanout_start(struct kafka_fanout *fanout);
 void kafka_fanout_abandon(struct kafka_fanout *fanout);
-// Returns the first error of the topic or its stops.
+// Returns the first error of the topic or of its partitions.
 int16_t kafka_fanout_topic_error(const struct kafka_fanout_topic *topic);
 
 void kafka_fanouts_serve(struct kafka_server *server);  // on every loop

@@ -1,9 +1,10 @@
-// A topic is recorded before its first subscription is made, and until its last one is deleted.
+// A share group records a topic before its first subscription on it is created, and keeps the
+// record until the last one is deleted.
 #include "broker/listeners/kafka/shares/kind.h"
 
 #include "broker/listeners/kafka/assigned/group_state.h"
 
-// It lives in the arena of its request.
+// Allocated in the arena of its request.
 struct kafka_share_change {
     struct kafka_group_call *call;
     struct kafka_fanout fanout;
@@ -46,8 +47,8 @@ static void on_recorded(struct broker_machine_write *write, const struct broker_
     change_end(self, kafka_coordinator_error(refusal, NULL));
 }
 
-// Writes the epoch's record too, which keeps a group without topics in existence. A topic's record
-// is not written again, since its time gives the age of the group.
+// Also writes the epoch record, so that a group without topics still exists. An existing topic
+// record is not rewritten, since its timestamp gives the age of the group.
 static void topics_record(struct kafka_share_change *self, bool are_used) {
     const struct kafka_fanout *fanout = &self->fanout;
     struct broker_record *records =

@@ -10,7 +10,7 @@
 
 extern const struct coord_group_kind kafka_share_group_kind;
 
-// Returns a topic without stops for each topic on which the share group may have subscriptions.
+// Returns the topics on which the share group may have subscriptions, without their partitions.
 struct kafka_fanout_topic *kafka_share_group_topics(const struct coord_group *group, size_t *count,
                                                     struct rt_arena *arena);
 // Resets or deletes subscriptions, and ends the call. A reset creates a missing group.

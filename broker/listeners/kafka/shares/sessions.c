@@ -144,7 +144,8 @@ static void on_claim_arrived(struct rt_task *task) {
     rt_post(claim->server->loop, task);
 }
 
-// For a step that opens or closes. Returns false if the connection has too many sessions.
+// Called for a step that opens or closes a session. Returns false if the connection has too many
+// sessions.
 static bool claims_update(struct kafka_share_conn *conn, const struct kafka_share_step *step) {
     size_t others = 0;
     rt_list_each_safe (node, &conn->claims) {

@@ -19,7 +19,7 @@ enum {
 struct kafka_share_conn {
     uint64_t number;
     struct rt_list claims;  // the sessions that it has opened
-    // The terms of the group that it has used last (terms.h).
+    // The cached terms (terms.h) of the group that the connection used last.
     struct rt_arena terms_arena;
     struct rt_charge terms_charge;
     struct rt_bytes terms_group;

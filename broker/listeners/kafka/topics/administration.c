@@ -1,5 +1,5 @@
-// CreateTopics, CreatePartitions and DeleteTopics. Each answers when its work is done, whatever
-// the request's timeout. Of an assignment only the number of replicas counts (replicas.h).
+// CreateTopics, CreatePartitions and DeleteTopics. Each answers when its work is done, whatever the
+// request's timeout. Of a replica assignment, only the number of replicas is used (replicas.h).
 #include "broker/listeners/kafka/topics/config_table.h"
 #include "broker/listeners/kafka/topics/handlers.h"
 #include "broker/listeners/kafka/topics/replicas.h"
@@ -68,7 +68,7 @@ static void administration_start(struct administration *self, size_t count) {
     kafka_sequence_start(&self->sequence, request, count, item_find);
 }
 
-// This and the other checks return false after ending the work on the topic.
+// Ends the work on the topic with an error, and returns false. A failed check does the same.
 static bool refuse(struct kafka_subject *subject, int16_t error, const char *message) {
     kafka_subject_end(subject, error, message);
     return false;

@@ -137,7 +137,7 @@ static void configs_describe(struct broker_call *self) {
     call->done(call, PROTO_KAFKA_NONE, NULL);
 }
 
-// ALTERING. The changes are checked as those of a topic that has the defaults as its own configs.
+// ALTERING. The changes are validated as if the defaults were the configs of a topic.
 
 static size_t index_of(struct rt_bytes broker_name) {
     size_t i = 0;

@@ -122,7 +122,7 @@ static const struct kafka_topic *cached_find(struct kafka_directory *directory,
     return &item->topic;
 }
 
-// Valid until the next call.
+// The result is valid until the next call.
 static struct rt_bytes full_name_of(struct kafka_directory *directory, const char *space,
                                     struct rt_bytes name) {
     rt_buf_clear(&directory->full);

@@ -91,7 +91,7 @@ static bool type_pop(struct listing *self, unsigned type) {
     return is_wanted;
 }
 
-// The topics come first, since their view may end the request by itself.
+// Lists the topics first, since kafka_view_find() may end the request by itself.
 static void next_type_list(struct kafka_request *request) {
     struct listing *self = request->state;
     const struct kafka_config_kind *groups = kafka_directory_of(request->server)->group_configs;

@@ -66,7 +66,7 @@ struct kafka_config_call {
 
     const struct kafka_config *configs;  // result of `describe`: all configs of the resource
     size_t config_count;
-    // The kind calls it once, now or later. `message` may be NULL.
+    // The resource's kind calls this once, now or later. `message` may be NULL.
     void (*done)(struct kafka_config_call *call, int16_t error, const char *message);
 };
 // Returns the call under way, for callbacks that get only the request.
@@ -82,7 +82,8 @@ struct kafka_config_kind {
     // These two check the permission.
     void (*describe)(struct kafka_config_call *call);
     void (*alter)(struct kafka_config_call *call);
-    // For groups: finds those of the connection's namespace that have configs, in a later turn.
+    // Only for groups: lists the groups of the connection's namespace that have configs, in a later
+    // turn.
     void (*list)(struct kafka_request *request, kafka_names_fn *done);
 };
 // Called by the `open` of the module that has the configs of groups.

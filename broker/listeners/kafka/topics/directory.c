@@ -128,7 +128,7 @@ int kafka_topic_keys_compare(const void *a, const void *b) {
     return rt_bytes_compare(x->name, y->name);
 }
 
-// Escaped names sort differently from Kafka's names.
+// Sorts the keys again, since the stored (escaped) names sort differently from Kafka's names.
 static void keys_build(struct kafka_search *search, const struct rt_bytes *locals, size_t count) {
     struct kafka_lookup *lookup = search->lookup;
     struct kafka_topic_key *keys = rt_arena_zero(lookup->arena, count + 1, sizeof(*keys));

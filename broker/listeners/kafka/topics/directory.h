@@ -38,9 +38,9 @@ struct rt_bytes kafka_topic_name(const struct kafka_topic *topic, struct rt_aren
 struct broker_name kafka_topic_partition_name(const struct kafka_topic *topic, uint32_t partition,
                                               struct rt_arena *arena);
 
-// Both return an existing topic from the cache, valid until the caller returns to the loop. NULL
-// does not mean that the topic is absent, nor is a partition beyond `partitions` known to be: use a
-// lookup then. `space` is "tenant/namespace", and `name` is as the client gave it.
+// Both return an existing topic from the cache, valid until the caller returns to the loop. The
+// cache cannot prove absence: use a lookup after NULL, or for a partition beyond `partitions`.
+// `space` is "tenant/namespace", and `name` is as the client gave it.
 const struct kafka_topic *kafka_directory_peek(struct kafka_server *server, const char *space,
                                                struct rt_bytes name);
 const struct kafka_topic *kafka_directory_peek_id(struct kafka_server *server, const char *space,
@@ -62,8 +62,8 @@ struct kafka_lookup {
     const char *space;
     const struct kafka_topic_key *keys;
     size_t count;
-    // In place of keys: all topics of the namespace that Kafka can name, ascending. Sets `count`.
-    // Each exists or is undecided.
+    // If set, `keys` is ignored: the lookup returns all topics of the namespace that Kafka can
+    // name, ascending, and sets `count`. Each exists or is undecided.
     bool lists;
     bool sees_internal;      // otherwise __consumer_offsets is absent
     bool is_fresh;           // the cache is not used

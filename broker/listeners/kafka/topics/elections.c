@@ -1,5 +1,5 @@
-// ElectLeaders. The leader of a partition is always its first replica, and the search for owners
-// gives one to each partition that has none. So no election is ever needed, unless that fails.
+// ElectLeaders. A partition's leader is always its first replica, and the owner lookup assigns a
+// leader to each partition that has none. So an election is needed only if that assignment fails.
 #include "broker/listeners/kafka/topics/handlers.h"
 #include "proto/kafka/metadata.h"
 
@@ -34,7 +34,7 @@ static bool has_leader(const struct broker_location *location) {
                         (location->kind == BROKER_LOCATION_THERE && location->has_listener));
 }
 
-// `error` is that of the partitions which `topic` does not have. `topic` may be NULL.
+// Partitions that `topic` does not have get `error`. `topic` may be NULL.
 static void named_topic_add(struct kafka_request *request, size_t at,
                             const struct broker_surveyed_topic *topic, int16_t error) {
     const struct proto_kafka_elect_leaders_request *body = request->body;

@@ -4,12 +4,12 @@
 #include "proto/kafka/errors.h"
 
 enum {
-    // Leader epochs start above those of Apache Kafka, which migrated groups have committed with
-    // their offsets. A consumer ignores Metadata with a lower epoch than the committed one.
+    // Leader epochs start high, since groups migrated from Apache Kafka have committed its epochs
+    // with their offsets. A consumer ignores Metadata with a lower epoch than the committed one.
     EPOCH_FIRST = 1 << 20,
     EXACT_BITS = 26,
-    // The epoch also rises with the time of recovery, since two restores of one backup begin at the
-    // same zxid. This rate outruns 256 metadata changes a second, for 13 years.
+    // The epoch also rises with the time of the last recovery, since two restores of one backup
+    // begin at the same zxid. This rate stays ahead of 256 metadata changes a second, for 13 years.
     EPOCHS_PER_S = 2,
     RECOVERY_EPOCHS_MAX = 830000000
 };
@@ -34,9 +34,9 @@ int32_t kafka_leader_epoch(const struct kafka_server *server, int64_t owner_epoc
     return kafka_leader_epoch_at(owner_epoch, broker_service_recovered_ms(server->service));
 }
 
-// CLIENTS FROM ANOTHER HISTORY. A client that has outlived a rollback of the disks, or was moved to
-// another cluster, may know a higher epoch than the owner's, and would ignore all Metadata. It
-// shows that by asking again and again.
+// CLIENTS FROM ANOTHER HISTORY. After a rollback of the disks or a move to another cluster, a
+// client may know a higher epoch than the owner's, and would ignore all Metadata. Such a client is
+// recognized by its repeated requests.
 
 enum { STREAK_GAP_S = 20, AHEAD_MAX_S = 10, ASKING_MAX_S = 60 };
 
@@ -54,8 +54,8 @@ static struct conn_streaks *streaks_of(struct kafka_conn *conn) {
     return conn->states[KAFKA_TOPICS];
 }
 
-// Records an event, and returns the seconds since the first one of an unbroken series. Time without
-// the metadata service does not count, since the broker itself may be outdated then.
+// Records an event, and returns how many seconds the unbroken series of events has lasted. An
+// outage of the metadata service restarts the series, since the broker itself may be outdated then.
 static uint64_t streak_extend(struct streak *streak, const struct kafka_server *server) {
     uint64_t now_ns = rt_loop_now(server->loop);
     if (!streak->last_ns || now_ns - streak->last_ns > STREAK_GAP_S * RT_NS_PER_S ||
@@ -79,8 +79,8 @@ struct kafka_epoch_claim {
     int16_t *error;
 };
 
-// A client that stays ahead gets NOT_LEADER_OR_FOLLOWER: Java's consumer asks for Metadata after
-// that, but not after UNKNOWN_LEADER_EPOCH.
+// A client whose epoch stays higher than ours gets NOT_LEADER_OR_FOLLOWER: Java's consumer asks for
+// Metadata after that error, but not after UNKNOWN_LEADER_EPOCH.
 static int16_t mismatch_error(struct kafka_conn *conn, int32_t claimed, int32_t own) {
     if (claimed < own) return PROTO_KAFKA_FENCED_LEADER_EPOCH;
     return streak_extend(&streaks_of(conn)->ahead, conn->server) < AHEAD_MAX_S
@@ -88,8 +88,8 @@ static int16_t mismatch_error(struct kafka_conn *conn, int32_t claimed, int32_t 
                : PROTO_KAFKA_NOT_LEADER_OR_FOLLOWER;
 }
 
-// Skips a partition for which this broker has no epoch: it refuses the partition later, or becomes
-// its newest owner.
+// Skips a partition for which this broker has no epoch: later the broker either refuses the request
+// for it, or becomes its newest owner.
 static void on_own_epochs(struct broker_epochs_query *query) {
     struct kafka_epoch_check *check = rt_container_of(query, struct kafka_epoch_check, query);
     for (size_t i = 0; i < query->count; i++) {

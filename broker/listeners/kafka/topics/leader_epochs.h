@@ -29,7 +29,8 @@ struct kafka_epoch_check {
 };
 void kafka_epoch_check_init(struct kafka_epoch_check *check, struct kafka_request *request,
                             size_t count_max);
-// `error` is set if the partition has another epoch here. The name is borrowed until `done`.
+// `*error` is set if this broker has a different epoch for the partition. The name is borrowed
+// until `done`.
 void kafka_epoch_check_add(struct kafka_epoch_check *check, const struct broker_name *name,
                            int32_t epoch, int16_t *error);
 // `done` runs before this call returns if no epoch has to be compared.

@@ -1,5 +1,5 @@
-// DescribeLogDirs and AlterReplicaLogDirs. A broker has one directory, with the partitions that it
-// leads and that the client may see. Its size is that of all bookies.
+// DescribeLogDirs and AlterReplicaLogDirs. A broker reports one directory, with the partitions that
+// it leads and that the client may see. The directory's size is the total of all bookies.
 #include "broker/listeners/kafka/topics/handlers.h"
 #include "proto/kafka/metadata.h"
 

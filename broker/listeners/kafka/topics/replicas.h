@@ -1,6 +1,6 @@
-// The replication factor of a topic. Its replicas are on bookies (broker/topic/log_rules.h), which
-// Kafka clients do not know. They are shown as many node ids as the factor says, because tools such
-// as Terraform replace a topic whose factor differs from theirs. Private to this folder.
+// The replication factor of a topic. The real replicas are on bookies (broker/topic/log_rules.h),
+// which Kafka clients cannot see. Clients still get one node id per replica, because tools such as
+// Terraform replace a topic whose factor differs from the configured one. Private to this folder.
 #ifndef GEMINGA_BROKER_LISTENERS_KAFKA_TOPICS_REPLICAS_H
 #define GEMINGA_BROKER_LISTENERS_KAFKA_TOPICS_REPLICAS_H
 

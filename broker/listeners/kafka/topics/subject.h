@@ -1,5 +1,6 @@
-// One topic that an administrative request is about. Each step goes on with its `next`, or ends the
-// work on the topic with an error. The record is read afresh. Private to this folder.
+// The topic that an administrative request acts on. Each step either calls its `next`, or ends the
+// work on the topic with an error. The topic's record is always read afresh. Private to this
+// folder.
 //
 // Loop: that of the connection.
 #ifndef GEMINGA_BROKER_LISTENERS_KAFKA_TOPICS_SUBJECT_H

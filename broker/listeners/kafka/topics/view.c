@@ -35,8 +35,8 @@ static void on_verdicts(struct kafka_request *request, const enum kafka_verdict 
         enum kafka_verdict verdict = topic->name.full.size ? *verdicts++ : KAFKA_PERMITTED;
         view->errors[i] = error_of(topic, verdict);
         if (!view->errors[i]) partitions += topic->partitions;
-        // One undecided topic makes the whole list undecided: clients take a topic that is missing
-        // from it, or has no partitions, for deleted.
+        // One undecided topic makes the whole list undecided: clients assume that a topic is
+        // deleted if the list omits it or shows no partitions.
         lookup->is_list_undecided |=
             lookup->lists && view->errors[i] == PROTO_KAFKA_LEADER_NOT_AVAILABLE;
     }
@@ -105,7 +105,7 @@ void kafka_view_find_owners(struct kafka_view *view,
 
 // DUPLICATES
 
-// Uses a table with open addressing, whose slots have an index plus one.
+// Uses an open-addressing hash table. Each slot holds a key's index plus one.
 const size_t *kafka_first_occurrences(const struct rt_bytes *keys, size_t count,
                                       struct kafka_request *request) {
     size_t slot_count = 2 * count + 1;

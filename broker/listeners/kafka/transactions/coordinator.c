@@ -93,8 +93,8 @@ static void unused_ids_expire(struct kafka_txn_ids *ids) {
     }
 }
 
-// Expires the ids from before the namespace's deletion. One with an open transaction expires only
-// after that has timed out.
+// Expires the ids that date from before the namespace's deletion. An id with an open transaction
+// expires only after the transaction has timed out.
 static void former_ids_expire(struct kafka_txn_ids *ids, struct kafka_txn_space *space) {
     uint64_t end_ms = broker_space_end_ms(ids->server->service, space->name);
     unsigned count = 0;

@@ -50,9 +50,9 @@ static inline struct rt_bytes kafka_txn_id_key(const struct kafka_txn_id *id) {
     return RT_BYTES(id->key, id->hh.keylen);
 }
 struct rt_bytes kafka_txn_id_name(const struct kafka_txn_id *id);
-// Whether the id's producer belongs to a namespace that was deleted at `end_ms`
-// (service/space_end.h). A transaction that times out afterwards changes the record, but not its
-// `began_ms`.
+// Whether the id's producer dates from before the namespace was deleted at `end_ms`
+// (service/space_end.h). Prefers `began_ms`, which stays the same when a later time-out changes the
+// record.
 static inline bool kafka_txn_id_is_former(const struct kafka_txn_id *id, uint64_t end_ms) {
     const struct kafka_txn_record *record = &id->state.record;
     return end_ms && (record->began_ms ? record->began_ms : record->changed_ms) <= end_ms;
@@ -71,8 +71,8 @@ void kafka_txn_id_free_if_unused(struct kafka_txn_ids *ids, struct kafka_txn_id 
 rt_err kafka_txn_ids_apply(struct kafka_txn_ids *ids, struct rt_bytes key, struct rt_bytes value);
 void kafka_txn_ids_clear(struct kafka_txn_ids *ids);  // their work has ended
 uint64_t kafka_txn_now_ms(const struct kafka_txn_ids *ids);
-// The time for a record of this id. It is later than the last known deletion of the namespace,
-// whatever the clocks of this broker and of the deleting one say.
+// Returns the timestamp for a record of this id. It is later than the namespace's last known
+// deletion, even if the clocks of the brokers differ.
 uint64_t kafka_txn_stamp_ms(const struct kafka_txn_ids *ids, const struct kafka_txn_id *id);
 
 #endif

@@ -247,8 +247,8 @@ static bool has_to_end(const struct kafka_txn_ids *ids, const struct kafka_txn_s
     return state->is_committing || is_overdue(ids, &state->record);
 }
 
-// Assumes an outcome when Pulsar's coordinator has lost its log, or has told the outcome to a
-// broker that has no machines.
+// Assumes an outcome that never arrived: Pulsar's coordinator has lost its log, or has notified a
+// broker without state machines.
 static void outcome_assume(struct kafka_txn_work *work, bool commits) {
     const struct broker_txn_id txn = work->id->state.record.txn;
     const struct kafka_txn_job job = {

@@ -31,14 +31,15 @@ static int16_t producer_check(const struct kafka_txn_state *state,
     return is_same_producer(given, state->record.producer) ? 0 : PROTO_KAFKA_PRODUCER_FENCED;
 }
 
-// Raises the epoch. `former` may still ask for the new one, as clients do after giving up their
-// transaction.
+// Raises the epoch. The producer `former` may still ask for the new epoch, as clients do after
+// giving up their transaction.
 static void producer_fence(struct kafka_txn_record *record, struct kafka_txn_producer former) {
     record->producer.epoch++;
     record->former = record->producer.epoch < EPOCH_END ? former : no_producer;
 }
 
-// A commit that Pulsar's coordinator had stored still completes, since its outcome counts.
+// A commit that Pulsar's coordinator has stored still completes: the coordinator decides the
+// outcome.
 void kafka_txn_retire_producer(struct kafka_txn_record *record) {
     record->producer.epoch = EPOCH_END;
     record->former = no_producer;
@@ -115,8 +116,8 @@ static struct kafka_txn_decision repeated_end_decide(const struct kafka_txn_stat
 }
 
 // Decides an EndTxn while no transaction is open. A version 2 client may abort then, since it
-// cannot know whether a batch has opened one. A commit has kept its epoch if the coordinator moved
-// before the outcome.
+// cannot know whether a batch has opened one. It may also repeat a commit, whose epoch was not
+// bumped because the coordinator moved before the outcome.
 static struct kafka_txn_decision idle_end_decide(const struct kafka_txn_state *state,
                                                  const struct kafka_txn_input *input) {
     const struct kafka_txn_record *record = &state->record;
@@ -131,8 +132,8 @@ static struct kafka_txn_decision idle_end_decide(const struct kafka_txn_state *s
     return renewal;
 }
 
-// An abort request is stored, so that its outcome can be told apart from a time-out. A commit
-// renews the epoch together with its outcome, and so needs no extra record.
+// An abort request is stored, so that its outcome can be told apart from a time-out. A commit needs
+// no extra record: the new epoch is stored with its outcome.
 static struct kafka_txn_decision end_decide(const struct kafka_txn_state *state,
                                             const struct kafka_txn_input *input) {
     if (state->exists && input->producer.id >= 0 &&
@@ -149,8 +150,8 @@ static struct kafka_txn_decision end_decide(const struct kafka_txn_state *state,
     return end;
 }
 
-// Waits while the outcome is open: after a refusal a group drops its pending offsets, which may yet
-// commit.
+// Waits while the outcome is unknown: a refusal would make a group drop pending offsets that may
+// still commit.
 static struct kafka_txn_decision check_decide(const struct kafka_txn_state *state,
                                               const struct kafka_txn_input *input) {
     if (kafka_txn_lacks_outcome(&state->record) && is_ending(state)) return waits;
@@ -160,8 +161,8 @@ static struct kafka_txn_decision check_decide(const struct kafka_txn_state *stat
     return answer_decision(error);
 }
 
-// An abort that the producer has not asked for fences it. It would otherwise send the rest of its
-// transaction as a new one.
+// Fences the producer after an abort that it did not ask for. Otherwise it would send the rest of
+// its transaction as a new one.
 static struct kafka_txn_decision outcome_decide(const struct kafka_txn_state *state,
                                                 const struct kafka_txn_input *input) {
     const struct kafka_txn_record *record = &state->record;

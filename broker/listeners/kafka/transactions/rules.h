@@ -34,7 +34,7 @@ struct kafka_txn_state {
     struct kafka_txn_producer successor;  // with `is_committing`: the producer after the commit
 };
 
-// After each effect but the first two, the request is decided again.
+// After each effect except ANSWER and RENEW, the request is decided again.
 enum kafka_txn_effect {
     KAFKA_EFFECT_ANSWER,
     KAFKA_EFFECT_RENEW,  // stores `next`, and answers without an error
@@ -55,9 +55,9 @@ struct kafka_txn_decision {
 
 // Whether the epoch is the last of its producer id.
 bool kafka_txn_epoch_is_last(int16_t epoch);
-// Retires a record from before the cut of a recovery, so that no producer can use the id or its
-// transaction. The lost history may have given out any later epoch, and ended or continued the
-// transaction.
+// Retires a record that predates a disaster recovery, so that no producer can use the id or its
+// transaction. In the lost history, any later epoch may have been given out, and the transaction
+// may have ended or continued.
 void kafka_txn_retire_producer(struct kafka_txn_record *record);
 struct kafka_txn_decision kafka_txn_decide(const struct kafka_txn_state *state,
                                            const struct kafka_txn_input *input,

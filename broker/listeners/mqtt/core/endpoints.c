@@ -2,7 +2,7 @@
 
 #include "broker/service/service.h"
 
-// The first four are MoP's names, and the last two are those of most clients.
+// The first four schemes are those of MQTT-on-Pulsar (MoP). Most clients use the last two.
 static const struct broker_scheme schemes[] = {
     {.name = "mqtt"},
     {.name = "mqtt+ssl", .has_tls = true},

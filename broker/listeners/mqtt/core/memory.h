@@ -5,12 +5,13 @@
 #include "runtime/account.h"
 #include "runtime/accounts/quota.h"
 
-// The size of a buffer that each shard or link has. It shrinks with the memory in flight.
+// The size of a per-shard or per-link buffer. It is smaller if the budget for in-flight memory is
+// small.
 enum { MQTT_BUFFER_SHRINK_MAX = 16 };
 size_t mqtt_buffer_size(const struct rt_loop *loop, size_t standard);
 
-// USAGES. A usage counts the bytes of many small objects on one loop. It charges them in steps, so
-// that few changes need an atomic operation. A zeroed one only counts.
+// USAGES. A usage counts the bytes of many small objects on one loop. It charges the budget in
+// steps, so that few changes need an atomic operation. A zeroed usage counts but charges nothing.
 
 enum { MQTT_USAGE_STEP = 4 << 10 };
 
@@ -26,7 +27,7 @@ void mqtt_usage_open_flight(struct mqtt_usage *usage, struct rt_loop *loop, stru
 void mqtt_usage_open_state(struct mqtt_usage *usage, struct rt_loop *loop, struct rt_bytes space);
 void mqtt_usage_close(struct mqtt_usage *usage);
 
-// These never refuse.
+// These never fail, even beyond the budget.
 static inline void mqtt_usage_set(struct mqtt_usage *usage, size_t bytes) {
     size_t charged = (bytes + MQTT_USAGE_STEP - 1) / MQTT_USAGE_STEP * MQTT_USAGE_STEP;
     usage->bytes = bytes;
@@ -51,9 +52,9 @@ static inline void mqtt_storage_hold(const struct mqtt_usage *usage, uint64_t *h
     *held = bytes;
 }
 
-// RESERVES. One kind of use, such as sessions, always gets the memory that its share guarantees
-// (runtime/budget_reserve.h), so that it keeps working when its tenant has filled the share with
-// something else. `parts` is the number of shards or loops that divide this reserve.
+// RESERVES. Each kind of use, such as sessions, has a guaranteed reserve of memory
+// (runtime/budget_reserve.h). So it keeps working when other uses have filled the tenant's share.
+// `parts` is the number of shards or loops that divide this reserve.
 
 size_t mqtt_reserve_bytes(const struct mqtt_usage *usage, size_t parts);
 

@@ -15,7 +15,7 @@ struct mqtt_message {
     struct rt_bytes properties;
     struct rt_bytes client, role;  // of the publisher; empty: none
     // The full name of the data topic from which it was read, or MQTT_DEFAULT_ORIGIN for the
-    // default topic. Empty if the message is not stored yet, or was copied by release 0.3.
+    // default topic. Empty if the message is not stored yet, or was copied by Geminga 0.3.
     struct rt_bytes origin;
     uint64_t published_ms;   // wall clock; 0 in a will until it is due
     uint64_t will_since_ms;  // of a retained will: when its connection began; else 0

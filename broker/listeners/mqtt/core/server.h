@@ -1,7 +1,7 @@
-// The MQTT listener on one loop, in a broker or in a front that runs alone. Each folder keeps the
-// state that it has for a loop here.
+// The MQTT listener on one loop, in a broker or in a standalone front. Each MQTT folder keeps its
+// per-loop state in this struct.
 //
-// Loop: `loop`. Every loop may read the members above the folders' states, since they never change.
+// Loop: `loop`. Any loop may read the members before the folders' states, since they never change.
 #ifndef GEMINGA_BROKER_LISTENERS_MQTT_CORE_SERVER_H
 #define GEMINGA_BROKER_LISTENERS_MQTT_CORE_SERVER_H
 

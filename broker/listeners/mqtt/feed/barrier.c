@@ -1,5 +1,6 @@
-// Barriers, and the positions of a shard as bytes. A barrier waits for one round of each topic that
-// can match. All barriers that come during a round share the next one.
+// Barriers, and the encoding of a shard's positions. A barrier waits for one round (state.h) of
+// each topic that can match its filters. All barriers that begin during a round share the next
+// round.
 #include <assert.h>
 
 #include "broker/listeners/mqtt/feed/state.h"
@@ -64,7 +65,7 @@ void mqtt_barriers_init(struct mqtt_feed *feed) {
     rt_flush_init(&feed->completion, due_barriers_complete, "mqtt.barriers");
 }
 
-// The features that wait for barriers have closed before the feed.
+// The shard's parts that wait for barriers close before the feed, so no barrier is left.
 void mqtt_barriers_fini(struct mqtt_feed *feed) {
     assert(rt_list_is_empty(&feed->early) && rt_list_is_empty(&feed->waiting));
     assert(rt_list_is_empty(&feed->due));
@@ -205,8 +206,8 @@ bool mqtt_feed_has_reached(const struct mqtt_feed *feed, struct rt_bytes positio
     return !unreached_next(feed, &r, &tap);
 }
 
-// Uses a barrier, which covers all that the other shard was offered, and completes even if the
-// positions are wrong.
+// Waits by a barrier: it covers every message that the other shard was offered, and completes even
+// if the positions are wrong.
 void mqtt_feed_await_positions(struct mqtt_feed *feed, struct rt_bytes positions,
                                struct mqtt_feed_wait *wait, mqtt_feed_wait_fn *done) {
     struct mqtt_barrier *barrier = barrier_new(feed, wait, done);

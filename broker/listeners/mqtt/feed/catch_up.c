@@ -1,5 +1,6 @@
-// A catch-up call is encoded as a reminder without a topic, followed by the digest of the rules
-// (be32), and then the name and number of each retired partition.
+// A catch-up call is encoded as a reminder (reports.c) with an empty topic. Then come the digest of
+// the rules (be32), and the name and number of each retired partition, which no rule names any
+// more.
 #include "broker/listeners/mqtt/feed/catch_up.h"
 
 #include <assert.h>
@@ -48,8 +49,8 @@ static void call_send(struct rt_timer *timer) {
     mqtt_shard_call(call->catch_up->shards, shard_of(call), MQTT_PART_FEED, &call->remote);
 }
 
-// Lists the retired partitions, since a shard that has missed short-lived rules does not know their
-// topics yet.
+// Lists the retired partitions too: a shard that never saw a short-lived rule does not know that
+// rule's topic.
 static void call_encode(struct mqtt_catch_up *self) {
     struct rt_writer w = rt_writer_into(&self->bytes);
     broker_sized_write(&w, self->space);

@@ -1,8 +1,8 @@
-// A catch-up ends when every shard that follows a namespace has the given rules, and was offered
-// all messages that were acknowledged before it began, also those behind an open transaction. It
-// has no time limit and does not fail.
+// A catch-up waits for every shard that follows a namespace. Each must have the given rules, and
+// must have been offered all messages acknowledged before the catch-up began, even those behind an
+// open transaction. It has no time limit and does not fail.
 //
-// Loop: that of the shards, on which none has to serve.
+// Loop: that of the shards. No shard has to be serving there.
 #ifndef GEMINGA_BROKER_LISTENERS_MQTT_FEED_CATCH_UP_H
 #define GEMINGA_BROKER_LISTENERS_MQTT_FEED_CATCH_UP_H
 

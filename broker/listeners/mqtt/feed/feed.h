@@ -1,6 +1,6 @@
-// The feed offers each shard the messages of the data topics, in the order of their partitions. Its
-// position is stored together with the records that an offer adds, so that after a replay a message
-// is offered again exactly if these records were lost.
+// The feed offers each shard the messages of the data topics, in order within each partition. The
+// feed's position is stored atomically with the records that an offer adds. So after a replay, a
+// message is offered again if and only if its records were lost.
 //
 // Loop: the shard's. No callback runs before the call that caused it has returned, nor after the
 // shard has begun to close.
@@ -55,7 +55,7 @@ struct mqtt_offer {
 // Receivers are called in this order. The first gets only messages with RETAIN.
 enum mqtt_feed_receiver { MQTT_FEED_RETAINED, MQTT_FEED_SESSIONS, MQTT_FEED_RECEIVERS };
 typedef void mqtt_offer_fn(struct mqtt_shard *shard, const struct mqtt_offer *offer);
-// Called in the `start` of a feature.
+// Called from the `start` callback of a shard's part.
 void mqtt_feed_set_receiver(struct mqtt_shard *shard, enum mqtt_feed_receiver receiver,
                             mqtt_offer_fn *offer);
 // Makes pausable feeds offer no further message until mqtt_feed_resume. May be called within an
@@ -75,11 +75,12 @@ struct mqtt_feed_wait {  // private; zeroed at first
     struct mqtt_barrier *barrier;
 };
 
-// Completes when the shard has been offered every message for these filters that was acknowledged
-// before the call. The filters must be valid and lack "$share/NAME/", and are borrowed for the
-// call. Without filters it waits for all messages. The namespace is then ready: its data topics
-// keep each later message for all shards. Records that `done` adds come before the next offer, in a
-// replay too.
+// Completes when the shard has been offered every message that matches the filters and was
+// acknowledged before the call. No filters means all messages. The filters must be valid, must lack
+// "$share/NAME/", and are borrowed for the call.
+//
+// On completion the namespace is ready: its data topics keep each later message for all shards.
+// Records added by `done` come before the next offer, also in a replay.
 void mqtt_feed_barrier(struct mqtt_feed *feed, const struct rt_bytes *filters, size_t count,
                        struct mqtt_feed_wait *wait, mqtt_feed_wait_fn *done);
 // `done` is not called, and the wait may be freed. Harmless if it is not under way.
@@ -96,11 +97,11 @@ void mqtt_feed_await_positions(struct mqtt_feed *feed, struct rt_bytes positions
                                struct mqtt_feed_wait *wait, mqtt_feed_wait_fn *done);
 bool mqtt_feed_has_reached(const struct mqtt_feed *feed,
                            struct rt_bytes positions);  // the same, now
-// Whether the message comes after the positions, so that their shard is offered it later. False if
-// they do not name its partition.
+// Whether the message comes after `positions`, so that the shard which encoded them is still to be
+// offered it. False if they lack its partition.
 bool mqtt_positions_precede(struct rt_bytes positions, uint64_t source,
                             struct mqtt_position position);
-// Appends the position just before the message, unless the positions name its partition.
+// If `positions` lacks the message's partition, appends the position just before the message.
 void mqtt_positions_extend(struct rt_buf *positions, uint64_t source,
                            struct mqtt_position position);
 

@@ -10,8 +10,8 @@
 enum {
     FETCH_BYTES = 2 << 20,
     FETCH_WAIT_MS = 20000,
-    // A page ends with the entry that takes its expanded size beyond this. At twice the size it
-    // ends within a batch, since a small entry may have millions of messages.
+    // A page ends after the entry that takes its expanded size beyond this limit. At twice the
+    // limit it ends even within a batch, since a small entry may expand to millions of messages.
     PAGE_BYTES_MAX = 4 << 20,
     TIGHT_PAGE_BYTES_MAX = 64 << 10,
     CACHED_BYTES_MAX = 8 << 20,  // of the pages of a partition that wait for slower readers

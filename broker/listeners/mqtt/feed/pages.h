@@ -58,13 +58,13 @@ struct mqtt_page_reader {
 void mqtt_page_reader_open(struct mqtt_page_reader *reader, struct mqtt_shards *shards,
                            struct rt_bytes space, struct rt_bytes partition);
 void mqtt_page_reader_close(struct mqtt_page_reader *reader);  // harmless if it is closed
-// Returns the fetch place for other fetches from the partition. They must end before the reader
-// closes.
+// Returns the cached owner of the partition, for use by other fetches. These must end before the
+// reader closes.
 struct broker_fetch_place *mqtt_page_reader_place(const struct mqtt_page_reader *reader);
 
-// Returns the same page until it is released, or NULL while it is being fetched. It may begin with
-// entries that the reader has passed. With `hurries` the fetch
-// does not wait for new entries.
+// Returns NULL while the page is being fetched, and then the same page until it is released. The
+// page may begin with entries that the reader has passed. With `hurries` the fetch does not wait
+// for new entries.
 const struct mqtt_page *mqtt_page_get(struct mqtt_page_reader *reader,
                                       const struct mqtt_rules *rules, bool hurries);
 void mqtt_page_release(struct mqtt_page_reader *reader);

@@ -1,4 +1,4 @@
-// The feed as a feature of its shard: replay, images, reminders, and the view for operators.
+// The feed as a part of its shard: replay, images, reminders, and the view for operators.
 #include "broker/listeners/mqtt/core/endpoints.h"
 #include "broker/listeners/mqtt/feed/state.h"
 #include "broker/listeners/mqtt/rules/document.h"
@@ -62,7 +62,7 @@ static void positions_record(void *state) {
     mqtt_feeds_record_positions(state);
 }
 
-// CALLS: reminders of the shard before this one, and catch-ups
+// CALLS: reminders from the preceding shard, and catch-ups
 
 static void feeds_serve(void *state, struct broker_remote_request *request) {
     static const struct broker_refusal invalid = {BROKER_REASON_NOT_ALLOWED,

@@ -35,8 +35,8 @@ static void on_created(struct broker_manage_request *request) {
     if (self && error && error != BROKER_MANAGE_EXISTS && error != BROKER_MANAGE_LIMIT) {
         creation_fail(self, request->result.why);
     } else if (self) {
-        // A limit is no failure yet: this very topic may have reached it, if another shard has
-        // created the topic.
+        // Reaching the topic limit is not yet a failure: another shard may just have created this
+        // same topic.
         self->has_met_limit = error == BROKER_MANAGE_LIMIT;
         rt_timer_at(&self->timer, self->next_ns);
     }

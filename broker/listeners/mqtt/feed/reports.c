@@ -1,6 +1,7 @@
-// A tap reports its stored position to the hold of its partition: at the start, after a failure,
-// and one second after the position has moved. If the next shard has not reported, the tap reminds
-// it. So each shard comes to follow every partition that any shard follows.
+// A tap reports its stored position to its partition's hold (broker/service/holds): at the start,
+// after a failure, and one second after the position has moved. If the next shard has not reported
+// to the hold, the tap sends it a reminder. So each shard ends up following every partition that
+// any shard follows.
 #include "broker/listeners/mqtt/feed/state.h"
 #include "broker/service/rpc/remote_wire.h"
 #include "runtime/backoff.h"
@@ -61,8 +62,8 @@ static void next_shard_remind(struct mqtt_tap *tap) {
 
 // ANSWERS
 
-// Whether a partition still lacks its position. The topic must not be recorded then: a replay would
-// take that partition for a new one, and offer its history.
+// Whether any partition of the topic still lacks a position. If so, the topic must not be recorded:
+// a replay would treat that partition as new, and offer its history.
 static bool topic_lacks_positions(const struct mqtt_feed_topic *topic) {
     for (const struct mqtt_tap *tap = topic->taps; tap; tap = tap->hh.next) {
         if (!tap->is_dormant && !tap->has_position && !tap->report.starts_at_position) return true;
@@ -75,9 +76,9 @@ static void position_record(struct mqtt_tap *tap) {
     mqtt_tap_mark_moved(tap);
 }
 
-// Records the tap's first position. The tap neither reads nor counts as held before the next
-// report, which follows that record. So the shard's next owner knows the hold, and what this owner
-// may have offered.
+// Records the tap's first position in the log. The tap starts to read, and counts as held, only
+// with the next report, which waits for that record. So the shard's next owner knows of the hold,
+// and which messages this owner may have offered.
 static void hold_prepare(struct mqtt_tap *tap, const struct broker_hold_answer *answer) {
     struct mqtt_feed_topic *topic = tap->topic;
     tap->is_held = false;
@@ -174,9 +175,9 @@ static void report_encode(struct mqtt_tap *tap) {
     rt_arena_fini(&arena);
 }
 
-// Each report follows a write to the log, which fences a former owner of the shard. That owner
-// could otherwise end a hold that its successor needs, or create one at a position that its
-// successor has passed and forgotten.
+// Each report first waits for a write to the log, which a former owner of the shard cannot
+// complete. Otherwise a former owner could end a hold that its successor needs, or create a hold at
+// a position that its successor has passed and forgotten.
 static void report_begin(struct rt_timer *timer) {
     struct mqtt_tap *tap = rt_container_of(timer, struct mqtt_tap, report.timer);
     struct mqtt_tap_report *report = &tap->report;

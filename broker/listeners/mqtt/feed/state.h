@@ -1,6 +1,6 @@
 // The state of a shard's feeds: a feed has topics, and a topic has a tap (a reader) for each
-// partition. Each of the three works in a flush of its own, which the others request. Private to
-// this folder.
+// partition. Feeds, topics and taps each do their work in their own rt_flush, which the others
+// schedule. Private to this folder.
 #ifndef GEMINGA_BROKER_LISTENERS_MQTT_FEED_STATE_H
 #define GEMINGA_BROKER_LISTENERS_MQTT_FEED_STATE_H
 
@@ -46,7 +46,8 @@ struct mqtt_feed {
     void *dependents_context;
     uint64_t dependents_version;  // from 1 on
 
-    // Barriers that wait for the rules, that wait for topics, and that complete in `completion`.
+    // Barriers by state: waiting for the rules, waiting for topics, and ready for `completion` to
+    // finish them.
     struct rt_list early, waiting, due;
     struct rt_flush completion;
 };
@@ -90,7 +91,7 @@ struct mqtt_tap_goal {
     struct mqtt_position end, reached_end;
     uint64_t serial;  // a page from this one on that is at the end also reaches the goal
     bool is_probing, is_set;
-    // The partition's end including the entries that an open transaction hides from `end`. A
+    // The partition's real end. Unlike `end`, it includes entries behind an open transaction. A
     // catch-up probes for it first.
     struct mqtt_position stored_end;
     uint64_t stored_round;  // in which it was found; 0: it is unknown
@@ -109,7 +110,7 @@ struct mqtt_tap {
     // `floor`, which lies before any unfinished batch or chunked message.
     struct mqtt_position position, floor;
     bool has_position;
-    // Set if the partition or its hold does not exist. The position is kept, in case that finding
+    // Set if the partition or its hold was found missing. The position is kept, in case the finding
     // was wrong.
     bool is_dormant;
     bool is_held;

@@ -8,11 +8,11 @@ enum {
     ITEMS_PER_STEP = 4096,
     UNTIMED_WORK = 256,
     BYTES_PER_WORK = 64,
-    // Each shard may copy a message. A large one waits for memory, but not for ever, since the page
-    // that has it may be what takes the memory.
+    // Each shard may copy a message, so a large one waits for memory. The wait is limited, since
+    // the message's own page may be what uses up the memory.
     LARGE_BYTES = 64 << 10,
-    // Polled because room in a share of memory depends on all other shares, so no release can
-    // announce it. The polls are counted, since the item goes on without room in the end.
+    // Polled because free memory in one share depends on all other shares, so no release can signal
+    // it. After MEMORY_WAITS_MAX polls the message goes on regardless.
     MEMORY_POLL_MS = 10,
     MEMORY_WAITS_MAX = 100,
     BEHIND_MS = 1000,
@@ -54,8 +54,8 @@ static void message_offer(struct mqtt_tap *tap, const struct mqtt_item *item,
     }
 }
 
-// Adds a chunk to its message. After a replay, old chunks (`is_new` is false) are read again for a
-// message that ends later.
+// Adds a chunk to its message. After a replay, chunks that were seen before (`is_new` is false) are
+// read again, since their message may not have ended yet.
 static void chunk_join(struct mqtt_tap *tap, const struct mqtt_item *item, bool is_new) {
     const struct mqtt_shard *shard = tap->feed->shard;
     const struct broker_message_id id = {
@@ -101,8 +101,8 @@ void mqtt_feeds_wake_stalled(struct mqtt_feeds *feeds) {
     }
 }
 
-// Puts the tap into the stalled list. One that got no item goes to the front, so that a busy tap
-// cannot starve it.
+// Puts the tap into the stalled list. A tap that made no progress goes to the front, so that a busy
+// tap cannot starve it.
 static void stalled_enqueue(struct mqtt_tap *tap, bool has_taken) {
     struct rt_list *stalled = &tap->feed->feeds->stalled;
     rt_list_remove(&tap->stalled_link);
@@ -157,7 +157,8 @@ static void chunks_drop(struct mqtt_tap *tap) {
     tap->chunks = NULL;
 }
 
-// Only a tap at the end of its partition can know that the rest of a chunked message has not come.
+// Gives up on an incomplete chunked message only at the partition's end: elsewhere its rest may
+// still follow.
 static void floor_raise(struct mqtt_tap *tap, bool is_at_end) {
     struct broker_message_id first;
     if (!tap->chunks || !broker_entry_decoder_oldest_chunk(tap->chunks, &first)) {
@@ -172,7 +173,7 @@ static void floor_raise(struct mqtt_tap *tap, bool is_at_end) {
     skipped_count(tap);
 }
 
-// A partition that cannot be read does not count as behind: it would not help to slow devices down.
+// An unreadable partition does not count as lagging, since throttling the devices would not help.
 static void lag_update(struct mqtt_tap *tap, bool is_at_end) {
     if (is_at_end || !tap->behind_since_ns) tap->behind_since_ns = is_at_end ? 0 : now_ns(tap);
     bool is_behind = !is_at_end && !tap->failures && tap->topic->is_written &&
@@ -192,8 +193,8 @@ static void reading_stop(struct mqtt_tap *tap) {
     lag_update(tap, true);
 }
 
-// Pauses reading and sends a report, which finds out whether the partition still exists, and tells
-// a new owner the position.
+// Pauses reading and reports to the hold. That shows whether the partition still exists, and tells
+// a new owner of it the position.
 static void reading_fail(struct mqtt_tap *tap, const char *why) {
     rt_timer_backoff(&tap->pause, RT_RETRY_FAST, ++tap->failures);
     mqtt_tap_record_failure(tap, why, tap->failures);
@@ -214,7 +215,7 @@ static void page_fail(struct mqtt_tap *tap, const struct mqtt_page *page) {
     reading_stop(tap);
 }
 
-// GOALS: the end of the partition at a moment after the topic's round has begun
+// GOALS. A tap's goal is its partition's end, read after the topic's round began.
 
 static void goal_reach(struct mqtt_tap *tap) {
     tap->goal.is_set = false;
@@ -274,8 +275,8 @@ static void end_probe_start(struct mqtt_tap *tap) {
 
 // STEPS
 
-// A page at the partition's end also reaches the goal, which may be a position that no reader gets
-// to, such as the start of an empty ledger.
+// A page at the partition's end also counts as reaching the goal. The goal itself may be
+// unreachable, such as the start of an empty ledger.
 static void page_finish(struct mqtt_tap *tap, const struct mqtt_page *page) {
     bool is_throttled = !page->is_at_end && !is_after(page->last, tap->reader.after);
     if (is_after(page->last, tap->position)) tap->position = page->last;

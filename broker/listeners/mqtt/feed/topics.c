@@ -40,7 +40,7 @@ static void topic_advance(struct rt_flush *flush) {
     const struct mqtt_tap *awake = topic->taps;
     while (awake && awake->is_dormant) awake = awake->hh.next;
     if (!is_leaving || awake) return;
-    // Looks for partitions once more: one that was added since the rules changed has got a copy of
+    // Looks for partitions one last time: a partition added since the rules changed has inherited
     // the hold.
     if (!topic->is_swept) mqtt_partitions_refresh(&topic->partitions);
     topic->is_swept = true;
@@ -83,8 +83,8 @@ void mqtt_feed_topic_free(struct mqtt_feed_topic *topic) {
     rt_free(topic);
 }
 
-// A topic that the rules do not name is added only with `is_leaving`. Otherwise this loop's rules
-// are older than the caller's, and would skip the topic's messages.
+// Adds a topic that the rules do not name only with `is_leaving`. Without it, this loop's rules are
+// older than the caller's, and would skip the topic's messages.
 void mqtt_feed_remind(struct mqtt_feed *feed, struct rt_bytes name, int32_t partition,
                       bool is_leaving) {
     struct mqtt_feed_topic *topic =
@@ -105,8 +105,8 @@ void mqtt_feed_topic_unuse(struct mqtt_feed_topic *topic) {
     if (--topic->uses == 0 && !topic->is_read) mqtt_topic_step_later(topic);
 }
 
-// Returns false until the tap knows the inherited end. A message stored before that would count as
-// an earlier owner's, and would not be delivered with QoS 0.
+// Returns false until the tap knows where the earlier owners' messages end. A message stored before
+// then would count as one of theirs, and would not be delivered at QoS 0.
 bool mqtt_feed_topic_ensure_held(struct mqtt_feed_topic *topic, int32_t partition) {
     const struct mqtt_tap *tap = tap_wake(topic, partition);
     return tap->is_held && !tap->lacks_inherited;
@@ -120,8 +120,8 @@ static void topic_configure(struct mqtt_feed_topic *topic, const struct mqtt_dat
     topic->is_read = listed && listed->is_read;
     size_t count = 0;
     topic->is_written = listed && listed->is_written;
-    // No session subscribes before the default topic is read, so its history only brings retained
-    // messages, and is read from the beginning.
+    // Reads the default topic from its beginning. Its history only brings retained messages, since
+    // no session subscribes before it is read.
     topic->was_resolved |= listed == mqtt_rules_topics(topic->feed->watch.rules, &count);
     topic->partitions.creates = topic->is_read && listed->may_create && !topic->number;
     if (topic->is_read && !was_read) mqtt_partitions_refresh(&topic->partitions);

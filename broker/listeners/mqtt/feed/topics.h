@@ -35,7 +35,8 @@ bool mqtt_feed_topic_ensure_held(struct mqtt_feed_topic *topic, int32_t partitio
 // Calls `visit` with the full name of each partition that is read.
 void mqtt_feed_visit_partitions(const struct mqtt_feed *feed,
                                 void (*visit)(void *context, const char *partition), void *context);
-// Fills in the dependents of a report, which may use the arena. Only one shard lists any.
+// Fills in a report's dependents (the subscriptions of shared groups), and may use the arena. Only
+// one shard lists any.
 typedef void mqtt_dependents_fn(void *context, struct rt_arena *arena,
                                 struct broker_hold_report *report);
 // Call this when the list of dependents has changed. Partitions get it once the shard's records are

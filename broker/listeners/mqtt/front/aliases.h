@@ -10,7 +10,7 @@ struct mqtt_aliases;
 size_t mqtt_aliases_define(struct mqtt_aliases **aliases, uint16_t alias, struct rt_bytes name);
 // Empty if the alias is not defined.
 struct rt_bytes mqtt_aliases_name(const struct mqtt_aliases *aliases, uint16_t alias);
-// Returns the alias of the name, or else the one after the highest. Takes linear time.
+// Returns the name's alias, or else the highest alias plus one. Takes linear time.
 uint16_t mqtt_aliases_find(const struct mqtt_aliases *aliases, struct rt_bytes name);
 void mqtt_aliases_free(struct mqtt_aliases *aliases);
 

@@ -37,7 +37,7 @@ static uint64_t open_deadline(const struct mqtt_conn *conn) {
     return deadline_after(conn, (uint64_t)conn->keep_alive_s * SILENCE_MS_PER_S);
 }
 
-// The wait for CONNECT, logins and links have time limits of their own.
+// Returns UINT64_MAX while waiting for CONNECT, a login or a link: these have their own timeouts.
 static uint64_t deadline_of(const struct mqtt_conn *conn) {
     switch ((enum mqtt_conn_state)conn->state) {
     case MQTT_CONN_AWAITS_RULES: return deadline_after(conn, RULES_WAIT_MS);
@@ -52,8 +52,9 @@ static uint64_t deadline_of(const struct mqtt_conn *conn) {
     return UINT64_MAX;
 }
 
-// Input after the end is read and dropped, since a close with unread input resets the connection.
-// During a login the stream is read, so that no password is hashed for a device that has given up.
+// After the connection has ended, input is read and dropped, since closing with unread input causes
+// a TCP reset. During a login, reading detects a device that has given up, so that its password is
+// not hashed.
 static bool reads_stream(const struct mqtt_conn *conn) {
     if (conn->state > MQTT_CONN_OPEN) return true;
     if (conn->has_backlog) return false;

@@ -160,8 +160,8 @@ void mqtt_connect_answered(void *owner, const struct mqtt_connected *connected) 
 
 // LOGINS
 
-// Ends the connection, unless it is not open yet or is renewing its token. The expiry check
-// repeats, and handles those cases later.
+// Ends the connection, unless it is not open yet or is renewing its token. A later expiry check
+// catches those two cases.
 void mqtt_connect_expired(struct broker_expiry *expiry) {
     struct mqtt_conn *conn = rt_container_of(expiry, struct mqtt_conn, expiry);
     if (conn->state == MQTT_CONN_OPEN && !conn->login)

@@ -27,7 +27,7 @@ rt_err mqtt_front_check(const struct broker_config *config, const struct mqtt_se
 
 struct broker_net *mqtt_front_net_new(struct mqtt_server *servers) {
     const struct mqtt_settings *settings = servers->settings;
-    // The credit of the channel and `unread_bytes` limit the output.
+    // No hard limit on the output is needed: the channel's credit and `unread_bytes` bound it.
     const struct rt_stream_options stream = {.framing = RT_FRAMES_RAW,
                                              .frame_size_max = READ_BYTES_MAX,
                                              .out_high_bytes = (size_t)settings->output_bytes_max,

@@ -1,8 +1,8 @@
-// The front as its host sees it. The host is a broker or the front that runs alone. It fills in a
-// struct mqtt_server for each loop, and tells each loop the rules of the ports' namespaces.
+// The front's interface to its host, which is a broker or the standalone front. The host fills in a
+// struct mqtt_server for each loop, and gives each loop the rules of the ports' namespaces.
 //
-// Of `listener` the front uses the bind address, the certificate, the metrics and the limits of
-// connections. It never uses `service`.
+// From the server's `listener` the front uses the bind address, the certificate, the metrics and
+// the connection limits. It never uses the server's `service`.
 //
 // Loop: the first, unless a function says otherwise.
 #ifndef GEMINGA_BROKER_LISTENERS_MQTT_FRONT_FRONT_H

@@ -67,7 +67,7 @@ static void large_packet_reject(struct mqtt_conn *conn, struct rt_bytes head) {
     mqtt_conn_reject(conn, PROTO_MQTT_PACKET_TOO_LARGE, "a packet exceeds mqttMessageMaxLength");
 }
 
-// Returns 0 if the header of the first packet is incomplete, or has ended the connection.
+// Returns the first packet's size, or 0 if its header is incomplete or was rejected.
 static size_t packet_measure(struct mqtt_conn *conn, struct rt_bytes bytes) {
     size_t size = 0;
     if (conn->state == MQTT_CONN_NEW && bytes.data[0] != PROTO_MQTT_CONNECT << TYPE_SHIFT)

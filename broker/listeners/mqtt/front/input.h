@@ -6,7 +6,7 @@
 #include "broker/listeners/mqtt/front/state.h"
 
 void mqtt_input_feed(struct mqtt_conn *conn, struct rt_bytes bytes);
-// Handles the packets that have waited, as far as the connection takes them.
+// Handles buffered packets for as long as the connection accepts packets.
 void mqtt_input_continue(struct mqtt_conn *conn);
 // Like mqtt_input_continue, after a wait for memory or time (room.h). That wait does not count for
 // the keep-alive.

@@ -67,7 +67,7 @@ static void publish_send(struct mqtt_conn *conn, const struct proto_mqtt_deliver
     assert(w.written == size);
 }
 
-// The first names that a device gets keep their aliases.
+// Aliases go to the first names sent to a device, and are never reassigned.
 static void topic_alias_apply(struct mqtt_conn *conn, struct proto_mqtt_delivery *publish) {
     if (publish->topic.size > ALIASED_NAME_MAX) return;
     uint16_t alias = mqtt_aliases_find(conn->aliases_out, publish->topic);

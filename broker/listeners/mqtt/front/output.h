@@ -12,7 +12,7 @@ bool mqtt_output_packet(struct mqtt_conn *conn, struct proto_mqtt_packet *packet
 void mqtt_output_ack(struct mqtt_conn *conn, enum proto_mqtt_type type, uint16_t id, uint8_t code);
 // Returns false if the message is too large for the device, or was dropped.
 bool mqtt_output_delivery(struct mqtt_conn *conn, const struct mqtt_delivery *delivery);
-// Whether output that was already queued at a call at least `age_ms` ago is still unsent.
+// Whether output that an earlier call saw queued, at least `age_ms` ago, is still unsent.
 bool mqtt_output_is_older(struct mqtt_conn *conn, uint64_t age_ms);
 
 #endif

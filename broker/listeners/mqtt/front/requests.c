@@ -48,8 +48,8 @@ static void alias_apply(struct mqtt_conn *conn, uint16_t alias, struct rt_bytes 
 }
 
 // RECEIVE MAXIMUM. Only publishes that wait for the device's PUBREL count against it. Several
-// client libraries ignore the limit, and must not be disconnected because storage is slow; the
-// channel stops the reading instead.
+// client libraries ignore the limit, and slow storage must not get them disconnected. Instead, the
+// channel pauses reading.
 
 static size_t unreleased_find(const struct mqtt_conn *conn, uint16_t id) {
     size_t at = 0;
@@ -85,8 +85,8 @@ uint8_t mqtt_publish_refusal(const struct mqtt_conn *conn, const struct mqtt_dev
     return mqtt_check_publish(mqtt_conn_rules(conn), &actor, name) ? PROTO_MQTT_NOT_AUTHORIZED : 0;
 }
 
-// Whether a denied message is acknowledged. Not under a suspended rule: that also refuses devices
-// that have the permission, which must keep their messages.
+// Whether a denied message is acknowledged. It is not if the rule is suspended: such a rule also
+// refuses authorized devices, which must keep their messages.
 static bool denial_is_acknowledged(const struct mqtt_conn *conn,
                                    const struct mqtt_request *request) {
     return request->code == PROTO_MQTT_NOT_AUTHORIZED && !conn->front->settings->closes_on_denial &&
@@ -156,8 +156,8 @@ static bool filter_count_fits(struct mqtt_conn *conn, const struct proto_mqtt_pa
     return false;
 }
 
-// Returns the code that refuses a filter, or 0. The limit on `index` bounds the time that one
-// packet takes.
+// Returns the refusal code for a filter, or 0. Limiting `index` bounds the time spent on one
+// packet.
 static uint8_t filter_refusal(const struct mqtt_conn *conn, struct rt_bytes filter, size_t index) {
     const struct mqtt_actor actor = mqtt_actor_of_device(mqtt_channel_device(conn->channel));
     if (index >= (size_t)conn->front->settings->filters_max) return PROTO_MQTT_QUOTA_EXCEEDED;
@@ -226,7 +226,7 @@ void mqtt_requests_disconnect(struct mqtt_conn *conn, const struct proto_mqtt_pa
 
 static void publish_answer(struct mqtt_conn *conn, const struct mqtt_answer *answer) {
     uint8_t code = answer->codes.data[0];
-    // A shard uses this code for a denied MQTT 3 message that is to be acknowledged.
+    // With this code a shard acknowledges an MQTT 3 message that it has denied.
     if (code == PROTO_MQTT_NO_SUBSCRIBERS && conn->front->settings->closes_on_denial)
         code = PROTO_MQTT_NOT_AUTHORIZED;
     if (proto_mqtt_code_is_failure(code)) {

@@ -1,5 +1,6 @@
-// Nothing waits for memory that only waiting connections hold: a request waits only behind other
-// requests, and a reservation only behind other reservations.
+// To avoid deadlock, nothing waits for memory that only waiting connections hold. A request waits
+// only behind other requests, and a reservation for an incomplete packet only behind other
+// reservations.
 #include "broker/listeners/mqtt/front/room.h"
 
 #include <assert.h>
@@ -11,11 +12,11 @@ enum {
     TLS_BYTES = 20 << 10,
     EXTRA_BYTES = 256,  // of WebSocket's parser, the expiry and the ids without PUBREL
     LARGE_CONNECT_BYTES = 4 << 10,
-    // Requests may take 1/ROOM_DIVISOR of the tenant's budget, and so may reservations. The rest is
-    // for the shards, the writers and the feed, which they wait for.
+    // Requests and reservations may each take 1/ROOM_DIVISOR of the tenant's budget. The rest is
+    // for the shards, the writers and the feed, which they need to finish.
     ROOM_DIVISOR = 4,
-    // Polled because room in a share of memory depends on all other shares, so no release can
-    // announce it.
+    // Polled because free memory in one share depends on all other shares, so no release can signal
+    // it.
     ROOM_POLL_MS = 2,
     SWEEP_GAP_MS = 1000,
     SILENCE_MS = 5000,  // of a device with a reservation, while others wait for one
@@ -70,8 +71,8 @@ static void conn_evict(struct mqtt_conn *conn, const char *reason) {
     mqtt_conn_end(conn, PROTO_MQTT_SERVER_BUSY, reason);
 }
 
-// Above geminga.mqttBufferBytes, evicts the device with the oldest incomplete packet in the
-// namespace that has reserved the most.
+// While reservations exceed geminga.mqttBufferBytes, evicts devices: from the namespace that has
+// reserved the most, the one with the oldest incomplete packet.
 void mqtt_room_charge_input(struct mqtt_conn *conn) {
     struct mqtt_front *front = conn->front;
     const size_t limit = (size_t)front->settings->buffer_bytes / front->server->count;
@@ -146,7 +147,8 @@ static void on_check(struct rt_timer *timer) {
     rt_timer_after(timer, ROOM_POLL_MS * RT_NS_PER_MS);
 }
 
-// Waiting connections come first. The last packets of a closed connection never wait.
+// Connections that are already waiting go first. The last packets of a closed connection never
+// wait.
 static bool admit_or_enqueue(struct mqtt_conn *conn, enum mqtt_wait reason) {
     struct mqtt_room *room = room_of(conn);
     bool is_next = conn == room->resumed || rt_list_is_empty(&room->waiting[reason]);

@@ -8,8 +8,9 @@
 #include "broker/listeners/mqtt/front/room.h"
 #include "broker/listeners/mqtt/front/websocket.h"
 
-// A device that has had unread output for this time loses its next delivery, or its connection, if
-// its tenant's memory is used up. After MQTT_OUTPUT_CHECK_MS it is enough that the memory is tight.
+// While its tenant's memory is used up, a device that leaves output unread for this long loses its
+// next delivery, or its connection. If the memory is only tight, that happens after
+// MQTT_OUTPUT_CHECK_MS.
 enum { FULL_TIMEOUT_MS = 250, WATCHED_BYTES = 2 << 10 };
 
 static void output_watch(struct mqtt_conn *conn) {
@@ -104,12 +105,12 @@ static void on_closed(struct broker_net_conn *net, rt_err why) {
     rt_free(conn);
 }
 
-// A refusal is sent only in reply to CONNECT, which tells the MQTT version.
+// Sends no refusal yet: that has to wait for CONNECT, which tells the MQTT version.
 static void on_admission(struct broker_net_conn *net) {
     mqtt_conn_rearm(mqtt_conn_of(net));
 }
 
-// The later states have time limits of their own.
+// The states after CONNECT have their own timeouts.
 static bool has_sent_connect(const struct broker_net_conn *net) {
     return rt_container_of(net, const struct mqtt_conn, net)->state > MQTT_CONN_NEW;
 }

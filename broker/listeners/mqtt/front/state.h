@@ -116,13 +116,13 @@ static inline const struct mqtt_rules *mqtt_conn_rules(const struct mqtt_conn *c
 }
 
 // Whether the namespace exists and authorization is on. The gateway knows only patterns and grants,
-// so it leaves what these refuse to the shard.
+// so if they refuse something, the shard decides.
 static inline bool mqtt_conn_has_permissions(const struct mqtt_conn *conn) {
     const struct mqtt_rules *rules = mqtt_conn_rules(conn);
     return mqtt_rules_space_exists(rules) && !mqtt_rules_allow_all(rules);
 }
 
-// Leaves a permission check to the shard. Returns false if the gateway has to refuse by itself.
+// Delegates a permission check to the shard. Returns false if the gateway has to refuse by itself.
 static inline bool mqtt_conn_leave_check(const struct mqtt_conn *conn) {
     return mqtt_conn_has_permissions(conn) && mqtt_channel_delegate_check(conn->channel);
 }

@@ -63,8 +63,9 @@ static const char *request_problem(const struct rt_http_parser *request,
     return subprotocol_of(request) ? NULL : "the client must offer the subprotocol mqtt";
 }
 
-// Whether to refuse a web page of another site, since any page can open a WebSocket. It is refused
-// if it would need no secret of its own, as when the browser adds a certificate.
+// Whether to refuse a web page of another site, since any page can open a WebSocket. Such a page is
+// refused if it could log in without a secret of its own, for example with the browser's
+// certificate.
 static bool page_is_foreign(const struct mqtt_conn *conn, const struct rt_http_parser *request) {
     const struct mqtt_server *server = conn->front->server;
     const struct broker_config *config = server->config;

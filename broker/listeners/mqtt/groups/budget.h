@@ -1,4 +1,4 @@
-// The memory of the consumers that the members of one namespace's groups have on one loop.
+// The memory budget for the consumers of one namespace's shared groups on one loop.
 #ifndef GEMINGA_BROKER_LISTENERS_MQTT_GROUPS_BUDGET_H
 #define GEMINGA_BROKER_LISTENERS_MQTT_GROUPS_BUDGET_H
 

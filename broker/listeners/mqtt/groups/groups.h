@@ -15,8 +15,9 @@ extern const struct mqtt_part_kind mqtt_part_groups;
 struct mqtt_shard;
 struct mqtt_group;  // a group as one shard sees it
 
-// Each subscription of a session holds its group, and so does a SUBSCRIBE that waits. These two add
-// no record, and may be called while one is applied. `filter` is a valid "$share/NAME/FILTER".
+// These two take and drop a reference to a group. Each subscription of a session has one, and so
+// does a waiting SUBSCRIBE. They add no record, and may be called while one is applied. `filter` is
+// a valid "$share/NAME/FILTER".
 struct mqtt_group *mqtt_group_hold(struct mqtt_shard *shard, struct rt_bytes space,
                                    struct rt_bytes filter);
 void mqtt_group_drop(struct mqtt_group *group);

@@ -5,7 +5,8 @@
 #include "runtime/backoff.h"
 
 enum {
-    // A partition sends ahead as many messages as the device's window has, within these limits.
+    // The consumer prefetches as many messages per partition as the device's window holds, within
+    // these limits.
     CREDITS_MIN = 4,
     CREDITS_MAX = 1000,
     STALL_MS = 200,  // a member that takes nothing for this time gives these messages back
@@ -145,8 +146,9 @@ static void memory_await(struct mqtt_member *member, const struct inlet *spared)
     mqtt_budget_await(budget_of(member), &member->room);
 }
 
-// Returns false if the member has to wait. The inlet whose turn it is does not count, and is paused
-// last. Otherwise entries that together exceed the budget would go back and forth for ever.
+// Returns false if the member has to wait for memory. The inlet that is read next is not counted,
+// and is paused last. Otherwise entries that together exceed the budget would be fetched and given
+// back for ever.
 static bool budget_check(struct mqtt_member *member) {
     const struct mqtt_budget *budget = budget_of(member);
     const struct inlet *first = rt_list_is_empty(&member->filled)
@@ -160,8 +162,8 @@ static bool budget_check(struct mqtt_member *member) {
     return false;
 }
 
-// Frees the inlet's messages. Keeps the consumer if it can, so that a slow device's
-// acknowledgements still count, but only closing it frees the chunks of an incomplete message.
+// Frees the inlet's messages. Keeps the consumer open if possible, so that a slow device's
+// acknowledgements still count. It must close to free the chunks of an incomplete message.
 static void consumer_shed(struct mqtt_budget_user *user) {
     struct inlet *inlet = rt_container_of(user, struct inlet, user);
     struct broker_message_id last = {.ledger = -1};
@@ -232,8 +234,8 @@ void mqtt_loan_acknowledge(struct mqtt_loan *loan) {
     loan_end(loan);
 }
 
-// Replaces the inlet, since the connection's other loans end too. Its consumer then returns them
-// together and in order.
+// Replaces the inlet's consumer, since the connection's other loans end too. Closing it returns all
+// their messages together and in order.
 void mqtt_loan_return(struct mqtt_loan *loan) {
     consumer_replace(loan->inlet);
     loan_end(loan);

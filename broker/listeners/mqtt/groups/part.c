@@ -1,4 +1,4 @@
-// Shared groups as a feature of their shard.
+// Shared groups as a part of their shard.
 #include "broker/listeners/mqtt/groups/state.h"
 #include "broker/service/rpc/remote_wire.h"
 
@@ -18,7 +18,7 @@ static rt_err groups_apply(void *state, uint8_t type, struct rt_bytes body) {
     return rt_reader_done(&r) ? RT_OK : RT_ECORRUPT;
 }
 
-// An empty list is sent too, since the former owner may have died before it could.
+// Sends even an empty list, since the shard's former owner may have died before sending it.
 static void groups_start(void *state) {
     struct mqtt_groups *groups = state;
     if (groups->shard->epoch > 1) groups->started_ms = mqtt_shard_wall_ms(groups->shard);

@@ -1,5 +1,5 @@
-// The registry of a namespace keeps the last list of each shard. A group exists while a list has
-// it. Its number is part of the name of its subscriptions, so a group that is made again never
+// A namespace's registry keeps each shard's latest list of groups. A group exists while any list
+// names it. The names of a group's subscriptions include its number, so a recreated group never
 // inherits a backlog.
 #include <stdlib.h>
 
@@ -35,7 +35,8 @@ struct mqtt_registry {
     struct entry *entries;  // by filter
     size_t filter_bytes;
     uint64_t next_number;
-    // Groups with lower numbers have their subscriptions: now, and when `wait` completes.
+    // Groups numbered below `ready_limit` have their subscriptions; below `awaited_limit`, once
+    // `wait` completes.
     uint64_t ready_limit, awaited_limit;
     struct mqtt_feed_wait wait;
     struct shard_list lists[];
@@ -182,8 +183,8 @@ static int dependent_compare(const void *a, const void *b) {
     return (left->number > right->number) - (left->number < right->number);
 }
 
-// Lists the groups as dependents. A ready group must get all messages of a partition that appears
-// later; the others start at the end.
+// Lists the groups as dependents of the hold. A ready group must get all messages of a partition
+// that appears later. Other groups start at the partition's end.
 static void dependents_list(void *context, struct rt_arena *arena,
                             struct broker_hold_report *report) {
     const struct mqtt_registry *self = context;
@@ -232,9 +233,9 @@ struct tally {
     uint64_t next_number;
 };
 
-// Starts a tally without the groups that only this list has; the list that replaces it restores or
-// ends them. Group numbers start at the current time, so that they are new even after the shard's
-// log was deleted.
+// Starts a tally that omits the groups found only in this list; the new list then keeps or ends
+// them. Group numbers start at the current time, so that they are unique even after the shard's log
+// was deleted.
 static struct tally tally_begin(const struct mqtt_registry *self, const struct shard_list *list) {
     struct tally tally = {HASH_COUNT(self->entries), self->filter_bytes, self->next_number};
     if (!tally.next_number) tally.next_number = mqtt_shard_wall_ms(self->groups->shard) + 1;

@@ -1,5 +1,5 @@
-// The groups that a shard holds. After each change it sends their whole list to the registry, one
-// list at a time, so a call that is lost or repeated does no harm.
+// The shared groups that a shard holds. After each change the shard sends the whole list to the
+// registry, one call at a time, so a lost or repeated call does no harm.
 #include <assert.h>
 
 #include "broker/listeners/mqtt/groups/state.h"

@@ -37,7 +37,8 @@ struct mqtt_channel {
     struct mqtt_kept_connect *connect;  // NULL: it was answered or given up
     struct mqtt_channel_memory *memory;
     struct mqtt_stamp stamp;
-    // The present link takes requests, because it has carried the answer to CONNECT or a claim.
+    // Set once the current link has carried the answer to CONNECT or a claim. It then accepts
+    // requests.
     bool is_attached;
     bool was_claimed, is_full, is_blocked;
     bool needs_checks;  // only a shard that checks permissions may get its events
@@ -69,7 +70,7 @@ enum mqtt_flight_verdict mqtt_flights_classify(const struct mqtt_channel *channe
 void mqtt_flights_add(struct mqtt_channel *channel, const struct mqtt_delivery *delivery);
 // Returns false if the device has got this PUBREL already.
 bool mqtt_flights_release(struct mqtt_channel *channel, uint16_t packet_id, uint64_t tag);
-// Sets the tag of an acknowledgement, whose number is set.
+// Sets the `tag` of an acknowledgement. Its `number` must be set.
 void mqtt_flights_acknowledge(struct mqtt_channel *channel, struct mqtt_request *request);
 // Called when the acknowledgement with this number is stored.
 void mqtt_flights_confirm(struct mqtt_channel *channel, uint16_t packet_id, uint64_t number);

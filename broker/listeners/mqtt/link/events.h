@@ -10,9 +10,9 @@ struct mqtt_connection_id {
     uint64_t front, number;
 };
 
-// A stored position in a shard's log, or zero for none. The gateway keeps the latest stamp of each
-// connection and sends it in a claim, so that a shard notices when its log was restored from a
-// backup.
+// A stored position in a shard's log, or zero for none. The gateway keeps each connection's latest
+// stamp, and sends it when it claims the connection over a new link. So a shard notices if its log
+// was restored from a backup.
 struct mqtt_stamp {
     uint64_t life_ms;  // when the shard was loaded, by the wall clock
     uint64_t entry;

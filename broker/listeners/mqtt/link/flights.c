@@ -1,5 +1,5 @@
-// A flight lasts from a delivery until the shard has stored its last acknowledgement. For that long
-// a next owner of the shard may send the delivery again.
+// A flight lasts from a delivery until the shard has stored that delivery's final acknowledgement.
+// Until then, a new owner of the shard may repeat the delivery.
 #include "broker/listeners/mqtt/link/channel.h"
 #include "proto/mqtt/codes.h"
 
@@ -90,8 +90,8 @@ enum mqtt_flight_verdict mqtt_flights_classify(const struct mqtt_channel *channe
     const struct mqtt_channel_flight *flight = flight_find(channel, delivery->packet_id);
     if (flight && flight->tag == delivery->tag) return MQTT_FLIGHT_IS_REPEATED;
     if (flight && flight->step != FINISHED) return MQTT_FLIGHT_MUST_WAIT;
-    // Only after a claim is the window enforced here. Before, the shard knows all flights and
-    // enforces it.
+    // The gateway enforces the window only after a claim. Until then the shard knows all flights,
+    // and enforces it.
     bool is_window_full =
         channel->was_claimed && channel->unfinished >= channel->device.receive_max;
     return is_window_full ? MQTT_FLIGHT_MUST_WAIT : MQTT_FLIGHT_IS_NEW;

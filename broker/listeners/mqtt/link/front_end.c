@@ -1,5 +1,5 @@
-// The life of channels, and the events that reach them. Only an event of the shard or a timer frees
-// a channel, so it outlives every callback that closes it.
+// The life cycle of channels, and the events that reach them. A channel is freed only by a shard's
+// event or a timer, so it stays valid during a callback that closes it.
 #include <assert.h>
 
 #include "broker/listeners/mqtt/core/placement.h"
@@ -287,7 +287,7 @@ static void shard_count_set(struct mqtt_front_end *end, uint32_t shard_count) {
 static void on_opened(struct mqtt_uplink *uplink, uint32_t shard_count) {
     struct mqtt_trunk *trunk = rt_container_of(uplink, struct mqtt_trunk, uplink);
     if (shard_count != trunk->end->shard_count) return shard_count_set(trunk->end, shard_count);
-    // A channel that a callback opens meanwhile sends its CONNECT itself.
+    // Skips channels that a callback opens during this loop: they send their own CONNECT.
     const uint64_t last = trunk->end->last_number;
     for (struct mqtt_channel *at = trunk->channels, *next; at && at->number <= last; at = next) {
         next = at->hh.next;

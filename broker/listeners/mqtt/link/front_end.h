@@ -12,8 +12,8 @@
 struct mqtt_front_end;  // one for each loop
 struct mqtt_channel;
 
-// `owner` is that of mqtt_channel_open(). No callback runs within a call of this header, except
-// `answered` for a PUBLISH that the gateway has refused itself.
+// `owner` is the one given to mqtt_channel_open(). No callback runs inside a function of this
+// header, except `answered` for a PUBLISH that the gateway itself has refused.
 struct mqtt_channel_events {
     // The first event. After a refusal the channel is gone, and must not be used in the callback
     // either. The code is 0x88 if the shard has not answered within about 10 s.
@@ -42,8 +42,8 @@ struct mqtt_channel_memory {
     struct mqtt_usage state;
 };
 
-// `connect` is copied. `memory` is borrowed until the end is closed. Returns NULL if the
-// connection needs checks that its shard does not make.
+// `connect` is copied. `memory` is borrowed until `end` is closed. Returns NULL if the connection
+// needs permission checks and its shard makes none.
 struct mqtt_channel *mqtt_channel_open(struct mqtt_front_end *end,
                                        const struct mqtt_connect *connect,
                                        struct mqtt_channel_memory *memory, void *owner);
@@ -52,8 +52,8 @@ const struct mqtt_device_facts *mqtt_channel_device(const struct mqtt_channel *c
 // Sends any request but DISCARD and DISCONNECT. Allowed before `connected` and while the channel is
 // full.
 void mqtt_channel_request(struct mqtt_channel *channel, const struct mqtt_request *request);
-// Lets the shard decide what the gateway would refuse. Returns false if the shard does not check
-// permissions. If a later owner of the shard does not, the channel ends.
+// Delegates to the shard a permission check that the gateway would refuse. Returns false if the
+// shard checks no permissions. The channel ends if a later owner of the shard checks none.
 bool mqtt_channel_delegate_check(struct mqtt_channel *channel);
 // Whether so much waits for storage that the device must not be read. Call this after a request.
 bool mqtt_channel_is_full(const struct mqtt_channel *channel);

@@ -226,7 +226,7 @@ static bool event_handle(struct mqtt_peers *peers, struct rt_reader *r, struct r
     HASH_FIND(hh, peers->items, &number, sizeof(number), peer);
     if (rt_reader_failed(r) || !number || (peer && is_first)) return false;
     if (is_first) peer = peer_new(peers, number);
-    // Without a peer, the event was on its way when the shard closed the connection.
+    // If there is no peer, the shard closed the connection while this event was in transit.
     if (!peer || body_handle(peer, type, &body, scratch)) return true;
     void *owner = peer->owner;
     mqtt_peer_close(peer, PROTO_MQTT_IMPLEMENTATION_ERROR);

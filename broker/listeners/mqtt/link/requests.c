@@ -31,7 +31,7 @@ static struct kept_request *pending_first(const struct mqtt_channel *channel) {
     return rt_container_of(channel->kept.next, struct kept_request, link);
 }
 
-// Short filters take many times their size in the shard.
+// Adds a cost per filter, since in the shard a short filter takes many times its size.
 static size_t pending_bytes_of(const struct kept_request *kept) {
     return sizeof(*kept) + kept->size + (size_t)kept->filter_count * MQTT_FILTER_REQUEST_BYTES;
 }
@@ -49,8 +49,8 @@ static bool is_acknowledgement(enum mqtt_request_type type) {
            type == MQTT_REQUEST_COMPLETE || type == MQTT_REQUEST_DISCARD;
 }
 
-// Whether the channel is full. One without requests never is, so busy devices cannot shut out a
-// quiet one. A full trunk also spares a namespace that uses little memory.
+// Whether the channel is full. A channel without requests is never full, so busy devices cannot
+// shut out a quiet one. A full trunk does not block a namespace that uses little memory either.
 static bool lacks_capacity(const struct mqtt_channel *channel) {
     const size_t most = channel->end->trunk_bytes_max;
     return channel->kept_count >= CHANNEL_REQUESTS_MAX ||
@@ -110,8 +110,8 @@ static void capacity_report(struct mqtt_channel *channel) {
     if (channel->owner) channel->end->events->has_room(channel->owner);
 }
 
-// DISCONNECT stays until the shard closes the channel, since a claim without it would leave a
-// connection open that has no device.
+// DISCONNECT is kept until the shard closes the channel. Otherwise a claim would leave a connection
+// open that has no device.
 bool mqtt_requests_confirm(struct mqtt_channel *channel, uint64_t number, struct rt_bytes codes) {
     if (number > channel->last_request) return false;
     for (struct kept_request *kept; (kept = pending_first(channel)) && kept->number <= number;) {
@@ -158,8 +158,9 @@ static bool may_repeat(const struct mqtt_request *request) {
     return !is_acknowledgement(request->type) || request->tag;
 }
 
-// A refused PUBLISH of QoS 2 may repeat one that was accepted earlier. The refusal frees its id at
-// the device, so the shard gets a PUBREL. It would otherwise take the id's next message for a copy.
+// For a refused QoS 2 PUBLISH, the shard gets a PUBREL instead. The PUBLISH may repeat an accepted
+// one, and the refusal frees its id at the device. Without the PUBREL, the shard would treat the
+// id's next message as a duplicate.
 static struct kept_request *pending_new(const struct mqtt_request *request) {
     uint8_t refusal = request->type == MQTT_REQUEST_PUBLISH ? request->code : 0;
     size_t capacity = refusal ? FIELDS_SIZE_MAX : encoded_size_max(request);

@@ -9,7 +9,7 @@
 
 #include "broker/listeners/mqtt/core/server.h"
 
-// Registers the handler. It has no machines, so the owner of any topic answers.
+// The handler's name. It is bound to no state machine, so the owner of any topic answers.
 #define MQTT_RULES_HANDLER "mqtt.rules"
 
 void mqtt_rules_source_open(struct mqtt_server *server);

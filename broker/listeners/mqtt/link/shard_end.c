@@ -127,7 +127,7 @@ struct mqtt_shard_end *mqtt_shard_end_open(struct rt_loop *loop, uint32_t shard_
     return end;
 }
 
-// The machine refuses the polls that wait.
+// Waiting polls are refused by the shard's machine, not here.
 void mqtt_shard_end_close(struct mqtt_shard_end *end) {
     while (end->links) link_free(link_of(end->links), NULL);
     rt_free(end);

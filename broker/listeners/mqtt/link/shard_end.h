@@ -1,8 +1,9 @@
-// The shard's end of the links. A peer is one connection on one link. What the shard says leaves at
-// the end of the turn, in order, so the shard says it only when its log has stored the cause.
-// README.md has the rules for repeated events.
+// The shard's end of the links. A peer is one connection on one link. The shard's events are sent
+// in order at the end of the turn, without waiting for the log. So the shard emits one only after
+// its cause is stored. README.md has the rules for repeated events.
 //
-// Loop: the shard's. Callbacks never run within a call for a peer, and may make such calls.
+// Loop: the shard's. Callbacks never run inside an mqtt_peer function, and may call those
+// functions.
 #ifndef GEMINGA_BROKER_LISTENERS_MQTT_LINK_SHARD_END_H
 #define GEMINGA_BROKER_LISTENERS_MQTT_LINK_SHARD_END_H
 
@@ -40,14 +41,14 @@ void mqtt_shard_end_serve(struct mqtt_shard_end *end, struct broker_remote_reque
 void mqtt_shard_end_close(struct mqtt_shard_end *end);
 
 void mqtt_peer_set_owner(struct mqtt_peer *peer, void *owner);
-// Call this before a reply whose effect on the session the device will rely on.
+// Call this before a reply that tells the device of a change to its session.
 void mqtt_peer_stamp(struct mqtt_peer *peer, struct mqtt_stamp stamp);
 // After a refusal the peer is gone.
 void mqtt_peer_connected(struct mqtt_peer *peer, const struct mqtt_connected *connected);
-// Confirms that the requests up to this number are stored, and each PUBLISH and PUBREL among them
-// has succeeded. Every request needs this, even QoS 0 and acknowledgements: it is the device's
-// credit. A gateway stops reading a device that has 1 MiB or 1,024 requests unconfirmed, or any if
-// its link has 8 MiB.
+// Confirms that the requests up to this number are stored, and that each PUBLISH and PUBREL among
+// them has succeeded. Every request needs this, even QoS 0 and acknowledgements, since it renews
+// the device's credit. A gateway stops reading a device with 1 MiB or 1,024 requests unconfirmed.
+// If the link has 8 MiB unconfirmed, one request is enough.
 void mqtt_peer_confirm(struct mqtt_peer *peer, uint64_t number);
 // Like mqtt_peer_confirm, with the codes of the request `number`. SUBSCRIBE and UNSUBSCRIBE always
 // need them.

@@ -7,7 +7,7 @@
 #include "runtime/backoff.h"
 
 enum {
-    // Well below the time for claims, since an attempt may hang at a broker that has lost the
+    // Well below the deadline for claims, since an attempt may hang at a broker that has lost the
     // shard.
     OPEN_TIMEOUT_MS = 4000,
     // A move causes a few failures, which are not worth a warning.

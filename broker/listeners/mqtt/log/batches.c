@@ -176,8 +176,8 @@ static void entries_append(struct mqtt_log *log) {
     struct rt_bytes messages = rt_buf_bytes(&self->messages);
     struct rt_bytes records = rt_buf_bytes(&self->records);
     uint8_t encoded[ENTRY_HEAD_BYTES_MAX + MQTT_PIECE_BYTES];
-    // A checkpoint pass's own entries have no fixed cost, so that they do not make the next pass
-    // due.
+    // Entries written during a checkpoint pass count without the fixed cost, so that they do not
+    // trigger the next pass.
     size_t entry_cost = log->passes.phase == MQTT_PASS_NONE ? MQTT_ENTRY_COST_BYTES : 0;
     for (struct mqtt_entry entry = {.is_first = true}; !entry.is_last; entry.is_first = false) {
         struct rt_writer w = rt_writer_over(encoded, sizeof(encoded));

@@ -13,7 +13,8 @@ enum {
 // One piece of a batch, whose bytes are its messages and then its records.
 struct mqtt_entry {
     bool is_first, is_last;  // of its batch
-    // The entry in which the last complete pass begins, if the log ends here. 0: there is none.
+    // The entry in which the last complete checkpoint pass begins, as of this entry. 0: there is
+    // none.
     uint64_t checkpoint;
     struct rt_bytes messages, records;
 };

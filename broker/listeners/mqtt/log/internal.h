@@ -87,14 +87,14 @@ struct mqtt_payloads {
 void mqtt_payloads_init(struct mqtt_log *log);
 void mqtt_payloads_fini(struct mqtt_log *log);
 rt_err mqtt_payloads_apply(struct mqtt_log *log, const struct mqtt_record *record);
-// Frees the payloads that no feature holds. Returns false if a payload lies outside of these
-// entries.
+// Frees the payloads that no part holds. Returns false if a payload lies outside of these entries.
 bool mqtt_payloads_finish_replay(struct mqtt_log *log, uint64_t first, uint64_t last);
 // The first entry that a payload needs, or that of the open batch.
 uint64_t mqtt_payloads_first_entry(const struct mqtt_log *log);
 void mqtt_payload_write_record(struct mqtt_log *log, const struct mqtt_payload *payload,
                                bool is_image);
-// Writes a cached message to the end of the log. Only an image tells a replay of the new place.
+// Copies a cached message to the end of the log. A replay learns the new place only from a later
+// image.
 void mqtt_payload_move(struct mqtt_log *log, struct mqtt_payload *payload);
 
 static inline struct mqtt_payload *mqtt_payload_at(const struct rt_list *node) {
@@ -178,7 +178,7 @@ static inline struct mqtt_log *mqtt_log_of(const struct mqtt_shard *shard) {
     return rt_container_of(shard, struct mqtt_log, shard);
 }
 
-// A feature that does not exist gets a kind without functions.
+// For a part that does not exist, returns a kind without functions.
 static inline const struct mqtt_part_kind *mqtt_log_kind(const struct mqtt_log *log,
                                                          unsigned part) {
     static const struct mqtt_part_kind none = {0};

@@ -180,7 +180,7 @@ static size_t loadings_admit(struct mqtt_loads *self, size_t bytes_max) {
     return count;
 }
 
-// A message that was evicted before it is stored is left for a later round.
+// Leaves a message for a later round if it is neither cached nor stored yet.
 static void wanted_payloads_add(struct mqtt_round *round, const struct mqtt_loading *loading) {
     uint64_t stored = broker_own_log_last(loading->log->machine);
     for (size_t i = 0; i < loading->count; i++) {

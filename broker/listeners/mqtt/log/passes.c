@@ -15,14 +15,14 @@ enum {
     // by HASTE times `pass_bytes_min`.
     INTERVAL_MIN_MS = 10000,
     HASTE = 16,
-    // The size of the state is known only from a pass. So after this time a pass begins if the log
-    // has grown by 1/REVIEW_SHARE of that size, since the end of many sessions writes no more than
-    // that.
+    // Only a pass measures the size of the state. After this time, a pass begins if the log has
+    // grown by 1/REVIEW_SHARE of the last measured size: many sessions can end and write no more
+    // than that.
     REVIEW_MS = 60000,
     REVIEW_SHARE = 8,
     LEDGER_SHARE = 8,  // a ledger is not replaced before it has this share of the log
-    // Each ledger counts as `pass_bytes_min` divided by this, since each restart leaves a small
-    // one.
+    // Each ledger costs `pass_bytes_min` / LEDGER_COST_SHARE bytes, since each restart leaves a
+    // small ledger behind.
     LEDGER_COST_SHARE = 4,
     STEP_SHARE = 8,  // of `pass_bytes_min`
     COPY_STEP_COUNT = 1024,
@@ -89,7 +89,7 @@ static void on_pass_stored(struct mqtt_waiter *waiter) {
     rt_timer_after(&self->timer, CHECK_MS * RT_NS_PER_MS);
 }
 
-// Payloads that were added during the pass lie behind all others, and have their records.
+// Skips payloads added during the pass: they are last in the list, and already have records.
 static bool payload_images_write(struct mqtt_log *log, bool is_first_step) {
     struct mqtt_payloads *payloads = &log->payloads;
     struct mqtt_passes *self = &log->passes;
@@ -113,7 +113,7 @@ static bool payload_images_write(struct mqtt_log *log, bool is_first_step) {
     return true;
 }
 
-// Returns whether the feature has written its last image.
+// Returns whether the part has written its last image.
 static bool part_images_write(struct mqtt_log *log) {
     struct mqtt_passes *self = &log->passes;
     const struct mqtt_part_kind *kind = mqtt_log_kind(log, self->part);
@@ -125,7 +125,8 @@ static bool part_images_write(struct mqtt_log *log) {
     return !kind->write_images || kind->write_images(log->shard.parts[part], is_first);
 }
 
-// Each step waits for the one before it, so a pass leaves most of the log to other records.
+// Each step waits until the previous one is stored, so a pass leaves most of the log's capacity to
+// other records.
 static void images_continue(struct mqtt_waiter *waiter) {
     struct mqtt_log *log = rt_container_of(waiter, struct mqtt_log, passes.waiter);
     struct mqtt_passes *self = &log->passes;

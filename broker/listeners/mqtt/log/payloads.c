@@ -117,7 +117,7 @@ uint64_t mqtt_payloads_first_entry(const struct mqtt_log *log) {
     return first < log->batches.next_entry ? first : log->batches.next_entry;
 }
 
-// THE REPLAY holds each payload to its end, since a later image may name it.
+// THE REPLAY holds each payload until the replay ends, since a later image may name it.
 
 rt_err mqtt_payloads_apply(struct mqtt_log *log, const struct mqtt_record *record) {
     struct mqtt_payloads *self = &log->payloads;

@@ -30,8 +30,8 @@ enum { MQTT_PAYLOAD_BYTES = sizeof(struct mqtt_payload) + 2 * sizeof(void *) };
 
 // Copies the message to the log and to the cache. The caller has one hold.
 struct mqtt_payload *mqtt_payload_add(struct mqtt_shard *shard, const struct mqtt_message *message);
-// Adds no hold. A replay finds every payload that was held when the record or image with its number
-// was added, however old it is. So NULL means that the record is damaged.
+// Adds no hold. In a replay, every payload that was held when a record or image named it is found,
+// however old it is. So NULL means that the record is damaged.
 struct mqtt_payload *mqtt_payload_find(const struct mqtt_shard *shard, uint64_t number);
 
 static inline struct mqtt_payload *mqtt_payload_hold(struct mqtt_payload *payload) {
@@ -39,7 +39,7 @@ static inline struct mqtt_payload *mqtt_payload_hold(struct mqtt_payload *payloa
     return payload;
 }
 
-// Needs no record: if a replay brings the holder back, the message is there too.
+// Adds no record: a replay that restores the holder also restores the message.
 void mqtt_payload_drop(struct mqtt_shard *shard, struct mqtt_payload *payload);
 
 // READING, while the shard serves

@@ -28,7 +28,7 @@ static rt_err own_record_apply(struct mqtt_log *log, const struct mqtt_record *r
     }
 }
 
-// An unknown feature of a later release does no harm as long as it has no records.
+// Accepts an unknown part from a later release, as long as it has no records.
 static rt_err part_begin(struct mqtt_replay *self, struct rt_bytes body) {
     struct rt_reader r = rt_reader_over(body);
     uint64_t part = rt_read_varint(&r);

@@ -1,4 +1,4 @@
-// Shards as state machines of the broker: opening, starting and closing their features, and calls.
+// Shards as state machines of the broker: opening, starting and closing their parts, and calls.
 #include <assert.h>
 
 #include "broker/listeners/mqtt/log/internal.h"
@@ -9,7 +9,7 @@ enum {
     SHARD_COUNT = 16,
     CACHE_BYTES_MAX = 32 << 20,
     PASS_BYTES_MIN = 1 << 20,
-    // The key of a call is the placement and then the feature.
+    // The key of a call is the placement and then the part.
     KEY_BYTES = sizeof(uint32_t) + 1
 };
 

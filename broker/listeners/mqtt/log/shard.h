@@ -32,8 +32,8 @@
 #include "broker/service/listener.h"
 #include "broker/service/rpc/remote.h"
 
-// These values are stored, so they must not change. Features open and start in this order, and
-// close in the opposite one.
+// These values are stored, so they must not change. Parts open and start in this order, and close
+// in the opposite one.
 enum mqtt_part {
     MQTT_PART_LOG = 0,  // the log's own records
     MQTT_PART_PUBLISHING = 1,
@@ -49,26 +49,26 @@ struct mqtt_shard;
 // Every function but `open` and `close` may be NULL. `state` is the result of `open`.
 struct mqtt_part_kind {
     void *(*open)(struct mqtt_shard *shard);  // returns an empty state
-    // Applies a record or an image to the state, and adds no record. `type` is the feature's own,
-    // and `body` is borrowed. If it fails because the bytes are not understood, the shard never
-    // serves.
+    // Applies a record or an image to the state, and adds no record. The part defines `type`, and
+    // `body` is borrowed. If it fails because the bytes are not understood, the shard never serves.
     rt_err (*apply)(void *state, uint8_t type, struct rt_bytes body);
-    // Called when the replay of all features has ended. From now on the feature may add records and
-    // start timers.
+    // Called when all parts have been replayed. From now on the part may add records and start
+    // timers.
     void (*start)(void *state);
     // One step of a pass: adds images until mqtt_shard_step_is_full(), and no other records.
     // Returns true after the last image. A pass that has begun ends, unless the shard closes.
     bool (*write_images)(void *state, bool is_first_step);
-    // Called before records are stored. The feature may add some that belong with them.
+    // Called before a batch of records is stored. The part may add records that belong in that
+    // batch.
     void (*seal)(void *state);
-    // Called when mqtt_shard_stored_batch() has grown, and the pressure may have fallen. Runs after
+    // Called when mqtt_shard_stored_batch() has grown, so the backlog may have shrunk. Runs after
     // the waiters.
     void (*stored)(void *state);
-    // Serves a call from mqtt_shard_call(). The feature replies at once or later.
+    // Serves a call from mqtt_shard_call(). The part replies at once or later.
     void (*serve)(void *state, struct broker_remote_request *request);
-    // Frees the state at once, in a callback of its own, even if `start` never ran. The feature
-    // drops its payloads and abandons its operations. Waiters and loads are cancelled already. It
-    // adds no record and answers no call.
+    // Frees the state at once, in a callback of its own, even if `start` never ran. The part drops
+    // its payloads and abandons its operations, but adds no record and answers no call. Waiters and
+    // loads are already cancelled.
     void (*close)(void *state);
 };
 
@@ -85,9 +85,9 @@ struct mqtt_shards {
     size_t cache_bytes_max;                     // [32 MiB] of payloads, for this loop
     size_t pass_bytes_min;                      // [1 MiB] a log that grew less gets no pass
 
-    // For broker_machine_call_start() with `names_partition`, whose `partition` may be a shard's
-    // index or a placement, and for handlers of remote.h, whose key is such a number in 4 bytes,
-    // big-endian. The state of a machine is its struct mqtt_shard.
+    // Used with broker_machine_call_start() and `names_partition`: `partition` may be a shard's
+    // index or a placement. Also used by handlers of remote.h: their key is the same number as 4
+    // big-endian bytes. A machine's state is its struct mqtt_shard.
     struct broker_machines *machines;
     struct rt_list serving;  // struct mqtt_shard, from before `start` until before `close`
 
@@ -102,19 +102,19 @@ uint32_t mqtt_shards_count(const struct mqtt_shards *shards);  // in the cluster
 
 // ONE SHARD
 
-// Read-only for features.
+// Read-only for the shard's parts.
 struct mqtt_shard {
     struct mqtt_shards *shards;
     struct rt_loop *loop;
     uint32_t index, count;  // among the shards of the cluster
-    // Is stored, at least 1, and higher than that of each earlier life of this shard.
+    // At least 1, and higher each time the shard is loaded. It is stored in the log.
     uint64_t epoch;
     uint64_t created_ms;           // of the log; if an operator deletes it, epochs begin again
     uint64_t opened_ns;            // loop time; the former owner was fenced before
     bool is_serving;               // false during the replay and in `close`
     bool was_recovered;            // the cluster has a recovery record (broker/records/recovery.h)
-    // Set if no feature has stored a record since that recovery, so devices may be ahead of the
-    // state. The features react in `start`, whose records are stored together.
+    // Set if no part has stored a record since that recovery, so devices may know more than the
+    // restored state. The parts react in `start`, whose records are stored atomically.
     bool is_rolled_back;
     void *parts[MQTT_PART_COUNT];  // their states
     struct rt_list link;           // in `serving`
@@ -138,27 +138,29 @@ bool mqtt_shard_step_is_full(const struct mqtt_shard *shard);
 // Makes the log write something, even without a record. Once that is stored, it proves that this
 // broker owned the shard at the time of this call.
 void mqtt_shard_open_batch(struct mqtt_shard *shard);
-// Asks for a pass within some seconds, after which no replay reads the records up to here.
+// Asks for a checkpoint pass within seconds. After it, no replay reads the records added so far.
 void mqtt_shard_want_pass(struct mqtt_shard *shard);
-// Whether several MiB wait for storage. Features then take no new work, until this is false in
-// their `stored`.
+// Whether several MiB wait for storage. Parts then take no new work until their `stored` callback
+// finds this false.
 bool mqtt_shard_is_backlogged(const struct mqtt_shard *shard);
 
-// WAITING. Marks grow, and begin at 0 in each life of a shard.
+// WAITING. A mark is a batch number. Marks restart at 0 each time the shard is loaded.
 
-// Everything that was added so far is stored when mqtt_shard_stored_batch() has reached the result.
-// Within `apply` this includes the record that is being applied.
+// Returns the current mark. Once mqtt_shard_stored_batch() reaches it, everything added so far is
+// stored. Within `apply` this includes the record that is being applied.
 uint64_t mqtt_shard_current_batch(const struct mqtt_shard *shard);
 uint64_t mqtt_shard_stored_batch(const struct mqtt_shard *shard);
-// The number of the newest stored entry. Unlike a mark, it grows over all lives of the shard.
+// The number of the newest stored entry. Unlike a mark, it does not restart when the shard is
+// loaded.
 uint64_t mqtt_shard_last_entry(const struct mqtt_shard *shard);
 
-// THE LEASE. A broker that has lost the shard learns that only from a failed write. So it may act
-// without a write only for this long after its last stored one. The next owner waits as long before
-// it does anything that must come after all such acts.
+// THE LEASE. A broker learns that it has lost the shard only when a write fails. So it may act
+// without writing only for MQTT_LEASE_MS after its last stored write. The next owner waits that
+// long before anything that must follow the former owner's actions.
 
 enum { MQTT_LEASE_MS = 2000 };
-// Returns 0 while the lease holds, or else the mark that renews it. Also renews it ahead of time.
+// Returns 0 while the lease is valid, or else the mark to wait for to renew it. Also renews it
+// ahead of time.
 uint64_t mqtt_shard_lease_mark(struct mqtt_shard *shard);
 bool mqtt_shard_awaits_former_owner(const struct mqtt_shard *shard);  // its lease may still hold
 
@@ -174,7 +176,7 @@ void mqtt_shard_wait_stored(struct mqtt_shard *shard, struct mqtt_waiter *waiter
                             void (*done)(struct mqtt_waiter *waiter));
 void mqtt_waiter_cancel(struct mqtt_waiter *waiter);  // harmless if it does not wait
 
-// CALLS TO A FEATURE of a shard on any loop or broker, by the rules of remote.h
+// CALLS TO A PART of a shard on any loop or broker, by the rules of remote.h
 
 // The caller has set `bytes` and `done`, and may use broker_remote_call_abandon(). `placement` may
 // also be the index of a shard.

@@ -75,8 +75,8 @@ void mqtt_job_list_sessions(struct mqtt_job *job) {
 }
 
 void mqtt_job_list_retained(struct mqtt_job *job) {
-    // No MQTT filter matches all names, so "all" is set. A shard that does not know "all" uses "#",
-    // the nearest filter.
+    // No MQTT filter matches all names, so this sets "all". A shard that does not understand "all"
+    // falls back to "#", the closest filter.
     if (!json_object_get(job->query, "filter"))
         json_object_update_new(job->query, json_pack("{ss sb}", "filter", "#", "all", true));
     if (!proto_mqtt_filter_is_valid(mqtt_json_text(job->query, "filter")))
@@ -145,7 +145,7 @@ static void on_read_permission(struct broker_permission *permission, rt_err err)
     mqtt_job_answer(job, json_incref(message));
 }
 
-// A message copied by release 0.3 does not name its data topic, so only superusers may read it.
+// A message copied by Geminga 0.3 does not name its data topic, so only superusers may read it.
 static void on_retained_found(struct mqtt_job *job) {
     const json_t *message = json_array_get(job->answers, 0);
     struct rt_bytes origin = mqtt_json_text(message, "origin");

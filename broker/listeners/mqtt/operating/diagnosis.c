@@ -279,8 +279,8 @@ static void mapping_check(json_t *findings, const struct mqtt_rules *rules, cons
                     rule - rules->document.rules + 1, filter);
 }
 
-// Checks a filter without wildcards as a delivery, since a subscription may be granted although its
-// only name is denied.
+// Checks a filter without wildcards as a delivery, since subscribing may be allowed even though
+// receiving that name is denied.
 static rt_err filter_permission(const struct mqtt_rules *rules, const struct mqtt_actor *actor,
                                 struct rt_bytes filter) {
     const struct mqtt_message message = {.topic = filter, .published_ms = UINT64_MAX};

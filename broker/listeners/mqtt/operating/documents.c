@@ -28,8 +28,8 @@ void mqtt_job_get_permissions(struct mqtt_job *job) {
     mqtt_job_read_rules(job, permissions_answer);
 }
 
-// FORMER RULES. The ends of their topics are read after the change is stored, so that they include
-// each message from before it. The change stands also if this fails.
+// FORMER RULES. The end positions of their topics are read after the change is stored, so that they
+// cover every earlier message. The change stands even if that read fails.
 
 static void former_rules_trim(const struct mqtt_job *job, json_t *document) {
     size_t count = mqtt_former_rules_trim(document, job->space, BROKER_DOCUMENT_BYTES_MAX);

@@ -8,7 +8,7 @@ struct mqtt_operating {
     struct mqtt_server *server;
 };
 
-// The method and the last part of the path, as broker/http/cluster has them.
+// A job's name is the HTTP method and the last path segment of its route in broker/http/cluster.
 static const struct {
     const char *name;
     mqtt_job_fn *run;
@@ -52,7 +52,7 @@ void mqtt_operating_open(struct mqtt_server *server) {
     broker_operator_door_open(&self->door, server->service);
 }
 
-// The admin API has ended its calls before the listeners close.
+// No call is running: the admin API ends its calls before the listeners close.
 void mqtt_operating_close(struct mqtt_server *server) {
     broker_operator_door_close(&server->operating->door);
     rt_free(server->operating);

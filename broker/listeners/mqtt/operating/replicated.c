@@ -1,6 +1,6 @@
-// The rules and the permission patterns of a namespace as definitions that are replicated to its
-// other clusters. Each kind has one key, the member of the document. Former rules are not
-// replicated: they name positions in this cluster's topics.
+// A namespace's rules and permission patterns, as two kinds of definitions that are replicated to
+// its other clusters. Each kind has one key: its member's name in the document. Former rules are
+// not replicated, since they name positions in this cluster's topics.
 #include "broker/listeners/mqtt/operating/job.h"
 #include "broker/listeners/mqtt/rules/value.h"
 #include "broker/service/definitions/definitions.h"
@@ -62,7 +62,8 @@ static void on_document(struct broker_steps *steps, rt_err err) {
     operation_end(self, RT_OK, NULL);
 }
 
-// Refuses the key of the other kind, since only one of the two kinds is replicated by default.
+// Serves only this kind's own key: rules and patterns are separate kinds, and only one is
+// replicated by default.
 static void member_read(struct broker_definition_worker *worker, const char *key) {
     if (strcmp(worker->key, key) != 0) return broker_definition_done(worker, RT_ENOTFOUND, NULL);
     struct operation *self = operation_new(worker);
@@ -71,7 +72,8 @@ static void member_read(struct broker_definition_worker *worker, const char *key
     broker_steps_read_current(&self->steps, on_document);
 }
 
-// APPLYING. A rule for another tenant's topic is suspended here unless its setter may use it.
+// APPLYING. A rule for another tenant's topic is suspended in this cluster, unless the role that
+// set it may use the topic.
 
 static void on_stored(struct broker_operator_call *call, enum broker_manage_error error,
                       const char *why, json_t *answer) {

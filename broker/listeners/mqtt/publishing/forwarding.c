@@ -1,6 +1,6 @@
-// Forwards a stored message to the queues that are bound to amq.topic. The message's result waits
-// for them. So after a crash the device repeats the message, or the shard's next owner repeats its
-// intent, and the queues recognise the repeat by its identity.
+// Forwards a stored message to the AMQP queues bound to amq.topic. The publish completes only when
+// they have it. So after a crash the device or the shard's next owner (from the intent) repeats the
+// message, and the queues recognise the repeat by its identity.
 #include "broker/listeners/mqtt/publishing/state.h"
 #include "runtime/digest/siphash.h"
 
@@ -19,7 +19,7 @@ static void on_stalled(struct broker_exchange_call *call) {
     if (publisher->was_full) rt_flush_later(publisher->shard->loop, &publisher->step);
 }
 
-// A publisher without stalled messages can take some, so it skips the check.
+// Skips the check if no message of the publisher waits for a full queue.
 bool mqtt_forwarding_is_congested(struct mqtt_publisher *publisher,
                                   const struct mqtt_message *message) {
     struct broker_topic_exchange *exchange = publisher->publishing->exchange;

@@ -37,8 +37,8 @@ static void epoch_begin(struct mqtt_publishing *self, uint64_t above_sequence) {
     self->next_sequence = self->epoch << MQTT_EPOCH_SHIFT;
 }
 
-// Gives a message its sequence id. It is sent only under the shard's lease, since a partition
-// learns that the shard has moved only from the next owner's first message.
+// Gives a message its sequence id. The message is sent only while the shard's lease is valid, since
+// a partition learns of a new shard owner only from that owner's first message.
 static void message_assign_sequence(struct mqtt_line *line, struct mqtt_outgoing *outgoing) {
     struct mqtt_publishing *self = line->publishing;
     if (self->next_sequence >> MQTT_EPOCH_SHIFT != self->epoch) epoch_begin(self, 0);
@@ -127,9 +127,9 @@ static void failure_handle(struct mqtt_line *line) {
 
 // SENDING
 
-// Makes a receipt count only after a write to the shard's log. Once its successor has used higher
-// ids, a former owner gets "duplicate" receipts for messages that were never stored. After its
-// lease it may also get a receipt from a topic that the successor has stopped reading.
+// Makes a receipt wait for a write to the shard's log, which a former owner cannot complete. Such
+// an owner gets "duplicate" receipts for unstored messages once its successor has used higher ids.
+// After its lease, it may also get a receipt from a topic that the successor no longer reads.
 static void receipt_await_log(struct mqtt_publishing *self, struct mqtt_outgoing *outgoing) {
     mqtt_shard_open_batch(self->shard);
     outgoing->mark = mqtt_shard_current_batch(self->shard);
@@ -195,9 +195,9 @@ static void sequenced_send(struct mqtt_line *line, const struct mqtt_rules *rule
 
 // THE WRITER
 
-// Starts a new epoch if the partition knows higher ids than the shard has given out. That happens
-// if the shard's log was deleted or restored, or if this broker has lost the shard, and then cannot
-// store the new epoch.
+// Starts a new epoch if the partition knows higher ids than the shard has given out. Either the
+// shard's log was deleted or restored, or this broker has lost the shard. In the second case,
+// storing the new epoch fails.
 static void on_opened(struct broker_writer_owner *owner,
                       const struct broker_handle_result *result) {
     struct mqtt_line *line = rt_container_of(owner, struct mqtt_line, owner);
@@ -213,7 +213,7 @@ static void on_ended(struct broker_writer_owner *owner, const struct broker_hand
     writer_fail(rt_container_of(owner, struct mqtt_line, owner), result);
 }
 
-// The line limits the messages under way.
+// Disables the writer's limits, since the line has its own.
 static void writer_open(struct mqtt_line *line) {
     const struct mqtt_publisher *publisher = line->outlet->publisher;
     struct rt_buf topic = {0};

@@ -1,12 +1,12 @@
-// Keeps the order of an MQTT topic whose messages change their partition. Shards read partitions in
-// parallel. So new rules, or a new number of partitions, are used only when the earlier messages
-// are stored and have been offered to all shards. The log records the mapping in use, for the next
-// owner.
+// Keeps the messages of an MQTT topic in order when they move to another partition. Shards read
+// partitions in parallel. So new rules, or a new number of partitions, take effect only when the
+// earlier messages are stored and have been offered to all shards. The log records the mapping in
+// use, for the next owner.
 #include "broker/listeners/mqtt/publishing/state.h"
 #include "runtime/digest/siphash.h"
 
-// The timeout outlasts a failover. After it, a topic that takes no messages or a shard that is
-// stuck no longer holds up the namespace, and the order is given up.
+// The timeout outlasts a failover. When it expires, ordering is given up, so that a blocked topic
+// or a stuck shard no longer holds up the namespace.
 enum { VALUE_BITS = 32, TIMEOUT_S = 60 };
 
 struct mqtt_used_mapping {
@@ -22,8 +22,8 @@ static struct mqtt_used_mapping *used_mapping_find(const struct mqtt_publishing 
     return used;
 }
 
-// RECORDS. Release 0.3 reads a mapping's record as an epoch, so a record with the real epoch
-// follows it.
+// RECORDS. Geminga 0.3 misreads a mapping record as an epoch, so a record with the real epoch
+// follows each one.
 
 void mqtt_mappings_apply(struct mqtt_publishing *self, uint64_t number) {
     uint32_t key = (uint32_t)(number >> VALUE_BITS);

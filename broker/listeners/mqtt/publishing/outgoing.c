@@ -1,4 +1,4 @@
-// Messages without a result, their intents, and the callers that wait for them.
+// Messages whose publish has no result yet, their intents, and the callers that wait for them.
 #include <assert.h>
 
 #include "broker/listeners/mqtt/publishing/state.h"
@@ -70,9 +70,9 @@ void mqtt_binding_write(struct rt_writer *w, const struct mqtt_outgoing *outgoin
     rt_write_signed_varint(w, partition);
 }
 
-// Ends an intent. A refusal goes to all callers that wait for it. Its own waiters move to the
-// client's previous intent, or to `due` if there is none. Applying the record frees the intent and
-// its message.
+// Ends an intent. A refusal's code goes to the waiters of this and the client's later intents. This
+// intent's waiters move to the client's previous intent, or to `due` if there is none. Applying the
+// record frees the intent and its message.
 static void intent_end(struct mqtt_intent *intent, uint8_t code, struct rt_list *due) {
     struct mqtt_shard *shard = intent->outgoing->publisher->shard;
     const struct rt_list *all = &intent->sender->intents;
@@ -125,7 +125,7 @@ void mqtt_outgoing_use_topic(struct mqtt_outgoing *outgoing, struct rt_bytes top
     outgoing->publisher->routed_count += outgoing->topic != NULL;
 }
 
-// Leaves the feed alone, which may have closed.
+// Does not touch the feed, which may have closed.
 void mqtt_outgoing_free(struct mqtt_outgoing *outgoing) {
     mqtt_usage_remove(&outgoing->publisher->messages, sizeof(*outgoing) + outgoing->size);
     mqtt_forwarding_abandon(outgoing);
@@ -139,9 +139,9 @@ void mqtt_outgoings_free(struct rt_list *list) {
         mqtt_outgoing_free(rt_container_of(node, struct mqtt_outgoing, link));
 }
 
-// Returns the bytes that count as pressure. Messages that wait for a full queue are left out up to
-// a limit, so that other devices can go on. New ones for that queue are refused long before that
-// limit.
+// Returns the bytes that count for backpressure. Messages that wait for a full AMQP queue are
+// excluded up to a limit, so that other devices can go on. New messages for that queue are refused
+// long before that limit.
 static size_t backpressure_bytes(const struct mqtt_publisher *publisher) {
     const size_t most = STALLED_FACTOR * publisher->bytes_max;
     return publisher->messages.bytes -

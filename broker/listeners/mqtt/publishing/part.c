@@ -1,4 +1,4 @@
-// Publishing as a feature of its shard: records, images, and the intents that a replay has found.
+// Publishing as a part of its shard: records, images, and the intents that a replay has found.
 #include "broker/listeners/mqtt/publishing/state.h"
 #include "broker/service/rpc/remote_wire.h"
 
@@ -70,7 +70,7 @@ static void intent_images_add(struct mqtt_shard *shard, const struct mqtt_intent
     mqtt_record_end(shard);
 }
 
-// One step is enough, since the pressure of publishers limits the intents.
+// Writes all images in one step, since backpressure limits the number of intents.
 static bool publishing_write_images(void *state, bool is_first_step) {
     const struct mqtt_publishing *self = state;
     (void)is_first_step;
@@ -95,8 +95,8 @@ static void *publishing_open(struct mqtt_shard *shard) {
     return self;
 }
 
-// A bound intent may be stored already. It goes to the same partition with the same sequence id,
-// before any new message. The lines begin when the rules have come.
+// An intent that has a partition and sequence id may be stored already. So it is resent with both,
+// before any new message. The lines start once the rules are loaded.
 static void intent_resume(const struct mqtt_intent *intent) {
     struct mqtt_outgoing *outgoing = intent->outgoing;
     struct mqtt_publisher *publisher = outgoing->publisher;
@@ -149,7 +149,7 @@ const struct mqtt_part_kind mqtt_part_publishing = {.open = publishing_open,
 
 // FOR OPERATORS
 
-// A topic that moves fails for a moment, which is not reported.
+// Does not report brief failures, as when a topic moves.
 static void line_inspect(const struct mqtt_line *line, mqtt_blocked_fn *visit, void *context) {
     enum { FAILING_MS = 1000, SILENT_MS = 10000 };
     const struct mqtt_outgoing *oldest = mqtt_outgoing_first(&line->sent);

@@ -6,8 +6,8 @@
 #include "runtime/digest/siphash.h"
 
 enum {
-    // Devices choose the topic if a rule puts a level into its name. Each outlet is a data topic
-    // that exists or is being looked for.
+    // Limits a publisher's data topics (outlets), existing or being looked up. Devices choose the
+    // topic if a rule puts an MQTT level into its name.
     OUTLETS_MAX = 10000,
     FULL_BYTES = 4 << 20,
     SWEEP_MS = 30000  // an outlet without a message between two sweeps closes its writers

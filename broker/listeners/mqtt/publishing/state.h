@@ -46,8 +46,8 @@ struct mqtt_publishing {
     struct mqtt_conversion conversion;
 };
 
-// One step from a name to its partition: the digest of a publisher's rules, or the number of an
-// outlet's partitions.
+// Tracks one value that maps MQTT names to partitions: the digest of a publisher's rules, or an
+// outlet's number of partitions.
 struct mqtt_mapping {
     struct mqtt_publisher *publisher;
     uint32_t key;

@@ -5,8 +5,8 @@
 #include "broker/service/rpc/remote_wire.h"
 
 enum { ANSWER_BYTES = 1 << 20, ANSWER_COPIES = 2, TAG_EPOCH_SHIFT = 44 };
-// Polled because room in a share of memory depends on all other shares, so no release can announce
-// it. An answer also goes on when the others have ended while memory stays tight.
+// Polled because free memory in one share depends on all other shares, so no release can signal it.
+// An answer also resumes once the other answers have ended, even if memory is still tight.
 enum { MEMORY_POLL_MS = 5 };
 
 struct item {
@@ -51,7 +51,7 @@ static struct mqtt_payload **payloads_of(const struct answering *self) {
 
 // REPLYING
 
-// The range of some bytes that goes into a reply.
+// Selects the byte range that goes into a reply.
 struct window {
     uint64_t skipped, left;
 };
@@ -122,8 +122,8 @@ static void item_select(struct answering *self, struct item *item,
     self->bytes += item->reply.next.size;
 }
 
-// Runs as work of the tenant. Waits for memory only while other replies hold some, which they will
-// free.
+// Charged to the tenant's time. Waits for memory only while other replies hold some, since they
+// will free it.
 static void items_select(struct rt_account_wait *turn) {
     struct answering *self = rt_container_of(turn, struct answering, turn);
     struct mqtt_usage *pages = &self->space->pages;

@@ -35,7 +35,7 @@ struct mqtt_retained_channel {
     struct rt_timer timer;  // starts the next call, or gives up the running one
 };
 
-// ARRIVALS are remembered as long as an older fetch is running.
+// ARRIVALS are values delivered live during a fetch. They are kept while an older fetch runs.
 
 struct mqtt_retained_arrival {
     uint64_t topic;  // its hash
@@ -108,8 +108,8 @@ static void fetching_charge(struct mqtt_fetching *self) {
     self->charged_bytes = bytes;
 }
 
-// Records this shard's feed positions, so that the replying shards will know each value that it has
-// passed on so far.
+// Records this shard's feed positions. The replying shards wait to reach them, and so know every
+// value that this shard has delivered.
 static void fetching_mark_start(struct mqtt_fetching *self) {
     struct mqtt_retained_space *space = self->space;
     rt_buf_clear(&self->awaited);
@@ -127,9 +127,9 @@ static void cursor_write(struct rt_buf *cursor, uint32_t shard, struct rt_bytes 
     broker_sized_write(&w, from);
 }
 
-// Makes the next page begin with this topic, since only its shard knows whether the arrival has
-// replaced the fetched value. That shard omits a newer value only if `subscribed` names its
-// partition.
+// Makes the next page begin with this topic, since only the topic's shard knows whether the arrival
+// is newer than the fetched value. Adds the arrival's partition to `subscribed`, without which that
+// shard would not omit a newer value.
 static void fetching_rewind(struct mqtt_fetching *self, struct rt_bytes topic,
                             const struct mqtt_retained_arrival *arrival) {
     self->shard = mqtt_placement(self->space->name, topic) % self->space->retained->shard->count;
@@ -138,9 +138,9 @@ static void fetching_rewind(struct mqtt_fetching *self, struct rt_bytes topic,
     mqtt_positions_extend(&self->subscribed, arrival->source, arrival->position);
 }
 
-// Refetches the page's first topic if a value of it has arrived; returns false otherwise. The topic
-// is fetched alone, in one call and after growing pauses, since a busy topic would invalidate page
-// after page.
+// Refetches the page's first topic if a value of it has arrived meanwhile. Returns false if none
+// has. The topic is fetched alone, in one call and after growing pauses, since a busy topic would
+// invalidate page after page.
 static bool fetching_repeat(struct mqtt_fetching *self) {
     struct rt_reader r = rt_reader_over(rt_buf_bytes(&self->messages));
     struct mqtt_message first;
@@ -261,7 +261,8 @@ static void channel_requeue(struct mqtt_retained_channel *self) {
     rt_list_splice(&self->waiting, &self->asked);
 }
 
-// Each fetch ends its page or begins it again, so that arrivals do not pile up during an outage.
+// After a failed call, each fetch finishes its page early or restarts it, so that arrivals do not
+// pile up during an outage.
 static void channel_fail(struct mqtt_retained_channel *self) {
     struct rt_list failed;
     broker_remote_call_abandon(&self->call);
@@ -291,8 +292,8 @@ static void on_answer(struct broker_remote_call *call, const struct broker_refus
         struct mqtt_fetching *fetching =
             rt_container_of(self->asked.next, struct mqtt_fetching, channel_link);
         fetching_charge(fetching);
-        // A cut message ends the reply. Its fetch continues first, so that cut messages do not pile
-        // up.
+        // A partly sent message ends the reply. Its fetch continues first, so that partial messages
+        // do not pile up.
         if (fetching->cut.size && fetching->fetch && !is_page_complete(fetching)) break;
         rt_list_remove(&fetching->channel_link);
         fetching->is_asked = false;
@@ -307,7 +308,7 @@ static void on_answer(struct broker_remote_call *call, const struct broker_refus
     rt_timer_after(&self->timer, 0);
 }
 
-// Returns their number.
+// Encodes the requests of waiting fetches, and returns how many.
 static size_t queries_write(struct mqtt_retained_channel *self, struct rt_buf *requests) {
     struct rt_writer w = rt_writer_into(requests);
     size_t count = 0;

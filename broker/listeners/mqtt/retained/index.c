@@ -94,7 +94,7 @@ static struct mqtt_retained_topic *seek_joined(const struct mqtt_retained_search
     return seek(search->index, rt_buf_bytes(search->scratch), true);
 }
 
-// Returns the first topic that may match, after a name that does not.
+// Given a `name` that does not match, returns the next topic that might.
 static struct mqtt_retained_topic *mismatch_skip(const struct mqtt_retained_search *search,
                                                  struct rt_bytes name) {
     struct proto_mqtt_levels names = {.rest = name}, filters = {.rest = search->filter};

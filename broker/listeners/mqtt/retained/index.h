@@ -12,7 +12,8 @@ struct mqtt_retained_value {
     uint64_t published_ms;
     uint64_t deadline_ms;  // UINT64_MAX: never; 0: the topic is forgotten at once
     uint8_t qos;
-    // With `published_ms` these are its version (broker/forms/version.h). Origin 0: it has none.
+    // These and `published_ms` form the value's version (broker/forms/version.h). Origin 0: no
+    // version.
     uint16_t microseconds;
     uint32_t origin;
 };
@@ -35,7 +36,8 @@ static inline struct rt_bytes mqtt_retained_name(const struct mqtt_retained_topi
     return RT_BYTES(topic->name, topic->name_size);
 }
 
-// The index must not have the name. `priority` is random. The value is zero.
+// The name must not be in the index yet. `priority` is a random number. The new topic's value is
+// zeroed.
 struct mqtt_retained_topic *mqtt_retained_insert(struct mqtt_retained_index *index,
                                                  struct rt_bytes name, uint32_t priority);
 void mqtt_retained_remove(struct mqtt_retained_index *index, struct mqtt_retained_topic *topic);

@@ -76,7 +76,7 @@ static inline bool mqtt_retained_is_live(const struct mqtt_retained_topic *topic
     return topic->value.payload && now_ms < topic->value.deadline_ms;
 }
 
-// The memory for a node of the index and for the place of its payload.
+// The memory for a topic's index node and its payload handle.
 static inline uint64_t mqtt_retained_cost(struct rt_bytes topic) {
     enum { FIXED_BYTES = 170 };
     return FIXED_BYTES + topic.size;

@@ -1,4 +1,5 @@
-// A shard's feature for retained messages: what it takes from the feed, and what operators do.
+// The part of a shard that keeps retained messages: what it takes from the feed, and what operators
+// do.
 #include <assert.h>
 
 #include "broker/listeners/mqtt/retained/internal.h"
@@ -20,9 +21,9 @@ static struct broker_version version_of(const struct mqtt_retained_topic *topic)
         .origin = topic->value.origin};
 }
 
-// Dates a will back to the start of its connection. Otherwise the will from a region that returns
-// would replace what the device has published elsewhere meanwhile. A will is never older than a
-// value of its own cluster.
+// Backdates a will to the start of its connection. Otherwise a region that returns from an outage
+// would publish a will that replaces the device's newer message from another region. A will is
+// never dated before a value from its own cluster.
 static struct broker_version version_offered(const struct mqtt_offer *offer,
                                              struct broker_version held) {
     const struct mqtt_message *message = offer->message;
@@ -36,8 +37,8 @@ static struct broker_version version_offered(const struct mqtt_offer *offer,
     return version;
 }
 
-// A partition offers the messages of a cluster in order. Between partitions only their times can be
-// compared.
+// Within a partition, one cluster's messages arrive in order. Messages from different partitions
+// can only be compared by time.
 static bool is_outdated(const struct mqtt_retained_topic *topic, const struct mqtt_offer *offer,
                         struct broker_version version) {
     const struct broker_version held = version_of(topic);

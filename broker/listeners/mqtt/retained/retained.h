@@ -1,5 +1,6 @@
-// Retained messages. Each belongs to the shard that the placement of its topic names, which takes
-// it from its feed and keeps a copy in its log. A subscription on any shard scans them in pages.
+// Retained messages. The placement of a message's topic selects its shard. That shard takes the
+// message from its feed and keeps a copy in its log. A subscription on any shard scans the messages
+// in pages.
 //
 // Loop: the shard's, while it serves. `space` is a namespace, "tenant/namespace".
 #ifndef GEMINGA_BROKER_LISTENERS_MQTT_RETAINED_RETAINED_H

@@ -19,8 +19,8 @@ static uint64_t stored_size(const struct mqtt_retained_value *value) {
     return value->payload ? value->payload->size : 0;
 }
 
-// Charges nothing during a replay: it passes through values that are long gone, which must not fill
-// the tenant's limit.
+// Charges nothing during a replay: it applies values that were replaced long ago, and these must
+// not use up the tenant's limit.
 static void storage_charge(struct mqtt_retained_space *space) {
     if (space->retained->has_started)
         mqtt_storage_hold(&space->topics, &space->held_bytes, space->stored_bytes);
@@ -87,8 +87,8 @@ static void sweep_due_lower(struct mqtt_retained *self, uint64_t deadline_ms) {
     if (deadline_ms < self->sweep_due_ms) self->sweep_due_ms = deadline_ms;
 }
 
-// Deletions with a version are kept for the sake of other clusters. While they take half of the
-// memory allowed for them, each sweep forgets younger ones than the sweep before.
+// Deletions with a version are kept in case another cluster sends an older value. While they take
+// half of their memory limit, each sweep shortens the time for which they are kept.
 static void deletions_limit(struct mqtt_retained *self) {
     for (struct mqtt_retained_space *space = self->spaces; space; space = space->hh.next) {
         uint64_t kept_ms =
@@ -237,8 +237,8 @@ void mqtt_retained_set(struct mqtt_retained_space *space, struct rt_bytes name,
     struct mqtt_shard *shard = space->retained->shard;
     set_record_write(mqtt_record_begin(shard, MQTT_PART_RETAINED, RECORD_SET), space, name, value);
     mqtt_record_end(shard);
-    // Marks the topic as done in the running pass, which would never end if it had to keep up with
-    // new topics.
+    // Marks the topic as done in the running checkpoint pass. Otherwise new topics could keep the
+    // pass from ever ending.
     struct mqtt_retained_topic *topic = mqtt_retained_find(&space->index, name);
     if (topic) topic->pass = space->retained->pass;
 }

@@ -12,8 +12,8 @@
 #define OWN_PREFIX RT_BYTES_LITERAL("mqtt.")
 #define USER_PREFIX RT_BYTES_LITERAL("mqtt.user.")
 
-// A message with more text than this is not batched, since readers give up on a batch at a message
-// with large metadata. The conversion grows texts less than tenfold.
+// A message with more text than this is not batched, since readers abandon a batch if a message in
+// it has large metadata. Conversion enlarges a text less than tenfold.
 enum { BATCHED_TEXT_BYTES_MAX = 32 << 10 };
 enum { BYTE_ORDER_MARK = 0xfeff };
 
@@ -45,8 +45,8 @@ static const struct rt_bytes field_names[FIELDS] = {
     [WILL_SINCE] = NAME("mqtt.willSince"),
 };
 
-// Brokers act on properties with these prefixes, so a device's own properties that have one get
-// USER_PREFIX.
+// Brokers act on properties with these prefixes. So if a device's property has one, USER_PREFIX is
+// put in front.
 static const struct rt_bytes reserved_prefixes[] = {
     NAME("mqtt."),       NAME("queue."),     NAME("geminga."),      NAME("entry.format"),
     NAME("amqp.header"), NAME("__MSG_PROP"), NAME("JMSExpiration"), NAME("JMSPriority")};
@@ -191,8 +191,8 @@ static struct rt_bytes key_as_name(struct rt_bytes key, bool is_device) {
     return is_name && (is_device || is_safe_for_clients(key)) ? key : RT_BYTES(NULL, 0);
 }
 
-// Returns the MQTT name for a key. A topic carries only the names that map to it, so its producers
-// cannot impersonate another topic.
+// Returns the MQTT name for a key. A data topic carries only the names that map to it, so its
+// producers cannot impersonate another topic.
 static struct rt_bytes name_by_rules(const struct mqtt_document *document, struct rt_bytes topic,
                                      struct rt_bytes key) {
     if (key.size && mqtt_rule_reads(mqtt_document_rule(document, key), topic)) return key;
@@ -228,7 +228,8 @@ static struct rt_bytes partition_split(struct rt_bytes name, uint32_t *index) {
     return is_partition ? RT_BYTES(name.data, size - mark.size) : name;
 }
 
-// A message whose key does not map to its topic now keeps the name that earlier rules gave it.
+// If a message's key no longer maps to its data topic, the message keeps the name that former rules
+// gave it.
 static struct rt_bytes name_find(const struct mqtt_rules *rules, struct rt_bytes topic,
                                  uint32_t index, const struct broker_message *message,
                                  struct rt_bytes key) {

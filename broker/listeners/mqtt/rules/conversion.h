@@ -26,9 +26,9 @@ bool mqtt_message_has_too_many_properties(const struct mqtt_message *message);
 void mqtt_message_to_broker(struct mqtt_conversion *conversion, const struct mqtt_route *route,
                             const struct mqtt_message *message, struct broker_message *out);
 
-// `partition` is the full name of a partition, or of a data topic that has none. A message is
-// accepted also if the rules have changed since. Returns false if the message has no content, or
-// no name that this topic may carry; the caller skips and counts it.
+// `partition` is the full name of a partition, or of a non-partitioned data topic. Also accepts a
+// message stored under former rules. Returns false if the message has no content, or no name that
+// this topic may carry; the caller skips and counts it.
 bool mqtt_message_from_broker(struct mqtt_conversion *conversion, const struct mqtt_rules *rules,
                               struct rt_bytes partition, const struct broker_message *message,
                               struct mqtt_message *out);

@@ -56,8 +56,8 @@ struct mqtt_document {
 rt_err mqtt_document_parse(const json_t *value, struct rt_bytes space, struct rt_arena *arena,
                            struct mqtt_document *document, struct rt_why *why);
 
-// Differs between documents that may give a name another topic, partition, direction or amqTopic.
-// It is stored, and is the same in all releases.
+// The digest changes with anything that may give a name another topic, partition, direction or
+// amqTopic. It is stored, so it must be the same in all releases.
 uint32_t mqtt_document_digest(const struct mqtt_document *document);
 
 // Returns the first rule that matches a valid name.
@@ -68,7 +68,7 @@ static inline bool mqtt_rule_reads(const struct mqtt_rule *rule, struct rt_bytes
     return rule->is_read && !rule->is_suspended && rt_bytes_equal(rule->topic.full, topic);
 }
 
-// A topic with levels in its name needs the permission on its whole namespace.
+// If the rule's topic name contains "{N}" levels, the permission is needed on the whole namespace.
 struct broker_access mqtt_rule_access(const struct mqtt_rule *rule, enum broker_action action);
 
 // Takes "{N}" from the beginning of `rest` and returns N. Returns 0 if something else is there.

@@ -30,7 +30,8 @@ struct mqtt_former_rules *mqtt_former_rules_parse(const json_t *document, struct
     return all;
 }
 
-// A producer chooses its publish time, so that counts only where the end is not known.
+// Compares publish times only if the partition's end is unknown, since producers choose those
+// times.
 bool mqtt_former_rules_cover(const struct mqtt_former_rules *former, struct rt_bytes topic,
                              uint32_t partition, const struct broker_message *message) {
     const json_t *ends = json_object_getn(former->ends, (const char *)topic.data, topic.size);
@@ -75,7 +76,7 @@ struct mqtt_former_source *mqtt_former_sources_parse(const json_t *document, str
     return all;
 }
 
-// Returns the object whose keys are the namespaces that this setter has read. `setter` may be NULL.
+// Returns the set of namespaces read by the rules that the role `setter` set. `setter` may be NULL.
 static json_t *setter_namespaces_ensure(json_t *document, json_t *setter) {
     json_t *list = json_list_ensure(document, FORMER_SOURCES);
     for (size_t i = 0; i < json_array_size(list); i++) {
@@ -89,9 +90,9 @@ static json_t *setter_namespaces_ensure(json_t *document, json_t *setter) {
     return spaces;
 }
 
-// Keeps the sources of dropped rules, since a session may hold a message for any time. To check its
-// permission, a shard needs the grants of the namespace that it came from, and for another tenant's
-// namespace also the setter of the rule that read it.
+// Remembers which namespaces dropped rules read, since a session may hold a message indefinitely.
+// To check that message's permission, a shard needs the grants of its source namespace. For another
+// tenant's namespace it also needs the role that set the rule.
 static void sources_add(json_t *document, struct rt_bytes space, const json_t *item) {
     struct rt_arena arena = {0};
     struct mqtt_document former;
@@ -113,7 +114,7 @@ static size_t json_size_of(const json_t *value) {
     return json_dumpb(value, NULL, 0, JSON_COMPACT);
 }
 
-// The sources grow by what is dropped, so the size is measured again after each round.
+// Dropping an item can add to the sources, so the size is measured again after each round.
 size_t mqtt_former_rules_trim(json_t *document, struct rt_bytes space, size_t bytes_max) {
     json_t *list = json_object_get(document, FORMER_RULES);
     const size_t count = json_array_size(list);

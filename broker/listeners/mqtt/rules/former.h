@@ -1,5 +1,5 @@
-// The rules that a namespace has had before, for the messages that were stored in their time.
-// README.md has the format. Pure.
+// A namespace's earlier rules, which still apply to the messages stored under them. README.md has
+// the format. Pure.
 #ifndef GEMINGA_BROKER_LISTENERS_MQTT_RULES_FORMER_H
 #define GEMINGA_BROKER_LISTENERS_MQTT_RULES_FORMER_H
 
@@ -24,13 +24,13 @@ bool mqtt_former_rules_cover(const struct mqtt_former_rules *former, struct rt_b
 
 // Adds the document's present rules to its former ones, and returns a reference to the new item.
 json_t *mqtt_former_rules_add(json_t *document, uint64_t now_ms);
-// Sets `ends` of the document's copy of such an item, if it still has one.
+// Finds the document's copy of `item`, if it still has one, and sets its `ends`.
 void mqtt_former_rules_set_ends(json_t *document, const json_t *item, json_t *ends);
-// Drops the oldest items until the document is within its limits or has none, and keeps their
-// sources. Returns their number.
+// Drops the oldest items, but keeps their sources, until the document is within its limits or no
+// item is left. Returns how many it dropped.
 size_t mqtt_former_rules_trim(json_t *document, struct rt_bytes space, size_t bytes_max);
 
-// What is kept of the dropped former rules of one setter.
+// What remains of the dropped former rules that one role had set.
 struct mqtt_former_source {
     struct broker_role_names set_by;
     json_t *spaces;  // its keys are the other namespaces that the items read; may be NULL

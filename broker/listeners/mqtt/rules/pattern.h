@@ -25,12 +25,12 @@ bool mqtt_template_matches(const struct mqtt_template *glob, const struct mqtt_v
 enum mqtt_coverage {
     MQTT_NOT_COVERED,
     MQTT_COVERED,
-    // A value is empty, very long, begins with "$", or has "+", "#" or "/". It would change the
-    // meaning of the filter.
+    // A variable's value is empty, very long, begins with "$", or has "+", "#" or "/". Inserting it
+    // would change the meaning of the filter.
     MQTT_UNFIT_VALUE
 };
-// Whether the template, a filter, matches every name that `filter` matches, or with `in_part` one
-// of them. `filter` may be a name.
+// Whether the filter template `wide` matches every name that `filter` matches, or with `in_part` at
+// least one. `filter` may be a plain name.
 enum mqtt_coverage mqtt_template_covers(const struct mqtt_template *wide,
                                         const struct mqtt_variables *variables,
                                         struct rt_bytes filter, bool in_part);

@@ -32,7 +32,7 @@ static const struct mqtt_pattern *pattern_find(const struct mqtt_rules *rules,
     return NULL;
 }
 
-// A denial with an unfit value denies everything, so that no choice of a client id escapes it.
+// A deny pattern with an unfit variable denies everything, so that no client id can evade it.
 static enum broker_verdict patterns_decide(const struct mqtt_rules *rules,
                                            const struct mqtt_actor *actor,
                                            enum broker_operation operation,
@@ -59,8 +59,8 @@ static enum broker_verdict patterns_decide(const struct mqtt_rules *rules,
 
 // BY MQTT'S NAMES
 
-// Returns RT_ENOTFOUND if neither Mosquitto's lines nor patterns mention the role; data topics
-// decide then.
+// Returns RT_ENOTFOUND if neither Mosquitto ACL lines nor patterns mention the role. The data
+// topics' permissions then decide.
 static rt_err name_check(const struct mqtt_rules *rules, const struct mqtt_actor *actor,
                          enum broker_operation operation, struct rt_bytes name) {
     const struct broker_access access = {.action = BROKER_LOOKUP,
@@ -120,7 +120,7 @@ static rt_err any_topic_check(const struct mqtt_rules *rules, const struct mqtt_
     return result;
 }
 
-// One topic is enough, because each message is checked again before it is sent.
+// Permission on one data topic is enough, because each message is checked again before it is sent.
 static rt_err filter_topics_check(const struct mqtt_rules *rules, const struct mqtt_actor *actor,
                                   struct rt_bytes filter) {
     rt_err result = RT_EACCESS;
@@ -135,8 +135,8 @@ static rt_err filter_topics_check(const struct mqtt_rules *rules, const struct m
 
 // ORIGINS
 
-// Returns a rule whose topic is the one from which the message was read. A copy of release 0.3 has
-// no origin, and gets the rule of its publish time.
+// Returns a rule for the data topic from which the message was read. A message copied by Geminga
+// 0.3 has no origin, and gets the rule in force at its publish time.
 static const struct mqtt_rule *origin_rule(const struct mqtt_rules *rules,
                                            const struct mqtt_message *message,
                                            struct mqtt_rule *scratch) {

@@ -1,7 +1,7 @@
-// What a device may do. A denial decides first: of Mosquitto's lines, of the namespace's patterns,
-// or of a Kafka ACL on the data topic. Then the first of these that speaks of the role decides:
-// Mosquitto's lines, the patterns, the ACLs and grants on the data topic. Decisions are immediate.
-// Names and filters are valid.
+// What a device may do. Any denial wins: from Mosquitto ACL lines, the namespace's patterns, or a
+// Kafka ACL on the data topic. Otherwise the first of these that mentions the role decides:
+// Mosquitto ACL lines, the patterns, the ACLs and grants on the data topic. Decisions are
+// immediate. Names and filters must be valid.
 #ifndef GEMINGA_BROKER_LISTENERS_MQTT_RULES_PERMISSIONS_H
 #define GEMINGA_BROKER_LISTENERS_MQTT_RULES_PERMISSIONS_H
 
@@ -11,8 +11,8 @@
 
 struct mqtt_actor {
     struct rt_bytes client, role;  // role empty: none
-    // broker_role_list_bytes() of the principal's `lists.client`, which a token with several roles
-    // has; empty: none. A session stores it beside its role.
+    // The roles of a token that has several, as broker_role_list_bytes() of the principal's
+    // `lists.client`. Otherwise empty. A session stores it beside its role.
     struct rt_bytes role_list;
     // NULL in a gateway, where only patterns and grants count, and no stored rule or user.
     struct broker_access_cache *access_cache;
@@ -31,8 +31,8 @@ rt_err mqtt_check_connect(const struct mqtt_rules *rules, const struct mqtt_acto
 // (document.h), and names that only come from Pulsar.
 rt_err mqtt_check_publish(const struct mqtt_rules *rules, const struct mqtt_actor *actor,
                           struct rt_bytes name);
-// At CONNECT. Under Mosquitto's lines or patterns every will is accepted, as Mosquitto does. So
-// is the state of a bridge, which may have no right to publish.
+// Called at CONNECT. Under Mosquitto ACL lines or patterns every will is accepted, as in Mosquitto.
+// A bridge's state message is accepted too, even without the right to publish.
 rt_err mqtt_check_will(const struct mqtt_rules *rules, const struct mqtt_actor *actor,
                        struct rt_bytes name);
 // `filter` may begin with "$share/NAME/". It may match more than the device may receive.

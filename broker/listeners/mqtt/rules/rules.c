@@ -16,8 +16,8 @@ static rt_err setter_check(const struct mqtt_rules *rules, struct broker_role_na
     return broker_document_snapshot_overrule(&rules->snapshot, setter, &access_cache, err);
 }
 
-// Fails with RT_EACCESS if the rule is suspended. A rule within the tenant stays valid without its
-// setter, since every administrator could have set it.
+// Fails with RT_EACCESS if the rule is suspended. A rule for the tenant's own topic does not depend
+// on the role that set it, since any administrator could have.
 static rt_err rule_check(const struct mqtt_rules *rules, struct broker_role_names setter,
                          const struct mqtt_rule *rule) {
     if (!rules->snapshot.space_exists) return RT_EACCESS;
@@ -215,7 +215,8 @@ static bool fits_topic_name(struct rt_bytes level) {
     return level.size > 0;
 }
 
-// A device must not reach a system topic, a partition or the topic of another rule by its levels.
+// The levels of a device's name must not expand to a system topic, a partition or another rule's
+// topic.
 static rt_err topic_expand(const struct mqtt_rules *rules, struct rt_bytes name,
                            struct mqtt_route *route) {
     struct rt_buf *text = &route->topic_text;

@@ -1,8 +1,7 @@
-// The rules and permissions of one namespace at one moment, and the mapping of names to data
-// topics. The value is counted and does not change; watch.h gives a new one after each change. No
-// I/O.
+// A snapshot of one namespace's rules and permissions, and the mapping of names to data topics. It
+// is reference-counted and immutable; watch.h supplies a new one after each change. No I/O.
 //
-// Loop: the one that made the value. Everything that it returns lives as long as the value.
+// Loop: the one that made the snapshot. Everything that it returns lives as long as the snapshot.
 #ifndef GEMINGA_BROKER_LISTENERS_MQTT_RULES_RULES_H
 #define GEMINGA_BROKER_LISTENERS_MQTT_RULES_RULES_H
 
@@ -41,8 +40,8 @@ const struct mqtt_data_topic *mqtt_rules_find_topic(const struct mqtt_rules *rul
 bool mqtt_rules_topic_can_match(const struct mqtt_rules *rules, const struct mqtt_data_topic *topic,
                                 struct rt_bytes filter);
 
-// AMQ.TOPIC. Its bindings know nothing of MQTT's permissions, so with authorization only a rule
-// lets messages go there. `by_default` is geminga.mqttAmqTopic.
+// AMQ.TOPIC. Its bindings bypass MQTT's permissions. So if authorization is on, messages are
+// forwarded there only if a rule says so. `by_default` is geminga.mqttAmqTopic.
 
 bool mqtt_rules_forward_any(const struct mqtt_rules *rules, bool by_default);
 bool mqtt_name_is_forwarded(const struct mqtt_rules *rules, bool by_default, struct rt_bytes name);

@@ -37,9 +37,9 @@ rt_err mqtt_rules_new(json_t *snapshot, const struct broker_service *service,
                       struct mqtt_rules **rules, struct rt_why *why);
 // Whether a change of users or of stored rules has begun or ended a suspension.
 bool mqtt_rules_are_outdated(const struct mqtt_rules *rules);
-// Checks that a message read from this topic may still be delivered. Fails with RT_EACCESS if the
-// topic is another tenant's and no setter of a rule that read it may read it now, and with
-// RT_EAGAIN if that is not known.
+// Checks that a message read from this topic may still be delivered. For another tenant's topic, a
+// role that set a rule for it must still be allowed to read it. Fails with RT_EACCESS if none is,
+// and with RT_EAGAIN if that is unknown.
 rt_err mqtt_rules_check_origin(const struct mqtt_rules *rules, const struct mqtt_rule *origin);
 
 #endif

@@ -9,7 +9,7 @@ static void namespaces_add(const struct mqtt_document *document, json_t *spaces)
     }
 }
 
-// An invalid document lists nothing here, and is reported when the value is made.
+// Skips an invalid document. It is reported later, when the rules are built.
 static void namespaces_list(const json_t *value, struct rt_bytes space, json_t *spaces) {
     struct rt_arena arena = {0};
     struct mqtt_document document;

@@ -1,5 +1,5 @@
-// Follows the rules of a namespace. The watches of one loop share one value and one reader of the
-// metadata. While the metadata cannot be read, the last value stays.
+// Follows the rules of a namespace. The watches of one loop share one struct mqtt_rules and one
+// reader of the metadata. While the metadata cannot be read, the last rules stay in force.
 //
 // Loop: that of the service.
 #ifndef GEMINGA_BROKER_LISTENERS_MQTT_RULES_WATCH_H

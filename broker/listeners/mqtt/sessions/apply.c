@@ -64,8 +64,8 @@ static bool will_is_valid(struct rt_bytes will) {
     return mqtt_message_decode(will, &message) && proto_mqtt_name_is_valid(message.topic);
 }
 
-// Removes the number behind the last newline, and a list that only repeats the role. Returns the
-// number, or 0.
+// Removes and returns the number after the list's last newline, or returns 0. Also empties a list
+// that only repeats the role.
 static uint64_t owner_since_split(struct rt_bytes role, struct rt_bytes *list) {
     size_t start = list->size;
     uint64_t number = 0;
@@ -190,7 +190,7 @@ static void apply_begin(struct record *record) {
     if (require(record, begun <= inbox->count)) mqtt_inbox_set_begun(inbox, begun);
 }
 
-// Only release 0.4 has written this record.
+// Only Geminga 0.4 wrote this record.
 static void apply_ids(struct record *record) {
     struct rt_reader checked = record->r;
     if (require(record, mqtt_inbox_ids_check(&record->session->inbox, &checked)))
@@ -233,7 +233,7 @@ static void apply_broadcast(struct record *record) {
     sessions->broadcast = next;
 }
 
-// Release 0.4 may have stored a digest of 32 bits above the packet id.
+// Geminga 0.4 may have stored a 32-bit digest above the packet id.
 static void apply_add_id(struct record *record) {
     const uint64_t stored = rt_read_varint(&record->r);
     const uint16_t id = (uint16_t)stored;

@@ -65,10 +65,10 @@ struct mqtt_inbox_item *mqtt_inbox_push(struct mqtt_inbox *inbox, struct mqtt_pa
                                         struct mqtt_identifiers identifiers);
 // Returns the payload, which the caller drops. An empty inbox keeps no memory.
 struct mqtt_payload *mqtt_inbox_remove(struct mqtt_inbox *inbox, uint32_t index);
-// Gives further items their packet ids, or takes the ids of the last ones back.
+// Sets how many items have packet ids, by assigning further ids or taking the last ones back.
 void mqtt_inbox_set_begun(struct mqtt_inbox *inbox, uint32_t begun);
-// Both read the last packet id, the number of items with an id, and for each its id and whether it
-// is released. The first returns whether these fit the inbox, which the second takes for granted.
+// Both read the last packet id, the number of items with an id, and each such item's id and
+// released flag. The first function returns whether these fit the inbox; the second assumes so.
 bool mqtt_inbox_ids_check(const struct mqtt_inbox *inbox, struct rt_reader *r);
 void mqtt_inbox_ids_replace(struct mqtt_inbox *inbox, struct rt_reader *r);
 bool mqtt_inbox_find(const struct mqtt_inbox *inbox, uint16_t packet_id, uint32_t *index);

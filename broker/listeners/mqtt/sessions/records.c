@@ -42,8 +42,9 @@ static struct mqtt_session_connect connect_of(const struct mqtt_session *session
     return connect;
 }
 
-// Release 0.4 ignores what follows the last newline of the list, but then takes the roles only from
-// the list. So a single role is repeated there, unless a newline would split it.
+// Appends `owner_since_ms` after the list's last newline, where Geminga 0.4 ignores it. That
+// release then takes roles only from the list, so a single role is repeated there, unless it
+// contains a newline.
 static void write_role_list(struct rt_writer *w, const struct mqtt_session_connect *connect) {
     const struct rt_bytes role = connect->role, list = connect->role_list;
     if (!connect->owner_since_ms || !role.size || memchr(role.data, '\n', role.size))

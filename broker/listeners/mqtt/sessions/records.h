@@ -25,7 +25,7 @@ struct mqtt_session *mqtt_record_create(struct mqtt_sessions *sessions, struct m
                                         struct rt_bytes client);
 void mqtt_record_connect(struct mqtt_sessions *sessions, struct mqtt_session *session,
                          const struct mqtt_session_connect *connect);
-// Repeats the record of the open connection, with `was_present`.
+// Writes the open connection's record again, with `was_present` set.
 void mqtt_record_presence(struct mqtt_sessions *sessions, struct mqtt_session *session);
 void mqtt_record_disconnect(struct mqtt_sessions *sessions, struct mqtt_session *session,
                             uint64_t time_ms, uint32_t expiry_s);

@@ -99,8 +99,8 @@ struct mqtt_session {
     struct mqtt_session_roles *roles;
     struct mqtt_connection_id connection;    // the latest
     uint64_t connected_ms, disconnected_ms;  // wall clock
-    // The time of the last removal of the session's role that was known at a connection, plus 1. 0
-    // means unknown.
+    // One more than the time at which the session's role was last removed, as known when a device
+    // connected. 0 means unknown.
     uint64_t owner_since_ms;
 
     struct rt_timer timer;             // not stored, like the next three
@@ -112,7 +112,7 @@ struct mqtt_session {
     uint32_t subscription_count, filter_bytes;
     struct mqtt_doubtful_ids doubtful;
     bool is_connected : 1;
-    // What CONNACK has told the latest connection. After a recovery a PUBLISH sets it, too.
+    // The Session Present flag of the latest CONNACK. After a recovery a PUBLISH sets it, too.
     bool was_present : 1;
     bool is_orphan : 1;  // not stored: its namespace or its user is gone, and it ends soon
     uint16_t client_size;

@@ -7,10 +7,10 @@
 
 enum {
     // The gateway of an unclaimed connection may still have its DISCONNECT, which cancels the will.
-    // So a successor waits until the connection has been unclaimed for this time.
+    // So a new connection waits until the old one has been unclaimed for this long.
     CLAIM_TIMEOUT_MS = 2000,
-    // Polled because a connection waits for several things that keep no waiters: this broker's copy
-    // of the users, the shard's former owner, and the claim of an earlier connection.
+    // Polled because a connection waits for several things that send no notification: this broker's
+    // copy of the users, the shard's former owner, and the claim of an earlier connection.
     CLAIM_POLL_MS = 50,
     LOGIN_TIMEOUT_MS = 2000,  // for a new password, which the front may know before this broker
     CLOCK_DOUBT_MS = 30000,   // the time of a CONNECT is off by its way, and by the skew of clocks
@@ -112,7 +112,7 @@ static void session_attach(struct mqtt_attachment *conn, struct mqtt_session *se
 }
 
 // Whether the log has lost a change that the device was told of. A former owner of the shard may
-// think so too, but it cannot store the consequences.
+// wrongly conclude that too, which is harmless: it cannot write.
 static bool was_rolled_back(const struct mqtt_engine *engine, const struct mqtt_session *session,
                             struct mqtt_stamp stamp) {
     bool has_reconnected = session->attachment || session->connected_ms >= engine->loaded.life_ms;
@@ -165,9 +165,9 @@ static bool has_newer_connection(const struct mqtt_attachment *conn,
            session->connected_ms <= mqtt_engine_wall_ms(conn->engine);
 }
 
-// Whether the will of a repeated CONNECT may have been published, because its first copy was
-// accepted and then replaced. Only a session whose latest connection is much older rules that out.
-// Otherwise the device has to connect again.
+// Whether the will of a repeated CONNECT may already be published: the first CONNECT may have been
+// accepted and then taken over. Only a session whose latest connection is much older rules that
+// out. If the result is true, the device has to connect again.
 static bool will_may_be_published(const struct mqtt_admission *admission,
                                   const struct mqtt_session *session) {
     return admission->is_repeated && admission->connect.will.size &&
@@ -189,7 +189,7 @@ static bool takeover_is_too_soon(struct mqtt_attachment *conn, const struct mqtt
     return conn->takeover_debt_ns > now_ns + TAKEOVER_BURST_S * RT_NS_PER_S;
 }
 
-// A returning device is let in without memory, since only it can empty its inbox.
+// A returning device is admitted even if memory is used up, since only it can empty its inbox.
 static bool has_memory(const struct mqtt_attachment *conn, const struct mqtt_session *session) {
     const struct mqtt_admission *admission = conn->admission;
     const struct mqtt_sessions *sessions = &conn->engine->sessions;
@@ -247,9 +247,9 @@ static bool session_take_over(struct mqtt_attachment *conn, struct mqtt_session 
     return false;
 }
 
-// Whether an unused session counts as new after a recovery, as if it were discarded (MQTT 3.1.1,
-// section 4.1). The recovery may have lost the device's session, and the device may have missed the
-// CONNACK that said so.
+// Whether to report an unused session as new after a recovery, as if it had been discarded (MQTT
+// 3.1.1, section 4.1). The recovery may have lost the device's original session, and the device may
+// have missed the CONNACK that said so.
 static bool is_still_new(const struct mqtt_attachment *conn, const struct mqtt_session *session) {
     return conn->engine->shard->was_recovered && !session->was_present && !session->subscriptions &&
            !session->inbox.count && !(session->received && session->received->count);
@@ -260,8 +260,8 @@ static void session_admit(struct mqtt_attachment *conn, struct mqtt_session *ses
     struct mqtt_sessions *sessions = &conn->engine->sessions;
     if (session && session_take_over(conn, session)) {
         admission->connect.was_present = !is_still_new(conn, session);
-        // Keeps the later time: the shard's former owner may have known a later removal than this
-        // broker does.
+        // Keeps the later time: the shard's former owner may have known of a later removal of the
+        // user than this broker does.
         admission->connect.owner_since_ms =
             mqtt_greater(admission->connect.owner_since_ms, session->owner_since_ms);
     } else {
@@ -281,8 +281,8 @@ static struct mqtt_session *find_session(const struct mqtt_attachment *conn) {
     return lasts ? session : NULL;
 }
 
-// Returns the code that refuses the CONNECT, or 0. A session cannot be replaced before the
-// permission for its will can be checked.
+// Returns the code that refuses the CONNECT, or 0. An existing session is not taken over while the
+// permission for its will cannot be checked.
 static uint8_t permission_refusal(struct mqtt_attachment *conn) {
     const struct mqtt_admission *admission = conn->admission;
     const struct mqtt_actor actor = {.client = admission->client,
@@ -300,9 +300,9 @@ static uint8_t permission_refusal(struct mqtt_attachment *conn) {
     return conn->may_connect ? PROTO_MQTT_SUCCESS : PROTO_MQTT_SERVER_UNAVAILABLE;
 }
 
-// Whether this broker knows the device's password and the last removal of its user name, so that a
-// new user of that name finds the former user's session ended. Stores that removal in the
-// connection.
+// Whether this broker knows the device's password, and when its user name was last removed. Stores
+// that time in the connection, so that a new user of that name does not inherit the former user's
+// session.
 static bool login_confirm(struct mqtt_admission *admission) {
     const struct mqtt_server *server = admission->conn->engine->server;
     struct mqtt_session_connect *connect = &admission->connect;

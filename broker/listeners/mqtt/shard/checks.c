@@ -123,8 +123,8 @@ bool mqtt_session_may_receive(struct mqtt_session *session, const struct mqtt_me
     return err != RT_EACCESS;
 }
 
-// Whether it is unknown if the session's user was removed. The will of a removed user must not be
-// published.
+// Whether this broker cannot tell if the session's user was removed. A removed user's will must not
+// be published.
 static bool is_removal_unknown(struct mqtt_session *session) {
     const struct mqtt_server *server = session->space->served->engine->server;
     struct broker_removal removal;

@@ -36,9 +36,9 @@ void mqtt_delivering_open(struct mqtt_attachment *conn, const struct mqtt_device
     }
 }
 
-// QoS 2 has a window of its own, since a device has to store each such message until its PUBREL. An
-// MQTT 3 device can neither state how many fit nor refuse one, so Mosquitto acknowledges the
-// surplus and drops it.
+// QoS 2 has its own window, since a device has to store each such message until its PUBREL. An MQTT
+// 3 device can neither state a limit nor refuse a message, so Mosquitto acknowledges excess
+// messages and drops them.
 bool mqtt_delivering_is_window_full(const struct mqtt_attachment *conn) {
     const struct mqtt_inbox *inbox = &conn->session->inbox;
     return conn->sent + conn->loans >= conn->window ||
@@ -74,9 +74,9 @@ static void item_release(struct mqtt_attachment *conn, uint32_t index) {
         (uint32_t)mqtt_shard_current_batch(conn->engine->shard);
 }
 
-// Makes the item after a dropped one, now at `index`, wait until the drop is stored. The shard's
-// next owner sends every item that has an id, so after a crash the dropped item could otherwise
-// follow it.
+// After a drop, makes the next item (now at `index`) wait until the drop is stored. Otherwise,
+// after a crash, the shard's next owner could send the dropped item after it, since it sends every
+// item that has an id.
 static void next_item_await_log(struct mqtt_engine *engine, struct mqtt_inbox *inbox,
                                 uint32_t index) {
     if (index < inbox->begun)
@@ -165,10 +165,10 @@ void mqtt_delivering_trim(struct mqtt_engine *engine, struct mqtt_session *sessi
 
 // PACKET IDS
 
-// A busy connection gets ids ahead of its window, enough for two round trips of the log, so that a
-// free place in the window does not wait for storage. After a crash these items count as sent,
-// which is why a quiet connection gets none. A full inbox cannot drop these items, so their number
-// is limited to what fits into half of its bytes at the average size.
+// A busy connection gets ids beyond its window, enough for two round trips to the log, so that
+// sending need not wait for storage. A quiet connection gets none, since after a crash such items
+// count as sent. They cannot be dropped from a full inbox either, so at the average size they may
+// take at most half of its byte limit.
 static uint64_t ids_wanted(const struct mqtt_attachment *conn) {
     uint32_t window = mqtt_attachment_window(conn);
     if (conn->finished < AHEAD_MIN || window < conn->window) return window;
@@ -199,7 +199,8 @@ void mqtt_delivering_free_unsent_ids(struct mqtt_engine *engine, struct mqtt_ses
 
 // SENDING
 
-// The latest mark with the item's low bits. For a very old item it is too high, which is harmless.
+// Expands the item's 32-bit mark to the latest one with those low bits. Too high for a very old
+// item, which is harmless.
 static uint64_t item_mark(const struct mqtt_attachment *conn, const struct mqtt_inbox_item *item) {
     uint64_t present = mqtt_shard_current_batch(conn->engine->shard);
     return present - (uint32_t)((uint32_t)present - item->mark);
@@ -240,9 +241,9 @@ static void item_publish(struct mqtt_attachment *conn, struct mqtt_inbox_item *i
     item->is_unsent = false;
 }
 
-// Whether the packet exceeds the device's limit, measured as the gateway does before it adds an
-// alias. If this were left to the gateway, its discard could be stored only after later items were
-// sent.
+// Whether the packet exceeds the device's size limit, measured as the gateway does before adding an
+// alias. If the gateway discarded it instead, later items could be sent before the discard is
+// stored.
 static bool item_is_too_large(const struct mqtt_attachment *conn,
                               const struct mqtt_inbox_item *item,
                               const struct mqtt_message *message) {
@@ -254,8 +255,8 @@ static bool item_is_too_large(const struct mqtt_attachment *conn,
     return proto_mqtt_delivery_size(&publish, conn->version) > conn->packet_size_max;
 }
 
-// Drops an item that is expired, denied or too large. Returns false if the device may have the
-// message. This connection has not sent the item yet.
+// Drops an item that is expired, denied or too large, and returns whether it did. An item that the
+// device may already have does not expire. This connection has not sent the item yet.
 static bool item_drop_if_unsendable(struct mqtt_attachment *conn, uint32_t index,
                                     const struct mqtt_message *message) {
     const struct mqtt_inbox_item *item = mqtt_inbox_at(&conn->session->inbox, index);
@@ -279,8 +280,8 @@ static bool item_drop_if_unsendable(struct mqtt_attachment *conn, uint32_t index
     return true;
 }
 
-// Drops further unfit items, so that they share one write: after a drop nothing is sent until it is
-// stored. The other items do not expire during a quick write, or a backlog that expires steadily
+// Drops further unsendable items, so that they share one write: nothing is sent until a drop is
+// stored. The remaining items do not expire during a quick write, or a steadily expiring backlog
 // would never be sent.
 static void unsendable_items_drop(struct mqtt_attachment *conn) {
     const struct mqtt_inbox *inbox = &conn->session->inbox;

@@ -19,8 +19,8 @@ void mqtt_attachment_stamp(const struct mqtt_attachment *conn) {
                                                     .entry = mqtt_shard_last_entry(engine->shard)});
 }
 
-// WAKING. An event only notes its result and wakes the attachment, so no callback frees one or
-// enters the code that has caused it.
+// WAKING. An event only notes its result and wakes the attachment. So no callback frees an
+// attachment, or re-enters the code that caused the event.
 
 void mqtt_attachment_wake(struct mqtt_attachment *conn) {
     struct mqtt_served_space *served = conn->served;
@@ -65,7 +65,7 @@ static void session_orphan(struct mqtt_session *session) {
 }
 
 // The removal times of a user name only grow, so they serve as serial numbers. A session stored by
-// release 0.4 has none, and is judged by the time of its connection.
+// Geminga 0.4 has no such time, so its connection time is compared instead.
 void mqtt_session_review_owner(struct mqtt_session *session) {
     const struct mqtt_server *server = session->space->served->engine->server;
     struct broker_removal removal;
@@ -80,7 +80,7 @@ void mqtt_session_review_owner(struct mqtt_session *session) {
     session_orphan(session);
 }
 
-// Runs once for a change, although the watch of each namespace reports it.
+// Runs only once per change, although every namespace's watch reports the change.
 static void owners_review(struct mqtt_engine *engine) {
     const uint64_t generation = broker_rules_generation(engine->server->service);
     if (engine->reviewed_generation == generation) return;
@@ -126,7 +126,7 @@ static void on_publisher_capacity(void *served) {
     mqtt_space_wake(served);
 }
 
-// Removes the received id. If it were kept, a repeated PUBLISH would be told that its message is
+// Removes the received packet id. Otherwise a repeated PUBLISH would be acknowledged as already
 // stored.
 static void on_intent_refused(void *context, struct rt_bytes client, uint16_t packet_id) {
     const struct mqtt_served_space *served = context;

@@ -64,8 +64,9 @@ struct mqtt_full_session {
     struct rt_bytes space;
     struct mqtt_session_view view;
 };
-// Finds the sessions that are still full among the latest that have dropped a message or were full
-// at the load, and returns their number. An empty `space` stands for all namespaces.
+// Checks the sessions that most recently dropped a message or were full when the shard loaded.
+// Fills `found` with those still full, and returns their number. An empty `space` stands for all
+// namespaces.
 size_t mqtt_shard_full_sessions(struct mqtt_shard *shard, struct rt_bytes space,
                                 struct mqtt_full_session found[MQTT_OVERFLOWS_MAX]);
 

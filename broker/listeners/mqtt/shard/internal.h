@@ -16,9 +16,8 @@
 #include "broker/service/tenants/connections.h"
 #include "broker/types/unreplicated_state.h"
 
-// The state of the feature MQTT_PART_SESSIONS: the stored sessions, and everything that serves
-// them. An overflow is a session whose inbox was found full, with its number of messages at that
-// time.
+// The state of the part MQTT_PART_SESSIONS: the stored sessions, and everything that serves them.
+// An overflow is a session whose inbox was found full, with its number of messages at that time.
 struct mqtt_overflow {
     uint32_t slot, hash, count;  // count 0: unused
 };
@@ -192,7 +191,7 @@ void mqtt_session_review_owner(struct mqtt_session *session);
 void mqtt_session_record_full(const struct mqtt_session *session);
 void mqtt_session_count_drop(struct mqtt_session *session, enum mqtt_drop reason);
 void mqtt_session_warn(const struct mqtt_session *session, const char *event);
-// Logs without the rate limit, for a loss that only the log attributes to its session.
+// Logs without the rate limit, for a loss of which only this line tells the session.
 void mqtt_session_warn_always(const struct mqtt_session *session, const char *event);
 void mqtt_attachment_stamp(const struct mqtt_attachment *conn);
 void mqtt_attachment_wake(struct mqtt_attachment *conn);
@@ -207,8 +206,8 @@ rt_err mqtt_attachment_check_connect(struct mqtt_attachment *conn, struct mqtt_a
                                      struct rt_bytes will_name);  // empty: none
 rt_err mqtt_session_check(struct mqtt_session *session, enum broker_operation operation,
                           struct rt_bytes name);
-// Whether the device has logged in with a password that its user does not have, by this broker's
-// copy of the users. Nothing is permitted or denied to such a device: its connection has to end.
+// Whether the device's password is not its user's, according to this broker's copy of the users.
+// Such a device gets no permission decisions: its connection has to end.
 bool mqtt_attachment_lacks_login(struct mqtt_attachment *conn, struct rt_bytes role);
 // Returns false if the message is denied. If that is not known, mqtt_attachment_may_send() becomes
 // false until the rules change.
@@ -223,7 +222,7 @@ void mqtt_space_charge(struct mqtt_served_space *served);  // what the stored se
 // Whether sessions, wills and subscriptions may take `more` bytes.
 bool mqtt_space_admits(struct mqtt_served_space *served, size_t more);
 // Sets and returns `*is_spared`: whether the publish must be let through, since a refusal would
-// keep the device from its inbox. The caller counts such a publish in `spared_publishes`.
+// stop the device from emptying its inbox. The caller counts such a publish in `spared_publishes`.
 bool mqtt_attachment_exempt_publish(const struct mqtt_attachment *conn, bool *is_spared);
 // Whether the inboxes have memory for a new message of QoS 1 or 2. A refusal is counted and logged.
 bool mqtt_attachment_admits_publish(struct mqtt_attachment *conn, bool *is_spared);
@@ -244,8 +243,8 @@ bool mqtt_storage_admits_publish(struct mqtt_attachment *conn, const struct mqtt
 // Whether retained messages may be copied to the inbox. If not, the attachment is woken later.
 bool mqtt_storage_admits_copies(struct mqtt_attachment *conn);
 
-// transients.c: messages of QoS 0. The struct is one message on its way to its recipients. It is
-// copied once, if one of them cannot take it.
+// transients.c: messages of QoS 0. A fanout is one message on its way to its recipients. The
+// message is copied once, and only if a recipient has to wait.
 struct mqtt_fanout {
     const struct mqtt_message *message;
     uint64_t key;
@@ -271,14 +270,14 @@ static inline bool mqtt_attachment_may_send(const struct mqtt_attachment *conn) 
            conn->served->watch.rules;
 }
 
-// releasing.c: PUBRELs for doubtful packet ids. After a recovery, this function forgets the
-// received ids, and marks all sent ones as doubtful.
+// releasing.c: PUBRELs for doubtful packet ids (struct mqtt_doubtful_ids). After a recovery, this
+// function forgets the received ids, and marks all sent ones as doubtful.
 void mqtt_session_recover_ids(struct mqtt_engine *engine, struct mqtt_session *session);
 void mqtt_releasing_begin(struct mqtt_attachment *conn);  // before deliveries; may be repeated
-// Sends the releases that are due before the item. Returns false while its id is doubtful.
+// Sends the PUBRELs that must precede the item. Returns false while the item's id is doubtful.
 bool mqtt_releasing_precede(struct mqtt_attachment *conn, const struct mqtt_inbox_item *item);
 // Called when the device has sent PUBCOMP for this id, which shows that it has got the earlier
-// releases.
+// PUBRELs too.
 void mqtt_releasing_confirm(struct mqtt_attachment *conn, uint16_t id);
 
 // delivering.c: the inbox
@@ -374,7 +373,7 @@ void mqtt_session_end(struct mqtt_engine *engine, struct mqtt_session *session, 
 // quota.c: ends full sessions
 void mqtt_space_quota_open(struct mqtt_served_space *served);
 
-// migration.c: standby namespaces of release 0.4
+// migration.c: standby namespaces stored by Geminga 0.4
 enum { MQTT_STANDBY_STATE_RECORD = 64 };
 rt_err mqtt_migration_apply(struct mqtt_engine *engine, struct rt_bytes body);
 void mqtt_migration_start(struct mqtt_engine *engine);  // before the timers of sessions start

@@ -1,5 +1,5 @@
-// The memory of a namespace in a shard, and what happens when its tenant has none left. Only the
-// shard's live decisions ask these functions, so a replay loads everything.
+// The memory of a namespace in a shard, and what happens when its tenant has none left. A replay
+// does not call these functions, so it always loads everything.
 #include "broker/listeners/mqtt/shard/internal.h"
 
 enum {
@@ -12,11 +12,11 @@ enum {
     WINDOW_MIN = 4,
     SENT_STEP_BYTES = 64 << 10,
     SENT_HOLD_MS = 20,  // until a front in this process has charged the output itself
-    // Polled because room in a share of memory depends on all other shares, so no release can
-    // announce it.
+    // Polled because free memory in one share depends on all other shares, so no release can signal
+    // it.
     ROOM_POLL_MS = 5,
-    // One step of deliveries is still sent at these intervals while the in-flight memory is tight,
-    // or used up.
+    // While in-flight memory is tight or used up, one step of deliveries still goes out at these
+    // respective intervals.
     TIGHT_GAP_MS = 50,
     FULL_GAP_MS = 2000,
     PAGE_DECAY = 16,  // so that fetches which wait for another shard do not hold up new ones
@@ -34,8 +34,8 @@ static bool inboxes_overflow(const struct mqtt_served_space *served) {
            served->space->inbox_bytes > BLOCKING_RESERVES * inboxes_reserved_bytes(served);
 }
 
-// Blocks the feed, since refusals stop only this shard's own publishers. The messages of all others
-// then wait in the data topics.
+// Blocks the feed, since refusing publishes stops only this shard's own devices. Other publishers'
+// messages then wait in the data topics.
 static void feed_block(struct mqtt_served_space *served) {
     struct mqtt_engine *engine = served->engine;
     const struct rt_bytes name = served->space->name;

@@ -1,9 +1,9 @@
-// Turns what release 0.4 has stored for a standby namespace into ordinary sessions.
+// Converts what Geminga 0.4 stored for a standby namespace into ordinary sessions.
 //
-// Record 64, the standby state, has the namespace, a duty (a byte), an epoch, the series with which
-// the shard has handed its sessions over (0: it has not), and fields that are ignored. A standby
-// state without a duty is stored together with the changed sessions, so they change only once. It
-// stays until the topic that carried the copies is deleted.
+// Record 64, the standby state, has the namespace, a duty (one byte), an epoch, the series with
+// which the shard handed its sessions over (0: it has not), and ignored fields. A record without a
+// duty is stored atomically with the converted sessions, so they are converted only once. That
+// record stays until the topic that carried the session copies is deleted.
 #include "broker/listeners/mqtt/shard/internal.h"
 #include "broker/names/internal_clients.h"
 #include "broker/service/manage/manage.h"
@@ -111,9 +111,9 @@ void mqtt_migration_write_images(struct mqtt_engine *engine) {
 
 // THE SESSIONS
 
-// A copied session loses its will, which the original publishes. The other cluster may have got the
-// PUBREL for a received id, and may have served the device with any packet id unless this cluster
-// was leading.
+// A copied session loses its will, since the original session publishes it. Received ids are
+// forgotten, since the other cluster may have got their PUBREL. Unless this cluster was leading,
+// the other may also have sent the device any packet id.
 static void session_migrate(const struct standby_state *self, struct mqtt_session *session) {
     struct mqtt_sessions *sessions = &self->engine->sessions;
     if (self->duty == DUTY_FOLLOWS && session->will) mqtt_record_clear_will(sessions, session);

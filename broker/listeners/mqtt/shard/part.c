@@ -1,4 +1,4 @@
-// The sessions as a feature of their shard: replay, start, checkpoints and close.
+// The sessions as a part of their shard: replay, start, checkpoints and close.
 #include "broker/listeners/mqtt/groups/groups.h"
 #include "broker/listeners/mqtt/shard/internal.h"
 #include "runtime/machine.h"

@@ -50,13 +50,15 @@ static void on_published(struct mqtt_publish *publish, uint8_t code) {
     struct mqtt_attachment *conn = request->conn;
     request->is_publishing = false;
     request->code = code;
-    // The device may use the id of a refused message again, so its removal is stored first.
+    // The device may reuse a refused message's packet id, so the answer waits until the id's
+    // removal is stored.
     if (code) request->mark = mqtt_shard_current_batch(conn->engine->shard);
     conn->publishes--;
     mqtt_attachment_wake(conn);
 }
 
-// `code` may be that of another message. This request's message was refused only if its id is gone.
+// `code` may belong to another message. This request's message was refused only if the session no
+// longer has its packet id.
 static void on_first_copy_published(struct mqtt_publish *publish, uint8_t code) {
     const struct request *request = rt_container_of(publish, struct request, publish);
     bool is_stored = mqtt_session_has_received(request->conn->session, request->packet_id);
@@ -80,9 +82,9 @@ static void publish_exactly_once(struct request *request, const struct mqtt_mess
     request->mark = mqtt_shard_current_batch(conn->engine->shard);
 }
 
-// MQTT 3 cannot refuse a message. Its device would repeat a denied one for ever, so that one is
-// acknowledged, unless a suspended rule refuses every device. Without authorization the gateway's
-// check is complete.
+// MQTT 3 cannot refuse a message, and a device would repeat a denied one for ever. So a denied
+// message is acknowledged, unless a suspended rule refuses every device. If authorization is off,
+// the gateway's check is enough.
 static uint8_t permission_refusal(struct mqtt_attachment *conn, const struct mqtt_message *message,
                                   uint16_t packet_id) {
     const struct rt_bytes name = message->topic;
@@ -221,8 +223,8 @@ void mqtt_pipeline_flush(struct mqtt_attachment *conn) {
 // ARRIVING
 
 // Whether the request shows that the device relies on its new session, so that admission.c must not
-// report the session as absent. A subscription shows this as long as it lasts. A DISCONNECT with a
-// code may be the gateway's own.
+// report the session as absent. SUBSCRIBE is left out: the subscription itself shows that. So is a
+// DISCONNECT with a code, which may come from the gateway.
 static bool shows_use(const struct mqtt_attachment *conn, const struct mqtt_request *request) {
     if (!conn->engine->shard->was_recovered) return false;
     switch (request->type) {
@@ -305,8 +307,8 @@ void mqtt_pipeline_add(struct mqtt_attachment *conn, const struct mqtt_request *
 // Returns false if the request only needs a confirmation, which a later one can include.
 static bool request_answer(const struct request *request) {
     struct mqtt_peer *peer = request->conn->peer;
-    // A PUBREL is stamped too: a packet id that a backup restores would make the next message with
-    // it look like a copy.
+    // A PUBREL gets a stamp too: if a backup restored its packet id, the next message with that id
+    // would look like a duplicate.
     if (request->subscribing || request->type == MQTT_REQUEST_RELEASE)
         mqtt_attachment_stamp(request->conn);
     if (request->subscribing) {

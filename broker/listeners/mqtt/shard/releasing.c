@@ -35,8 +35,9 @@ static void ids_mark_doubtful(struct mqtt_engine *engine, struct mqtt_session *s
     if (session->attachment) session->attachment->releases = 0;
 }
 
-// The lost history may have got the PUBREL for a received id, and the next message with that id
-// would be dropped as a duplicate. A session without expiry goes on if its front has survived.
+// In the history lost by the recovery, a received id may have got its PUBREL. Keeping the id would
+// drop its next message as a duplicate. Even a session without expiry continues if its front has
+// survived.
 void mqtt_session_recover_ids(struct mqtt_engine *engine, struct mqtt_session *session) {
     mqtt_record_remove_all_ids(&engine->sessions, session);
     ids_mark_doubtful(engine, session);
@@ -78,7 +79,8 @@ void mqtt_releasing_confirm(struct mqtt_attachment *conn, uint16_t id) {
         &conn->engine->sessions, session,
         (struct mqtt_doubtful_ids){mqtt_id_plus(id, 1),
                                    (uint16_t)(session->doubtful.count - passed)});
-    // An item that gets its id later waits for a later record anyway.
+    // Makes items with a just-released id wait for this record. Items without an id wait for a
+    // later one anyway.
     for (uint32_t i = conn->sent; i < session->inbox.begun; i++) {
         struct mqtt_inbox_item *item = mqtt_inbox_at(&session->inbox, i);
         if (distance_of(session, item->packet_id) + passed >= MQTT_INBOX_ID_MAX)

@@ -48,7 +48,8 @@ static void recipients_clear(struct mqtt_routing *routing, const struct mqtt_mes
     routing->identified.size = 0;
 }
 
-// The session's hint is never reset: it is valid if the recipient at that index points back.
+// `session->recipient` is a hint that is never reset: it is valid if the recipient at that index
+// points back.
 static struct mqtt_recipient *recipient_ensure(struct mqtt_routing *routing,
                                                struct mqtt_session *session) {
     uint32_t hint = session->recipient;
@@ -100,7 +101,8 @@ static void recipients_group_identifiers(struct mqtt_routing *routing) {
     }
 }
 
-// Serves or drops the recipients that need no record, and keeps the others.
+// Serves or drops the recipients that need no log record, such as those of QoS 0, and keeps the
+// others.
 static void recipients_serve_transient(struct mqtt_routing *routing) {
     const struct mqtt_message *message = routing->message;
     struct mqtt_fanout fanout = {.message = message, .key = mqtt_engine_next_key(routing->engine)};

@@ -1,8 +1,9 @@
 // The tenant's limit of stored bytes (broker/service/tenants). The shard's log belongs to no
-// tenant, so the messages of a namespace's inboxes are held in the quota of its account.
+// tenant, so the messages in a namespace's inboxes are charged to its account's quota here.
 //
-// The data topics of a full tenant take its shards' messages up to twice the limit
-// (broker/features/upkeep/tenant_storage.c). The shard admits only publishes that make room.
+// A full tenant's data topics still accept messages from shards, up to twice the limit
+// (broker/features/upkeep/tenant_storage.c). The shard itself then admits only publishes that make
+// room.
 #include "broker/listeners/mqtt/shard/internal.h"
 
 enum { ROOM_CHECK_MS = 1000 };

@@ -85,8 +85,8 @@ bool mqtt_transients_lack_memory(const struct mqtt_served_space *served) {
     return usage->bytes >= SPACE_BYTES_MAX || rt_budget_is_scarce(usage->budget);
 }
 
-// The reserves end well before memory is tight, which would stop the feed, since a device that
-// acknowledges nothing never frees its queue.
+// RESERVED_BYTES no longer apply well before memory is tight. A device that acknowledges nothing
+// never frees its queue, and tight memory would stop the feed.
 static bool queue_is_full(const struct mqtt_attachment *conn, const struct mqtt_message *message) {
     const struct rt_budget *budget = conn->served->transients.budget;
     if (conn->transient_bytes >= (size_t)conn->engine->settings->output_bytes_max) return true;
@@ -152,8 +152,8 @@ void mqtt_transients_keep_order(struct mqtt_attachment *conn, uint32_t index) {
     }
 }
 
-// Later messages need no mark: they follow an item that has yet to get its packet id, which is
-// stored after the drop.
+// Later messages need not wait: they follow an item whose packet id is yet to be assigned, and that
+// id is stored after the drop.
 void mqtt_transients_hold(struct mqtt_attachment *conn, uint32_t index) {
     const uint32_t turn = conn->passed + (index - conn->sent);
     rt_list_each (node, &conn->transients) {

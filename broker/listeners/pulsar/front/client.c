@@ -13,7 +13,7 @@ enum {
     PING_SIZE_MAX = 32
 };
 
-// The shortest interval at which a shard is told that the client lives.
+// The shortest interval at which a shard is told that the client is alive.
 #define HEARD_NS (RT_NS_PER_S / 4)
 
 static rt_err frame_measure(struct rt_conn *stream, struct rt_bytes have, size_t *size) {
@@ -62,10 +62,10 @@ static void client_refuse(struct front_client *client, const char *why) {
     rt_buf_fini(&frame);
 }
 
-// KEEP-ALIVE. Shards send PINGs to check whether the client is alive, and count the PONGs. So each
-// shard gets a PONG for each of its PINGs, once the client has answered the last of them. If the
-// client sends other commands instead, or reads the output before the PING, the shard gets an empty
-// frame. A client that is not read cannot answer, so the gateway answers for it.
+// KEEP-ALIVE. Shards send PINGs to check whether the client is alive, and count the PONGs. So once
+// the client has answered the last PING, each shard gets one PONG per PING it sent. If the client
+// instead sends other commands, or reads output queued before the PING, the shard gets an empty
+// frame. While the client is not read it cannot answer, so the gateway answers for it.
 
 static void empty_command_send(struct rt_conn *to, enum proto_pulsar_type type) {
     uint8_t frame[PING_SIZE_MAX];

@@ -206,8 +206,8 @@ static bool is_producer_waiting(enum proto_pulsar_type type, struct rt_bytes bod
     return !is_ready;
 }
 
-// The broker has closed a producer or consumer. Its shard has forgotten a consumer, but remembers a
-// producer until the client creates it again.
+// The broker has closed a producer or consumer. The shard forgets a closed consumer, but remembers
+// a producer until the client creates it again.
 static void on_close_command(struct front_client *client, bool is_consumer, struct rt_bytes body) {
     struct front_endpoint *endpoint =
         endpoint_find(client, is_consumer, varint_field_of(body, ENDPOINT_FIELD));

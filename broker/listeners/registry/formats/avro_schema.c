@@ -164,8 +164,8 @@ static bool is_stored(const struct registry_source *source) {
     return json_object_get(source->record, "id") != NULL;
 }
 
-// The sources are parsed as the fields of one record, so each knows the names of those before it.
-// A new text is first parsed alone, so that it cannot close its field and add others.
+// Joins the sources as the fields of one record, so that each sees the names defined before it. A
+// new text is first parsed alone, so that it cannot close its field and inject others.
 static rt_err sources_join(const struct registry_source *sources, size_t count, struct rt_buf *all,
                            struct rt_why *why) {
     rt_buf_print(all, "{\"type\":\"record\",\"name\":\"geminga_sources_\",\"fields\":[");

@@ -14,9 +14,9 @@ enum { STEPS_MAX = 1000000, DEPTH_MAX = 300, STEP_BYTES = 16, PATH_SHOWN = 200 }
 struct comparison {
     const json_t *targets[2];
     json_t *closed;  // results of registry_json_close, by address and role
-    // The comparisons that are in progress or have succeeded, and the order of their keys. Schemas
-    // may be recursive, so one in progress is assumed to succeed. Each value says whether that
-    // comparison was needed again.
+    // The comparisons that are in progress or have succeeded; `order` lists their keys in order.
+    // Schemas may be recursive, so a comparison in progress is assumed to succeed. Each value says
+    // whether that result was relied on.
     json_t *assumed;
     struct rt_buf order;
     struct rt_buf path;
@@ -373,8 +373,8 @@ static const json_t *closed_schema_ensure(struct comparison *self, const json_t 
     return closed;
 }
 
-// As up to draft 7, the keywords beside a $ref do not count, unless a later keyword closes the
-// schema. Returns NULL if the steps are used up.
+// Ignores the keywords beside a $ref, as drafts up to 7 do, unless unevaluatedProperties or
+// unevaluatedItems is among them. Returns NULL if the steps are used up.
 static const json_t *ref_follow(struct comparison *self, const json_t *node, bool is_writer) {
     for (;;) {
         if (json_object_get(node, "unevaluatedProperties") ||

@@ -243,8 +243,9 @@ static struct rt_bytes meta_schema_name(struct rt_bytes uri) {
     return rt_comma_list_has(vocabularies, rest) ? uri : none;
 }
 
-// A meta-schema is known only by its name. Its target is a $ref that has no target itself, and
-// accepts only what has the same $ref. Returns false if the name is that of no meta-schema.
+// A meta-schema is known only by name. So the target is a placeholder $ref without a target of its
+// own, which accepts only schemas with the same $ref. Returns false if the name is not a
+// meta-schema's.
 static bool meta_schema_resolve(struct loader *self, json_t *targets, const json_t *node,
                                 struct rt_bytes name, struct rt_bytes fragment) {
     const char *base = rt_json_text_of(registry_json_by_address(self->seen, node), "uri");

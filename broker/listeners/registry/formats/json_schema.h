@@ -27,8 +27,8 @@ rt_err registry_json_can_read(struct registry_schema *reader, struct registry_sc
 
 // json_unevaluated.c
 
-// Returns a new schema that says with additionalProperties and items what `schema` says with
-// unevaluatedProperties and unevaluatedItems. Its $ref becomes a part of allOf. `targets` are the
+// Returns an equivalent of `schema` that uses additionalProperties and items instead of
+// unevaluatedProperties and unevaluatedItems. Its $ref moves into allOf. `targets` are the $ref
 // indexes of two loaded schemas. Adds its cost to `steps`.
 json_t *registry_json_close(const json_t *schema, const json_t *const targets[2], bool is_writer,
                             size_t *steps);

@@ -15,8 +15,8 @@ struct closing {
     size_t steps;
 };
 
-// A part is binding if it is a writer's, and holds for all of the writer's values. Of other parts
-// only the names of the members count. A reader's parts are demands of their own.
+// A part is binding if it belongs to the writer's schema and holds for all of the writer's values.
+// Of other parts, only the member names are used. A reader's parts are checked as separate demands.
 static void subschema_add(struct closing *self, json_t *part, bool is_binding) {
     const uintptr_t key = (uintptr_t)part | is_binding;
     self->steps++;

@@ -123,8 +123,8 @@ rt_err registry_pb_print(const json_t *file, struct rt_buf *out, struct rt_why *
 
 // protobuf_link.c
 
-// A type of a built-in file gives way to any other with its name. Only the schema's own file must
-// not repeat any other name.
+// Any type overrides a built-in file's type of the same name. Other duplicate names are an error
+// only in the schema's own file.
 enum registry_pb_origin { PB_BUILT_IN, PB_REFERENCED, PB_OWN };
 // Checks a parsed file, adds its messages and enums to `types` by their full names with a leading
 // dot, and resolves its fields' type names to that form. Extensions are added to `types`, too.
@@ -156,7 +156,7 @@ void registry_pb_texts_sort(json_t *texts);  // a list of strings
 // protobuf_meaning.c, as in struct registry_format
 void registry_pb_describe(const struct registry_schema *schema, struct registry_meaning *meaning);
 
-// The files of packages, in a source that CMakeLists.txt writes.
+// The .proto files from system packages, in a source file that CMakeLists.txt generates.
 struct registry_pb_file {
     const char *name;  // NULL ends the list
     const char *text;

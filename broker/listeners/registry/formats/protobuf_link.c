@@ -21,7 +21,7 @@ static rt_err refuse(struct linker *self, const char *name, const char *problem)
                       self->scope.size ? (const char *)self->scope.data : "", problem);
 }
 
-// With `enters`, each item is the scope while it is visited.
+// With `enters`, each child becomes the current scope while it is visited.
 static rt_err children_visit(struct linker *self, const json_t *parent, const char *member,
                              bool enters, node_fn *visit) {
     const json_t *list = json_object_get(parent, member);

@@ -33,9 +33,9 @@ static void block_sort(struct rt_bytes *text, bool is_enum, struct rt_buf *out) 
     rt_buf_fini(&statement);
 }
 
-// Describes the indexes by which records name nested messages, in which the entries of maps count
-// too. Appends nothing if all entries come first, as they do once Java has printed the text.
-// `count` numbers the messages.
+// Describes the indexes by which records name nested messages. Map entry types take up indexes too.
+// Appends nothing if they all come first, as in a text that Java's client has printed. `count`
+// numbers the messages.
 static void indexes_describe(const json_t *messages, size_t *count, struct rt_buf *out) {
     size_t entries = 0, i;
     json_t *message;

@@ -9,7 +9,7 @@
 #include "broker/listeners/registry/formats/protobuf_tokens.h"
 #include "runtime/mem.h"
 
-// A short encoding can name long fields many times. Options beyond this much text count as
+// A short encoding can expand to many long field names. Options beyond this much text count as
 // undefined.
 enum { TEXT_BYTES_MAX = 512 << 10 };
 enum { RETENTION = 17, RETENTION_SOURCE = 2, UNINTERPRETED_OPTION = 999 };  // of descriptor.proto

@@ -158,8 +158,8 @@ static rt_err file_load(struct loader *self, const struct registry_source *sourc
     const json_t *imports = json_object_get(file, "dependency");
     for (size_t i = 0; !err && i < json_array_size(imports); i++)
         err = import_load(self, json_string_value(json_array_get(imports, i)));
-    // Only the schema's own file must not repeat names: a reference may be one of the built-in
-    // files, or another version of an earlier reference.
+    // Duplicate names are an error only in the schema's own file: a reference may be a built-in
+    // file, or another version of an earlier reference.
     if (!err)
         err = registry_pb_link(file, self->schema->index, is_last ? PB_OWN : PB_REFERENCED,
                                self->why);
@@ -178,9 +178,9 @@ static rt_err files_load(struct loader *self, const struct registry_source *sour
     return err;
 }
 
-// Confluent's clients have several names for some built-in files, and stored schemas may use a type
-// without importing its file. Whole folders are loaded only in these cases, after a first failure,
-// since that costs more.
+// If loading fails, tries again with whole folders of built-in files, which costs more. That is
+// needed because Confluent's clients have several names for some built-in files, and stored schemas
+// may use a type without importing its file.
 static rt_err protobuf_load(struct registry_schema *schema, const struct registry_source *sources,
                             size_t count, struct rt_why *why) {
     struct loader self = {.schema = schema, .loaded = json_object(), .why = why};

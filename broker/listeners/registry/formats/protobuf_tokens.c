@@ -254,7 +254,7 @@ static bool default_seek(struct pb_tokens *in) {
     return false;
 }
 
-// The client ends the line after the value, or after the "];" or "," that follows it.
+// Confluent's Java client ends the line after the value, or after the "];" or "," that follows it.
 static struct rt_bytes bare_value_of(struct rt_bytes rest) {
     const uint8_t *end = memchr(rest.data, '\n', rest.size);
     size_t size = end ? (size_t)(end - rest.data) : rest.size;

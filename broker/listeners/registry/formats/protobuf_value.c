@@ -21,7 +21,7 @@ static const json_t *type_of(const struct decoder *self, const json_t *field) {
     return json_object_get(self->types, rt_json_text_of(field, "type_name"));
 }
 
-// Long names count as several values.
+// A long name counts as several values against the decoder's limit.
 static json_t *name_of(struct decoder *self, const json_t *node) {
     json_t *name = json_object_get(node, "name");
     self->values_left -= (int64_t)(json_string_length(name) / VALUE_BYTES);

@@ -15,8 +15,9 @@ enum {
 struct registry_source {
     const char *name;  // by which others reference it
     struct rt_bytes text;
-    // May be NULL. Its "guid", and the "name" and "guid" of its "references", tell which of the
-    // earlier sources with one name it means. With an "id" it is stored, and so was checked before.
+    // May be NULL. If earlier sources share a name, the record's "guid" and the "name" and "guid"
+    // of its "references" tell which is meant. A record with an "id" is stored, and so was checked
+    // before.
     const json_t *record;
 };
 
@@ -84,7 +85,8 @@ void registry_protobuf_render(const struct registry_schema *schema, bool is_seri
 // Appends the text as the client reads it: an escaped byte above 127 is the character with that
 // code, and \u is the letter u.
 void registry_protobuf_escapes_misread(struct rt_bytes text, struct rt_buf *out);
-// Appends a text of the client with quotes around the defaults of bytes fields, which it omits.
+// Appends a text that the client has printed, and adds the quotes that it omits around the defaults
+// of bytes fields.
 void registry_protobuf_defaults_quote(struct rt_bytes text, struct rt_buf *out);
 
 #endif

@@ -21,7 +21,8 @@ static struct rt_bytes authority_consume(struct rt_bytes *uri) {
     return authority;
 }
 
-// `out` ends with a slash or at `*kept`, the size of the part that no ".." removes.
+// `*kept` is the size of the prefix that ".." cannot remove. `out` ends with a slash, or at
+// `*kept`.
 static void path_append(struct rt_bytes path, bool is_relative, struct rt_buf *out, size_t *kept) {
     while (path.size) {
         const struct rt_bytes before = path, segment = proto_text_take(&path, '/');

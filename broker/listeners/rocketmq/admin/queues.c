@@ -1,5 +1,6 @@
-// Asks each queue of a topic for its ends, and for its offsets a minute, an hour and a day ago. So
-// the rates count the messages of all protocols and brokers, as far as they are still stored.
+// Asks each queue of a topic for its start and end, and for its offsets a minute, an hour and a day
+// ago. So the rates count the messages of all protocols and brokers, as far as they are still
+// stored.
 #include <inttypes.h>
 
 #include "broker/listeners/rocketmq/core/handlers.h"
@@ -14,7 +15,7 @@ static const struct {
     int64_t seconds;
 } periods[PERIODS] = {{"statsMinute", 60}, {"statsHour", 3600}, {"statsDay", 86400}};
 
-// A row's `value` is the enum query that it is currently asking.
+// Each row's `value` holds the `enum query` that is under way for it.
 struct inspection {
     bool is_status;  // otherwise only the rates are wanted
     bool has_leapt;

@@ -78,9 +78,9 @@ static const char *heartbeat_apply(struct rocketmq_request *request, const json_
     return why;
 }
 
-// A member is given queues, so it needs the right to each of its topics, and then to its group. An
-// illegal name has no queues. Retries belong to the group, also under POP's name
-// %RETRY%GROUP_TOPIC.
+// A member gets queues assigned, so it needs the permission for each of its topics, and then for
+// its group. Two kinds of topic need only the group's: an illegal name, which has no queues, and a
+// retry topic, including POP's %RETRY%GROUP_TOPIC.
 static struct broker_access next_access(struct rocketmq_request *request) {
     const struct heartbeat *self = request->state;
     const struct rocketmq_declaration *said = &self->consumers[self->joined];

@@ -33,7 +33,7 @@ void rocketmq_ids_visit(struct rocketmq_visit *visit) {
     rocketmq_visit_end(visit);
 }
 
-// A client that has connected anew may still have its former connection, so ids can repeat.
+// Sorts and removes duplicates: a client that has reconnected may still have its old connection.
 size_t rocketmq_ids_sort(struct rt_bytes answers, struct rt_buf *list) {
     for (struct rt_reader reader = rt_reader_over(answers); rt_reader_left(&reader);) {
         const struct rt_bytes id = broker_sized_read(&reader);
@@ -66,8 +66,8 @@ static void query_advance(struct rocketmq_members_request *self) {
     rt_free(self);
 }
 
-// Replies for a group without consumers. Clients keep their queues after an error or an empty list,
-// so one that was reminded gets a placeholder member, and gives them up.
+// Replies for a group without consumers. Clients keep their queues after an error or an empty list.
+// So after rocketmq_conn_remind() the client gets a placeholder member, and gives its queues up.
 static void absence_answer(struct rocketmq_request *request) {
     if (!rocketmq_member_find(request->conn, ROCKETMQ_STRANGER,
                               rocketmq_field(request, "consumerGroup")))

@@ -150,8 +150,8 @@ static void member_touch(struct rocketmq_member *member) {
     if (!rt_timer_is_armed(&self->expiry)) rt_timer_after(&self->expiry, SILENCE_MS * RT_NS_PER_MS);
 }
 
-// Removes silent members, but not one with a request whose permission could not be checked: that
-// may have been a heartbeat.
+// Removes silent members. A member stays if the permission check for one of its requests could not
+// be completed: that may have been a heartbeat.
 static void on_expiry(struct rt_timer *timer) {
     struct rocketmq_clients *self = rt_container_of(timer, struct rocketmq_clients, expiry);
     rt_list_each_safe (node, &self->by_age) {

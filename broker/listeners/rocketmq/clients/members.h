@@ -104,12 +104,13 @@ void rocketmq_member_leave(struct rocketmq_member *member);  // it may be NULL
 
 // Counts the connection as a producer of the group, as a heartbeat does.
 void rocketmq_conn_register_producer(struct rocketmq_conn *conn, struct rt_bytes group);
-// Called for a pull that fails for lack of a heartbeat. After connecting anew Java 4.9 and Go send
-// none for up to 30 seconds, unless their queues change. So the client is told to ask for the
-// members, and finds that it has no queues.
+// Called for a pull that fails for lack of a heartbeat. After reconnecting, Java 4.9 and Go send no
+// heartbeat for up to 30 seconds, unless their queues change. So this tells the client to ask for
+// the members; it then finds that it has no queues.
 void rocketmq_conn_remind(struct rocketmq_conn *conn, struct rt_bytes group);
 
-// A client chooses its id, so replies go to an address that also stands for its role (passing.c).
+// Clients choose their own ids, so a reply address combines the id with the client's role
+// (passing.c).
 struct rt_bytes rocketmq_reply_address(struct rocketmq_request *request, struct rt_bytes id);
 // Replaces the id in a message's REPLY_TO_CLIENT by the reply address, which the replier copies
 // from there.
@@ -120,7 +121,8 @@ int rocketmq_interest_compare(const void *a, const void *b);
 const struct rocketmq_subscription *rocketmq_member_subscription(
     const struct rocketmq_member *member, struct rt_bytes topic);
 
-// Sends the request 40 to the members of the groups whose keys are in the visit's query.
+// Sends request 40 (the members have changed) to the members of the groups whose keys are in the
+// visit's query.
 void rocketmq_changes_visit(struct rocketmq_visit *visit);
 // The visitors of the other subjects (lists.c, passing.c).
 void rocketmq_ids_visit(struct rocketmq_visit *visit);

@@ -53,7 +53,8 @@ static void on_client_reply(struct rocketmq_call *call, const struct proto_rocke
     rocketmq_visit_end(visit);
 }
 
-// Any login may claim an id, so the connection also has to have used a right in its namespace.
+// Any logged-in client can claim an id, so the connection must also have passed a permission check
+// in its namespace.
 static struct rocketmq_conn *client_find(const struct rocketmq_roster *roster, struct rt_bytes id) {
     for (struct rt_list *node = roster->members.prev; node != &roster->members; node = node->prev) {
         const struct rocketmq_member *member = rocketmq_member_of(node);
@@ -137,7 +138,7 @@ static void request_forward(struct rocketmq_request *request, const struct lette
 }
 
 static void reply_forward(struct rocketmq_request *request) {
-    // In the order of their short names, from "a".
+    // In the order of their one-letter names: "a", "b" and so on.
     static const char *const names[] = {
         "producerGroup", "topic", "defaultTopic", "defaultTopicQueueNums", "queueId", "sysFlag",
         "bornTimestamp", "flag",  "properties",   "reconsumeTimes",        "unitMode"};

@@ -39,7 +39,7 @@ static bool counts_as_join(const struct rocketmq_request *request,
            (access->topic && request->header.code != PROTO_ROCKETMQ_END_TRANSACTION);
 }
 
-// A role that only looks at the retries or dead letters of a group does not use its name.
+// A role that only views a group's retries or dead letters does not claim the group's name.
 static bool needs_claim(const struct rocketmq_request *request,
                         const struct broker_access *access) {
     return broker_access_lacks_owner(&request->conn->principal, access) &&
@@ -71,7 +71,8 @@ static void request_admit(struct rocketmq_request *request, rocketmq_step_fn *pe
     permitted(request);
 }
 
-// The request stays in the queue during its step. So a further check of that step keeps its place.
+// The request stays in the queue while its callback runs, so a further check from that callback
+// keeps its place.
 static void first_check_end(struct rocketmq_conn *conn, rt_err err) {
     struct rocketmq_request *request = first_check(conn);
     const struct broker_access *access = request->access;
@@ -102,7 +103,8 @@ static void first_check_end(struct rocketmq_conn *conn, rt_err err) {
 
 static void on_permission(struct broker_permission *permission, rt_err err);
 
-// After a failure the records are not asked for again, or each request would wait its own time.
+// After a failure, the waiting checks fail without reading the records again. Otherwise each would
+// wait for its own timeout.
 static void checks_continue(struct rocketmq_conn *conn, rt_err failure) {
     while (!rt_list_is_empty(&conn->checks)) {
         const struct broker_access *access = first_check(conn)->access;

@@ -70,11 +70,11 @@ void rocketmq_request_grow(struct rocketmq_request *request, size_t bytes) {
     rocketmq_request_charge(request, 0);
 }
 
-// Allows a small overdraft, since the waiting requests may be what fills the memory.
+// Allows a small overdraft, since the waiting requests themselves may be filling the memory.
 bool rocketmq_request_may_grow(struct rocketmq_request *request) {
     enum { OVERDRAFT_BYTES = 1 << 20 };
-    // Polled because room in a share of memory depends on all other shares, so no release can
-    // announce it. The request also goes on when an overdraft ends while memory stays tight.
+    // Polled because free memory in one share depends on all other shares, so no release can signal
+    // it. The request also resumes when an overdraft ends, even if memory is still tight.
     enum { ROOM_POLL_MS = 5 };
     request->overdraws = rt_budget_is_tight(request->charge.budget);
     if (!request->overdraws || *request->conn->overdrawn_bytes < OVERDRAFT_BYTES) return true;

@@ -47,11 +47,11 @@ enum rocketmq_statistic {
 struct rocketmq_handler {
     int32_t code;
     void (*handle)(struct rocketmq_request *request);  // ends the request now or later (request.h)
-    // Clients take an error for a valid result, so after a failure they get no response, and retry.
-    // Only clients of version 5 are told of a refused login or permission.
+    // Set if clients mistake an error for a valid result. After a failure they then get no
+    // response, and retry. Only clients of version 5 are told of a refused login or permission.
     bool is_silent_in_doubt;
-    // Go's client 2.1.2 takes every answer for a success. Only Java's is known to read the code, so
-    // the others get no answer after any failure.
+    // Go's client 2.1.2 treats every answer as a success. Only Java's client is known to read the
+    // code, so all others get no answer after a failure.
     bool answers_only_success;
     // If not 0, this permission is checked first: for the group in the field `group`, or else for
     // the cluster.

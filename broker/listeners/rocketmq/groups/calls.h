@@ -52,8 +52,9 @@ struct rocketmq_mark {
     // When the client's request came; it orders calls that overtake each other. In the answer to
     // ROCKETMQ_SYNC the coordinator's time.
     uint64_t stamp_ns;
-    // In a reply from the coordinator: the number of a reset that no client has followed. In a
-    // request: the last reset that a client has followed. 0 means none. For locks see locks.c.
+    // In a reply from the coordinator: the number of an offset reset that no client has applied
+    // yet. In a request: the last reset that a client has applied. 0 means none. For locks see
+    // locks.c.
     uint64_t reset;
 };
 void rocketmq_mark_append(struct rt_buf *out, const struct rocketmq_mark *mark);
@@ -62,7 +63,7 @@ void rocketmq_mark_append(struct rt_buf *out, const struct rocketmq_mark *mark);
 bool rocketmq_mark_read(struct rt_reader *reader, struct rocketmq_mark *mark);
 
 enum { ROCKETMQ_QUEUE_KEY_SIZE = sizeof(uint32_t) + PROTO_ROCKETMQ_TOPIC_BYTES_MAX };
-// be32 queue, topic. Locks are stored by it.
+// Returns the key under which a queue's lock is stored: the queue as be32, then the topic.
 struct rt_bytes rocketmq_queue_key(struct rt_bytes topic, uint32_t queue,
                                    uint8_t key[ROCKETMQ_QUEUE_KEY_SIZE]);
 

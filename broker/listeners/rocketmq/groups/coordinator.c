@@ -1,7 +1,7 @@
 // What a coordinator does with offsets and configs, and its table for broker/service/groups.
 //
-// The metadata of an offset is "reset" until a client has followed it. Its time is the stamp of the
-// newest commit.
+// After a reset, an offset's metadata is "reset" until a client has moved to it. An offset's time
+// is the stamp of its newest commit.
 #include "broker/listeners/rocketmq/core/names.h"
 #include "broker/listeners/rocketmq/groups/acts.h"
 #include "broker/listeners/rocketmq/topics/directory.h"
@@ -29,8 +29,8 @@ static bool is_of_topic(const struct coord_offset *offset, const struct rocketmq
     return memcmp(&offset->topic_id, &mark->topic_id, sizeof(mark->topic_id)) == 0;
 }
 
-// On a topic restored from a backup, the offset of a former topic is ignored, so that the group's
-// mirror decides.
+// On a topic restored from a backup, ignores an offset of an earlier topic of that name, so that
+// the position in the group's mirror (broker/topic/mirror.h) is used.
 static bool offset_find_valid(struct coord_group *group, const struct rocketmq_mark *mark,
                               struct coord_offset *found) {
     const uint8_t *end = (const uint8_t *)&mark->topic_id + BROKER_RESTORED_ID_AT;
@@ -78,8 +78,8 @@ static void offset_put(struct rocketmq_act *act, const struct rocketmq_mark *mar
     coord_changes_flush_if_large(act->changes);
 }
 
-// A late commit may move the group back, but never forward. If the topic was recreated, the client
-// has an offset of the former topic, so it is sent to the start as by a reset.
+// A late commit may move the group back, but never forward. If the topic was recreated, the
+// client's offset belongs to the old topic, so the group is reset to the start.
 static void commit_decide(struct rocketmq_act *act, struct rocketmq_mark mark, size_t *added) {
     struct coord_offset former;
     if (!offset_find_valid(act->group, &mark, &former)) {
@@ -216,7 +216,7 @@ static void configure_decide(struct rocketmq_act *act) {
     }
 }
 
-// Locks stay, since their holders trust them.
+// Keeps the locks, since their holders still rely on them.
 static void delete_decide(struct rocketmq_act *act) {
     struct coord_changes *changes = rocketmq_act_changes(act);
     const bool removes_offsets = rt_read_u8(&act->input);

@@ -72,8 +72,8 @@ static void groups_merge(struct listing *self, struct rt_bytes parts) {
     }
 }
 
-// A call reaches a coordinator by the name of any of its groups. While the number of coordinators
-// is unknown, the call goes to one that may later be asked again.
+// A coordinator is addressed by the name of any of its groups. While the number of coordinators is
+// unknown, the call goes to one that may be asked again later.
 static void on_listed(struct rocketmq_request *request, const struct broker_refusal *refusal,
                       struct rt_bytes answer) {
     struct listing *self = request->state;

@@ -31,8 +31,8 @@ struct rocketmq_offset_cache {
     struct broker_remote_call call;
     struct rt_timer timer;
     uint64_t due_ns, used_ns;
-    // How far the coordinator's clock is at least ahead of this one, by the last reply and by the
-    // one before.
+    // A lower bound on how far the coordinator's clock is ahead of ours: from the last reply, and
+    // from the one before.
     uint64_t lead_ns, sent_lead_ns;
     unsigned failures;
     uint8_t switches;
@@ -67,7 +67,7 @@ static void queue_entry_free(struct rocketmq_offset_cache *self, struct place *p
     rt_free(place);
 }
 
-// No exchange waits.
+// No exchange may be waiting.
 static void offset_cache_free(struct rocketmq_offset_cache *self) {
     struct place *place, *next;
     HASH_ITER (hh, self->places, place, next) {
@@ -102,7 +102,8 @@ static void queue_entries_prune(struct rocketmq_offset_cache *self) {
 
 // THE CALL
 
-// While a call is under way its end arms the timer. After a failure the pause is kept.
+// While a call is under way, the timer is armed only when it ends. The pause after a failure is not
+// shortened.
 static void call_schedule(struct rocketmq_offset_cache *self, uint64_t delay_ns) {
     const uint64_t due_ns = now_ns(self) + delay_ns;
     if (due_ns >= self->due_ns || (self->failures && !self->call.route)) return;
@@ -123,8 +124,8 @@ static bool is_broadcast(const struct rocketmq_conn *conn, struct rt_bytes group
     return member && rt_bytes_equal(member->said.model, RT_BYTES_LITERAL("BROADCASTING"));
 }
 
-// Java goes on committing its former offset for 10 seconds after it was told to move. So a reset
-// counts as followed only when a pull begins at its offset.
+// Java's client commits its old offset for 10 more seconds after a reset. So a reset counts as
+// applied only when a pull begins at its offset.
 static void pull_decide(struct rocketmq_offset_cache *self, struct place *place,
                         struct rocketmq_exchange *pull) {
     static const struct broker_refusal off = {BROKER_REASON_NOT_AUTHORIZED,
@@ -143,7 +144,7 @@ static void pull_decide(struct rocketmq_offset_cache *self, struct place *place,
 }
 
 // The coordinator ignores a higher offset with an earlier stamp. If its answer shows that this
-// broker's clock is behind, the commit goes again with the time of the coordinator's clock.
+// broker's clock is behind, the commit is resent with a stamp by the coordinator's clock.
 static bool commit_repeats(struct rocketmq_offset_cache *self, struct place *place,
                            const struct rocketmq_mark *said) {
     if (said->reset || said->offset < 0 || said->offset >= place->sent.offset ||

@@ -1,6 +1,6 @@
-// What the clients of one loop have committed for a group, and what its coordinator has last said.
-// One call at a time carries all of it, so the commits of a connection keep their order, and those
-// of many queues share an append.
+// Caches, per loop and group, what clients have committed and what the coordinator last answered.
+// One call at a time carries all pending commits. So a connection's commits keep their order, and
+// those of many queues share an append.
 //
 // Loop: that of the server.
 #ifndef GEMINGA_BROKER_LISTENERS_ROCKETMQ_GROUPS_OFFSET_CACHES_H
@@ -14,7 +14,8 @@ struct rocketmq_exchange {
     struct rocketmq_request *request;
     struct rt_bytes group;
     int64_t commit;  // -1: none. Unless it is a pull, it then reads from a proved coordinator.
-    // A pull's commit is stored later. It waits only if this loop has not heard of its queue yet.
+    // A pull's commit is stored later. The pull waits only if this loop does not know its queue
+    // yet.
     bool is_pull;
     int64_t pulled;  // the offset at which it begins
     // Runs once, maybe at once. `offset` is the stored one, or -1 if there is none. For a pull it

@@ -25,8 +25,8 @@ static void offset_answer(struct rocketmq_request *request, int64_t offset) {
     rocketmq_answer_ok(request);
 }
 
-// Replies with the start of a small or empty queue. After "no offset" a client asks for the end,
-// and would skip what arrives in between.
+// Replies with the start offset if the queue is small or empty. After "no offset" a client would
+// ask for the end, and skip the messages that arrive in between.
 static void on_bounds(struct rocketmq_sheet *sheet) {
     const struct broker_offset_answer *answer = &sheet->rows->lookup.answer;
     const struct broker_offset_bounds *bounds = &answer->bounds;
@@ -36,8 +36,8 @@ static void on_bounds(struct rocketmq_sheet *sheet) {
     offset_answer(sheet->request, is_small || bounds->start == bounds->end ? bounds->start : -1);
 }
 
-// Handles the second read, made because the owner may have had no awaited offset since it had just
-// been committed.
+// Reads the group's offset a second time: the partition's owner may have had no mirrored offset
+// because the group has just committed one.
 static void on_read_again(struct rocketmq_exchange *exchange, const struct broker_refusal *refusal,
                           int64_t offset) {
     struct offset_request *self = rt_container_of(exchange, struct offset_request, exchange);

@@ -11,9 +11,9 @@
 // RocketMQ starts a new group at 0 if the first message of the queue is still in memory.
 enum { ROCKETMQ_SMALL_QUEUE_MESSAGES = 1000000 };
 
-// Describes, resets or deletes the group's subscriptions on the queues of a sheet, then runs
-// `done`, or ends the request with the reason. Describing raises the `offset` of each row to the
-// first unfinished one. A reset moves there, and with `only_moves` creates no subscription.
+// Describes, resets or deletes the group's subscriptions on the queues of a sheet. Then runs
+// `done`, or ends the request with the reason. Describing raises each row's `offset` to the first
+// unfinished message. A reset moves to that `offset`; with `only_moves` it creates no subscription.
 void rocketmq_pop_fanout_start(struct rocketmq_sheet *sheet, struct rt_bytes group,
                                enum broker_lease_act act, bool only_moves,
                                void (*done)(struct rocketmq_sheet *sheet));

@@ -45,7 +45,7 @@ static void progress_answer(const struct progress *self) {
     rt_buf_fini(&body);
 }
 
-// The entry behind the position of the last consumed message has that message.
+// Finds the time of the last consumed message, which is in the entry after the position found.
 static bool time_find(struct rocketmq_row *row) {
     struct broker_offset_request *query = &row->lookup.query;
     const struct broker_offset_answer *answer = &row->lookup.answer;

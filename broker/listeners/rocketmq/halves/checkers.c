@@ -1,6 +1,6 @@
-// A checker consumes the checks of one staging topic for one connection, and passes them on as the
-// request 39. It subscribes only if the connection may produce to the topic as this group, so other
-// clients neither see half messages nor use up their checks.
+// A checker consumes the transaction checks of one staging topic for one connection, and sends each
+// to the client as request 39. It subscribes only if the connection may produce to the topic as
+// this group, so other clients neither see half messages nor use up their checks.
 #include "broker/listeners/rocketmq/clients/members.h"
 #include "broker/listeners/rocketmq/halves/state.h"
 #include "broker/listeners/rocketmq/read/reading.h"

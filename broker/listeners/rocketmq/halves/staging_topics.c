@@ -111,8 +111,8 @@ static enum broker_name_state staging_state_of(void *context, const char *space,
                                                                           : BROKER_NAME_HAS_ENDED;
 }
 
-// A staging topic is dropped only if two lists lack it, since a new one may be missing from the
-// first.
+// A staging topic is dropped only if two listings in a row lack it, since a new topic may be
+// missing from the first.
 static void on_listed(struct broker_staging_list *list, rt_err err) {
     struct rocketmq_halves *self = rt_container_of(list, struct rocketmq_halves, list);
     struct rocketmq_staging *staging, *next;

@@ -40,7 +40,7 @@ const struct broker_message *rocketmq_loan_render(const struct rocketmq_popper *
 
 // THE LETTER
 
-// Whether the dead letter replaces this property. One made from another dead letter keeps its
+// Whether the dead letter replaces this property. A dead letter made from another one keeps its
 // origin, which decides who may read it.
 static bool is_replaced(struct rt_bytes name, bool is_from_letters) {
     return rt_bytes_equal(name, RT_BYTES_LITERAL(ROCKETMQ_RETRIES_PROPERTY)) ||

@@ -64,7 +64,8 @@ static void pop_hurry(struct rocketmq_request *request) {
     pop_answer(self, &(struct places){0}, RT_BYTES(NULL, 0));
 }
 
-// Runs again after each permission check. A loan that cannot be delivered comes back later.
+// Runs again after each permission check. A leased message (loan) that cannot be delivered is
+// offered again later.
 static void loans_deliver(struct rocketmq_request *request) {
     struct pop *self = pop_of(request->state);
     struct broker_entry_decoder *decoder =

@@ -73,7 +73,7 @@ static void on_settings(struct rocketmq_request *request,
     self->next(self);
 }
 
-// While the coordinator is away, only the requests that ask it fail.
+// While the coordinator is unreachable, only the requests that refresh the cached settings fail.
 void rocketmq_popper_find_settings(struct rocketmq_popper *popper) {
     const uint64_t now_ns = rt_loop_now(popper->request->server->loop);
     const char *key;

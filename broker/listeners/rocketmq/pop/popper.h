@@ -40,8 +40,9 @@ void rocketmq_poppers_forget(struct rocketmq_conn *conn);
 
 // LOANS (burial.c)
 
-// Moves the loans of a finished borrowing to the dead letters. Its topics begin with the popper's
-// queue. Runs the popper's `next`, or ends its request with the reason.
+// Moves the messages that a finished `borrowing` has leased to the dead letters. The borrowing's
+// topics begin with the popper's queue. Runs the popper's `next`, or ends its request with the
+// reason.
 void rocketmq_dead_letters_start(struct rocketmq_popper *popper,
                                  const struct broker_borrowing *borrowing);
 
@@ -56,8 +57,8 @@ const struct broker_message *rocketmq_loan_render(const struct rocketmq_popper *
                                                   struct broker_entry_decoder *decoder,
                                                   struct rt_buf *scratch,
                                                   struct proto_rocketmq_message *message);
-// Whether the loan is only a placeholder for a message that is too large. A consumer that
-// acknowledged the loan would lose the message, and so would a move to the dead letters.
+// Whether the leased message is only a placeholder for one that is too large. Acknowledging it, or
+// moving it to the dead letters, would lose the real message.
 bool rocketmq_loan_lacks_body(const struct broker_message *stored);
 
 #endif

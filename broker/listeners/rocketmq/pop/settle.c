@@ -1,5 +1,5 @@
-// Acknowledgements, and changes of the time for which a message is hidden. The `popTime` of a
-// handle is the holder of its lease, and stays the same through a change.
+// Acknowledgements, and changes of a message's invisible time. The `popTime` of a receipt handle
+// identifies the holder of its lease, and stays the same through a change.
 #include "broker/listeners/rocketmq/core/handlers.h"
 #include "broker/listeners/rocketmq/pop/popper.h"
 #include "broker/service/leases/terms.h"

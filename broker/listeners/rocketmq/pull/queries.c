@@ -142,8 +142,8 @@ void rocketmq_on_query_by_key(struct rocketmq_request *request) {
                                 on_keyed_topic);
 }
 
-// BY ID. The topics that fit the locator are searched in turn. The right is checked for the one
-// that has the message.
+// BY ID. The topics that fit the locator are searched in turn. The permission is checked on the
+// topic that has the message.
 
 static void candidates_search(struct query *self) {
     struct rocketmq_request *request = self->request;

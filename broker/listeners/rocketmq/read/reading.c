@@ -18,8 +18,8 @@ bool rocketmq_origin_needs_check(struct rocketmq_request *request,
     return !broker_access_is_known(&conn->permitted, access);
 }
 
-// FINDING. In a log whose offsets have jumped, a locator fits several offsets. A read at one of
-// them skips the gap, so there are about as many reads as jumps.
+// FINDING. If a log's offsets have jumped, a locator matches several offsets. A read at one of them
+// skips the gap, so a search needs about one read per jump.
 
 struct search {
     struct rocketmq_finding *finding;
@@ -49,7 +49,7 @@ static bool has_id(const struct proto_rocketmq_message *message, struct rt_bytes
     return rt_bytes_equal(rt_bytes_skip(id, HALF), RT_BYTES(own + HALF, HALF));
 }
 
-// Returns false if it is the second message that fits.
+// Keeps the message if it matches. Returns false if it is the second match.
 static bool match_record(struct search *self, const struct broker_message *stored) {
     struct rocketmq_request *request = self->finding->request;
     struct proto_rocketmq_message message;

@@ -33,9 +33,10 @@ void rocketmq_finding_start(struct rocketmq_finding *finding);
 // Returns -1 if the locator fits no queue of the topic.
 int64_t rocketmq_queue_of_locator(const struct rocketmq_topic *topic, int64_t locator);
 
-// Returns true, and the access for rocketmq_request_permit_unnamed(), if the right to consume the
-// message's original topic is not known. Retries and dead letters need that right too, since a
-// group's right opens them and is easy to get. The access borrows from the request.
+// Returns true if the permission to consume the message's original topic is still unchecked, and
+// sets `access` for rocketmq_request_permit_unnamed(). Retries and dead letters need that check,
+// since otherwise the easily obtained group permission would expose them. `access` borrows from the
+// request.
 bool rocketmq_origin_needs_check(struct rocketmq_request *request,
                                  const struct proto_rocketmq_message *message,
                                  struct broker_access *access);

@@ -32,8 +32,8 @@ struct proto_rocketmq_message rocketmq_failed_copy(const struct proto_rocketmq_m
     proto_rocketmq_id_encode(message->store_host, message->locator, id);
     (void)proto_rocketmq_property_append(&text, RT_BYTES_LITERAL("DELAY"),
                                          rt_decimal_print(level, digits));
-    // Ignores a RETRY_TOPIC from the producer, which must not choose the topic whose right the
-    // group's retries need.
+    // Ignores a RETRY_TOPIC set by the producer: that property decides which topic's permission the
+    // retries need.
     const bool is_first = !rocketmq_group_of_topic(message->topic).size;
     property_keep(&text, is_first ? RT_BYTES(NULL, 0) : rest, "RETRY_TOPIC", message->topic);
     property_keep(&text, rest, "ORIGIN_MESSAGE_ID", RT_BYTES(id, sizeof(id)));

@@ -50,8 +50,9 @@ static void on_permitted(struct rocketmq_request *request) {
     rocketmq_request_group_settings(request, self->group, RT_BYTES(NULL, 0), on_settings);
 }
 
-// THE MESSAGE. A client shows a retry as a message of its first topic, so `originTopic` does not
-// tell in which of the two topics it lies. A search where the locator does not fit reads nothing.
+// THE MESSAGE. A client shows a retry under its original topic, so `originTopic` does not tell
+// whether the message is in that topic or the retry topic. Searching a topic that the locator does
+// not fit reads nothing.
 
 static void message_search(struct rocketmq_request *request, const struct rocketmq_topic *topic) {
     struct send_back *self = request->state;

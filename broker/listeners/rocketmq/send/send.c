@@ -124,7 +124,8 @@ static void on_topic(struct rocketmq_request *request, const struct rocketmq_top
 
 // READING. Each function returns why the send is illegal, or NULL.
 
-// A copy of a committed message still has TRAN_MSG, but its retries tell it apart.
+// A resent copy of a committed message still has TRAN_MSG, but its retry count shows that it is no
+// half message.
 static const char *kind_read(const struct proto_rocketmq_message *message, uint64_t now_ms,
                              bool *is_half, uint64_t *due_ms) {
     *is_half =

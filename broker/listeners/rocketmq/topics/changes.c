@@ -1,5 +1,5 @@
-// Creates, changes and deletes topics. A topic never shrinks: fewer queues for reading or writing
-// are properties, which only routes and clients heed.
+// Creates, changes and deletes topics. A topic never shrinks: lower numbers of read or write queues
+// are stored as properties, which affect only routes and clients.
 #include "broker/listeners/rocketmq/core/access.h"
 #include "broker/listeners/rocketmq/core/handlers.h"
 #include "broker/listeners/rocketmq/topics/records.h"
@@ -127,7 +127,7 @@ static void partitions_add(struct rocketmq_request *request) {
                  rocketmq_answer_ok);
 }
 
-// The limits come first, so that no route shows a new queue that was not asked for.
+// Stores the queue limits before adding partitions, so that no route shows an unwanted new queue.
 static void topic_configure(struct rocketmq_request *request) {
     struct change *self = request->state;
     const struct rocketmq_topic *topic = &self->lookup.topic;

@@ -1,5 +1,6 @@
-// The lookups of one topic wait in one line, and share its reads and its creation. A read answers
-// only the lookups that began before it: a later one may know of a change that the read missed.
+// The lookups of one topic wait in one queue (struct line), and share its reads and its creation. A
+// read answers only the lookups that began before it: a later lookup may know of a change that the
+// read missed.
 #include "broker/listeners/rocketmq/topics/directory.h"
 
 #include <assert.h>
@@ -34,8 +35,8 @@ struct line {
     struct rt_list searches;
     struct rt_bytes key;
     struct rocketmq_topic topic;  // as the last read has found it
-    // Searches are numbered. The last read, and the last attempt to create the topic, began after
-    // the searches up to these numbers.
+    // Searches are numbered, up to `last`. The last read began after search `read_for`, and the
+    // last attempt to create the topic after `created_for`.
     uint64_t last, read_for, created_for;
     enum rocketmq_presence presence_if_missing;  // after that attempt, with its reason
     char why_missing[BROKER_MANAGE_WHY_SIZE];
@@ -173,8 +174,8 @@ static void manage_start(struct line *line) {
     broker_principal_fini(&broker);
 }
 
-// EXEMPTING a topic of another protocol from Kafka's defaults that would shorten its retention,
-// before it is first used. The topic is undecided until then.
+// EXEMPTING. Before its first use, a topic of another protocol is exempted from Kafka's defaults
+// that would shorten its retention. It is undecided until then.
 
 static void exemption_end(struct line *line, bool is_safe) {
     json_decref(line->properties);
@@ -288,7 +289,7 @@ static void on_read(struct broker_record_watch *watch, rt_err err,
         rocketmq_topic_describe(&item->topic, record);
         topic_assign(&line->topic, item->topic);
     }
-    // The topic may lack its exemption, so this read serves no other lookup.
+    // A read-only lookup skips the exemption, so its result serves no other lookup.
     if (!err && first && only_looks && line->read_for > first->number)
         line->read_for = first->number;
     if (err || only_looks)

@@ -40,8 +40,8 @@ uint32_t rocketmq_first_queues(const struct broker_defaults_query *defaults, uin
 
 // LOOKUPS, which check no permission
 
-// Returns an existing topic from the cache, valid until the caller returns to the loop. NULL does
-// not mean that the topic is absent, nor is a queue beyond `partitions` known to be.
+// Returns an existing topic from the cache, valid until the caller returns to the loop. The cache
+// cannot prove absence: neither of a topic, by NULL, nor of a queue beyond `partitions`.
 const struct rocketmq_topic *rocketmq_directory_peek(struct rocketmq_server *server,
                                                      const char *space, struct rt_bytes given);
 
@@ -94,8 +94,9 @@ static inline void rocketmq_request_find_topic(struct rocketmq_request *request,
                                                rocketmq_found_fn *found) {
     rocketmq_request_find_queue(request, given, -1, operation, 0, found);
 }
-// A consumer commits for its group and follows its resets, so it needs the right to the group, too.
-// The group's retry topic has a route before it exists, so it is created.
+// A consumer commits for its group and follows its resets, so it also needs the permission for the
+// group. The group's retry topic is created if missing, since clients get its route before it
+// exists.
 void rocketmq_request_find_consumed(struct rocketmq_request *request, struct rt_bytes given,
                                     int64_t queue, struct rt_bytes group, rocketmq_found_fn *found);
 

@@ -5,7 +5,7 @@
 enum { HASH_BITS = 63 - ROCKETMQ_LOCATOR_OFFSET_BITS };
 #define OFFSET_MASK ((UINT64_C(1) << ROCKETMQ_LOCATOR_OFFSET_BITS) - 1)
 
-// The queue is added, so the queues of one topic never collide.
+// The queue number is added to the hash, so the queues of one topic never collide.
 int64_t rocketmq_locator(struct rt_bytes topic, uint32_t queue, int64_t offset) {
     const uint64_t hash = (rt_crc32c(0, topic) + queue) & ((1U << HASH_BITS) - 1);
     return (int64_t)(hash << ROCKETMQ_LOCATOR_OFFSET_BITS | ((uint64_t)offset & OFFSET_MASK));

@@ -64,7 +64,7 @@ void rocketmq_topic_describe(struct rocketmq_topic *topic,
 // CREATING
 
 bool rocketmq_topic_is_of_cluster(const struct rocketmq_server *server, struct rt_bytes given) {
-    // Apache's proxy finds a broker by the route of its name.
+    // Apache's proxy finds a broker by asking for the route of the broker's name.
     if (rt_bytes_equal(given, RT_BYTES_LITERAL(ROCKETMQ_BROKER_NAME))) return true;
     return rt_bytes_strip(&given, server->settings->cluster) &&
            (!given.size || rt_bytes_equal(given, RT_BYTES_LITERAL("_REPLY_TOPIC")));

@@ -100,7 +100,7 @@ static void entry_move(struct rocketmq_append *first, struct rt_list *to) {
     }
 }
 
-// The appends of a refused shared entry are returned, since a policy may limit the size of entries
+// If a shared entry is refused, its appends are retried singly: a policy may limit the entry size
 // so that only single messages fit.
 static void on_written(struct broker_write *write, const struct broker_write_result *written) {
     struct rocketmq_append *first = rt_container_of(write, struct rocketmq_append, write);
@@ -163,7 +163,8 @@ static enum broker_handle_status entry_publish(struct rocketmq_line *line,
                                        &first->write, on_written);
 }
 
-// A full writer has entries under way, and each result brings another step.
+// Stops if the writer is full. It then has entries under way, and each of their results resumes
+// sending.
 static void waiting_send(struct rocketmq_line *line) {
     for (size_t sharers; (sharers = entry_appends_count(line));) {
         struct rocketmq_append *first = append_of(line->waiting.next);
@@ -206,7 +207,7 @@ static struct rocketmq_append *oldest_of(const struct rocketmq_line *line) {
     return NULL;
 }
 
-// Closes an idle writer: following its topic would load the topic again.
+// Closes the writer if it is idle, since reconnecting would load the topic again.
 static void on_interrupted(struct broker_writer_owner *owner, const char *why) {
     struct rocketmq_line *line = line_of(owner);
     if (line->failure) return;
@@ -278,8 +279,8 @@ static void line_advance(struct rt_flush *flush) {
     if (line->is_open) waiting_send(line);
 }
 
-// Appends wait for as long as the topic stores others, as under a publish rate. A broker that stops
-// waits for the requests of its connections, so it has a shorter timeout.
+// An append does not time out while the topic still stores other entries, as under a publish rate
+// limit. A stopping broker uses a shorter timeout, since it waits for its connections' requests.
 static bool is_overdue(const struct rocketmq_line *line, const struct rocketmq_append *oldest) {
     const uint64_t now_ns = rt_loop_now(line->server->loop);
     if (line->server->is_stopping) return now_ns - oldest->began_ns > TICK_MS * RT_NS_PER_MS;

@@ -67,8 +67,8 @@ static void on_root(struct meta_record_op *op, rt_err err) {
         return guard->done(guard, guard->is_canceled || err != RT_ENOTFOUND);
     const bool has_returned = op->version != guard->returns;
     guard->returns = op->version;
-    // An outdated list is enough to decide that a ledger is spared, so deletions do not cause a
-    // listing for each ledger.
+    // A cached list is good enough for sparing a ledger, even if outdated. So deletions do not
+    // cause a listing for each ledger.
     const bool spares = has_returned || is_listed(guard);
     if (spares || guard->is_listed || op->children_zxid == guard->listed_zxid)
         return guard->done(guard, spares);

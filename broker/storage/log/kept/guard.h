@@ -1,8 +1,8 @@
-// Tells the collectors of orphans whether data that a topic's record does not name may belong to a
-// kept log of that name. They then leave the data to a later sweep.
+// Tells the orphan collectors whether data that a topic's record does not name may belong to a kept
+// log (a deleted topic awaiting its purge) of that name. They then leave the data to a later sweep.
 //
-// The caller reads the topic's record first, and then asks. A log may return in between, so the
-// guard also spares the data if any log has returned since its answer before.
+// The caller reads the topic's record first, and then asks. A kept log may be restored in between,
+// so the guard also spares the data if any log was restored since its previous answer.
 //
 // Loop: that of the records. One request at a time.
 #ifndef GEMINGA_BROKER_STORAGE_LOG_KEPT_GUARD_H

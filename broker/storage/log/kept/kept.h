@@ -25,9 +25,9 @@
 // Each restore of a deleted log writes this record, so its version counts the restores.
 #define BROKER_KEPT_ROOT "/deleted-topics"
 
-// Above BROKER_KEPT_RECORDS_BYTES_MAX, topics are purged early. A record counts as at least the
-// minimum size, so BROKER_KEPT_LOGS_MAX is reached only if deletions outrun the purges. Then no
-// further log is kept.
+// Above BROKER_KEPT_RECORDS_BYTES_MAX, deleted topics are purged early. Each record counts as at
+// least BROKER_KEPT_RECORD_BYTES_MIN, so BROKER_KEPT_LOGS_MAX is reached only if deletions outrun
+// the purges. Then no further log is kept.
 enum {
     BROKER_KEPT_RECORDS_BYTES_MAX = 128 << 20,
     BROKER_KEPT_RECORD_BYTES_MIN = 2048,

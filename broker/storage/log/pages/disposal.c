@@ -5,8 +5,8 @@
 // the broker stops before, or if closing the topic has waited too long.
 #include "broker/storage/log/pages/internal.h"
 
-// A deletion that has begun outlives the topic, and keeps the topic's credentials. So as many begin
-// at once as memory permits.
+// A deletion that has begun outlives the topic, and keeps the topic's credentials. So as many
+// deletions are begun at once as memory permits.
 enum { BEGUN_MAX = 1 << 16, DRAIN_MAX_S = 5 };
 
 static void on_deleted(struct meta_record_op *op, rt_err err) {

@@ -14,7 +14,8 @@ struct managed_pages {
     struct broker_table_block *blocks;  // ascending; those of trimmed pages stay
     size_t block_count;
     struct rt_arena arena;  // of the blocks
-    // Has a group for each of the first blocks: its page as it was when the topic was loaded.
+    // Has a span group for each of the first blocks, which describes its page as of the topic's
+    // loading.
     struct broker_span_filler filler;
     struct broker_table_line *lines;  // of the block that was decoded last
     size_t line_count;
@@ -72,17 +73,17 @@ void managed_page_cache_clear(struct managed_ledger *ledger, bool spares_used);
 size_t managed_paging_due(const struct managed_ledger *ledger);
 // Returns the change that makes the page that is due, or NULL. It frees itself when it is done.
 struct managed_op *managed_paging_begin(struct managed_ledger *ledger);
-// Removes the first ledgers of the first page of the draft, which keeps some.
+// Removes the first ledgers, but not all, from the draft's first page.
 void managed_draft_page_trim(struct managed_draft *draft, const struct proto_ml_ledger *rows,
                              size_t count);
 // Notes a gap behind the last page, if there is one.
 void managed_draft_page_mark_gap(struct managed_draft *draft);
-// Creates the page and the table that the draft names first. Calls `created` at once if it has
+// Creates the page and the table that are new in the draft. Calls `created` at once if there are
 // none.
 void managed_pages_create(struct managed_ledger *ledger,
                           void (*created)(struct managed_ledger *ledger, rt_err err));
 
-// disposal.c Called when the topic's record has changed from `former` to `next`. Deletes what only
+// disposal.c: called when the topic's record has changed from `former` to `next`. Deletes what only
 // `former` names.
 void managed_pages_dispose(struct managed_ledger *ledger, const struct broker_directory *former,
                            const struct broker_directory *next);

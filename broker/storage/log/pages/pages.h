@@ -19,8 +19,8 @@
 
 enum { BROKER_PAGE_LEDGERS = 1024, BROKER_PAGE_LEDGERS_MAX = 8192, BROKER_TABLE_PAGES_MAX = 64 };
 
-// A property of an offloaded ledger's driver. Its value differs between the ledgers of one storage
-// location.
+// A property of an offloaded ledger's driver. Unlike the location, its value differs from ledger to
+// ledger.
 #define BROKER_PLACE_LEDGER_KEY "gemingaSourceLedger"
 
 // A property of a topic that has Kafka's offsets, and of its ledgers.
@@ -87,8 +87,8 @@ const struct broker_page *broker_directory_find(const struct broker_directory *d
 // Whether the directory names a page or a table with this id.
 bool broker_directory_has_id(const struct broker_directory *directory, uint64_t id);
 
-// NAMES. An id has the version of the topic's record that its writer was about to replace. So a
-// record with a later version that does not name the id will never name it.
+// NAMES. An id includes the version of the topic's record that its writer was about to replace. So
+// if a later version of the record does not name the id, no version ever will.
 
 static inline uint64_t broker_page_id(int32_t version, uint32_t random) {
     return (uint64_t)(uint32_t)version << 32 | random;

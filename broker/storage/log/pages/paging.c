@@ -168,8 +168,9 @@ void managed_draft_page_mark_gap(struct managed_draft *draft) {
     last->before_gap = last->last_ledger;
 }
 
-// CREATING. A page whose record is not written afterwards stays: the write may have been carried
-// out. The collector of orphans deletes it once the record's version shows that it was not.
+// CREATING. If the following write of the topic's record fails, the page is kept, since the write
+// may have succeeded. The orphan collector deletes the page once the record's version shows
+// otherwise.
 
 static void on_created(struct meta_record_op *op, rt_err err) {
     struct managed_job_state *work = rt_container_of(op, struct managed_job_state, record);

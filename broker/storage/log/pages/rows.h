@@ -37,9 +37,9 @@ struct managed_page_fetch {
     managed_page_fetch_done_fn *done;  // private
     struct rt_list link;
 };
-// Reads a page that is not in memory. With RT_OK, the page is in memory during `done`, or the
-// directory has changed; the caller looks it up again. With RT_EUNREACHABLE or RT_ECANCELED nothing
-// is known about its ledgers.
+// Reads a page that is not in memory. After RT_OK the caller looks the page up again in `done`: it
+// is in memory, or the directory has changed. After RT_EUNREACHABLE or RT_ECANCELED nothing is
+// known about its ledgers.
 void managed_page_fetch(struct managed_ledger *ledger, struct managed_page_fetch *fetch,
                         const struct broker_page *page, managed_page_fetch_done_fn *done);
 

@@ -140,8 +140,8 @@ const struct broker_page *managed_loaded_page_at(const struct managed_ledger *le
     return ordinal > *before ? page : NULL;
 }
 
-// Adds self->lines to the ledger list. The last ledger may grow, since the source of a shadow topic
-// may have paged ledgers that the shadow topic has not seen closed.
+// Adds self->lines to the ledger list. The list's last ledger may grow: a shadow topic's source may
+// have moved a ledger into a page before the shadow topic saw it closed.
 static void lines_append(struct managed_pages *self) {
     struct broker_ledger_list *list = &self->owner->ledger_list;
     for (const struct broker_table_line *line = self->lines; line < self->lines + self->line_count;
@@ -160,7 +160,8 @@ void managed_pages_list(struct managed_ledger *ledger, const struct broker_direc
     if (!directory->count) return;
     if (!ledger->ledger_list.items && self->block_count == directory->count)
         return filler_begin(self, directory);
-    // This also fills the last span, so that nothing below replaces self->lines.
+    // This access also computes the last span now, so that no lazy fill overwrites self->lines
+    // below.
     const struct broker_ledger_list *list = &ledger->ledger_list;
     int64_t known = list->count ? broker_ledger_list_at(list, list->count - 1)->ledger : -1;
     for (const struct broker_page *page = directory->pages;

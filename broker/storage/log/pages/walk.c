@@ -37,9 +37,8 @@ static void walk_end(struct broker_ledger_walk *walk, rt_err err) {
 static void record_read(struct broker_ledger_walk *walk);
 static void page_next(struct broker_ledger_walk *walk);
 
-// Rereads the record when a page is missing. An owner deletes a page after it has written the
-// record without it, so the page is lost only if the reread record names it and it is still
-// missing.
+// Rereads the record when a page is missing. An owner deletes a page only after removing it from
+// the record. So the page is lost only if the reread record names it and it is still missing.
 static void page_missed(struct broker_ledger_walk *walk, const struct broker_page *page) {
     if (walk->has_missed && walk->missed == page->id) return walk_end(walk, RT_ECORRUPT);
     walk->has_missed = true;

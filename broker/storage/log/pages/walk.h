@@ -1,8 +1,9 @@
-// Reads the ledgers of a topic that is not loaded here: its record after a sync, and its pages.
+// Reads the ledgers of a topic that this broker has not loaded: its record after a sync, and its
+// pages.
 //
 // The topic's owner may move ledgers to a page, replace a page or trim meanwhile. A walk that ends
-// with RT_OK has visited each ledger that the topic had from its start to its end, except those of
-// the pages that were not wanted. After an error nothing is known about the remaining ledgers.
+// with RT_OK has visited each ledger that existed throughout the walk, except those in pages that
+// the caller did not want. After an error nothing is known about the remaining ledgers.
 //
 // Loop: that of the records. `done` runs once, in a later turn.
 #ifndef GEMINGA_BROKER_STORAGE_LOG_PAGES_WALK_H

@@ -10,8 +10,8 @@
 enum { MANAGED_BACKWARD_COUNT_MAX = 256 };
 
 struct managed_backward_read;
-// `entry` is valid until the next call for `self`. It is NULL after an error, which always comes
-// from a read of this entry alone.
+// `entry` is valid until the next call for `self`. It is NULL after an error. An error always
+// concerns this very entry.
 typedef void managed_backward_done_fn(struct managed_backward_read *self,
                                       const struct managed_entry *entry, rt_err err);
 // A zeroed struct is ready for use.

@@ -3,7 +3,8 @@
 #include "broker/storage/log/managed_internal.h"
 
 enum { READ_COUNT = 1000, READ_BYTES = 1 << 20 };
-// The last ordinal of managed_scan_once: no gap is cut short, and the end of the log is an error.
+// The `last` that managed_scan_once uses. It truncates no gap, and makes the end of the log an
+// error.
 #define UNBOUNDED (MANAGED_SCAN_END - 1)
 
 // The one place that says what the error of a read means for its first entry.
@@ -79,8 +80,8 @@ static void gap_deliver(struct managed_scan *scan, struct managed_gap gap) {
     scan_end(scan, gap.cause);
 }
 
-// Handles a failed read. A read of several entries may have failed on a later one, so a gap counts
-// only when a read of its first entry alone has shown it. Reads stay single until one succeeds.
+// Handles a failed read. A read of several entries may have failed on a later one, so a gap is
+// reported only after a single-entry read has confirmed it. Reads stay single until one succeeds.
 static void failure_handle(struct managed_scan *scan, rt_err err) {
     const enum managed_outcome outcome = outcome_of(&scan->read, err);
     const uint64_t last = outcome == MANAGED_GONE ? scan->read.gone : scan->read.first;

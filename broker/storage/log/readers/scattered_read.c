@@ -28,7 +28,8 @@ struct gather {
 static void finish(struct gather *gather) {
     struct managed_read *into = gather->into;
     unsigned whole = 0, count = 0;
-    // A read ends early at the end of a ledger. Later entries must not overtake the missing ones.
+    // Stops after a short read, as at the end of a ledger, since later entries must not overtake
+    // the missing ones.
     for (bool is_short = false; !is_short && whole < gather->begun && !gather->pieces[whole].err;
          whole++) {
         const struct managed_read *read = &gather->pieces[whole].read;
@@ -100,7 +101,7 @@ void managed_ledger_read_scattered(struct managed_ledger *ledger, struct managed
     for (unsigned i = 0; i < count; i++) {
         struct piece *last = gather->count ? &gather->pieces[gather->count - 1] : NULL;
         assert(!i || ordinals[i] > ordinals[i - 1]);
-        // Only a read of a single entry finds a prefetched one.
+        // A prefetched entry is read alone: only single-entry reads find it.
         if (last && ordinals[i] - ordinals[i - 1] <= GAP_MAX &&
             !managed_prefetched_find(ledger, ordinals[i])) {
             last->read.count_max = (unsigned)(ordinals[i] - last->read.first + 1);

@@ -77,8 +77,8 @@ static void members_list(const struct kafka_classic *classic, struct kafka_reque
     }
 }
 
-// A static leader that returns must not assign, since a stable group would ignore that. Versions
-// without `skip_assignment` are shown its former id as the leader's instead.
+// A returning static leader must not compute an assignment, which a stable group would ignore.
+// Clients without `skip_assignment` are told that its former member id is the leader.
 static void on_joined(struct kafka_classic *classic, void *request, int16_t error,
                       const struct kafka_classic_member *member) {
     struct kafka_group_call *call = request;
@@ -148,7 +148,7 @@ static void classic_start(struct coord_group *group) {
     kafka_classic_changed(group);
 }
 
-// A running coordinator already has the state of the records that it wrote, except after a
+// A running coordinator skips the records that it wrote, since it has their state, except after a
 // conversion.
 static rt_err classic_apply(struct coord_group *group, const struct broker_record *record) {
     struct classic_state *self = group->state;

@@ -1,5 +1,5 @@
-// Runs the rules of a classic group in a coordinator, with its timer and its record. The requests
-// that the rules hold are calls of JoinGroup and SyncGroup.
+// Runs a classic group's state machine (rebalance.h) in a coordinator, with its timer and its
+// record. The requests that it holds are JoinGroup and SyncGroup calls.
 //
 // Loop: the coordinator's.
 #ifndef GEMINGA_BROKER_LISTENERS_KAFKA_GROUPS_CLASSIC_KIND_H

@@ -43,7 +43,7 @@ const struct kafka_member_protocol *kafka_classic_protocol_find(
     return NULL;
 }
 
-// A member may name a protocol twice, and counts once for it.
+// A member that lists a protocol twice counts only once for it.
 static void supports_change(struct kafka_classic *group,
                             const struct kafka_classic_profile *profile,
                             void (*change)(struct kafka_classic *group, struct rt_bytes name)) {

@@ -38,7 +38,8 @@ struct kafka_classic_profile {
 struct kafka_classic_member {
     struct kafka_classic_profile profile;
     struct rt_buf assignment;
-    // The JoinGroup or SyncGroup that is held. A member stays held if its request was withdrawn.
+    // The member's pending JoinGroup or SyncGroup. `is_held` stays set if the request was
+    // withdrawn.
     void *request;
     bool is_held;
     bool owes_sync;       // it has not asked for its assignment of this generation
@@ -46,7 +47,7 @@ struct kafka_classic_member {
     UT_hash_handle hh, by_instance;
 };
 
-// An id that was given to a client, which has not joined with it yet.
+// A member id that was given to a client, which has not joined with it yet.
 struct kafka_classic_invitation {
     uint64_t expires_ms;
     UT_hash_handle hh;
@@ -86,8 +87,8 @@ struct kafka_classic_member *kafka_classic_member(const struct kafka_classic *gr
                                                   struct rt_bytes id);
 struct kafka_classic_member *kafka_classic_instance(const struct kafka_classic *group,
                                                     struct rt_bytes instance_id);
-// Copies the profile. `former` may be NULL; it is freed, and passes on its assignment and its
-// leadership. No other member may have the profile's ids.
+// Copies the profile. `former` may be NULL; otherwise it is freed, and the new member inherits its
+// assignment and leadership. No other member may have the profile's ids.
 struct kafka_classic_member *kafka_classic_member_put(struct kafka_classic *group,
                                                       const struct kafka_classic_profile *profile,
                                                       struct kafka_classic_member *former);

@@ -144,7 +144,7 @@ static void joining_end_if_complete(struct kafka_classic *group, uint64_t now_ms
 
 // TIME
 
-// A static member that is late for a rebalance stays until its session ends.
+// A static member never counts as late for the join; it stays until its session ends.
 static bool member_is_late(const struct kafka_classic_member *member, bool is_joining) {
     return is_joining ? !member->is_held && !member->profile.instance_id.size : member->owes_sync;
 }
@@ -228,8 +228,8 @@ static void member_await_generation(struct kafka_classic *group,
     joining_end_if_complete(group, now_ms);
 }
 
-// Handles a static member that has restarted. In a stable group it keeps its assignment, and its
-// new id is stored first: a later coordinator would fence it otherwise.
+// Handles a static member that has restarted. In a stable group it keeps its assignment. Its new id
+// is stored first, or a later coordinator would fence it.
 static void static_member_rejoin(struct kafka_classic *group,
                                  const struct kafka_classic_profile *profile, void *request,
                                  uint64_t now_ms) {

@@ -42,7 +42,7 @@ struct kafka_classic_sync {
     size_t share_count;
 };
 
-// Unless these two return an error, the request gets its event, during the call or later.
+// Unless these two return an error, the request's callback runs, during the call or later.
 int16_t kafka_classic_join(struct kafka_classic *group, const struct kafka_classic_join *join,
                            void *request, uint64_t now_ms);
 int16_t kafka_classic_sync(struct kafka_classic *group, const struct kafka_classic_sync *sync,
@@ -58,7 +58,7 @@ int16_t kafka_classic_check_commit(struct kafka_classic *group,
 int16_t kafka_classic_leave(struct kafka_classic *group, const struct kafka_classic_sender *sender,
                             uint64_t now_ms);
 
-// Ends the sessions and waits whose time has come. To be called at `check_ms`, or soon after.
+// Expires the sessions and waits that are due. Call it at `check_ms`, or soon after.
 void kafka_classic_advance(struct kafka_classic *group, uint64_t now_ms);
 void kafka_classic_stored(struct kafka_classic *group, int16_t error, uint64_t now_ms);
 // Gives each member of a group that was just decoded a whole session to find its new coordinator.

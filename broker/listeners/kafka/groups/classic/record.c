@@ -70,7 +70,7 @@ bool kafka_classic_decode(struct kafka_classic *group, struct rt_bytes value) {
     return is_valid;
 }
 
-// Every version of a subscription, also a later one, begins with its number and the topics.
+// Every version of a subscription, even a future one, begins with the version and the topics.
 bool kafka_classic_subscription_decode(struct rt_bytes metadata, struct rt_buf *topics) {
     struct rt_reader reader = rt_reader_over(metadata);
     (void)rt_read_be16(&reader);

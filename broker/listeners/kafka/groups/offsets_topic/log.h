@@ -24,8 +24,9 @@ void kafka_offsets_log_put(struct kafka_offsets_log *log, struct kafka_shown_key
                            const void *value);
 void kafka_offsets_log_drop_tombstones(struct kafka_offsets_log *log, int64_t before_ms);
 
-// Appends a batch with the records from `offset` on that fit `bytes_max`, or with the first one if
-// `takes_large`. Returns false if there is no such record, whatever its size.
+// Appends a batch with the records from `offset` on that fit `bytes_max`. With `takes_large` the
+// first is included even if it is larger. Returns false only if there is no record from `offset`
+// on.
 bool kafka_offsets_log_read(const struct kafka_offsets_log *log, int64_t offset, size_t bytes_max,
                             bool takes_large, struct rt_buf *out);
 // Returns the offset of the first record at or after `*timestamp`, and sets `*timestamp` to that

@@ -42,7 +42,7 @@ static void commit_log_write(struct kafka_offsets_log *log, const struct coord_g
                                                        (int64_t)offset.committed_ms});
 }
 
-// Shows the group's present record with this name, or that there is none.
+// Writes the group's current record with this name to the view, or a tombstone if there is none.
 static void record_log_write(struct kafka_view_of_space *view, const struct coord_group *group,
                              enum coord_section section, struct rt_bytes name) {
     const struct coord_stored *stored = coord_group_record(group, section, name);
