@@ -109,8 +109,8 @@ static void value_append(struct rt_buf *text, struct rt_bytes value) {
 
 // `path_at` is where a path begins in the value, or NULL. A relative path is made absolute, because
 // the context is used in other directories too.
-static void line_append(struct rt_buf *text, const char *key, const char *value,
-                        const char *path_at) {
+static void setting_line_append(struct rt_buf *text, const char *key, const char *value,
+                                const char *path_at) {
     char here[4096];
     if (!value[0]) return;
     rt_buf_print(text, "%s=", key);
@@ -125,7 +125,7 @@ static void line_append(struct rt_buf *text, const char *key, const char *value,
 }
 
 // Returns where the path of the token, or of the key for OAuth2, begins in the parameters; or NULL.
-static const char *params_path(const struct context_config *config) {
+static const char *path_in_auth_params(const struct context_config *config) {
     const char *params = config->auth_params;
     if (client_auth_kind_of(config->auth_plugin) != CLIENT_AUTH_OAUTH2)
         return strcmp(params, "file:-") != 0 ? client_auth_file_path(params) : NULL;
@@ -136,19 +136,20 @@ static const char *params_path(const struct context_config *config) {
 }
 
 static void config_print(const struct context_config *config, struct rt_buf *text) {
-    line_append(text, "webServiceUrl", config->web_url, NULL);
-    line_append(text, "brokerServiceUrl", config->service_url, NULL);
-    line_append(text, "metadataStoreUrl", config->store_url, NULL);
-    line_append(text, "user", config->user, NULL);
-    line_append(text, "passwordFile", config->password_file,
-                strcmp(config->password_file, "-") ? config->password_file : NULL);
-    line_append(text, "authPlugin", config->auth_plugin, NULL);
-    line_append(text, "authParams", config->auth_params, params_path(config));
-    line_append(text, "tlsTrustCertsFilePath", config->ca_file, config->ca_file);
-    line_append(text, "tlsCertificateFilePath", config->cert_file, config->cert_file);
-    line_append(text, "tlsKeyFilePath", config->key_file, config->key_file);
-    line_append(text, "standbyKeyFile", config->standby_key_file, config->standby_key_file);
-    line_append(text, "tlsEnableHostnameVerification", config->verify_host ? "" : "false", NULL);
+    setting_line_append(text, "webServiceUrl", config->web_url, NULL);
+    setting_line_append(text, "brokerServiceUrl", config->service_url, NULL);
+    setting_line_append(text, "metadataStoreUrl", config->store_url, NULL);
+    setting_line_append(text, "user", config->user, NULL);
+    setting_line_append(text, "passwordFile", config->password_file,
+                        strcmp(config->password_file, "-") ? config->password_file : NULL);
+    setting_line_append(text, "authPlugin", config->auth_plugin, NULL);
+    setting_line_append(text, "authParams", config->auth_params, path_in_auth_params(config));
+    setting_line_append(text, "tlsTrustCertsFilePath", config->ca_file, config->ca_file);
+    setting_line_append(text, "tlsCertificateFilePath", config->cert_file, config->cert_file);
+    setting_line_append(text, "tlsKeyFilePath", config->key_file, config->key_file);
+    setting_line_append(text, "standbyKeyFile", config->standby_key_file, config->standby_key_file);
+    setting_line_append(text, "tlsEnableHostnameVerification", config->verify_host ? "" : "false",
+                        NULL);
 }
 
 static rt_err config_check(const struct context_config *config, struct rt_why *why) {

@@ -89,7 +89,7 @@ static rt_err file_write(struct tool *tool, const char *path, unsigned flags,
     return err ? rt_why_set(&tool->why, err, "%s: %s", path, rt_err_text(err)) : RT_OK;
 }
 
-static rt_err run_secret(struct tool *tool) {
+static rt_err secret_key_create(struct tool *tool) {
     const char *algorithm = tool->config.algorithm;
     size_t size = strcmp(algorithm, "HS512") == 0 ? 64 : strcmp(algorithm, "HS384") == 0 ? 48 : 32;
     struct rt_buf key = {0}, text = {0};
@@ -104,7 +104,7 @@ static rt_err run_secret(struct tool *tool) {
     return err;
 }
 
-static rt_err run_pair(struct tool *tool) {
+static rt_err key_pair_create(struct tool *tool) {
     struct rt_buf private_key = {0}, public_key = {0};
     const char *private_path = tool->config.private_output,
                *public_path = tool->config.public_output;
@@ -154,7 +154,7 @@ static rt_err claims_print(struct tool *tool, struct rt_buf *out) {
 }
 
 // Returns 256, 384 or 512, or 0 if the algorithm does not fit the key.
-static unsigned bits_of(const char *algorithm, bool is_secret) {
+static unsigned algorithm_hash_bits(const char *algorithm, bool is_secret) {
     const char *kind = is_secret ? "HS" : "RS";
     if (!algorithm[0]) return 256;
     if (strncmp(algorithm, kind, 2) != 0) return 0;
@@ -162,11 +162,11 @@ static unsigned bits_of(const char *algorithm, bool is_secret) {
     return bits == 256 || bits == 384 || bits == 512 ? bits : 0;
 }
 
-static rt_err run_create(struct tool *tool) {
+static rt_err token_create(struct tool *tool) {
     struct rt_buf key = {0}, claims = {0}, head = {0}, token = {0}, signature = {0};
     bool is_secret = tool->config.secret[0] != '\0';
     const char *given = is_secret ? tool->config.secret : tool->config.private_key;
-    unsigned bits = bits_of(tool->config.algorithm, is_secret);
+    unsigned bits = algorithm_hash_bits(tool->config.algorithm, is_secret);
     if (!given[0])
         return rt_why_set(&tool->why, RT_EINVAL, "--secret-key or --private-key is missing");
     if (!bits)
@@ -234,7 +234,7 @@ static const char *token_part_show(const char *at) {
     return at + size + (at[size] == '.');
 }
 
-static rt_err run_show(struct tool *tool) {
+static rt_err token_show(struct tool *tool) {
     struct rt_buf token = {0};
     rt_err err = token_read(tool, &token);
     if (!err) {
@@ -246,7 +246,7 @@ static rt_err run_show(struct tool *tool) {
     return err;
 }
 
-static rt_err run_validate(struct tool *tool) {
+static rt_err token_validate(struct tool *tool) {
     struct rt_buf token = {0};
     struct rt_arena arena = {0};
     struct broker_identity identity;
@@ -295,20 +295,20 @@ static int tool_run(const struct cli_call *call, rt_err (*run)(struct tool *tool
     return status;
 }
 
-static int call_secret(const struct cli_call *call) {
-    return tool_run(call, run_secret);
+static int run_create_secret_key(const struct cli_call *call) {
+    return tool_run(call, secret_key_create);
 }
-static int call_pair(const struct cli_call *call) {
-    return tool_run(call, run_pair);
+static int run_create_key_pair(const struct cli_call *call) {
+    return tool_run(call, key_pair_create);
 }
-static int call_create(const struct cli_call *call) {
-    return tool_run(call, run_create);
+static int run_create_token(const struct cli_call *call) {
+    return tool_run(call, token_create);
 }
-static int call_show(const struct cli_call *call) {
-    return tool_run(call, run_show);
+static int run_show_token(const struct cli_call *call) {
+    return tool_run(call, token_show);
 }
-static int call_validate(const struct cli_call *call) {
-    return tool_run(call, run_validate);
+static int run_validate_token(const struct cli_call *call) {
+    return tool_run(call, token_validate);
 }
 
 static const struct cli_command secret_command = {
@@ -317,28 +317,28 @@ static const struct cli_command secret_command = {
     .usage = "[--output FILE]",
     .about = "Give the file to brokers as tokenSecretKey=file:///PATH.",
     .options = &secret_table,
-    .run = call_secret};
+    .run = run_create_secret_key};
 static const struct cli_command pair_command = {
     .name = "create-key-pair",
     .summary = "Make a private key that signs tokens and a public key that checks them.",
     .usage = "--output-private-key FILE --output-public-key FILE",
     .about = "Give the public key to brokers as tokenPublicKey=file:///PATH.",
     .options = &pair_table,
-    .run = call_pair};
+    .run = run_create_key_pair};
 static const struct cli_command create_command = {
     .name = "create",
     .summary = "Make a token for a role.",
     .usage = "--subject ROLE --secret-key FILE|--private-key FILE [--expiry-time TIME]",
     .about = "Prints the token.",
     .options = &create_table,
-    .run = call_create};
+    .run = run_create_token};
 static const struct cli_command show_command = {.name = "show",
                                                 .summary =
                                                     "Show the header and the claims of a token.",
                                                 .usage = "TOKEN|--token-file FILE",
                                                 .about = "Does not check the signature.",
                                                 .options = &show_table,
-                                                .run = call_show};
+                                                .run = run_show_token};
 static const struct cli_command validate_command = {
     .name = "validate",
     .summary = "Check the signature and the time of a token.",
@@ -346,7 +346,7 @@ static const struct cli_command validate_command = {
     .about = "Prints the claims if the token is valid.",
     .options = &validate_table,
     .aliases = validate_aliases,
-    .run = call_validate};
+    .run = run_validate_token};
 
 static const struct cli_command *const parts[] = {&secret_command, &pair_command, &create_command,
                                                   &show_command, &validate_command};

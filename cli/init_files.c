@@ -60,7 +60,7 @@ static rt_err hosts_parse(struct init_plan *plan) {
                       "of one; on a single machine run 'geminga standalone'");
 }
 
-static rt_err named_host_find(struct init_plan *plan) {
+static rt_err own_host_find_by_flag(struct init_plan *plan) {
     const char *wanted = plan->config->host;
     for (plan->own = 0; plan->own < plan->host_count; plan->own++) {
         const struct init_host *host = &plan->hosts[plan->own];
@@ -156,12 +156,12 @@ static rt_err flags_check(struct init_plan *plan) {
     }
     err = hosts_parse(plan);
     if (err) return err;
-    return config->host[0] ? named_host_find(plan) : own_host_find(plan);
+    return config->host[0] ? own_host_find_by_flag(plan) : own_host_find(plan);
 }
 
 // WRITING
 
-static bool is_sample(struct rt_bytes text) {
+static bool is_unmodified_sample_config(struct rt_bytes text) {
     uint8_t digest[RT_MD5_SIZE];
     struct rt_buf sum = {0};
     rt_md5_of(text, digest);
@@ -177,7 +177,7 @@ static rt_err existing_file_check(struct init_plan *plan, struct init_file *file
     rt_err err = init_file_read(plan, path, &text);
     if (err || !text.data) return err;
     file->is_current = rt_bytes_equal(text, rt_buf_bytes(&file->text));
-    if (file->is_current || is_sample(text)) return RT_OK;
+    if (file->is_current || is_unmodified_sample_config(text)) return RT_OK;
     return rt_why_set(&plan->why, RT_EEXIST,
                       "%s exists with other settings; edit it, or move it away", path);
 }

@@ -47,8 +47,8 @@ static rt_err file_read(struct secrets *self, const char *folder, const char *na
 }
 
 // Writes self->text to a file and clears it. `kept` gets a copy, unless it is NULL.
-static rt_err text_write(struct secrets *self, const char *folder, const char *name,
-                         enum init_access access, struct rt_bytes *kept) {
+static rt_err buffered_text_write(struct secrets *self, const char *folder, const char *name,
+                                  enum init_access access, struct rt_bytes *kept) {
     struct init_plan *plan = self->plan;
     const char *path = init_path(plan, folder, name);
     rt_err err = init_file_write(plan, path, access, rt_buf_bytes(&self->text));
@@ -71,7 +71,7 @@ static rt_err password_get(struct secrets *self, const char **password) {
         if (err) return err;
         self->text.size = PASSWORD_DIGITS;
         rt_buf_print(&self->text, "\n");
-        err = text_write(self, plan->folder, "admin.password", INIT_PRIVATE, &stored);
+        err = buffered_text_write(self, plan->folder, "admin.password", INIT_PRIVATE, &stored);
     }
     if (!file[0] && stored.data) file = init_path(plan, plan->folder, "admin.password");
     return err ? err
@@ -111,9 +111,9 @@ static rt_err issuer_create(struct secrets *self, const char *folder, const stru
         rt_arena_print(&plan->arena, "%s CA %.8s", pair->subject, (const char *)self->text.data);
     rt_buf_clear(&self->text);
     err = rt_certificate_key_generate(&self->text, &plan->why);
-    if (!err) err = text_write(self, folder, pair->issuer_key, INIT_PRIVATE, &order.key);
+    if (!err) err = buffered_text_write(self, folder, pair->issuer_key, INIT_PRIVATE, &order.key);
     if (!err) err = rt_certificate_issue(&order, &self->text, &plan->why);
-    return err ? err : text_write(self, folder, pair->issuer, INIT_PUBLIC, NULL);
+    return err ? err : buffered_text_write(self, folder, pair->issuer, INIT_PUBLIC, NULL);
 }
 
 // Builds the authority's folder under a temporary name, and renames it when it is complete.
@@ -122,10 +122,10 @@ static rt_err authority_create(struct secrets *self) {
     const char *draft = rt_arena_print(&plan->arena, "%s.new", self->authority);
     rt_err err = first_users_print(self);
     if (!err) err = init_folder_ensure(plan, draft, INIT_PRIVATE);
-    if (!err) err = text_write(self, draft, "first-users.json", INIT_PRIVATE, NULL);
+    if (!err) err = buffered_text_write(self, draft, "first-users.json", INIT_PRIVATE, NULL);
     if (!err) err = cli_broker_secret_generate(&self->text, &plan->why);
     rt_buf_print(&self->text, "\n");
-    if (!err) err = text_write(self, draft, "broker.secret", INIT_PRIVATE, NULL);
+    if (!err) err = buffered_text_write(self, draft, "broker.secret", INIT_PRIVATE, NULL);
     for (size_t i = 0; !err && i < ISSUER_COUNT; i++) err = issuer_create(self, draft, &pairs[i]);
     if (err) return err;
     err = rt_path_rename_now(plan->machine, draft, self->authority);
@@ -157,7 +157,7 @@ static rt_err authority_ensure(struct secrets *self) {
 
 // THE FILES OF THIS MACHINE
 
-static rt_err authority_read(struct secrets *self, const char *name, struct rt_bytes *text) {
+static rt_err authority_file_read(struct secrets *self, const char *name, struct rt_bytes *text) {
     rt_err err = authority_ensure(self);
     if (!err) err = file_read(self, self->authority, name, text);
     if (err || text->size) return err;
@@ -166,7 +166,7 @@ static rt_err authority_read(struct secrets *self, const char *name, struct rt_b
 }
 
 // A trust store may have further certificates beside that of the authority.
-static rt_err trust_check(struct secrets *self, const char *name, struct rt_bytes trusted) {
+static rt_err trust_store_check(struct secrets *self, const char *name, struct rt_bytes trusted) {
     struct rt_bytes issuer;
     rt_err err = file_read(self, self->authority, name, &issuer);
     if (err || !issuer.size || memmem(trusted.data, trusted.size, issuer.data, issuer.size))
@@ -176,30 +176,31 @@ static rt_err trust_check(struct secrets *self, const char *name, struct rt_byte
                       self->plan->folder, name, self->authority);
 }
 
-static rt_err copy_ensure(struct secrets *self, const char *name, enum init_access access) {
+static rt_err authority_file_copy_ensure(struct secrets *self, const char *name,
+                                         enum init_access access) {
     struct rt_bytes text;
     rt_err err = file_read(self, self->plan->folder, name, &text);
-    if (!err && text.data && access == INIT_PUBLIC) err = trust_check(self, name, text);
+    if (!err && text.data && access == INIT_PUBLIC) err = trust_store_check(self, name, text);
     if (err || text.data) return err;
-    err = authority_read(self, name, &text);
+    err = authority_file_read(self, name, &text);
     if (err) return err;
     rt_buf_append(&self->text, text);
-    return text_write(self, self->plan->folder, name, access, NULL);
+    return buffered_text_write(self, self->plan->folder, name, access, NULL);
 }
 
-static const char *names_of(struct init_plan *plan, const struct pair *pair) {
+static const char *certificate_names_of(struct init_plan *plan, const struct pair *pair) {
     const char *host = plan->config->renews ? "" : plan->hosts[plan->own].name;
     if (pair->name) return pair->name;
     if (pair->is_for_cluster) return host;
     return rt_arena_print(&plan->arena, "%s,%s,localhost,127.0.0.1,::1", host, plan->names);
 }
 
-static rt_err pair_ensure(struct secrets *self, const struct pair *pair) {
+static rt_err certificate_and_key_ensure(struct secrets *self, const struct pair *pair) {
     struct init_plan *plan = self->plan;
     const bool renews = plan->config->renews;
     struct rt_certificate_order order = {.subject = pair->subject,
                                          .days = SERVER_DAYS,
-                                         .names = names_of(plan, pair),
+                                         .names = certificate_names_of(plan, pair),
                                          .is_client_too = pair->is_for_cluster};
     rt_err err = file_read(self, plan->folder, pair->certificate, &order.former);
     if (!err) err = file_read(self, plan->folder, pair->key, &order.key);
@@ -210,16 +211,17 @@ static rt_err pair_ensure(struct secrets *self, const struct pair *pair) {
     if (order.former.data && !renews && !pair->is_for_cluster && plan->config->names[0])
         printf("%s is kept; --renew adds --names to it.\n", pair->certificate);
     if (order.former.data && !renews) return RT_OK;
-    err = authority_read(self, pair->issuer, &order.issuer);
-    if (!err) err = authority_read(self, pair->issuer_key, &order.issuer_key);
+    err = authority_file_read(self, pair->issuer, &order.issuer);
+    if (!err) err = authority_file_read(self, pair->issuer_key, &order.issuer_key);
     if (!err && !order.key.data) {
         err = rt_certificate_key_generate(&self->text, &plan->why);
-        if (!err) err = text_write(self, plan->folder, pair->key, INIT_FOR_SERVERS, &order.key);
+        if (!err)
+            err = buffered_text_write(self, plan->folder, pair->key, INIT_FOR_SERVERS, &order.key);
     }
     if (err) return err;
     err = rt_certificate_issue(&order, &self->text, &plan->why);
     if (err) return rt_why_prefix(&plan->why, err, "%s", pair->certificate);
-    return text_write(self, plan->folder, pair->certificate, INIT_PUBLIC, NULL);
+    return buffered_text_write(self, plan->folder, pair->certificate, INIT_PUBLIC, NULL);
 }
 
 // Writes client.conf if it is missing. The user name comes from the authority, which another
@@ -246,26 +248,27 @@ static rt_err client_conf_ensure(struct secrets *self) {
         plan->password_file = init_path(plan, plan->folder, "admin.password");
     if (present.data) return RT_OK;
     init_client_conf_print(plan, &self->text);
-    return text_write(self, plan->folder, "client.conf", INIT_PUBLIC, NULL);
+    return buffered_text_write(self, plan->folder, "client.conf", INIT_PUBLIC, NULL);
 }
 
-static rt_err all_ensure(struct secrets *self) {
+static rt_err all_secrets_ensure(struct secrets *self) {
     const struct init_plan *plan = self->plan;
     rt_err err = RT_OK;
     for (size_t i = 0; !err && i < (plan->is_standalone && !plan->config->renews ? 1 : PAIR_COUNT);
          i++) {
-        if (!plan->config->renews) err = copy_ensure(self, pairs[i].issuer, INIT_PUBLIC);
-        if (!err) err = pair_ensure(self, &pairs[i]);
+        if (!plan->config->renews)
+            err = authority_file_copy_ensure(self, pairs[i].issuer, INIT_PUBLIC);
+        if (!err) err = certificate_and_key_ensure(self, &pairs[i]);
     }
     if (err || plan->config->renews) return err;
-    err = copy_ensure(self, "broker.secret", INIT_FOR_SERVERS);
-    if (!err) err = copy_ensure(self, "first-users.json", INIT_FOR_SERVERS);
+    err = authority_file_copy_ensure(self, "broker.secret", INIT_FOR_SERVERS);
+    if (!err) err = authority_file_copy_ensure(self, "first-users.json", INIT_FOR_SERVERS);
     return err ? err : client_conf_ensure(self);
 }
 
 rt_err init_secrets_write(struct init_plan *plan) {
     struct secrets self = {.plan = plan, .authority = plan->authority};
-    rt_err err = all_ensure(&self);
+    rt_err err = all_secrets_ensure(&self);
     rt_buf_fini(&self.text);
     return err;
 }

@@ -42,7 +42,7 @@ rt_err init_file_read(struct init_plan *plan, const char *path, struct rt_bytes 
 
 // Creates the temporary file anew, so that no process still has it open from a time with wider
 // permissions.
-static rt_err draft_write(struct init_plan *plan, const char *draft, struct rt_bytes text) {
+static rt_err temp_file_write(struct init_plan *plan, const char *draft, struct rt_bytes text) {
     struct rt_file *file;
     RT_IGNORE(rt_path_remove_now(plan->machine, draft));  // an interrupted run may have left it
     rt_err err = rt_file_open_now(
@@ -60,7 +60,7 @@ rt_err init_file_write(struct init_plan *plan, const char *path, enum init_acces
     const char *folder =
         rt_arena_print(&plan->arena, "%.*s/", (int)(strrchr(path, '/') - path), path);
     bool is_for_service = access == INIT_FOR_SERVERS && strcmp(plan->folder, INIT_SERVICE_DIR) == 0;
-    rt_err err = draft_write(plan, draft, text);
+    rt_err err = temp_file_write(plan, draft, text);
     if (err) return rt_why_prefix(&plan->why, err, "%s cannot be written", path);
     if ((access == INIT_PUBLIC && !rt_host_mode_set(draft, PUBLIC_FILE)) ||
         (is_for_service && !rt_host_owner_set(draft, "geminga")))

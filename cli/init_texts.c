@@ -202,7 +202,7 @@ static void command_print(const char *before, const char *folder, const char *af
     rt_buf_fini(&word);
 }
 
-static void clients_print(const struct init_plan *plan) {
+static void client_instructions_print(const struct init_plan *plan) {
     const char *host = plan->hosts[plan->own].in_url;
     printf("\nClients trust %s/ca.pem and log in as %s", plan->folder, plan->user);
     if (plan->password_file) printf(", with the password in %s", plan->password_file);
@@ -222,7 +222,7 @@ static void clients_print(const struct init_plan *plan) {
     printf("           geminga status; geminga users add NAME\n");
 }
 
-static void start_print(const struct init_plan *plan) {
+static void start_instructions_print(const struct init_plan *plan) {
     const bool is_service = strcmp(plan->folder, INIT_SERVICE_DIR) == 0;
     if (plan->is_standalone && is_service) {
         printf("Start the server:\n  systemctl enable --now geminga-standalone\n");
@@ -241,7 +241,7 @@ void init_next_steps_print(const struct init_plan *plan) {
     if (!plan->config->is_secure) {
         printf("\nThe servers accept every client that reaches %s; see docs/security.md.\n",
                own->in_url);
-        start_print(plan);
+        start_instructions_print(plan);
         printf(
             "When all machines run, check the cluster:\n"
             "  geminga status --admin-url http://%s:8080\n",
@@ -259,6 +259,6 @@ void init_next_steps_print(const struct init_plan *plan) {
         plan->authority);
     if (plan->is_standalone && rt_host_is_loopback(own->name))
         printf("Only this computer can connect; with --host NAME others can.\n");
-    start_print(plan);
-    clients_print(plan);
+    start_instructions_print(plan);
+    client_instructions_print(plan);
 }

@@ -16,8 +16,8 @@ enum { DECODED_METADATA_MAX = 5 << 20, SINGLE_METADATA_MAX = 512 << 10 };
 
 // BATCHES
 
-static struct proto_pulsar_single_metadata single_of(const struct client_payload *payload,
-                                                     uint64_t sequence_id) {
+static struct proto_pulsar_single_metadata single_metadata_of(const struct client_payload *payload,
+                                                              uint64_t sequence_id) {
     return (struct proto_pulsar_single_metadata){
         .partition_key = payload->key,
         .has_partition_key = payload->has_key,
@@ -38,7 +38,7 @@ static struct proto_pulsar_single_metadata single_of(const struct client_payload
 
 size_t client_batch_cost(const struct client_payload *payload) {
     if (payload->data.size > CLIENT_BODY_MAX) return payload->data.size;
-    struct proto_pulsar_single_metadata single = single_of(payload, UINT64_MAX);
+    struct proto_pulsar_single_metadata single = single_metadata_of(payload, UINT64_MAX);
     return SIZE_SIZE + proto_pb_size(&proto_pulsar_single_metadata_message, &single) +
            payload->data.size;
 }
@@ -64,7 +64,7 @@ static void properties_write(struct proto_pulsar_single_metadata *single, struct
 
 void client_batch_add(struct client_batch *batch, const struct client_payload *payload,
                       uint64_t sequence_id) {
-    struct proto_pulsar_single_metadata single = single_of(payload, sequence_id);
+    struct proto_pulsar_single_metadata single = single_metadata_of(payload, sequence_id);
     struct rt_writer w = rt_writer_into(&batch->body);
     if (batch->count == 0) {
         batch->first_sequence = sequence_id;
@@ -266,7 +266,8 @@ rt_err client_unpack(struct client_unpacking *unpacking, struct rt_slab_pool *po
     return client_unpack_payload(unpacking, pool, parts.payload, fault);
 }
 
-static void shared_fill(const struct client_unpacking *unpacking, struct client_message *message) {
+static void entry_wide_fields_fill(const struct client_unpacking *unpacking,
+                                   struct client_message *message) {
     const struct proto_pulsar_metadata *metadata = &unpacking->metadata;
     const struct proto_pulsar_broker_metadata *broker = &unpacking->broker;
     message->slab = unpacking->plain.slab    ? unpacking->plain.slab
@@ -282,10 +283,11 @@ static void shared_fill(const struct client_unpacking *unpacking, struct client_
     message->index = broker->index;
 }
 
-static bool single_next(struct client_unpacking *unpacking, struct client_message *message) {
+static bool unbatched_message_next(struct client_unpacking *unpacking,
+                                   struct client_message *message) {
     const struct proto_pulsar_metadata *metadata = &unpacking->metadata;
     if (unpacking->index++ > 0) return false;
-    shared_fill(unpacking, message);
+    entry_wide_fields_fill(unpacking, message);
     message->id.batch_index = -1;
     message->id.batch_size = 0;
     message->data = unpacking->payload;
@@ -302,7 +304,7 @@ static bool single_next(struct client_unpacking *unpacking, struct client_messag
     return true;
 }
 
-static bool member_next(struct client_unpacking *unpacking, struct client_message *message) {
+static bool batch_message_next(struct client_unpacking *unpacking, struct client_message *message) {
     struct proto_pulsar_single_metadata single;
     struct rt_bytes data = {0};
     do {
@@ -317,7 +319,7 @@ static bool member_next(struct client_unpacking *unpacking, struct client_messag
         if (unpacking->is_broken) return false;
         message->id.batch_index = unpacking->index++;
     } while (single.compacted_out);  // left in place of a message that compaction has removed
-    shared_fill(unpacking, message);
+    entry_wide_fields_fill(unpacking, message);
     message->id.batch_size = unpacking->count;
     message->data = data;
     message->key = single.partition_key;
@@ -338,10 +340,11 @@ static bool member_next(struct client_unpacking *unpacking, struct client_messag
 
 bool client_unpack_next(struct client_unpacking *unpacking, struct client_message *message) {
     if (!unpacking->is_open) return false;
-    return unpacking->count < 0 ? single_next(unpacking, message) : member_next(unpacking, message);
+    return unpacking->count < 0 ? unbatched_message_next(unpacking, message)
+                                : batch_message_next(unpacking, message);
 }
 
-void client_unpack_fillers(struct client_unpacking *unpacking) {
+void client_unpack_skip_fillers(struct client_unpacking *unpacking) {
     enum { FILLER_METADATA = 4 };  // bytes: an empty payload, and the mark of a removed message
     for (; unpacking->index < unpacking->count; unpacking->index++) {
         struct rt_reader size = unpacking->r, ahead = unpacking->r;

@@ -72,7 +72,7 @@ rt_err client_unpack_payload(struct client_unpacking *unpacking, struct rt_slab_
 // Returns false if none is left.
 bool client_unpack_next(struct client_unpacking *unpacking, struct client_message *message);
 // Skips the filler messages after the current one. A broker's filter pads batches with them.
-void client_unpack_fillers(struct client_unpacking *unpacking);
+void client_unpack_skip_fillers(struct client_unpacking *unpacking);
 void client_unpacking_close(struct client_unpacking *unpacking);  // keeps the memory
 void client_unpacking_fini(struct client_unpacking *unpacking);
 

@@ -4,7 +4,7 @@
 
 #define ASSIGNMENT "persistent://pulsar/system/transaction_coordinator_assign"
 
-static void attempt_fire(struct rt_timer *timer);
+static void on_attempt_timer(struct rt_timer *timer);
 
 static void command_fill(void *owner, uint64_t request_id, struct proto_pulsar_command *command) {
     struct client_coordinator_request *self = owner;
@@ -21,8 +21,8 @@ static bool is_retriable(client_result result) {
 
 // If the coordinator is not loaded, sends it a connect request and then retries. Any client's first
 // request may need this.
-static void on_answer(void *owner, client_result result, const char *why,
-                      const struct proto_pulsar_command *answer) {
+static void on_coordinator_answer(void *owner, client_result result, const char *why,
+                                  const struct proto_pulsar_command *answer) {
     struct client_coordinator_request *self = owner;
     bool has_connected = self->connects && !result;
     bool is_unloaded =
@@ -43,9 +43,10 @@ static void on_answer(void *owner, client_result result, const char *why,
     rt_timer_after(&self->timer, wait_ns);
 }
 
-static const struct client_topic_request_events events = {.fill = command_fill, .done = on_answer};
+static const struct client_topic_request_events events = {.fill = command_fill,
+                                                          .done = on_coordinator_answer};
 
-static void attempt_fire(struct rt_timer *timer) {
+static void on_attempt_timer(struct rt_timer *timer) {
     struct client_coordinator_request *self =
         rt_container_of(timer, struct client_coordinator_request, timer);
     client_topic_request_send(self->client, self->assigned, &events, self);
@@ -61,8 +62,8 @@ void client_coordinator_ask(struct client *client, uint64_t coordinator,
         rt_loop_now(client->loop) + client->options.operation_timeout_ms * RT_NS_PER_MS;
     snprintf(self->assigned, sizeof(self->assigned), ASSIGNMENT "-partition-%llu",
              (unsigned long long)coordinator);
-    rt_timer_init(&self->timer, client->loop, attempt_fire, "client.coordinator");
-    attempt_fire(&self->timer);
+    rt_timer_init(&self->timer, client->loop, on_attempt_timer, "client.coordinator");
+    on_attempt_timer(&self->timer);
 }
 
 // CHOOSING
@@ -72,8 +73,8 @@ static void count_request_fill(struct client_retried_request *retried,
     client_partitions_request(retried, ASSIGNMENT, false, command);
 }
 
-static void on_count(struct client_retried_request *retried,
-                     const struct client_response *response) {
+static void on_coordinator_count_read(struct client_retried_request *retried,
+                                      const struct client_response *response) {
     struct client_coordinator_request *self =
         rt_container_of(retried, struct client_coordinator_request, count);
     struct client *client = self->client;
@@ -92,5 +93,5 @@ void client_coordinator_choose(struct client *client, struct client_coordinator_
     if (client->coordinators)
         client_coordinator_ask(client, client->next_coordinator++ % client->coordinators, self);
     else
-        client_retried_start(&self->count, client, count_request_fill, on_count);
+        client_retried_start(&self->count, client, count_request_fill, on_coordinator_count_read);
 }

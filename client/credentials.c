@@ -118,7 +118,7 @@ static void requests_complete(struct client_credentials *self, struct rt_list *r
 
 // LOADING
 
-static void load_accept(struct client_credentials *self) {
+static void loaded_token_adopt(struct client_credentials *self) {
     uint64_t lifetime_ns = self->load.token.lifetime_ms * RT_NS_PER_MS;
     if (self->err) rt_log_info("client", "a token is available again");
     if (!rt_bytes_equal(rt_buf_bytes(&self->data), self->load.token.text)) self->serial++;
@@ -136,7 +136,7 @@ static void failure_record(struct client_credentials *self) {
     self->failures++;
 }
 
-static void on_loaded(struct token_load *load, rt_err err) {
+static void on_token_loaded(struct token_load *load, rt_err err) {
     struct client_credentials *self = rt_container_of(load, struct client_credentials, load);
     self->is_loading = false;
     rt_timer_after(&self->serve, 0);
@@ -144,7 +144,7 @@ static void on_loaded(struct token_load *load, rt_err err) {
     if (err)
         failure_record(self);
     else
-        load_accept(self);
+        loaded_token_adopt(self);
     self->err = err;
     self->next_load_ns =
         rt_loop_now(self->loop) +
@@ -160,14 +160,14 @@ static void load_start(struct client_credentials *self) {
 
 // Starts a new read of the file for the waiting requests. They cannot share a read under way, which
 // may have missed a replacement of the file.
-static void file_serve(struct client_credentials *self) {
+static void requests_serve_from_file(struct client_credentials *self) {
     if (self->is_loading) return;
     rt_list_splice(&self->loading, &self->waiting);
     load_start(self);
 }
 
 // While the issuer is failing, requests get the old token at once, if it is still valid.
-static void oauth2_serve(struct client_credentials *self) {
+static void requests_serve_from_oauth2(struct client_credentials *self) {
     uint64_t now_ns = rt_loop_now(self->loop);
     bool is_usable = has_usable_data(self);
     bool may_load = now_ns >= self->next_load_ns || (!self->err && !is_usable);
@@ -186,12 +186,12 @@ static void credentials_free(struct client_credentials *self) {
     rt_free(self);
 }
 
-static void on_serve(struct rt_timer *timer) {
+static void on_serve_timer(struct rt_timer *timer) {
     struct client_credentials *self = rt_container_of(timer, struct client_credentials, serve);
     if (self->closed && !self->is_loading) return credentials_free(self);
     if (rt_list_is_empty(&self->waiting)) return;
-    if (is_oauth2(self)) return oauth2_serve(self);
-    if (self->settings.token_path) return file_serve(self);
+    if (is_oauth2(self)) return requests_serve_from_oauth2(self);
+    if (self->settings.token_path) return requests_serve_from_file(self);
     requests_complete(self, &self->waiting);
 }
 
@@ -251,11 +251,11 @@ rt_err client_credentials_open(struct rt_loop *loop, const char *plugin, const c
     self->load = (struct token_load){.loop = loop,
                                      .path = self->settings.token_path,
                                      .oauth2 = &self->settings.oauth2,
-                                     .done = on_loaded};
+                                     .done = on_token_loaded};
     rt_buf_append(&self->data, self->settings.data);
     rt_list_init(&self->waiting);
     rt_list_init(&self->loading);
-    rt_timer_init(&self->serve, loop, on_serve, "client.credentials");
+    rt_timer_init(&self->serve, loop, on_serve_timer, "client.credentials");
     *credentials = self;
     return RT_OK;
 }

@@ -14,7 +14,7 @@ static const char replicator_prefix[] = "pulsar.repl", persistent[] = "persisten
 
 enum { HEAD_ROOM = 10 * 1024 - 64 };  // Pulsar's padding of frames, less the command
 
-static bool confirms_positions(const struct client_sender *sender) {
+static bool receipts_name_source_position(const struct client_sender *sender) {
     return sender->link.client->options.is_replicator && sender->link.channel->confirms_positions &&
            rt_bytes_starts_with(rt_buf_bytes(&sender->name), rt_bytes_of(replicator_prefix)) &&
            rt_bytes_starts_with(rt_bytes_of(sender->link.topic), rt_bytes_of(persistent));
@@ -30,7 +30,8 @@ client_result client_sender_send_entry(struct client_sender *sender,
     if (!sender->sends_entries && has_messages) return CLIENT_INVALID;
     client_result refusal = client_pending_refusal(sender, entry->bytes.size);
     if (refusal) return refusal;
-    bool is_by_position = client_link_is_ready(&sender->link) && confirms_positions(sender);
+    bool is_by_position =
+        client_link_is_ready(&sender->link) && receipts_name_source_position(sender);
     enum client_copy_check check = is_by_position ? CLIENT_BY_POSITION : CLIENT_BY_SEQUENCE;
     if (client_replicated_entry_build(entry, check, &made)) return CLIENT_INVALID;
     // A broker closes the connection, which all topics share, if a frame is too large.
@@ -121,10 +122,10 @@ static bool position_receipt_handle(struct client_sender *sender,
     return true;
 }
 
-bool client_entry_receipt(struct client_sender *sender,
-                          const struct proto_pulsar_send_receipt *receipt) {
+bool client_entry_receipt_handle(struct client_sender *sender,
+                                 const struct proto_pulsar_send_receipt *receipt) {
     struct client_pending_entry *first = client_pending_first(sender);
-    if (confirms_positions(sender))
+    if (receipts_name_source_position(sender))
         return receipt->highest_sequence_id == MARKER_RECEIPT
                    ? marker_receipt_handle(sender, receipt)
                    : position_receipt_handle(sender, receipt);

@@ -26,7 +26,7 @@ static struct client_fetch_owner *owner_detach(struct client_link *link) {
 
 // Sets readCompacted on a Shared subscription, so that brokers without support for fetches refuse
 // it.
-static void on_attach(struct client_link *link, struct proto_pulsar_command *command) {
+static void subscribe_command_fill(struct client_link *link, struct proto_pulsar_command *command) {
     const struct client_fetch *self = fetch_of(link);
     *command = (struct proto_pulsar_command){.type = PROTO_PULSAR_SUBSCRIBE,
                                              .subscribe = {.topic = rt_bytes_of(link->topic),
@@ -42,28 +42,29 @@ static void on_attach(struct client_link *link, struct proto_pulsar_command *com
                                                            .has_force_topic_creation = true}};
 }
 
-static void hurry_send(struct client_link *link) {
+static void hurry_flow_send(struct client_link *link) {
     const struct proto_pulsar_command command = {
         .type = PROTO_PULSAR_FLOW, .flow = {.consumer_id = link->id, .message_permits = 1}};
     client_channel_send(link->channel, &command);
 }
 
 // A broker that has taken the request for a plain subscription answers without the schema.
-static void on_attached(struct client_link *link, const struct proto_pulsar_command *response) {
+static void on_subscribe_response(struct client_link *link,
+                                  const struct proto_pulsar_command *response) {
     bool is_fetch =
         response->type == PROTO_PULSAR_SUCCESS && response->success.has_schema &&
         rt_bytes_equal(response->success.schema.name, RT_BYTES_LITERAL(PROTO_PULSAR_FETCH));
     struct client_fetch_owner *owner = is_fetch ? NULL : owner_detach(link);
     if (owner) owner->unsupported(owner);
-    if (is_fetch && fetch_of(link)->is_hurried) hurry_send(link);
+    if (is_fetch && fetch_of(link)->is_hurried) hurry_flow_send(link);
 }
 
-static void on_lost(struct client_link *link) {
+static void on_link_lost(struct client_link *link) {
     (void)link;  // `retries` follows, with the reason
 }
 
 // A refusal of CONNECT has no command.
-static void on_failed(struct client_link *link, const struct client_response *response) {
+static void on_link_failed(struct client_link *link, const struct client_response *response) {
     struct client_fetch_owner *owner = owner_detach(link);
     if (!owner) return;
     if (response->command &&
@@ -73,8 +74,8 @@ static void on_failed(struct client_link *link, const struct client_response *re
                   *response->text ? response->text : client_result_text(response->result));
 }
 
-static void on_deliver(struct client_link *link, const struct proto_pulsar_command *command,
-                       struct rt_slice entry) {
+static void on_link_message(struct client_link *link, const struct proto_pulsar_command *command,
+                            struct rt_slice entry) {
     struct client_fetch_owner *owner = fetch_of(link)->owner;
     if (command->type != PROTO_PULSAR_MESSAGE || !owner || link->state != LINK_READY) return;
     const struct proto_pulsar_id *id = &command->message.message_id;
@@ -83,7 +84,7 @@ static void on_deliver(struct client_link *link, const struct proto_pulsar_comma
     owner_detach(link)->finished(owner, rt_slice_bytes(entry));
 }
 
-static void on_closed(struct client_link *link) {
+static void on_link_closed(struct client_link *link) {
     struct client_fetch *self = fetch_of(link);
     struct client *client = link->client;
     rt_defer(client->loop, self->closed);
@@ -97,13 +98,13 @@ static void on_closed(struct client_link *link) {
 struct client_fetch *client_fetch_open(struct client *client,
                                        const struct client_fetch_options *options,
                                        struct client_fetch_owner *owner) {
-    static const struct client_link_events events = {.attach = on_attach,
-                                                     .attached = on_attached,
-                                                     .lost = on_lost,
-                                                     .retries = on_failed,
-                                                     .failed = on_failed,
-                                                     .closed = on_closed,
-                                                     .deliver = on_deliver};
+    static const struct client_link_events events = {.attach = subscribe_command_fill,
+                                                     .attached = on_subscribe_response,
+                                                     .lost = on_link_lost,
+                                                     .retries = on_link_failed,
+                                                     .failed = on_link_failed,
+                                                     .closed = on_link_closed,
+                                                     .deliver = on_link_message};
     struct client_fetch *self = RT_NEW(struct client_fetch);
     const char *url = client->uses_tls ? options->url_tls : options->url;
     self->owner = owner;
@@ -120,7 +121,7 @@ struct client_fetch *client_fetch_open(struct client *client,
 
 void client_fetch_hurry(struct client_fetch *fetch) {
     fetch->is_hurried = true;
-    if (client_link_is_ready(&fetch->link)) hurry_send(&fetch->link);
+    if (client_link_is_ready(&fetch->link)) hurry_flow_send(&fetch->link);
 }
 
 void client_fetch_close(struct client_fetch *fetch, struct rt_task *closed) {

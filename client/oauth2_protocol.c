@@ -89,8 +89,8 @@ static rt_err timeout_parse(const char *text, uint64_t *timeout_ms, struct rt_wh
     return RT_OK;
 }
 
-static rt_err choice_check(const char *given, const char *name, const char *only,
-                           struct rt_why *why) {
+static rt_err only_supported_value_check(const char *given, const char *name, const char *only,
+                                         struct rt_why *why) {
     if (!given || strcmp(given, only) == 0) return RT_OK;
     return rt_why_set(why, RT_EUNSUPPORTED, "the only %s of OAuth2 is %s", name, only);
 }
@@ -127,9 +127,11 @@ rt_err oauth2_settings_parse(const char *params, struct rt_arena *arena,
     const char *read = param_find(arena, params, "readTimeout", NULL);
     rt_err err = issuer_parse(params, arena, settings, why);
     if (!err)
-        err = choice_check(param_find(arena, params, "type", NULL), "type", "client_credentials",
-                           why);
-    if (!err) err = choice_check(method, "tokenEndpointAuthMethod", "client_secret_post", why);
+        err = only_supported_value_check(param_find(arena, params, "type", NULL), "type",
+                                         "client_credentials", why);
+    if (!err)
+        err = only_supported_value_check(method, "tokenEndpointAuthMethod", "client_secret_post",
+                                         why);
     if (!err) err = timeout_parse(connect, &settings->connect_timeout_ms, why);
     if (!err) err = timeout_parse(read, &settings->read_timeout_ms, why);
     return err ? err : key_parse(params, arena, settings, why);

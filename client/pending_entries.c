@@ -24,7 +24,7 @@ void client_sends_end(struct rt_list *sends, client_result result, const struct 
     }
 }
 
-static void sends_describe(struct client_pending_entry *pending, client_result result) {
+static void send_results_fill(struct client_pending_entry *pending, client_result result) {
     bool has_index = !result && pending->last_index >= 0;
     int64_t index = pending->last_index - pending->count;
     rt_list_each (node, &pending->sends) {
@@ -43,7 +43,7 @@ void client_pending_end(struct client_sender *sender, struct client_pending_entr
     sender->unwritten -= pending->is_unwritten;
     sender->pending -= pending->count;
     sender->pending_bytes -= pending->cost;
-    sends_describe(pending, result);
+    send_results_fill(pending, result);
     client_sends_end(&pending->sends, result, id);
     pending_free(pending);
     if (txn) client_txn_complete_one(txn, result);
@@ -90,8 +90,8 @@ void client_pending_write(struct client_sender *sender, struct client_pending_en
         command.send.has_message_id = true;
     }
     if (pending->txn) {
-        command.send.txnid_least_bits = client_txn_least(pending->txn);
-        command.send.txnid_most_bits = client_txn_most(pending->txn);
+        command.send.txnid_least_bits = client_txn_id_least_bits(pending->txn);
+        command.send.txnid_most_bits = client_txn_id_most_bits(pending->txn);
         command.send.has_txnid_least_bits = command.send.has_txnid_most_bits = true;
     }
     pending->unanswered++;
@@ -123,7 +123,7 @@ void client_pending_rewrite(struct client_sender *sender) {
     }
 }
 
-static void on_joined(struct client_txn_wait *wait, client_result result) {
+static void on_txn_joined(struct client_txn_wait *wait, client_result result) {
     struct client_pending_entry *pending = rt_container_of(wait, struct client_pending_entry, wait);
     struct client_sender *sender = pending->sender;
     pending->awaits = false;
@@ -133,7 +133,7 @@ static void on_joined(struct client_txn_wait *wait, client_result result) {
 
 static bool txn_wait_begin(struct client_sender *sender, struct client_pending_entry *pending) {
     pending->sender = sender;
-    pending->wait.joined = on_joined;
+    pending->wait.joined = on_txn_joined;
     pending->awaits =
         pending->txn && !client_txn_join(pending->txn, sender->link.topic, NULL, &pending->wait);
     pending->is_unwritten = pending->awaits || sender->unwritten;

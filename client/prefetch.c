@@ -10,7 +10,7 @@
 
 enum { SCARCE_QUEUE_BYTES = 64 << 10 };
 
-static struct rt_budget *flight_of(const struct client_receiver *receiver) {
+static struct rt_budget *in_flight_budget_of(const struct client_receiver *receiver) {
     return rt_flight_budget(receiver->link.client->loop, receiver->options->holding->account);
 }
 
@@ -18,17 +18,18 @@ static struct rt_budget *flight_of(const struct client_receiver *receiver) {
 static void entry_charge(const struct client_receiver *receiver, struct rt_slice entry) {
     struct rt_budget *process = rt_flight_budget(receiver->link.client->loop, NULL);
     if (entry.slab)
-        rt_slab_recharge(entry.slab, entry.slab->budget ? process : NULL, flight_of(receiver));
+        rt_slab_recharge(entry.slab, entry.slab->budget ? process : NULL,
+                         in_flight_budget_of(receiver));
 }
 
-static void holding_change(struct client_receiver *receiver, size_t from, size_t to) {
+static void held_bytes_adjust(struct client_receiver *receiver, size_t from, size_t to) {
     struct client_holding *holding = receiver->options->holding;
     holding->held_bytes += to - from;
     *holding->all_bytes += to - from;
     if (to > receiver->largest_bytes) receiver->largest_bytes = to;
 }
 
-void client_holding_update(struct client_receiver *receiver) {
+void client_held_bytes_update(struct client_receiver *receiver) {
     const struct client_unpacking *current = &receiver->current;
     if (!receiver->options->holding) return;
     size_t bytes = current->plain.size + current->joined.size + current->arena.used_bytes +
@@ -37,15 +38,15 @@ void client_holding_update(struct client_receiver *receiver) {
         rt_state_budget(receiver->link.client->loop, receiver->options->holding->account);
     if (bytes > receiver->open_bytes) rt_budget_charge(state, bytes - receiver->open_bytes);
     if (bytes < receiver->open_bytes) rt_budget_release(state, receiver->open_bytes - bytes);
-    holding_change(receiver, receiver->open_bytes, bytes);
+    held_bytes_adjust(receiver, receiver->open_bytes, bytes);
     receiver->open_bytes = bytes;
 }
 
 // Adapts the number of permits to the memory limit. Permits count messages, whose sizes are unknown
 // in advance, so the window begins at one and grows while messages are small.
-static void window_adapt(struct client_receiver *receiver) {
+static void permit_window_adapt(struct client_receiver *receiver) {
     size_t bytes = receiver->options->holding->queue_bytes;
-    if (bytes > SCARCE_QUEUE_BYTES && rt_budget_is_scarce(flight_of(receiver)))
+    if (bytes > SCARCE_QUEUE_BYTES && rt_budget_is_scarce(in_flight_budget_of(receiver)))
         bytes = SCARCE_QUEUE_BYTES;
     size_t wanted = bytes / (receiver->largest_bytes + 1);
     if (wanted > receiver->queue_size) wanted = receiver->queue_size;
@@ -77,7 +78,7 @@ void client_permits_free(struct client_receiver *receiver, uint32_t count) {
     receiver->freed += count;
     if (receiver->is_paused) return;
     if (receiver->freed * 2 < receiver->window || !client_link_is_ready(&receiver->link)) return;
-    if (receiver->options->holding) window_adapt(receiver);
+    if (receiver->options->holding) permit_window_adapt(receiver);
     client_permits_send(receiver, receiver->freed);
     receiver->freed = 0;
 }
@@ -111,14 +112,14 @@ void client_prefetch_add(struct client_receiver *receiver,
     receiver->queued += arrival->permits;
     if (receiver->options->holding) {
         entry_charge(receiver, entry);
-        holding_change(receiver, 0, entry.size);
+        held_bytes_adjust(receiver, 0, entry.size);
     }
     rt_list_push_back(&receiver->arrivals, &arrival->link);
 }
 
 void client_prefetch_free(struct client_receiver *receiver, struct arrival *arrival) {
     receiver->queued -= arrival->permits;
-    if (receiver->options->holding) holding_change(receiver, arrival->entry.size, 0);
+    if (receiver->options->holding) held_bytes_adjust(receiver, arrival->entry.size, 0);
     rt_list_remove(&arrival->link);
     rt_slice_drop(&arrival->entry);
     rt_free(arrival);
@@ -175,8 +176,8 @@ bool client_prefetch_is_stored(const struct client_receiver *receiver, const str
     return false;
 }
 
-static void spent_size_record(const struct client_id *id, const struct proto_pulsar_id *ids,
-                              size_t count, int32_t *spent_size) {
+static void spent_batch_size_find(const struct client_id *id, const struct proto_pulsar_id *ids,
+                                  size_t count, int32_t *spent_size) {
     for (size_t i = 0; i < count; i++) {
         if ((int64_t)ids[i].ledger_id == id->ledger && (int64_t)ids[i].entry_id == id->entry &&
             !ids[i].ack_set_count)
@@ -190,10 +191,10 @@ void client_prefetch_mark_spent(struct client_receiver *receiver, const struct p
     bool ends_batch = false;
     for (size_t i = 0; i < count; i++) ends_batch |= ids[i].batch_size > 1 && !ids[i].ack_set_count;
     if (!ends_batch) return;
-    spent_size_record(&receiver->message.id, ids, count, &receiver->spent_size);
+    spent_batch_size_find(&receiver->message.id, ids, count, &receiver->spent_size);
     rt_list_each (node, &receiver->arrivals) {
         struct arrival *arrival = rt_container_of(node, struct arrival, link);
         if (arrival->redelivery_count)
-            spent_size_record(&arrival->id, ids, count, &arrival->spent_size);
+            spent_batch_size_find(&arrival->id, ids, count, &arrival->spent_size);
     }
 }

@@ -41,6 +41,6 @@ void client_permits_free(struct client_receiver *receiver, uint32_t count);
 // Sends the permits of a receiver that has subscribed.
 void client_permits_begin(struct client_receiver *receiver);
 // Updates the memory charged to client_holding after `current` or `assembly` has changed.
-void client_holding_update(struct client_receiver *receiver);
+void client_held_bytes_update(struct client_receiver *receiver);
 
 #endif

@@ -10,7 +10,7 @@ static void current_close(struct client_receiver *receiver) {
     rt_free(receiver->ack_set);
     receiver->ack_set = NULL;
     receiver->is_stale = false;
-    client_holding_update(receiver);
+    client_held_bytes_update(receiver);
 }
 
 // TAKING
@@ -119,7 +119,7 @@ static void arrival_open(struct client_receiver *receiver, struct arrival *arriv
     // A reader acknowledges cumulatively, so it does not need the positions of the chunks.
     if (receiver->is_reader && message->id.is_chunked)
         client_chunk_assembly_forget_up_to(&receiver->assembly, &message->id);
-    client_holding_update(receiver);
+    client_held_bytes_update(receiver);
     message->is_too_large = receiver->options->holding && err == RT_ETOOBIG;
     message->is_damaged = receiver->options->holding && err && err != RT_ETOOBIG;
     if (message->is_too_large) {
@@ -188,7 +188,7 @@ static bool current_next(struct client_receiver *receiver) {
     bool has_next = client_unpack_next(current, &receiver->message);
     if (current->count <= 0 || receiver->is_reader) return has_next;
     // The application may take nothing more after the last message of the batch.
-    if (has_next && receiver->ack_set) client_unpack_fillers(current);
+    if (has_next && receiver->ack_set) client_unpack_skip_fillers(current);
     for (; removed.batch_index < current->index; removed.batch_index++) {
         if (has_next && removed.batch_index == receiver->message.id.batch_index) continue;
         client_acks_add_removed(&receiver->acks, &removed, !receiver->options->read_compacted);
@@ -358,7 +358,7 @@ static void on_lost(struct client_link *link) {
     client_receiver_clear(receiver);
     client_consumer_commands_clear(receiver);
     if (!receiver->is_reader) client_chunk_assembly_clear(&receiver->assembly);
-    client_store_requests_fail(receiver);
+    client_store_acks_requests_fail(receiver);
 }
 
 static void on_failed(struct client_link *link, const struct client_response *response) {

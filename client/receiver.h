@@ -117,7 +117,7 @@ void client_receiver_ask(struct client_receiver *receiver,
 void client_combined_call_end_later(struct client_combined_call *combined, struct rt_loop *loop);
 // Fails the requests of the kind ASK_STORE, which a broker does not answer once it has closed the
 // consumer.
-void client_store_requests_fail(struct client_receiver *receiver);
+void client_store_acks_requests_fail(struct client_receiver *receiver);
 void client_subscription_requests_end(struct client_receiver *receiver);
 
 #endif

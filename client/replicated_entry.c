@@ -38,7 +38,7 @@ static void number_write(struct rt_writer *w, uint32_t number, uint64_t value) {
     rt_write_varint(w, value);
 }
 
-static void history_write(struct rt_writer *w, const struct client_entry *source) {
+static void confirmed_and_gone_write(struct rt_writer *w, const struct client_entry *source) {
     const int64_t numbers[] = {source->confirmed_ledger, source->confirmed_entry,
                                source->gone_ledger, source->gone_entry};
     for (uint32_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++)
@@ -46,7 +46,7 @@ static void history_write(struct rt_writer *w, const struct client_entry *source
 }
 
 // The receiving cluster recognises copies by the position of the entry in its source topic.
-static void origin_write(struct rt_writer *w, const struct client_entry *source) {
+static void source_position_write(struct rt_writer *w, const struct client_entry *source) {
     struct rt_buf position = {0}, encoded = {0};
     if (source->ledger < 0) return bytes_write(w, REPLICATED_FROM, source->replicated_from);
     struct rt_writer property_writer = rt_writer_into(&encoded);
@@ -55,7 +55,7 @@ static void origin_write(struct rt_writer *w, const struct client_entry *source)
                                              .value = rt_buf_bytes(&position)};
     proto_pb_encode(&proto_pulsar_property_message, &property, &property_writer);
     if (source->ledger_ms) number_write(&property_writer, LEDGER_DATE, source->ledger_ms);
-    if (source->has_history) history_write(&property_writer, source);
+    if (source->has_history) confirmed_and_gone_write(&property_writer, source);
     bytes_write(w, PROPERTIES, rt_buf_bytes(&encoded));
     bytes_write(w, REPLICATED_FROM, source->replicated_from);
     if (source->time_us) number_write(w, SOURCE_TIME, source->time_us);
@@ -65,7 +65,7 @@ static void origin_write(struct rt_writer *w, const struct client_entry *source)
 
 // Whether the field is the position property of an earlier replication. A replicated message that
 // is published again, as a dead letter for example, still has it.
-static bool is_former_position(const struct proto_pb_item *item) {
+static bool is_old_position_property(const struct proto_pb_item *item) {
     struct proto_pb_item part;
     if (item->number != PROPERTIES || item->wire != PROTO_PB_LENGTH) return false;
     struct rt_reader pair = rt_reader_over(item->bytes);
@@ -76,7 +76,8 @@ static bool is_former_position(const struct proto_pb_item *item) {
     return false;
 }
 
-static void field_read(const struct proto_pb_item *item, struct client_replicated_entry *made) {
+static void metadata_field_read(const struct proto_pb_item *item,
+                                struct client_replicated_entry *made) {
     int32_t value = (int32_t)item->value;
     switch (item->number) {
     case SEQUENCE_ID: made->sequence_id = item->value; break;
@@ -104,7 +105,7 @@ static bool is_unnumbered(struct rt_bytes metadata) {
 // Gives an unnumbered entry a producer name and a sequence id from its position. Otherwise the
 // destination would drop it as a duplicate. The name has the ledger's id and date, since a restore
 // reuses ids.
-static void numbering_write(struct rt_writer *w, const struct client_entry *source) {
+static void producer_and_sequence_write(struct rt_writer *w, const struct client_entry *source) {
     struct rt_buf name = {0};
     rt_buf_append(&name, source->replicated_from);
     rt_buf_print(&name, "-ledger-%lld-%llu", (long long)source->ledger,
@@ -124,23 +125,24 @@ static rt_err metadata_write(struct rt_bytes metadata, const struct client_entry
     bool renumbers = check == CLIENT_BY_SEQUENCE && !source->is_final && !source->is_shadow &&
                      source->ledger >= 0 && is_unnumbered(metadata);
     if (renumbers) {
-        numbering_write(w, source);
+        producer_and_sequence_write(w, source);
         made->sequence_id = (uint64_t)source->entry;
     }
     for (;;) {
         size_t from = metadata.size - rt_reader_left(&r);
         bool has_field = proto_pb_next(&r, &item);
         if (!has_origin && (!has_field || item.number > PROPERTIES)) {
-            origin_write(w, source);
+            source_position_write(w, source);
             has_origin = true;
         }
         if (!has_field) return rt_reader_failed(&r) ? RT_EPROTO : RT_OK;
         if (renumbers && (item.number == PRODUCER_NAME || item.number == SEQUENCE_ID)) continue;
-        field_read(&item, made);
+        metadata_field_read(&item, made);
         if (source->is_final) continue;
         bool is_txn = item.number == TXNID_LEAST_BITS || item.number == TXNID_MOST_BITS;
         if (is_txn || item.number == REPLICATED_FROM ||
-            (item.number >= SOURCE_TIME && item.number <= SOURCE_LAST) || is_former_position(&item))
+            (item.number >= SOURCE_TIME && item.number <= SOURCE_LAST) ||
+            is_old_position_property(&item))
             continue;
         if (item.number == SCHEMA_VERSION && source->schema_version.size)
             bytes_write(w, SCHEMA_VERSION, source->schema_version);

@@ -14,7 +14,8 @@ static void request_end(struct schema_request *self, client_result result, const
     call->done(call, result, why, version);
 }
 
-static void on_answer(struct client_request *request, const struct client_response *response) {
+static void on_schema_response(struct client_request *request,
+                               const struct client_response *response) {
     struct schema_request *self = rt_container_of(request, struct schema_request, request);
     struct rt_bytes version = {0};
     client_result result = response->result;
@@ -24,7 +25,7 @@ static void on_answer(struct client_request *request, const struct client_respon
     request_end(self, result, response->text, version);
 }
 
-static void on_unsent(struct rt_task *task) {
+static void on_not_connected(struct rt_task *task) {
     request_end(rt_container_of(task, struct schema_request, unsent), CLIENT_DISCONNECTED,
                 "the producer is not connected", RT_BYTES(NULL, 0));
 }
@@ -36,7 +37,7 @@ void client_sender_add_schema(struct client_sender *sender,
     struct schema_request *self = RT_NEW(struct schema_request);
     self->call = call;
     if (!client_link_is_ready(&sender->link)) {
-        rt_task_init(&self->unsent, on_unsent, "client.schema");
+        rt_task_init(&self->unsent, on_not_connected, "client.schema");
         return rt_defer(client->loop, &self->unsent);
     }
     self->request.id = client_next_id(client);
@@ -45,5 +46,5 @@ void client_sender_add_schema(struct client_sender *sender,
         .get_or_create_schema = {.request_id = self->request.id,
                                  .topic = rt_bytes_of(sender->link.topic),
                                  .schema = *schema}};
-    client_request_send(sender->link.channel, &self->request, &command, on_answer);
+    client_request_send(sender->link.channel, &self->request, &command, on_schema_response);
 }

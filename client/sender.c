@@ -46,8 +46,8 @@ static void fail_all(struct client_sender *sender, client_result result) {
 
 static void txn_fill(struct proto_pulsar_metadata *metadata, const struct client_txn *txn) {
     if (!txn) return;
-    metadata->txnid_least_bits = client_txn_least(txn);
-    metadata->txnid_most_bits = client_txn_most(txn);
+    metadata->txnid_least_bits = client_txn_id_least_bits(txn);
+    metadata->txnid_most_bits = client_txn_id_most_bits(txn);
     metadata->has_txnid_least_bits = metadata->has_txnid_most_bits = true;
 }
 
@@ -286,7 +286,7 @@ static bool refusal_report(struct client_sender *sender,
 static void on_receipt(struct client_sender *sender,
                        const struct proto_pulsar_send_receipt *receipt) {
     if (sender->sends_entries) {
-        if (!client_entry_receipt(sender, receipt)) return wrong_receipt_report(sender);
+        if (!client_entry_receipt_handle(sender, receipt)) return wrong_receipt_report(sender);
         return room_report(sender);
     }
     struct client_pending_entry *pending = client_pending_first(sender);

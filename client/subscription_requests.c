@@ -14,7 +14,7 @@ struct subscription_request {
     struct rt_timer later;  // not connected: completes in a later turn
 };
 
-static void part_end(struct client_combined_call *combined) {
+static void combined_call_part_end(struct client_combined_call *combined) {
     struct client_combined_call ended = *combined;
     if (--combined->left) return;
     rt_free(combined);
@@ -25,7 +25,7 @@ static void part_end(struct client_combined_call *combined) {
 }
 
 static void combined_end_fire(struct rt_timer *timer) {
-    part_end(rt_container_of(timer, struct client_combined_call, later));
+    combined_call_part_end(rt_container_of(timer, struct client_combined_call, later));
 }
 
 void client_combined_call_end_later(struct client_combined_call *combined, struct rt_loop *loop) {
@@ -44,7 +44,7 @@ static void request_end(struct subscription_request *pending, client_result resu
         combined->result = result;
         snprintf(combined->why, sizeof(combined->why), "%s", text);
     }
-    part_end(combined);
+    combined_call_part_end(combined);
 }
 
 void client_subscription_requests_end(struct client_receiver *receiver) {
@@ -55,7 +55,8 @@ void client_subscription_requests_end(struct client_receiver *receiver) {
     }
 }
 
-static struct subscription_request *store_request_find(const struct client_receiver *receiver) {
+static struct subscription_request *store_acks_request_find(
+    const struct client_receiver *receiver) {
     rt_list_each (node, &receiver->requests) {
         struct subscription_request *pending =
             rt_container_of(node, struct subscription_request, link);
@@ -64,9 +65,9 @@ static struct subscription_request *store_request_find(const struct client_recei
     return NULL;
 }
 
-void client_store_requests_fail(struct client_receiver *receiver) {
+void client_store_acks_requests_fail(struct client_receiver *receiver) {
     struct subscription_request *pending;
-    while ((pending = store_request_find(receiver)) != NULL)
+    while ((pending = store_acks_request_find(receiver)) != NULL)
         request_end(pending, CLIENT_DISCONNECTED, "the topic is not connected now");
 }
 
@@ -84,29 +85,29 @@ static void seek_apply(struct subscription_request *pending) {
     client_consumer_commands_clear(receiver);
 }
 
-static int place_compare(const struct proto_pulsar_id *last, int64_t ledger, int64_t entry) {
+static int message_id_compare(const struct proto_pulsar_id *last, int64_t ledger, int64_t entry) {
     int64_t a = (int64_t)last->ledger_id, b = (int64_t)last->entry_id;
     if (a != ledger) return a > ledger ? 1 : -1;
     return (b > entry) - (b < entry);
 }
 
 // Whether the topic has messages after those taken so far.
-static bool is_behind(const struct client_receiver *receiver,
-                      const struct proto_pulsar_last_id_response *response) {
+static bool has_more_messages(const struct client_receiver *receiver,
+                              const struct proto_pulsar_last_id_response *response) {
     const struct proto_pulsar_id *last = &response->last_message_id;
     const struct proto_pulsar_id *mark = &response->consumer_mark_delete_position;
     const struct client_id *from = receiver->has_last ? &receiver->last : &receiver->start;
     const struct client_id *chunk = &receiver->assembly.newest;
     if ((int64_t)last->entry_id < 0) return false;
     // An incomplete chunked message at the end does not count: its producer may never finish it.
-    if (receiver->assembly.has_newest && place_compare(last, chunk->ledger, chunk->entry) == 0)
+    if (receiver->assembly.has_newest && message_id_compare(last, chunk->ledger, chunk->entry) == 0)
         return false;
     bool knows_place = receiver->has_last || receiver->has_start;
     if (!knows_place && receiver->start.ledger < 0 && !receiver->was_sought && receiver->is_reader)
         return true;  // starts at the first message
     if (!knows_place && response->has_consumer_mark_delete_position)
-        return place_compare(last, (int64_t)mark->ledger_id, (int64_t)mark->entry_id) > 0;
-    int order = place_compare(last, from->ledger, from->entry);
+        return message_id_compare(last, (int64_t)mark->ledger_id, (int64_t)mark->entry_id) > 0;
+    int order = message_id_compare(last, from->ledger, from->entry);
     if (order) return order > 0;
     bool is_in = !receiver->has_last && receiver->start_inclusive;
     if (from->batch_index < 0 || !last->has_batch_index || last->batch_index < 0) return is_in;
@@ -116,8 +117,8 @@ static bool is_behind(const struct client_receiver *receiver,
 // Pins the start of a reader that began at "latest" and has received nothing to its mark-delete
 // position. That lies before all ledgers only if the topic is empty, or the broker has closed the
 // reader meanwhile.
-static void start_pin(struct client_receiver *receiver,
-                      const struct proto_pulsar_last_id_response *response) {
+static void latest_start_resolve(struct client_receiver *receiver,
+                                 const struct proto_pulsar_last_id_response *response) {
     const struct proto_pulsar_id *mark = &response->consumer_mark_delete_position;
     if (receiver->start.ledger != INT64_MAX || !response->has_consumer_mark_delete_position) return;
     if ((int64_t)mark->ledger_id < 0 && (int64_t)response->last_message_id.entry_id >= 0) return;
@@ -130,18 +131,18 @@ static void start_pin(struct client_receiver *receiver,
 
 // Whether the response says "stored". Brokers without this extension answer without the word,
 // before they store anything.
-static bool confirms_storing(const struct proto_pulsar_command *response) {
+static bool confirms_acks_stored(const struct proto_pulsar_command *response) {
     return response->type == PROTO_PULSAR_ACK_RESPONSE &&
            rt_bytes_equal(response->ack_response.message, RT_BYTES_LITERAL("stored"));
 }
 
-static void answered(struct client_request *request, const struct client_response *response) {
+static void on_response(struct client_request *request, const struct client_response *response) {
     struct subscription_request *pending =
         rt_container_of(request, struct subscription_request, request);
     client_result result = response->result;
     if (!result && (pending->kind == ASK_SEEK || pending->kind == ASK_SEEK_TIME))
         seek_apply(pending);
-    if (!result && pending->kind == ASK_STORE && !confirms_storing(response->command))
+    if (!result && pending->kind == ASK_STORE && !confirms_acks_stored(response->command))
         return request_end(
             pending, CLIENT_PROTOCOL,
             "the broker of the topic cannot confirm that acknowledgements are stored");
@@ -151,16 +152,16 @@ static void answered(struct client_request *request, const struct client_respons
         if (response->command->type != PROTO_PULSAR_GET_LAST_MESSAGE_ID_RESPONSE)
             result = CLIENT_PROTOCOL;
         else if (pending->combined->more == &pending->receiver->pinning)
-            start_pin(pending->receiver, &response->command->last_id_response);
-        else if (is_behind(pending->receiver, &response->command->last_id_response))
+            latest_start_resolve(pending->receiver, &response->command->last_id_response);
+        else if (has_more_messages(pending->receiver, &response->command->last_id_response))
             pending->combined->has_more = true;
     }
     request_end(pending, result, response->text);
 }
 
 // The command carries the individual acknowledgements that are due, so that it fails if they fail.
-static void store_fill(const struct subscription_request *pending, struct rt_arena *arena,
-                       struct proto_pulsar_command *command) {
+static void store_acks_command_fill(const struct subscription_request *pending,
+                                    struct rt_arena *arena, struct proto_pulsar_command *command) {
     struct proto_pulsar_number_property *property = rt_arena_zero(arena, 1, sizeof(*property));
     property->key = RT_BYTES_LITERAL("geminga.stored");
     *command = (struct proto_pulsar_command){.type = PROTO_PULSAR_ACK,
@@ -198,7 +199,7 @@ static void command_fill(const struct subscription_request *pending, uint64_t ti
             .type = PROTO_PULSAR_UNSUBSCRIBE,
             .unsubscribe = {.consumer_id = consumer, .request_id = request}};
         break;
-    case ASK_STORE: store_fill(pending, arena, command); break;
+    case ASK_STORE: store_acks_command_fill(pending, arena, command); break;
     case ASK_LAST:
         *command = (struct proto_pulsar_command){
             .type = PROTO_PULSAR_GET_LAST_MESSAGE_ID,
@@ -233,6 +234,6 @@ void client_receiver_ask(struct client_receiver *receiver,
     struct rt_arena arena = {0};
     command_fill(pending, time_ms, &arena, &command);
     if (kind != ASK_LAST) client_acks_send(receiver);
-    client_request_send(receiver->link.channel, &pending->request, &command, answered);
+    client_request_send(receiver->link.channel, &pending->request, &command, on_response);
     rt_arena_fini(&arena);
 }

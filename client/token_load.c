@@ -52,7 +52,7 @@ static rt_err request_end(struct token_load *load, rt_err err) {
     return err ? rt_why_set(&load->why, RT_EUNREACHABLE, "%s", rt_dial_err_text(err)) : RT_OK;
 }
 
-static void on_token(struct rt_http_client *http, rt_err err) {
+static void on_token_response(struct rt_http_client *http, rt_err err) {
     struct token_load *load = rt_container_of(http, struct token_load, http);
     err = request_end(load, err);
     if (!err)
@@ -69,12 +69,12 @@ static void token_request(struct token_load *load) {
     struct rt_buf form = {0};
     rt_err err = oauth2_form_print(settings, key, &form, &load->why);
     assert(!err || settings->key_path);  // other keys were checked with the settings
-    if (!err) request_start(load, load->endpoint, rt_buf_bytes(&form), on_token);
+    if (!err) request_start(load, load->endpoint, rt_buf_bytes(&form), on_token_response);
     rt_buf_fini(&form);
     if (err) load->done(load, err);
 }
 
-static void on_discovery(struct rt_http_client *http, rt_err err) {
+static void on_discovery_response(struct rt_http_client *http, rt_err err) {
     struct token_load *load = rt_container_of(http, struct token_load, http);
     const char *endpoint = NULL;
     err = request_end(load, err);
@@ -91,7 +91,7 @@ static void on_discovery(struct rt_http_client *http, rt_err err) {
 
 static void issuer_request(struct token_load *load) {
     if (load->endpoint) return token_request(load);
-    request_start(load, load->oauth2->discovery_url, (struct rt_bytes){0}, on_discovery);
+    request_start(load, load->oauth2->discovery_url, (struct rt_bytes){0}, on_discovery_response);
 }
 
 // FILES
@@ -103,7 +103,7 @@ static void file_read(struct rt_work *work) {
                                            RT_SMALL_FILE_SIZE_MAX, &load->file, &load->why);
 }
 
-static void on_file(struct rt_work *work) {
+static void on_file_read(struct rt_work *work) {
     struct token_load *load = rt_container_of(work, struct token_load, work);
     if (load->is_canceled) return load->done(load, RT_ECANCELED);
     if (load->file_err) return load->done(load, RT_EACCESS);
@@ -118,7 +118,7 @@ void token_load_start(struct token_load *load) {
     rt_arena_clear(&load->arena);
     load->why.text[0] = '\0';
     if (!load->path && !load->oauth2->key_path) return issuer_request(load);
-    rt_work_submit(&load->work, load->loop, file_read, on_file, "client.token_file");
+    rt_work_submit(&load->work, load->loop, file_read, on_file_read, "client.token_file");
 }
 
 void token_load_cancel(struct token_load *load) {

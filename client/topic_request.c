@@ -23,7 +23,7 @@ static void request_end(struct client_topic_request *self, const struct client_r
     events->done(owner, response->result, response->text, response->command);
 }
 
-static void on_answer(struct client_request *request, const struct client_response *response) {
+static void on_response(struct client_request *request, const struct client_response *response) {
     struct client_topic_request *self =
         rt_container_of(request, struct client_topic_request, request);
     if (!self->topic) return request_end(self, response);
@@ -34,27 +34,28 @@ static void on_answer(struct client_request *request, const struct client_respon
     request_end(self, response);
 }
 
-static void ask(struct client_topic_request *self, const struct client_place *place) {
+static void command_send_to_broker(struct client_topic_request *self,
+                                   const struct client_place *place) {
     struct proto_pulsar_command command = {.type = PROTO_PULSAR_PING};
     struct client_channel *channel =
         client_channel_get(self->client, place->address, place->target);
     self->request.id = client_next_id(self->client);
     self->events->fill(self->owner, self->request.id, &command);
-    client_request_send(channel, &self->request, &command, on_answer);
+    client_request_send(channel, &self->request, &command, on_response);
 }
 
-static void on_found(struct client_lookup *lookup, const struct client_response *response,
-                     const struct client_place *place) {
+static void on_lookup_done(struct client_lookup *lookup, const struct client_response *response,
+                           const struct client_place *place) {
     struct client_topic_request *self =
         rt_container_of(lookup, struct client_topic_request, lookup);
     if (!place || !self->events->fill) return request_end(self, response);
     client_place_remember(self->client, self->topic, place);
-    ask(self, place);
+    command_send_to_broker(self, place);
 }
 
 static void lookup_start(struct client_topic_request *self) {
     self->is_remembered = false;
-    client_lookup_start(&self->lookup, self->client, self->topic, NULL, on_found);
+    client_lookup_start(&self->lookup, self->client, self->topic, NULL, on_lookup_done);
 }
 
 struct client_topic_request *client_topic_request_send(
@@ -68,7 +69,8 @@ struct client_topic_request *client_topic_request_send(
     self->owner = owner;
     self->is_remembered = known != NULL;
     if (known)
-        ask(self, &(struct client_place){.address = known->address, .target = known->target});
+        command_send_to_broker(
+            self, &(struct client_place){.address = known->address, .target = known->target});
     else
         lookup_start(self);
     return self;
@@ -83,7 +85,7 @@ struct client_topic_request *client_topic_request_send_to(
     self->client = client;
     self->events = events;
     self->owner = owner;
-    ask(self, &(struct client_place){.address = (const char *)address.data});
+    command_send_to_broker(self, &(struct client_place){.address = (const char *)address.data});
     rt_buf_fini(&address);
     return self;
 }

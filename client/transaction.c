@@ -55,8 +55,8 @@ static void new_txn_fill(struct client_coordinator_request *request, uint64_t id
                                                          .has_tc_id = true}};
 }
 
-static void on_begun(struct client_coordinator_request *request, client_result result,
-                     const char *why, const struct proto_pulsar_command *answer) {
+static void on_new_txn_response(struct client_coordinator_request *request, client_result result,
+                                const char *why, const struct proto_pulsar_command *answer) {
     struct client_txn *txn = rt_container_of(request, struct client_txn, request);
     struct client_txn_beginning *beginning = txn->beginning;
     if (!result && answer->type != PROTO_PULSAR_NEW_TXN_RESPONSE) result = CLIENT_PROTOCOL;
@@ -77,7 +77,7 @@ void client_txn_begin(struct client *client, struct client_txn_beginning *beginn
     txn->beginning = beginning;
     client->user_count++;
     txn->request.fill = new_txn_fill;
-    txn->request.done = on_begun;
+    txn->request.done = on_new_txn_response;
     client_coordinator_choose(client, &txn->request);
 }
 
@@ -98,8 +98,8 @@ static void end_txn_fill(struct client_coordinator_request *request, uint64_t id
                     .has_txn_action = true}};
 }
 
-static void on_ended(struct client_coordinator_request *request, client_result result,
-                     const char *why, const struct proto_pulsar_command *answer) {
+static void on_end_txn_response(struct client_coordinator_request *request, client_result result,
+                                const char *why, const struct proto_pulsar_command *answer) {
     struct client_txn *txn = rt_container_of(request, struct client_txn, request);
     struct client_call *call = txn->ending;
     client_result failure = txn->failure;
@@ -123,7 +123,7 @@ static void end_if_ready(struct client_txn *txn) {
     txn->is_ending = true;
     if (txn->failure) txn->commits = false;
     txn->request.fill = end_txn_fill;
-    txn->request.done = on_ended;
+    txn->request.done = on_end_txn_response;
     client_coordinator_ask(txn->client, txn->most, &txn->request);
 }
 
@@ -151,8 +151,8 @@ void client_txn_complete_one(struct client_txn *txn, client_result result) {
 
 // TOPICS AND SUBSCRIPTIONS
 
-static void join_fill(struct client_coordinator_request *request, uint64_t id,
-                      struct proto_pulsar_command *command) {
+static void add_to_txn_fill(struct client_coordinator_request *request, uint64_t id,
+                            struct proto_pulsar_command *command) {
     struct part *part = rt_container_of(request, struct part, request);
     const struct client_txn *txn = part->txn;
     if (!part->subscription) {
@@ -181,8 +181,8 @@ static void join_fill(struct client_coordinator_request *request, uint64_t id,
                                     .has_txnid_most_bits = true}};
 }
 
-static void on_joined(struct client_coordinator_request *request, client_result result,
-                      const char *why, const struct proto_pulsar_command *answer) {
+static void on_add_to_txn_response(struct client_coordinator_request *request, client_result result,
+                                   const char *why, const struct proto_pulsar_command *answer) {
     struct part *part = rt_container_of(request, struct part, request);
     struct client_txn *txn = part->txn;
     struct rt_list waiting, *node;
@@ -220,8 +220,8 @@ bool client_txn_join(struct client_txn *txn, const char *topic, const char *subs
     part->txn = txn;
     part->topic = part->key;
     part->subscription = subscription ? part->key + topic_size : NULL;
-    part->request.fill = join_fill;
-    part->request.done = on_joined;
+    part->request.fill = add_to_txn_fill;
+    part->request.done = on_add_to_txn_response;
     rt_list_init(&part->waiting);
     if (wait) rt_list_push_back(&part->waiting, &wait->link);
     HASH_ADD_KEYPTR(hh, txn->parts, part->key, size, part);
@@ -230,10 +230,10 @@ bool client_txn_join(struct client_txn *txn, const char *topic, const char *subs
     return false;
 }
 
-uint64_t client_txn_most(const struct client_txn *txn) {
+uint64_t client_txn_id_most_bits(const struct client_txn *txn) {
     return txn->most;
 }
 
-uint64_t client_txn_least(const struct client_txn *txn) {
+uint64_t client_txn_id_least_bits(const struct client_txn *txn) {
     return txn->least;
 }

@@ -36,7 +36,7 @@ void client_txn_commit(struct client_txn *txn, struct client_call *call);
 void client_txn_abort(struct client_txn *txn, struct client_call *call);
 
 // Return the two halves of the transaction's id, as in the admin API.
-uint64_t client_txn_most(const struct client_txn *txn);
-uint64_t client_txn_least(const struct client_txn *txn);
+uint64_t client_txn_id_most_bits(const struct client_txn *txn);
+uint64_t client_txn_id_least_bits(const struct client_txn *txn);
 
 #endif

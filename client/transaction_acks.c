@@ -27,7 +27,8 @@ void client_transaction_acks_end(struct client_receiver *receiver) {
         ack_end(rt_container_of(receiver->txn_acks.next, struct txn_ack, link), CLIENT_CLOSED);
 }
 
-static void on_answer(struct client_request *request, const struct client_response *response) {
+static void on_ack_response(struct client_request *request,
+                            const struct client_response *response) {
     ack_end(rt_container_of(request, struct txn_ack, request), response->result);
 }
 
@@ -62,16 +63,16 @@ static void ack_send(struct txn_ack *ack) {
                 .ack_type = PROTO_PULSAR_ACK_INDIVIDUAL,
                 .message_id = ids,
                 .message_id_count = ack->id_count,
-                .txnid_least_bits = client_txn_least(ack->txn),
-                .txnid_most_bits = client_txn_most(ack->txn),
+                .txnid_least_bits = client_txn_id_least_bits(ack->txn),
+                .txnid_most_bits = client_txn_id_most_bits(ack->txn),
                 .request_id = ack->request.id,
                 .has_txnid_least_bits = true,
                 .has_txnid_most_bits = true,
                 .has_request_id = true}};
-    client_request_send(receiver->link.channel, &ack->request, &command, on_answer);
+    client_request_send(receiver->link.channel, &ack->request, &command, on_ack_response);
 }
 
-static void on_joined(struct client_txn_wait *wait, client_result result) {
+static void on_txn_joined(struct client_txn_wait *wait, client_result result) {
     struct txn_ack *ack = rt_container_of(wait, struct txn_ack, wait);
     if (result)
         ack_end(ack, result);
@@ -94,7 +95,7 @@ void client_receiver_ack_in(struct client_receiver *receiver, const struct clien
     struct txn_ack *ack = RT_NEW(struct txn_ack);
     ack->receiver = receiver;
     ack->txn = txn;
-    ack->wait.joined = on_joined;
+    ack->wait.joined = on_txn_joined;
     ids_collect(ack, id);
     client_txn_hold(txn);
     rt_list_push_back(&receiver->txn_acks, &ack->link);

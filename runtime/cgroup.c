@@ -51,7 +51,7 @@ static uint64_t number_of(const char *text) {
 }
 
 // Returns the number of the line "NAME NUMBER", or 0.
-static uint64_t number_named(const char *text, const char *name) {
+static uint64_t named_number_find(const char *text, const char *name) {
     for (struct rt_bytes rest = rt_bytes_of(text); rest.size;) {
         struct rt_bytes line = field_next(&rest, '\n');
         if (is_text(field_next(&line, ' '), name) && line.size)
@@ -132,7 +132,7 @@ static const char *file_text_read(struct reading *reading, const struct place *p
 
 // CPU
 
-static double quota_in(struct reading *reading, const struct place *place) {
+static double cpu_quota_read(struct reading *reading, const struct place *place) {
     const char *quota =
         file_text_read(reading, place, place->is_v2 ? "cpu.max" : "cpu.cfs_quota_us");
     const char *space = strchr(quota, ' ');  // version 2: "QUOTA PERIOD"
@@ -143,27 +143,28 @@ static double quota_in(struct reading *reading, const struct place *place) {
 }
 
 // In cgroup v1, CPU time is in the controller cpuacct, which may have its own hierarchy.
-static double cpu_s_read(struct reading *reading, unsigned levels_up) {
+static double cpu_seconds_used_read(struct reading *reading, unsigned levels_up) {
     struct place place = cgroup_dir_of(reading, "cpuacct");
     if (!place.path) return 0;
     while (levels_up-- && cgroup_dir_ascend(&place)) continue;
     if (!place.is_v2)
         return (double)number_of(file_text_read(reading, &place, "cpuacct.usage")) / 1e9;
-    return (double)number_named(file_text_read(reading, &place, "cpu.stat"), "usage_usec") / 1e6;
+    return (double)named_number_find(file_text_read(reading, &place, "cpu.stat"), "usage_usec") /
+           1e6;
 }
 
 static void cpu_read(struct reading *reading, struct rt_cgroup *group) {
     struct place place = cgroup_dir_of(reading, "cpu");
     unsigned limiting_level = 0;
     for (unsigned level = 0; place.path && level < DEPTH_MAX; level++) {
-        double cpus = quota_in(reading, &place);
+        double cpus = cpu_quota_read(reading, &place);
         if (cpus > 0 && (group->cpus <= 0 || cpus < group->cpus)) {
             group->cpus = cpus;
             limiting_level = level;
         }
         if (!cgroup_dir_ascend(&place)) break;
     }
-    group->cpu_s = cpu_s_read(reading, limiting_level);
+    group->cpu_s = cpu_seconds_used_read(reading, limiting_level);
 }
 
 // MEMORY
@@ -193,10 +194,10 @@ static void memory_read(struct reading *reading, struct rt_cgroup *group) {
         if (!cgroup_dir_ascend(&place)) break;
     }
     const char *stat = file_text_read(reading, &limiting, "memory.stat");
-    group->memory_bytes = number_named(stat, place.is_v2 ? "anon" : "total_rss");
+    group->memory_bytes = named_number_find(stat, place.is_v2 ? "anon" : "total_rss");
     // Version 1 also tells the limit of ancestors that the process cannot see.
-    group->memory_limit_bytes =
-        lower_limit(group->memory_limit_bytes, number_named(stat, "hierarchical_memory_limit"));
+    group->memory_limit_bytes = lower_limit(group->memory_limit_bytes,
+                                            named_number_find(stat, "hierarchical_memory_limit"));
 }
 
 struct rt_cgroup rt_cgroup_read(const struct rt_cgroup_files *files) {

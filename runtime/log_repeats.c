@@ -74,7 +74,7 @@ static void tally_add(struct tallies *tallies, size_t max, const void *statement
     snprintf(tally->component, sizeof(tally->component), "%s", line->component);
 }
 
-static bool tally_admit(struct tally *tally, unsigned max) {
+static bool repeat_count_and_admit(struct tally *tally, unsigned max) {
     bool is_written = tally->written < max;
     if (is_written)
         tally->written++;
@@ -86,10 +86,10 @@ static bool tally_admit(struct tally *tally, unsigned max) {
 bool rt_log_repeats_admit(struct rt_log_repeats *repeats, const struct rt_log_line *line,
                           const void *statement) {
     struct tally *same = tally_find(&repeats->lines, statement, line);
-    if (same) return tally_admit(same, RT_LOG_SAME_MAX);
+    if (same) return repeat_count_and_admit(same, RT_LOG_SAME_MAX);
     if (line->level == RT_LOG_WARN) {
         struct tally *similar = tally_find(&repeats->statements, statement, NULL);
-        if (similar && !tally_admit(similar, RT_LOG_SIMILAR_MAX)) return false;
+        if (similar && !repeat_count_and_admit(similar, RT_LOG_SIMILAR_MAX)) return false;
         if (!similar) tally_add(&repeats->statements, STATEMENTS_MAX, statement, line);
     }
     tally_add(&repeats->lines, LINES_MAX, statement, line);
@@ -99,9 +99,10 @@ bool rt_log_repeats_admit(struct rt_log_repeats *repeats, const struct rt_log_li
 // SUMMING UP
 
 // Prints the count before the message, because a line that is too long is truncated.
-static void tallies_sum_up(struct tallies *tallies, const char *lead, uint64_t wall_ns,
-                           void (*write_line)(struct rt_log *log, const struct rt_log_line *line),
-                           struct rt_log *log) {
+static void suppressed_counts_log(struct tallies *tallies, const char *lead, uint64_t wall_ns,
+                                  void (*write_line)(struct rt_log *log,
+                                                     const struct rt_log_line *line),
+                                  struct rt_log *log) {
     struct rt_buf message = {0};
     for (size_t i = 0; i < tallies->count; i++) {
         const struct tally *tally = &tallies->items[i];
@@ -122,6 +123,7 @@ static void tallies_sum_up(struct tallies *tallies, const char *lead, uint64_t w
 void rt_log_repeats_sum_up(struct rt_log_repeats *repeats, uint64_t wall_ns,
                            void (*write_line)(struct rt_log *log, const struct rt_log_line *line),
                            struct rt_log *log) {
-    tallies_sum_up(&repeats->lines, "line repeated", wall_ns, write_line, log);
-    tallies_sum_up(&repeats->statements, "similar lines suppressed", wall_ns, write_line, log);
+    suppressed_counts_log(&repeats->lines, "line repeated", wall_ns, write_line, log);
+    suppressed_counts_log(&repeats->statements, "similar lines suppressed", wall_ns, write_line,
+                          log);
 }

@@ -23,8 +23,8 @@ void ledger_archive_placeholders_put(struct proto_ledger_metadata *metadata,
     ledger_metadata_put(metadata, arena, 0, names);
 }
 
-void ledger_archive_describe(struct proto_ledger_metadata *metadata, int64_t entries,
-                             int64_t length, struct rt_bytes note, struct rt_arena *arena) {
+void ledger_archive_metadata_set(struct proto_ledger_metadata *metadata, int64_t entries,
+                                 int64_t length, struct rt_bytes note, struct rt_arena *arena) {
     if (!metadata->has_password) metadata->digest = PROTO_DIGEST_CRC32C;
     metadata->version = 3;  // earlier ones have no custom metadata
     metadata->has_password = true;

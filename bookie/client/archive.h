@@ -20,8 +20,8 @@ bool ledger_is_archived(const struct proto_ledger_metadata *metadata);
 struct rt_bytes ledger_archive_note(const struct proto_ledger_metadata *metadata);
 // Changes `metadata` to describe an archived ledger with these `entries` and `length`. `note` is
 // borrowed. Pure.
-void ledger_archive_describe(struct proto_ledger_metadata *metadata, int64_t entries,
-                             int64_t length, struct rt_bytes note, struct rt_arena *arena);
+void ledger_archive_metadata_set(struct proto_ledger_metadata *metadata, int64_t entries,
+                                 int64_t length, struct rt_bytes note, struct rt_arena *arena);
 
 struct ledger_archive {
     // Sets the first `count` of range->entries, at most count_max, and calls ledger_archive_answer

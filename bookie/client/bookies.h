@@ -117,7 +117,7 @@ struct bookies_request {
     unsigned flags;  // bits of enum proto_bk_flag
     int64_t ledger, entry;
     const uint8_t *key;            // the ledger's master key, PROTO_BK_KEY_SIZE bytes; copied
-    struct rt_bytes head;          // header and digest of the entry, from proto_entry_head; copied
+    struct rt_bytes head;  // header and digest of the entry, from proto_entry_head_encode; copied
     const struct rt_slice *parts;  // the payload: referenced, never copied
     size_t part_count;
     int64_t previous_lac, timeout_ms, lac;

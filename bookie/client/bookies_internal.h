@@ -144,9 +144,9 @@ size_t bookies_peer_pending(const struct bookies_peer *peer, size_t size);
 void bookies_peer_ended(struct bookies_peer *peer, enum bookies_result result);
 
 // slow.c
-void bookies_peer_record_add(struct bookies_peer *peer, uint64_t started_ns);
-void bookies_peer_heard(struct bookies_peer *peer, uint64_t now);
-void bookies_peer_unanswered(struct bookies_peer *peer, uint64_t started_ns);
+void bookies_peer_record_add_latency(struct bookies_peer *peer, uint64_t started_ns);
+void bookies_peer_record_answer(struct bookies_peer *peer, uint64_t now);
+void bookies_peer_record_no_answer(struct bookies_peer *peer, uint64_t started_ns);
 
 // zones.c
 enum bookies_zone bookies_peer_zone(struct bookies_peer *peer);

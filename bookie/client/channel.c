@@ -130,7 +130,7 @@ static void timer_fire(struct rt_timer *timer) {
     for (enum channel_list list = CHANNEL_WRITES; list <= CHANNEL_POLLS; list++) {
         while ((call = first_due(channel, list, now)) != NULL) {
             struct bookies_op *op = call->op;
-            bookies_peer_unanswered(channel->peer, call->started_ns);
+            bookies_peer_record_no_answer(channel->peer, call->started_ns);
             call_give_up(call);
             bookies_peer_ended(channel->peer, BOOKIES_TIMED_OUT);
             bookies_op_end_later(bookies, op, BOOKIES_TIMED_OUT);
@@ -154,7 +154,7 @@ static void call_answer(struct bookies_call *call, const struct proto_bk_respons
     if (response->kind == PROTO_BK_BATCH_READ) peer->batch = BATCH_SERVED;
     if (result == BOOKIES_OK && lacks_body && !call->may_lack_body) result = BOOKIES_FAILED;
     if (result == BOOKIES_OK && response->kind == PROTO_BK_ADD && !call->is_bulk)
-        bookies_peer_record_add(peer, call->started_ns);
+        bookies_peer_record_add_latency(peer, call->started_ns);
     call_free(call);
     if (!op) return;
     bookies_peer_ended(peer, result);
@@ -182,7 +182,7 @@ static void frame_arrived(struct rt_conn *conn, const struct rt_frame *frame) {
                                         response.ledger, response.entry);
         struct bookies_call *call = bookies_calls_find(&channel->calls, &key);
         channel->heard_ns = rt_loop_now(bookies->loop);
-        bookies_peer_heard(channel->peer, channel->heard_ns);
+        bookies_peer_record_answer(channel->peer, channel->heard_ns);
         bookies->stats.answers++;
         bookies->traffic.received[bookies_peer_zone(channel->peer)] += LENGTH_SIZE + frame->size;
         // No call: an unexpected or very late answer.
@@ -220,7 +220,8 @@ void bookies_channel_break(struct bookies_channel *channel, rt_err why,
             struct bookies_call *call =
                 rt_container_of(channel->lists[list].next, struct bookies_call, link);
             struct bookies_op *op = call->op;
-            if (why == RT_EUNREACHABLE) bookies_peer_unanswered(channel->peer, call->started_ns);
+            if (why == RT_EUNREACHABLE)
+                bookies_peer_record_no_answer(channel->peer, call->started_ns);
             call_free(call);
             if (!op) continue;
             op->was_cut_off = result == BOOKIES_UNREACHABLE && channel->heard_ns;

@@ -23,20 +23,20 @@ bool ledger_client_resume(struct ledger_client *client);
 void ledger_client_list_ends(const struct ledger_client *client, struct rt_buf *ends);
 // Like ledger_client_list_ends, but only for the ledgers that were created or have grown since the
 // last call.
-void ledger_client_take_grown(struct ledger_client *client, struct rt_buf *ends);
+void ledger_client_take_grown_ends(struct ledger_client *client, struct rt_buf *ends);
 
 enum ledger_growth {
     LEDGER_GROWTH_NONE,
     LEDGER_GROWTH_LISTED,
     LEDGER_GROWTH_UNKNOWN  // a ledger has grown and was then freed without being closed
 };
-// What ledger_client_take_grown would report now.
+// What ledger_client_take_grown_ends would report now.
 enum ledger_growth ledger_client_growth(const struct ledger_client *client);
 
 // Returns a handle for reading the entries up to `end`, without asking the metadata service.
 // `metadata` and `version` must date from a time when these entries were confirmed.
-rt_err ledger_open_known(struct ledger_client *client, const struct ledger_cut_end *end,
-                         const struct proto_ledger_metadata *metadata, int32_t version,
-                         struct ledger **ledger, struct rt_why *why);
+rt_err ledger_open_with_known_end(struct ledger_client *client, const struct ledger_cut_end *end,
+                                  const struct proto_ledger_metadata *metadata, int32_t version,
+                                  struct ledger **ledger, struct rt_why *why);
 
 #endif

@@ -67,7 +67,7 @@ struct ledger_client *ledger_client_open(struct rt_loop *loop,
     bookie_registry_listen(options->registry, &client->listener);
     rt_timer_init(&client->tick, loop, tick, "ledger tick");
     rt_timer_after(&client->tick, client->options.speculative_ms * RT_NS_PER_MS / 2);
-    ledger_lacs_init(client);
+    ledger_explicit_lac_init(client);
     ledger_spaces_init(client);
     return client;
 }

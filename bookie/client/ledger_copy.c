@@ -13,7 +13,7 @@ struct opening {
     uint64_t token;  // 0: the copy is to be closed
 };
 
-static void fail(struct ledger_open *open, rt_err err) {
+static void open_fail(struct ledger_open *open, rt_err err) {
     const char *reason = err == RT_EEXIST    ? "another ledger has its id"
                          : err == RT_ELOCKED ? "it is closed at another entry"
                                              : rt_err_text(err);
@@ -30,7 +30,7 @@ static bool has_same_identity(const struct proto_ledger_metadata *stored,
 // Changes the metadata to take over the copy. Drops segments that begin after the next entry to be
 // written: they hold no entries of the copy, and the writer must continue on the bookies of the
 // preceding segment.
-static rt_err takeover_apply(struct ledger_update *update) {
+static rt_err takeover_metadata_edit(struct ledger_update *update) {
     const struct opening *self = rt_container_of(update, struct opening, update);
     struct proto_ledger_metadata *next = &update->next;
     if (!has_same_identity(next, self->open->metadata)) return RT_EINVAL;
@@ -49,24 +49,25 @@ static rt_err takeover_apply(struct ledger_update *update) {
     return RT_OK;
 }
 
-static void on_taken_over(struct ledger_update *update, rt_err err) {
+static void on_copy_taken_over(struct ledger_update *update, rt_err err) {
     const struct opening *self = rt_container_of(update, struct opening, update);
     struct ledger_open *open = self->open;
-    if (err) return fail(open, err == RT_EINVAL ? RT_EEXIST : err);
+    if (err) return open_fail(open, err == RT_EINVAL ? RT_EEXIST : err);
     proto_ledger_keys_of(&open->ledger->keys, open->ledger->metadata);
     if (open->ledger->metadata->state == PROTO_LEDGER_OPEN)
         ledger_open_writer_start(open, self->end);
     ledger_open_finish(open, RT_OK);
 }
 
-static void on_read(struct ledger_store_op *op, rt_err err) {
+static void on_metadata_read(struct ledger_store_op *op, rt_err err) {
     struct opening *self = rt_container_of(op, struct opening, op);
     struct ledger_open *open = self->open;
     if (err == RT_ENOTFOUND && self->end.last_entry < 0) return ledger_creation_start(open);
-    if (err) return fail(open, err);
+    if (err) return open_fail(open, err);
     open->ledger = ledger_new(open->client, open->id);
     ledger_set_metadata(open->ledger, op->metadata, op->version);
-    self->update = (struct ledger_update){.apply = takeover_apply, .done = on_taken_over};
+    self->update =
+        (struct ledger_update){.apply = takeover_metadata_edit, .done = on_copy_taken_over};
     ledger_update_start(&self->update, open->ledger);
 }
 
@@ -107,7 +108,7 @@ void ledger_copy_open(struct ledger_client *client, struct ledger_open *open,
     open->preference = copy->preference;
     if (end->id < 0 || end->last_entry < -1 || end->last_entry == INT64_MAX || end->length < 0 ||
         (end->last_entry < 0 && end->length))
-        return fail(open, RT_EINVAL);
+        return open_fail(open, RT_EINVAL);
     const rt_err err = ledger_shape_check(&copy->shape, &open->why);
     if (err) return ledger_open_finish(open, err);
     struct opening *self = rt_arena_zero(&open->arena, 1, sizeof(*self));
@@ -116,7 +117,8 @@ void ledger_copy_open(struct ledger_client *client, struct ledger_open *open,
         rt_machine_entropy(rt_loop_machine(client->loop), &self->token, sizeof(self->token));
     open->metadata = rt_arena_zero(&open->arena, 1, sizeof(*open->metadata));
     *open->metadata = metadata_build(copy, self->token, &open->arena);
-    ledger_store_read(client->options.store, &self->op, open->id, &open->arena, NULL, on_read);
+    ledger_store_read(client->options.store, &self->op, open->id, &open->arena, NULL,
+                      on_metadata_read);
 }
 
 rt_err ledger_copy_append(struct ledger *ledger, struct ledger_add *add, int64_t entry,

@@ -3,7 +3,7 @@
 //
 // The caller stores the end up to which each copy is complete, and passes it whenever it opens the
 // copy. Bookies may have later entries. These are ignored, and must have the same payloads if they
-// are appended again. ledger_open_known (cut.h) reads an open copy up to such an end.
+// are appended again. ledger_open_with_known_end (cut.h) reads an open copy up to such an end.
 //
 // Opening a copy drops the segments after the given end, and so discards their entries. The end of
 // a closed copy never changes. So the caller must store an end before it opens or closes the copy

@@ -18,7 +18,7 @@ bool ledger_client_resume(struct ledger_client *client) {
     return was_still;
 }
 
-static void end_append(const struct ledger *ledger, struct rt_buf *ends) {
+static void confirmed_end_append(const struct ledger *ledger, struct rt_buf *ends) {
     const struct ledger_end *confirmed = &ledger->writer->confirmed;
     const struct ledger_cut_end end = {ledger->id, confirmed->last_entry, confirmed->length};
     rt_buf_append(ends, RT_BYTES(&end, sizeof(end)));
@@ -27,15 +27,15 @@ static void end_append(const struct ledger *ledger, struct rt_buf *ends) {
 void ledger_client_list_ends(const struct ledger_client *client, struct rt_buf *ends) {
     rt_list_each (link, &client->ledgers) {
         const struct ledger *ledger = rt_container_of(link, struct ledger, link);
-        if (ledger->writer && !ledger->recovers) end_append(ledger, ends);
+        if (ledger->writer && !ledger->recovers) confirmed_end_append(ledger, ends);
     }
 }
 
-void ledger_client_take_grown(struct ledger_client *client, struct rt_buf *ends) {
+void ledger_client_take_grown_ends(struct ledger_client *client, struct rt_buf *ends) {
     struct rt_list *link;
     client->has_dropped_grown = false;
     while ((link = rt_list_pop_front(&client->grown)))
-        end_append(rt_container_of(link, struct ledger, grown), ends);
+        confirmed_end_append(rt_container_of(link, struct ledger, grown), ends);
 }
 
 enum ledger_growth ledger_client_growth(const struct ledger_client *client) {
@@ -43,9 +43,9 @@ enum ledger_growth ledger_client_growth(const struct ledger_client *client) {
     return rt_list_is_empty(&client->grown) ? LEDGER_GROWTH_NONE : LEDGER_GROWTH_LISTED;
 }
 
-rt_err ledger_open_known(struct ledger_client *client, const struct ledger_cut_end *end,
-                         const struct proto_ledger_metadata *metadata, int32_t version,
-                         struct ledger **opened, struct rt_why *why) {
+rt_err ledger_open_with_known_end(struct ledger_client *client, const struct ledger_cut_end *end,
+                                  const struct proto_ledger_metadata *metadata, int32_t version,
+                                  struct ledger **opened, struct rt_why *why) {
     const struct ledger_shape shape = ledger_shape_of(metadata);
     struct proto_ledger_metadata closed = *metadata;
     rt_err err = ledger_shape_check(&shape, why);

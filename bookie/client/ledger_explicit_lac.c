@@ -24,8 +24,8 @@ static void broadcast_finish(struct broadcast *broadcast, rt_err err) {
     ledger_operation_finish(ledger->client->loop, op, err);
 }
 
-static void broadcast_answered(struct bookies_op *op, enum bookies_result result,
-                               const struct bookies_answer *answer) {
+static void on_broadcast_answer(struct bookies_op *op, enum bookies_result result,
+                                const struct bookies_answer *answer) {
     struct broadcast *broadcast = rt_container_of(op, struct broadcast_request, op)->broadcast;
     struct ledger *ledger = broadcast->ledger;
     (void)answer;  // it has no content
@@ -50,7 +50,7 @@ static void broadcast_send(struct broadcast *broadcast, uint64_t slots,
         unsigned slot = ledger_slot_lowest(slots);
         broadcast->requests[slot].broadcast = broadcast;
         bookies_send(ledger->client->options.bookies, &broadcast->requests[slot].op,
-                     rt_bytes_of(ledger->ensemble[slot]), request, broadcast_answered);
+                     rt_bytes_of(ledger->ensemble[slot]), request, on_broadcast_answer);
     }
 }
 
@@ -86,29 +86,30 @@ void ledger_write_lac(struct ledger *ledger, struct ledger_op *op, ledger_op_don
 
 // IDLE WRITERS: each add carries the LAC, so only an idle writer has to send an explicit LAC.
 
-static void lac_was_sent(struct ledger_op *op, rt_err err) {
+static void on_lac_sent(struct ledger_op *op, rt_err err) {
     (void)err;  // a failure is harmless: the next add or the close tells the LAC too
     rt_free(op);
 }
 
-static void idle_lac_send(struct ledger *ledger) {
+static void lac_send_if_idle(struct ledger *ledger) {
     const struct ledger_writer *writer = ledger->writer;
     if (!writer || ledger->recovers || ledger->closing || writer->err) return;
     bool is_idle = writer->next_entry == ledger->next_before;
     ledger->next_before = writer->next_entry;
     if (!is_idle || writer->confirmed.last_entry <= ledger->lac_sent) return;
     ledger->lac_sent = writer->confirmed.last_entry;
-    ledger_write_lac(ledger, RT_NEW(struct ledger_op), lac_was_sent);
+    ledger_write_lac(ledger, RT_NEW(struct ledger_op), on_lac_sent);
 }
 
-static void lacs_fire(struct rt_timer *timer) {
+static void idle_lacs_send_fire(struct rt_timer *timer) {
     struct ledger_client *client = rt_container_of(timer, struct ledger_client, lac_due);
-    rt_list_each (link, &client->ledgers) idle_lac_send(rt_container_of(link, struct ledger, link));
+    rt_list_each (link, &client->ledgers)
+        lac_send_if_idle(rt_container_of(link, struct ledger, link));
     rt_timer_after(timer, client->options.explicit_lac_ms * RT_NS_PER_MS);
 }
 
-void ledger_lacs_init(struct ledger_client *client) {
-    rt_timer_init(&client->lac_due, client->loop, lacs_fire, "ledger lacs");
+void ledger_explicit_lac_init(struct ledger_client *client) {
+    rt_timer_init(&client->lac_due, client->loop, idle_lacs_send_fire, "ledger lacs");
     if (client->options.explicit_lac_ms)
         rt_timer_after(&client->lac_due, client->options.explicit_lac_ms * RT_NS_PER_MS);
 }

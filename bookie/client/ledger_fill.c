@@ -60,7 +60,7 @@ static void metadata_write(struct ledger_filling *self, ledger_store_done_fn *do
 
 // THE END
 
-static void on_ensemble_written(struct ledger_store_op *op, rt_err err) {
+static void on_final_ensemble_written(struct ledger_store_op *op, rt_err err) {
     struct ledger_filling *self = rt_container_of(op, struct ledger_filling, op);
     if (!end_if_failed(self, err, "writing its metadata")) filling_end(self, RT_OK);
 }
@@ -68,14 +68,14 @@ static void on_ensemble_written(struct ledger_store_op *op, rt_err err) {
 static void ensemble_write(struct ledger_filling *self) {
     ledger_metadata_put(&self->named, &self->arena, 0, self->bookies);
     ledger_custom_set(&self->named, LEDGER_ARCHIVE_KEY, NULL, &self->arena);
-    metadata_write(self, on_ensemble_written);
+    metadata_write(self, on_final_ensemble_written);
 }
 
 // THE ENTRIES
 
 static void add_send(struct fill_add *add);
 
-static void round_end(struct ledger_filling *self) {
+static void copy_round_end(struct ledger_filling *self) {
     const struct ledger_entry last = self->read.entries[self->read.count - 1];
     ledger_read_fini(&self->read);
     rt_free(self->adds);
@@ -88,24 +88,25 @@ static void round_end(struct ledger_filling *self) {
 
 static void add_end(struct ledger_filling *self, enum bookies_result result) {
     if (result) self->err = ledger_err_of(result) == RT_ENOTFOUND ? RT_EIO : ledger_err_of(result);
-    if (!--self->unanswered) round_end(self);
+    if (!--self->unanswered) copy_round_end(self);
 }
 
-static void on_capacity(struct bookies_op *op, enum bookies_result result,
-                        const struct bookies_answer *answer) {
+static void on_bookie_has_room(struct bookies_op *op, enum bookies_result result,
+                               const struct bookies_answer *answer) {
     struct fill_add *add = rt_container_of(op, struct fill_add, op);
     (void)answer;
     if (result || !add->filling->fill) return add_end(add->filling, result);
     add_send(add);
 }
 
-static void on_added(struct bookies_op *op, enum bookies_result result,
-                     const struct bookies_answer *answer) {
+static void on_entry_added(struct bookies_op *op, enum bookies_result result,
+                           const struct bookies_answer *answer) {
     struct fill_add *add = rt_container_of(op, struct fill_add, op);
     struct ledger_filling *self = add->filling;
     (void)answer;
     if (result != BOOKIES_FULL || !self->fill) return add_end(self, result);
-    bookies_await_room(self->client->options.bookies, op, self->bookies[add->slot], on_capacity);
+    bookies_await_room(self->client->options.bookies, op, self->bookies[add->slot],
+                       on_bookie_has_room);
 }
 
 // Sends the entry as a recovery add, since a bookie may have fenced the ledger after an earlier
@@ -119,7 +120,7 @@ static void add_send(struct fill_add *add) {
                                       .lac = self->read.first - 1,
                                       .length = add->entry->length};
     uint8_t head[PROTO_ENTRY_HEAD + PROTO_ENTRY_DIGEST_MAX];
-    size_t head_size = proto_entry_head(&ledger->keys, &entry, &payload, 1, head);
+    size_t head_size = proto_entry_head_encode(&ledger->keys, &entry, &payload, 1, head);
     const struct bookies_request request = {.kind = PROTO_BK_ADD,
                                             .flags = PROTO_BK_RECOVERY,
                                             .ledger = ledger->id,
@@ -129,10 +130,10 @@ static void add_send(struct fill_add *add) {
                                             .parts = &add->entry->payload,
                                             .part_count = 1};
     bookies_send(self->client->options.bookies, &add->op, self->bookies[add->slot], &request,
-                 on_added);
+                 on_entry_added);
 }
 
-static void on_round_read(struct ledger_read *read, rt_err err) {
+static void on_round_entries_read(struct ledger_read *read, rt_err err) {
     struct ledger_filling *self = rt_container_of(read, struct ledger_filling, read);
     if (err || !self->fill) ledger_read_fini(read);
     if (err && self->fill) self->fill->is_unread = err == RT_EUNREACHABLE;
@@ -151,20 +152,20 @@ static void on_round_read(struct ledger_read *read, rt_err err) {
     }
 }
 
-static void round_begin(struct rt_timer *timer) {
+static void copy_round_begin(struct rt_timer *timer) {
     struct ledger_filling *self = rt_container_of(timer, struct ledger_filling, pause);
     if (!self->fill) return filling_end(self, RT_ECANCELED);
     if (self->next > self->named.last_entry) return ensemble_write(self);
     self->read = (struct ledger_read){
         .first = self->next, .count_max = ROUND_ENTRIES, .size_max = ROUND_BYTES};
-    ledger_read(self->ledger, &self->read, on_round_read);
+    ledger_read(self->ledger, &self->read, on_round_entries_read);
 }
 
 // THE BEGINNING
 
-static void on_ensemble_saved(struct ledger_store_op *op, rt_err err) {
+static void on_chosen_bookies_stored(struct ledger_store_op *op, rt_err err) {
     struct ledger_filling *self = rt_container_of(op, struct ledger_filling, op);
-    if (!end_if_failed(self, err, "writing its metadata")) round_begin(&self->pause);
+    if (!end_if_failed(self, err, "writing its metadata")) copy_round_begin(&self->pause);
 }
 
 static void free_space_check(struct ledger_filling *self) {
@@ -179,13 +180,13 @@ static void free_space_check(struct ledger_filling *self) {
                        (int)bookie.size, (const char *)bookie.data, fill->disk_percent));
     }
     fill->length = self->named.length;
-    metadata_write(self, on_ensemble_saved);
+    metadata_write(self, on_chosen_bookies_stored);
 }
 
 // Handles a bookie's reply about its disk space. A bookie that may have lost data reports no disk
 // space, and counts as unreachable.
-static void on_free_space(struct bookies_op *op, enum bookies_result result,
-                          const struct bookies_answer *answer) {
+static void on_free_space_reply(struct bookies_op *op, enum bookies_result result,
+                                const struct bookies_answer *answer) {
     const struct fill_add *ask = rt_container_of(op, struct fill_add, op);
     struct ledger_filling *self = ask->filling;
     if (result || answer->total_bytes <= 0 || answer->free_bytes < 0) {
@@ -207,7 +208,7 @@ static void free_space_query(struct ledger_filling *self) {
     for (unsigned slot = 0; slot < self->shape.ensemble_size; slot++) {
         self->adds[slot] = (struct fill_add){.filling = self, .slot = slot};
         bookies_send(self->client->options.bookies, &self->adds[slot].op, self->bookies[slot],
-                     &request, on_free_space);
+                     &request, on_free_space_reply);
     }
 }
 
@@ -229,7 +230,7 @@ static bool bookies_choose(struct ledger_filling *self) {
     return true;
 }
 
-static void on_metadata(struct ledger_store_op *op, rt_err err) {
+static void on_metadata_read(struct ledger_store_op *op, rt_err err) {
     struct ledger_filling *self = rt_container_of(op, struct ledger_filling, op);
     const struct ledger_client_options *options = &self->client->options;
     if (end_if_failed(self, err, "reading its metadata")) return;
@@ -249,12 +250,12 @@ static void on_metadata(struct ledger_store_op *op, rt_err err) {
 void ledger_fill_start(struct ledger_client *client, struct ledger_fill *fill) {
     struct ledger_filling *self = fill->state = RT_NEW(struct ledger_filling);
     *self = (struct ledger_filling){.fill = fill, .client = client, .is_at_store = true};
-    rt_timer_init(&self->pause, client->loop, round_begin, "ledger fill");
+    rt_timer_init(&self->pause, client->loop, copy_round_begin, "ledger fill");
     fill->bytes = fill->length = 0;
     fill->is_unread = false;
     ledger_client_hold(client);
     ledger_store_read(client->options.store, &self->op, fill->ledger, &self->arena, NULL,
-                      on_metadata);
+                      on_metadata_read);
 }
 
 // Removes the ledger from the client's list at once, because the client may be closed before the

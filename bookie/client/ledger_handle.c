@@ -109,13 +109,13 @@ int64_t ledger_length(const struct ledger *ledger) {
 
 // OPERATIONS
 
-static void operation_complete(struct rt_task *task) {
+static void operation_callback_run(struct rt_task *task) {
     struct ledger_op *op = rt_container_of(task, struct ledger_op, finish);
     op->done(op, op->err);
 }
 
 void ledger_operation_finish(struct rt_loop *loop, struct ledger_op *op, rt_err err) {
     op->err = err;
-    rt_task_init(&op->finish, operation_complete, "ledger operation done");
+    rt_task_init(&op->finish, operation_callback_run, "ledger operation done");
     rt_defer(loop, &op->finish);
 }

@@ -21,7 +21,7 @@ struct ledger_client {
     bool is_paused, has_completed;   // cut.h; an add has completed since the pause began
     struct rt_buf held;              // answers to adds that have arrived during the pause
     struct ledger_archive *archive;  // archive.h; may be NULL
-    struct rt_list grown;            // cut.h: the ledgers that ledger_client_take_grown will report
+    struct rt_list grown;  // cut.h: the ledgers that ledger_client_take_grown_ends will report
     bool has_dropped_grown;          // one of them was freed while it was open
     bool has_copies;                 // it has opened a copy for writing
     unsigned holds;
@@ -170,7 +170,7 @@ void ledger_change_finish(struct ledger *ledger, rt_err err);
 void ledger_slow_bookies_replace(struct ledger_client *client);  // with each tick
 void ledger_copies_tick(struct ledger_client *client);
 void ledger_pump_later(struct ledger *ledger);
-void ledger_lacs_init(struct ledger_client *client);  // starts the timer of explicit LACs
+void ledger_explicit_lac_init(struct ledger_client *client);  // starts the timer of explicit LACs
 
 // Chooses a new ensemble, or successors for the bookies in the slots `failed` of `members`. Writes
 // ids to `chosen`, which borrow from registry and members. Returns the set of slots that have new

@@ -211,10 +211,11 @@ static void header_make(struct outgoing *outgoing) {
                                       .lac = ledger->writer->confirmed.last_entry,
                                       .length = outgoing->write.length};
     if (outgoing->has_crc32c && ledger->keys.digest == PROTO_DIGEST_CRC32C)
-        outgoing->head_size =
-            proto_entry_head_summed(&entry, payload.size, outgoing->crc32c, outgoing->head);
+        outgoing->head_size = proto_entry_head_encode_with_crc(&entry, payload.size,
+                                                               outgoing->crc32c, outgoing->head);
     else
-        outgoing->head_size = proto_entry_head(&ledger->keys, &entry, &payload, 1, outgoing->head);
+        outgoing->head_size =
+            proto_entry_head_encode(&ledger->keys, &entry, &payload, 1, outgoing->head);
 }
 
 static struct outgoing *outgoing_new(struct ledger *ledger, struct rt_slice payload) {

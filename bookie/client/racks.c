@@ -76,14 +76,14 @@ static bool is_ready(struct ledger_topology *topology) {
 
 // READING
 
-static void ready_set(struct bookie_racks *racks) {
+static void racks_mark_ready(struct bookie_racks *racks) {
     racks->is_ready = true;
     racks->changed(racks);
 }
 
 // If the record cannot be read or decoded, the previous racks stay in use, so that an error does
 // not change the location of bookies.
-static void racks_were_read(struct meta_record_op *op, rt_err err) {
+static void on_racks_read(struct meta_record_op *op, rt_err err) {
     struct bookie_racks *racks = rt_container_of(op, struct bookie_racks, op);
     unsigned next = 1 - racks->arena;
     struct bookie_rack *list = NULL;
@@ -97,7 +97,7 @@ static void racks_were_read(struct meta_record_op *op, rt_err err) {
         rt_log_warn("bookies", "the racks of bookies cannot be read path=%s err=%s", racks->path,
                     rt_err_name(err));
         // If this process may not read the racks, it goes on as if the cluster had none.
-        if (err == RT_EACCESS && !racks->is_ready) ready_set(racks);
+        if (err == RT_EACCESS && !racks->is_ready) racks_mark_ready(racks);
         return;
     }
     if (!err) err = bookie_racks_decode(op->data, &racks->arenas[next], &list, &count);
@@ -112,7 +112,7 @@ static void racks_were_read(struct meta_record_op *op, rt_err err) {
         racks->racks = list;
         racks->count = count;
     }
-    ready_set(racks);
+    racks_mark_ready(racks);
 }
 
 static void racks_read(struct bookie_racks *racks) {
@@ -121,14 +121,14 @@ static void racks_read(struct bookie_racks *racks) {
     racks->is_reading = true;
     rt_arena_clear(&racks->arenas[1 - racks->arena]);
     meta_record_read(racks->records, &racks->op, rt_bytes_of(racks->path),
-                     &racks->arenas[1 - racks->arena], &racks->watch, racks_were_read);
+                     &racks->arenas[1 - racks->arena], &racks->watch, on_racks_read);
 }
 
 static void reread_fire(struct rt_timer *timer) {
     racks_read(rt_container_of(timer, struct bookie_racks, again));
 }
 
-static void watch_fired(struct meta_client_watch *watch, const struct proto_zk_event *event) {
+static void on_racks_changed(struct meta_client_watch *watch, const struct proto_zk_event *event) {
     struct bookie_racks *racks = rt_container_of(watch, struct bookie_racks, watch);
     if (event->type != PROTO_ZK_EVENT_NONE) rt_timer_after(&racks->again, 0);
 }
@@ -145,7 +145,7 @@ void bookie_racks_open(struct bookie_racks *racks, struct rt_loop *loop,
                                    .records = records,
                                    .registry = registry,
                                    .path = rt_strdup(path),
-                                   .watch.fired = watch_fired};
+                                   .watch.fired = on_racks_changed};
     rt_timer_init(&racks->again, loop, reread_fire, "bookies.racks");
     racks_read(racks);
 }

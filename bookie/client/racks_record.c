@@ -43,7 +43,8 @@ rt_err bookie_racks_decode(struct rt_bytes json, struct rt_arena *arena, struct 
 // ISOLATION GROUPS: {"policyClass":"...","properties":{"isolationBookieGroups":"a,b", ...}}
 
 // NULL: any bookie.
-static const char *groups_of(const json_t *config, const char *name, struct rt_arena *arena) {
+static const char *isolation_groups_of(const json_t *config, const char *name,
+                                       struct rt_arena *arena) {
     const char *text = rt_json_text_of(json_object_get(config, "properties"), name);
     return text[0] && strcmp(text, "*") != 0 ? rt_arena_text(arena, rt_bytes_of(text)) : NULL;
 }
@@ -52,8 +53,8 @@ rt_err bookie_isolation_decode(struct rt_bytes json, struct rt_arena *arena, con
                                const char **secondary) {
     json_t *config;
     bool is_valid = !rt_json_parse(json, &config, NULL) && json_is_object(config);
-    *groups = groups_of(config, "isolationBookieGroups", arena);
-    *secondary = groups_of(config, "secondaryIsolationBookieGroups", arena);
+    *groups = isolation_groups_of(config, "isolationBookieGroups", arena);
+    *secondary = isolation_groups_of(config, "secondaryIsolationBookieGroups", arena);
     json_decref(config);
     return is_valid ? RT_OK : RT_ECORRUPT;
 }

@@ -25,7 +25,7 @@ static bool is_slow_among_others(const struct bookies_peer *peer, uint64_t mean_
     return has_faster && (!slow || (slow + 1) * PEERS_FOR_EACH_SLOW <= in_use);
 }
 
-static void slow_mark(struct bookies_peer *peer, uint64_t now) {
+static void slow_peer_quarantine(struct bookies_peer *peer, uint64_t now) {
     uint64_t until_ns = now + SLOW_FOR_S * RT_NS_PER_S;
     if (now >= peer->latency.slow_until_ns)
         rt_log_warn("bookies", "a bookie is quarantined because it is slow id=%.*s add_ms=%llu",
@@ -35,7 +35,7 @@ static void slow_mark(struct bookies_peer *peer, uint64_t now) {
     if (peer->quarantined_until_ns < until_ns) peer->quarantined_until_ns = until_ns;
 }
 
-void bookies_peer_record_add(struct bookies_peer *peer, uint64_t started_ns) {
+void bookies_peer_record_add_latency(struct bookies_peer *peer, uint64_t started_ns) {
     struct bookies_latency *latency = &peer->latency;
     uint64_t now = rt_loop_now(peer->bookies->loop);
     if (!latency->period_ns) latency->period_ns = now;
@@ -48,19 +48,19 @@ void bookies_peer_record_add(struct bookies_peer *peer, uint64_t started_ns) {
     *latency = (struct bookies_latency){
         .period_ns = now, .mean_ns = mean_ns, .slow_until_ns = latency->slow_until_ns};
     if (lower_ns > SLOW_MS * RT_NS_PER_MS && is_slow_among_others(peer, lower_ns, now))
-        slow_mark(peer, now);
+        slow_peer_quarantine(peer, now);
 }
 
 // SILENCE
 
-void bookies_peer_heard(struct bookies_peer *peer, uint64_t now) {
+void bookies_peer_record_answer(struct bookies_peer *peer, uint64_t now) {
     if (peer->is_silent)
         rt_log_info("bookies", "a bookie answers again id=%.*s", (int)peer->id_size, peer->id);
     peer->is_silent = false;
     peer->heard_ns = now;
 }
 
-void bookies_peer_unanswered(struct bookies_peer *peer, uint64_t started_ns) {
+void bookies_peer_record_no_answer(struct bookies_peer *peer, uint64_t started_ns) {
     if (peer->is_silent || peer->heard_ns > started_ns) return;
     peer->is_silent = true;
     rt_log_warn("bookies", "a bookie does not answer id=%.*s", (int)peer->id_size, peer->id);

@@ -22,7 +22,7 @@ static void repair_continue(struct ledger_repairer *repairer);
 
 // END
 
-static void maybe_closed(struct ledger_repairer *repairer) {
+static void close_finish_if_idle(struct ledger_repairer *repairer) {
     if (!repairer->closed || repairer->is_busy) return;
     rt_timer_cancel(&repairer->pause);
     if (repairer->is_open)
@@ -31,20 +31,20 @@ static void maybe_closed(struct ledger_repairer *repairer) {
         rt_defer(repairer->loop, repairer->closed);
 }
 
-static void finish(struct ledger_repairer *repairer, rt_err err) {
+static void repair_finish(struct ledger_repairer *repairer, rt_err err) {
     struct bookie_repair_request *repair_request = repairer->repair_request;
     repairer->repair_request = NULL;
     repairer->is_busy = false;
     rt_buf_fini(&repairer->present);
     rt_arena_fini(&repairer->arena);
     if (repair_request) repair_request->done(repair_request, err);
-    maybe_closed(repairer);
+    close_finish_if_idle(repairer);
 }
 
 // True if the bookie has cancelled the request.
 static bool end_if_canceled(struct ledger_repairer *repairer) {
     if (repairer->repair_request) return false;
-    finish(repairer, RT_ECANCELED);
+    repair_finish(repairer, RT_ECANCELED);
     return true;
 }
 
@@ -55,7 +55,7 @@ static struct rt_bytes own_id(const struct ledger_repairer *repairer) {
 }
 
 // The bookie's slot in the segment; -1: the segment does not name it.
-static int slot_of(const struct ledger_repairer *repairer, size_t segment) {
+static int own_slot_in_segment(const struct ledger_repairer *repairer, size_t segment) {
     const struct proto_ledger_metadata *metadata = repairer->metadata;
     for (unsigned i = 0; i < metadata->ensemble_size; i++) {
         if (rt_bytes_equal(metadata->segments[segment].bookies[i], own_id(repairer))) return (int)i;
@@ -63,7 +63,7 @@ static int slot_of(const struct ledger_repairer *repairer, size_t segment) {
     return -1;
 }
 
-static int64_t segment_last(const struct ledger_repairer *repairer, size_t segment) {
+static int64_t segment_last_entry(const struct ledger_repairer *repairer, size_t segment) {
     const struct proto_ledger_metadata *metadata = repairer->metadata;
     bool is_last = segment + 1 == metadata->segment_count;
     int64_t end = is_last ? repairer->last : metadata->segments[segment + 1].first_entry - 1;
@@ -77,8 +77,8 @@ static void on_copy_done(struct segment_copy *copy, rt_err err) {
     if (end_if_canceled(repairer)) return;
     repairer->repair_request->entries += copy->entries;
     repairer->repair_request->bytes += copy->bytes;
-    if (err && err != RT_ENOTFOUND) return finish(repairer, err);
-    if (err && repairer->repair_request->catches_up) return finish(repairer, RT_OK);
+    if (err && err != RT_ENOTFOUND) return repair_finish(repairer, err);
+    if (err && repairer->repair_request->catches_up) return repair_finish(repairer, RT_OK);
     bool is_only = repairer->metadata->write_quorum == 1;
     int64_t last = err && !is_only ? copy->failed : copy->last;
     if (err && !is_only && copy->failed > repairer->complete) {
@@ -153,7 +153,7 @@ static bool missing_range_find(struct ledger_repairer *repairer, unsigned slot, 
     return true;
 }
 
-static void segment_enter(struct ledger_repairer *repairer) {
+static void next_entry_skip_to_segment(struct ledger_repairer *repairer) {
     int64_t first = repairer->metadata->segments[repairer->segment].first_entry;
     if (repairer->next < first) repairer->next = first;
 }
@@ -161,9 +161,9 @@ static void segment_enter(struct ledger_repairer *repairer) {
 static void repair_continue(struct ledger_repairer *repairer) {
     const struct proto_ledger_metadata *metadata = repairer->metadata;
     while (repairer->segment < metadata->segment_count && repairer->next <= repairer->last) {
-        int64_t end = segment_last(repairer, repairer->segment), last;
-        int slot = slot_of(repairer, repairer->segment);
-        segment_enter(repairer);
+        int64_t end = segment_last_entry(repairer, repairer->segment), last;
+        int slot = own_slot_in_segment(repairer, repairer->segment);
+        next_entry_skip_to_segment(repairer);
         if (slot >= 0 && repairer->next <= end) {
             if (missing_range_find(repairer, (unsigned)slot, end, &last))
                 return copy_start(repairer, (unsigned)slot, repairer->next, last);
@@ -171,7 +171,9 @@ static void repair_continue(struct ledger_repairer *repairer) {
         }
         repairer->segment++;
     }
-    finish(repairer, repairer->has_lost ? RT_ENOTFOUND : repairer->is_cut ? RT_EAGAIN : RT_OK);
+    repair_finish(repairer, repairer->has_lost ? RT_ENOTFOUND
+                            : repairer->is_cut ? RT_EAGAIN
+                                               : RT_OK);
 }
 
 // Sets the range of entries for catching up. CATCH_UP_MAX keeps the copy from following a running
@@ -184,15 +186,15 @@ static void catch_up_range_set(struct ledger_repairer *repairer) {
     repairer->is_cut = true;
 }
 
-static void on_entry_list(struct bookies_op *op, enum bookies_result result,
-                          const struct bookies_answer *answer) {
+static void on_entries_listed(struct bookies_op *op, enum bookies_result result,
+                              const struct bookies_answer *answer) {
     struct ledger_repairer *repairer = rt_container_of(op, struct ledger_repairer, op);
     if (end_if_canceled(repairer)) return;
     bool has_none = result == BOOKIES_NO_LEDGER || result == BOOKIES_NO_ENTRY;
-    if (result != BOOKIES_OK && !has_none) return finish(repairer, RT_EUNREACHABLE);
+    if (result != BOOKIES_OK && !has_none) return repair_finish(repairer, RT_EUNREACHABLE);
     rt_err err =
         has_none ? RT_OK : proto_bk_entry_groups_decode(answer->entries, &repairer->present);
-    if (err) return finish(repairer, err);
+    if (err) return repair_finish(repairer, err);
     if (repairer->repair_request->catches_up) catch_up_range_set(repairer);
     repair_continue(repairer);
 }
@@ -200,7 +202,7 @@ static void on_entry_list(struct bookies_op *op, enum bookies_result result,
 // Determines the last entry to check. In an open ledger this is the end of the last complete
 // segment, because the writer takes care of the rest. But damaged entries are replaced in the open
 // segment too.
-static void last_entry_set(struct ledger_repairer *repairer) {
+static void repair_range_set(struct ledger_repairer *repairer) {
     const struct proto_ledger_metadata *metadata = repairer->metadata;
     const struct bookie_repair_request *repair_request = repairer->repair_request;
     size_t tail = metadata->segment_count - 1;
@@ -215,20 +217,20 @@ static void last_entry_set(struct ledger_repairer *repairer) {
     repairer->has_lost = false;
 }
 
-static void missing_find(struct ledger_repairer *repairer) {
-    last_entry_set(repairer);
+static void missing_entries_find(struct ledger_repairer *repairer) {
+    repair_range_set(repairer);
     bool is_empty = repairer->last < repairer->next && !repairer->repair_request->catches_up;
     if (repairer->repair_request->replaces || is_empty) return repair_continue(repairer);
     bookies_send(repairer->access.bookies, &repairer->op, own_id(repairer),
                  &(struct bookies_request){.kind = PROTO_BK_LIST_ENTRIES,
                                            .ledger = repairer->repair_request->ledger,
                                            .timeout_ms = entry_list_timeout_ms(repairer->metadata)},
-                 on_entry_list);
+                 on_entries_listed);
 }
 
 // LIMBO: the bookie may have lost entries, so it may not answer "no such entry" yet.
 
-static void on_recovered(struct ledger_open *open, rt_err err) {
+static void on_ledger_recovered(struct ledger_open *open, rt_err err) {
     struct ledger_repairer *repairer = rt_container_of(open, struct ledger_repairer, open);
     if (!err) ledger_free(open->ledger);
     if (end_if_canceled(repairer)) return;
@@ -236,7 +238,7 @@ static void on_recovered(struct ledger_open *open, rt_err err) {
     rt_log_warn("repairer",
                 "the end of a ledger in limbo cannot be determined yet ledger=%lld why=\"%s\"",
                 (long long)repairer->repair_request->ledger, open->why.text);
-    finish(repairer, err == RT_ENOTFOUND ? RT_EUNREACHABLE : err);
+    repair_finish(repairer, err == RT_ENOTFOUND ? RT_EUNREACHABLE : err);
 }
 
 // True if a recovery of the ledger would ask this bookie: the ledger is open and its last segment
@@ -244,33 +246,34 @@ static void on_recovered(struct ledger_open *open, rt_err err) {
 static bool is_in_open_ensemble(const struct ledger_repairer *repairer) {
     const struct proto_ledger_metadata *metadata = repairer->metadata;
     return metadata->state != PROTO_LEDGER_CLOSED &&
-           slot_of(repairer, metadata->segment_count - 1) >= 0;
+           own_slot_in_segment(repairer, metadata->segment_count - 1) >= 0;
 }
 
-static void metadata_was_read(struct ledger_store_op *op, rt_err err) {
+static void on_metadata_read(struct ledger_store_op *op, rt_err err) {
     struct ledger_repairer *repairer = rt_container_of(op, struct ledger_repairer, store);
     if (end_if_canceled(repairer)) return;
-    if (err) return finish(repairer, err == RT_ENOTFOUND ? RT_OK : err);
+    if (err) return repair_finish(repairer, err == RT_ENOTFOUND ? RT_OK : err);
     struct bookie_repair_request *repair_request = repairer->repair_request;
     repairer->metadata = op->metadata;
-    if (op->metadata->ensemble_size > LEDGER_ENSEMBLE_MAX) return finish(repairer, RT_EUNSUPPORTED);
+    if (op->metadata->ensemble_size > LEDGER_ENSEMBLE_MAX)
+        return repair_finish(repairer, RT_EUNSUPPORTED);
     if (repair_request->catches_up && !is_in_open_ensemble(repairer))
-        return finish(repairer, RT_OK);
+        return repair_finish(repairer, RT_OK);
     if (repair_request->in_limbo && !repairer->is_settled) {
         if (is_in_open_ensemble(repairer))
             return ledger_open(repairer->access.ledgers, &repairer->open, repair_request->ledger,
-                               op->metadata->password, LEDGER_RECOVER, on_recovered);
+                               op->metadata->password, LEDGER_RECOVER, on_ledger_recovered);
         repairer->is_settled = true;
         repair_request->settled(repair_request);
     }
-    missing_find(repairer);
+    missing_entries_find(repairer);
 }
 
 static void metadata_read(struct ledger_repairer *repairer) {
     rt_arena_clear(&repairer->arena);
     repairer->metadata = NULL;
     ledger_store_read(repairer->access.store, &repairer->store, repairer->repair_request->ledger,
-                      &repairer->arena, NULL, metadata_was_read);
+                      &repairer->arena, NULL, on_metadata_read);
 }
 
 // START
@@ -288,7 +291,7 @@ static void resume_fire(struct rt_timer *timer) {
 
 // Uses only version 3 of the bookie protocol, because version 2 reports "unknown ledger state" as
 // an I/O error.
-static rt_err access_open(struct ledger_repairer *repairer) {
+static rt_err ledger_access_ensure(struct ledger_repairer *repairer) {
     const struct ledger_access_options options = {.servers = repairer->options.servers,
                                                   .root = repairer->options.root,
                                                   .security = repairer->options.security,
@@ -307,7 +310,7 @@ static void repair_request_start(struct bookie_repairer *base,
                                  struct bookie_repair_request *repair_request) {
     struct ledger_repairer *repairer = rt_container_of(base, struct ledger_repairer, base);
     assert(!repairer->is_busy && !repairer->closed);
-    rt_err err = access_open(repairer);
+    rt_err err = ledger_access_ensure(repairer);
     assert(!err);  // the bookie has parsed the same list of servers before
     repair_request->entries = repair_request->bytes = 0;
     snprintf(repairer->bookie_id, sizeof(repairer->bookie_id), "%s", repair_request->bookie);
@@ -338,5 +341,5 @@ void ledger_repairer_init(struct ledger_repairer *repairer, struct rt_loop *loop
 void ledger_repairer_close(struct ledger_repairer *repairer, struct rt_task *closed) {
     assert(!repairer->closed && !repairer->repair_request);
     repairer->closed = closed;
-    maybe_closed(repairer);
+    close_finish_if_idle(repairer);
 }

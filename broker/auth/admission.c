@@ -5,7 +5,7 @@
 #include "broker/config/config.h"
 #include "broker/names/user_input.h"
 
-rt_err broker_rules_are_admitted(const struct broker_config *config, struct rt_why *why) {
+rt_err broker_rules_check_enabled(const struct broker_config *config, struct rt_why *why) {
     if (config->authorizes) return RT_OK;
     return rt_why_set(why, RT_EUNSUPPORTED,
                       "Authorization is not enabled, so this would have no effect: every client "
@@ -14,8 +14,8 @@ rt_err broker_rules_are_admitted(const struct broker_config *config, struct rt_w
                                             : "set authenticationEnabled=true");
 }
 
-rt_err broker_grants_are_admitted(const struct broker_config *config, struct rt_why *why) {
-    return config->authenticates ? broker_rules_are_admitted(config, why) : RT_OK;
+rt_err broker_grants_check_enabled(const struct broker_config *config, struct rt_why *why) {
+    return config->authenticates ? broker_rules_check_enabled(config, why) : RT_OK;
 }
 
 // RULES
@@ -42,7 +42,7 @@ static bool is_operation_checked(const struct broker_acl *acl) {
 #undef OP
 }
 
-static rt_err acl_can_match(const struct broker_acl *acl, struct rt_why *why) {
+static rt_err acl_check_matchable(const struct broker_acl *acl, struct rt_why *why) {
     struct rt_ip address;
     rt_err err = broker_typed_name_check("The name of the resource", acl->name, why);
     if (err) return err;
@@ -68,24 +68,25 @@ static rt_err optional_name_check(const char *what, struct rt_bytes text, struct
     return text.size ? broker_typed_name_check(what, text, why) : RT_OK;
 }
 
-static rt_err permission_can_match(const struct broker_rabbitmq_permission *permission,
-                                   struct rt_why *why) {
+static rt_err permission_check_matchable(const struct broker_rabbitmq_permission *permission,
+                                         struct rt_why *why) {
     rt_err err = optional_name_check("The exchange", permission->exchange, why);
     if (!err) err = optional_name_check("The pattern 'configure'", permission->configure, why);
     if (!err) err = optional_name_check("The pattern 'write'", permission->write, why);
     return err ? err : optional_name_check("The pattern 'read'", permission->read, why);
 }
 
-rt_err broker_rule_can_match(struct rt_bytes principal, const struct broker_rule *rule,
-                             struct rt_why *why) {
+rt_err broker_rule_check_matchable(struct rt_bytes principal, const struct broker_rule *rule,
+                                   struct rt_why *why) {
     if (!rt_bytes_starts_with(principal, RT_BYTES_LITERAL(BROKER_PRINCIPAL_PREFIX)))
         return rt_why_set(why, RT_EINVAL,
                           "A principal has the form User:NAME; another type matches no client");
     rt_err err = broker_typed_name_check(
         "The user's name", rt_bytes_skip(principal, strlen(BROKER_PRINCIPAL_PREFIX)), why);
     if (err) return err;
-    if (rule->kind == BROKER_RULE_KAFKA) return acl_can_match(&rule->acl, why);
-    if (rule->kind == BROKER_RULE_RABBITMQ) return permission_can_match(&rule->permission, why);
+    if (rule->kind == BROKER_RULE_KAFKA) return acl_check_matchable(&rule->acl, why);
+    if (rule->kind == BROKER_RULE_RABBITMQ)
+        return permission_check_matchable(&rule->permission, why);
     return optional_name_check("The topic", rule->line.topic, why);
 }
 
@@ -101,9 +102,9 @@ rt_err broker_rules_admit(const struct broker_config *config, const struct broke
     for (size_t kind = 0; kind < BROKER_RULE_KINDS; kind++) {
         for (size_t i = 0; !err && i < rules->of[kind].count; i++) {
             const struct broker_rule *rule = &rules->of[kind].items[i];
-            err = permits_everything(rule) ? broker_grants_are_admitted(config, why)
-                                           : broker_rules_are_admitted(config, why);
-            if (!err) err = broker_rule_can_match(rt_bytes_of(rules->principal), rule, why);
+            err = permits_everything(rule) ? broker_grants_check_enabled(config, why)
+                                           : broker_rules_check_enabled(config, why);
+            if (!err) err = broker_rule_check_matchable(rt_bytes_of(rules->principal), rule, why);
         }
     }
     return err;
@@ -111,18 +112,19 @@ rt_err broker_rules_admit(const struct broker_config *config, const struct broke
 
 // GRANTS
 
-static rt_err grant_admit(const struct broker_config *config, const char *what, const char *name,
-                          struct rt_why *why) {
-    rt_err err = broker_grants_are_admitted(config, why);
+static rt_err grant_validate(const struct broker_config *config, const char *what, const char *name,
+                             struct rt_why *why) {
+    rt_err err = broker_grants_check_enabled(config, why);
     return err ? err : broker_typed_name_check(what, rt_bytes_of(name ? name : ""), why);
 }
 
 // Validates `roles`, which maps roles to their actions. Only a trailing * is treated as a wildcard,
 // because a certificate's name may begin with *.
-static rt_err roles_admit(const struct broker_config *config, json_t *roles, struct rt_why *why) {
+static rt_err granted_roles_validate(const struct broker_config *config, json_t *roles,
+                                     struct rt_why *why) {
     for (void *at = json_object_iter(roles); at; at = json_object_iter_next(roles, at)) {
         const char *role = json_object_iter_key(at);
-        rt_err err = grant_admit(config, "The role", role, why);
+        rt_err err = grant_validate(config, "The role", role, why);
         if (err) return err;
         if (config->authorizes && !config->authorizes_wildcards && role[strlen(role) - 1] == '*')
             return rt_why_set(why, RT_EINVAL,
@@ -135,14 +137,15 @@ rt_err broker_grants_admit_new(const struct broker_config *config, const json_t 
                                struct rt_why *why) {
     const char *name;
     json_t *roles;
-    rt_err err = roles_admit(config, json_object_get(grants, "namespace_auth"), why);
+    rt_err err = granted_roles_validate(config, json_object_get(grants, "namespace_auth"), why);
     json_object_foreach(json_object_get(grants, "destination_auth"), name, roles) {
         if (!err) err = broker_typed_name_check("The topic", rt_bytes_of(name), why);
-        if (!err) err = roles_admit(config, roles, why);
+        if (!err) err = granted_roles_validate(config, roles, why);
     }
     json_object_foreach(json_object_get(grants, "subscription_auth_roles"), name, roles) {
         for (size_t i = 0; !err && i < json_array_size(roles); i++) {
-            err = grant_admit(config, "The role", json_string_value(json_array_get(roles, i)), why);
+            err = grant_validate(config, "The role", json_string_value(json_array_get(roles, i)),
+                                 why);
             if (!err) err = broker_typed_name_check("The subscription", rt_bytes_of(name), why);
         }
     }

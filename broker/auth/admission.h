@@ -15,12 +15,12 @@ struct broker_config;
 // These checks fail with RT_EUNSUPPORTED if authorization is off, and otherwise with RT_EINVAL.
 // `why` is for the client.
 
-rt_err broker_rules_are_admitted(const struct broker_config *config, struct rt_why *why);
-rt_err broker_grants_are_admitted(const struct broker_config *config, struct rt_why *why);
+rt_err broker_rules_check_enabled(const struct broker_config *config, struct rt_why *why);
+rt_err broker_grants_check_enabled(const struct broker_config *config, struct rt_why *why);
 
 // Checks whether a rule that broker_rule_check has accepted can ever match. Looks only at the rule.
-rt_err broker_rule_can_match(struct rt_bytes principal, const struct broker_rule *rule,
-                             struct rt_why *why);
+rt_err broker_rule_check_matchable(struct rt_bytes principal, const struct broker_rule *rule,
+                                   struct rt_why *why);
 rt_err broker_rules_admit(const struct broker_config *config, const struct broker_rules *rules,
                           struct rt_why *why);
 // `grants` is the auth_policies member of a namespace's record, or a subset of it.

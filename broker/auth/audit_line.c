@@ -23,7 +23,8 @@ static struct rt_bytes bytes_or_empty(const char *text) {
 
 // Appends a JSON member. Its text takes at most half of the remaining space, so that it cannot
 // crowd out later members.
-static void member_print(struct rt_buf *out, size_t end, const char *name, struct rt_bytes text) {
+static void json_member_print(struct rt_buf *out, size_t end, const char *name,
+                              struct rt_bytes text) {
     if (!text.size) return;
     rt_buf_print(out, ",\"%s\":\"", name);
     size_t room = out->size + RESERVE_SIZE < end ? end - out->size - RESERVE_SIZE : 0;
@@ -39,7 +40,7 @@ static void member_print(struct rt_buf *out, size_t end, const char *name, struc
     rt_buf_print(out, text.size ? "...\"" : "\"");
 }
 
-static void head_print(struct rt_buf *out, uint64_t wall_ms, const char *event) {
+static void line_start_print(struct rt_buf *out, uint64_t wall_ms, const char *event) {
     char time[RT_TIME_TEXT_SIZE];
     rt_buf_print(out, "{\"time\":\"%s\",\"event\":\"%s\"", rt_time_print(wall_ms, time), event);
 }
@@ -47,31 +48,31 @@ static void head_print(struct rt_buf *out, uint64_t wall_ms, const char *event) 
 void audit_line_print(const struct broker_audit_event *event, uint64_t wall_ms, size_t size_max,
                       struct rt_buf *out) {
     size_t end = out->size + size_max;
-    head_print(out, wall_ms, audit_kind_name(event->kind));
-    member_print(out, end, "protocol", bytes_or_empty(event->protocol));
-    member_print(out, end, "peer", bytes_or_empty(event->peer));
-    member_print(out, end, "user", bytes_or_empty(event->user));
-    member_print(out, end, "proxy", bytes_or_empty(event->proxy));
-    member_print(out, end, "action", bytes_or_empty(event->action));
-    member_print(out, end, "tenant", event->tenant);
-    member_print(out, end, "resource", event->resource);
-    member_print(out, end, "failure", bytes_or_empty(event->failure));
-    member_print(out, end, "detail", bytes_or_empty(event->detail));
+    line_start_print(out, wall_ms, audit_kind_name(event->kind));
+    json_member_print(out, end, "protocol", bytes_or_empty(event->protocol));
+    json_member_print(out, end, "peer", bytes_or_empty(event->peer));
+    json_member_print(out, end, "user", bytes_or_empty(event->user));
+    json_member_print(out, end, "proxy", bytes_or_empty(event->proxy));
+    json_member_print(out, end, "action", bytes_or_empty(event->action));
+    json_member_print(out, end, "tenant", event->tenant);
+    json_member_print(out, end, "resource", event->resource);
+    json_member_print(out, end, "failure", bytes_or_empty(event->failure));
+    json_member_print(out, end, "detail", bytes_or_empty(event->detail));
     rt_buf_print(out, "}\n");
 }
 
 void audit_gap_print(enum broker_audit_kind kind, struct rt_bytes tenant, uint64_t count,
                      uint64_t wall_ms, struct rt_buf *out) {
     size_t end = out->size + GAP_SIZE_MAX;
-    head_print(out, wall_ms, "left_out");
+    line_start_print(out, wall_ms, "left_out");
     rt_buf_print(out, ",\"of\":\"%s\",\"count\":%" PRIu64, audit_kind_name(kind), count);
-    member_print(out, end, "tenant", tenant);
+    json_member_print(out, end, "tenant", tenant);
     rt_buf_print(out, "}\n");
 }
 
 // BUDGETS
 
-static struct rt_bytes share_name(struct rt_bytes name) {
+static struct rt_bytes budget_share_key(struct rt_bytes name) {
     if (name.size > SHARE_NAME_SIZE_MAX) name.size = SHARE_NAME_SIZE_MAX;
     return name.size ? name : RT_BYTES_LITERAL("");
 }
@@ -84,14 +85,14 @@ static struct rt_bytes client_of(const struct broker_audit_event *event) {
     return colon ? RT_BYTES(peer.data, (size_t)(colon - peer.data)) : peer;
 }
 
-static struct audit_share *share_find(struct audit_share *table, struct rt_bytes name) {
+static struct audit_share *budget_share_find(struct audit_share *table, struct rt_bytes name) {
     struct audit_share *share = NULL;
     HASH_FIND(hh, table, name.data, name.size, share);
     return share;
 }
 
-static void share_charge(struct audit_share **table, struct rt_bytes name) {
-    struct audit_share *share = share_find(*table, name);
+static void budget_share_charge(struct audit_share **table, struct rt_bytes name) {
+    struct audit_share *share = budget_share_find(*table, name);
     if (!share) {
         share = rt_alloc_zero(1, sizeof(*share) + name.size + 1);
         memcpy(share->name, name.data, name.size);
@@ -101,10 +102,10 @@ static void share_charge(struct audit_share **table, struct rt_bytes name) {
 }
 
 bool audit_budget_admit(struct audit_budget *budget, const struct broker_audit_event *event) {
-    struct rt_bytes tenant_name = share_name(event->tenant),
-                    client_name = share_name(client_of(event));
-    struct audit_share *tenant = share_find(budget->tenants, tenant_name);
-    const struct audit_share *client = share_find(budget->clients, client_name);
+    struct rt_bytes tenant_name = budget_share_key(event->tenant),
+                    client_name = budget_share_key(client_of(event));
+    struct audit_share *tenant = budget_share_find(budget->tenants, tenant_name);
+    const struct audit_share *client = budget_share_find(budget->clients, client_name);
     if (!budget->left || (tenant && tenant->written >= budget->left) ||
         (client && 2 * client->written >= budget->left)) {
         ++*(tenant ? &tenant->left_out : &budget->left_out);
@@ -113,8 +114,9 @@ bool audit_budget_admit(struct audit_budget *budget, const struct broker_audit_e
     budget->left--;
     // A failed login is not charged to a tenant, because before a login a client can name any
     // tenant.
-    if (event->kind != BROKER_AUDIT_LOGIN_FAILED) share_charge(&budget->tenants, tenant_name);
-    share_charge(&budget->clients, client_name);
+    if (event->kind != BROKER_AUDIT_LOGIN_FAILED)
+        budget_share_charge(&budget->tenants, tenant_name);
+    budget_share_charge(&budget->clients, client_name);
     return true;
 }
 

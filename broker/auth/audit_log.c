@@ -73,9 +73,9 @@ static void batch_write(struct rt_work *work) {
 
 // THE FIRST LOOP
 
-static void on_written(struct rt_work *work);
+static void on_batch_written(struct rt_work *work);
 
-static void writing_continue(struct audit_log *log) {
+static void batch_write_next(struct audit_log *log) {
     struct rt_loop *loop = rt_machine_loop(log->machine, 0);
     if (log->batch.size) return;
     for (unsigned kind = 0; kind < BROKER_AUDIT_KINDS; kind++) {
@@ -87,15 +87,15 @@ static void writing_continue(struct audit_log *log) {
     log->batch = log->waiting;
     log->waiting = (struct rt_buf){0};
     if (log->batch.size)
-        rt_work_submit_detached(&log->work, loop, batch_write, on_written, "audit.write");
+        rt_work_submit_detached(&log->work, loop, batch_write, on_batch_written, "audit.write");
     else if (log->stopped_parts == log->machine->loop_count)
         rt_defer(loop, log->stopped);
 }
 
-static void on_written(struct rt_work *work) {
+static void on_batch_written(struct rt_work *work) {
     struct audit_log *log = rt_container_of(work, struct audit_log, work);
     rt_buf_fini(&log->batch);
-    writing_continue(log);
+    batch_write_next(log);
 }
 
 static void on_line_posted(struct rt_task *task) {
@@ -110,7 +110,7 @@ static void on_line_posted(struct rt_task *task) {
     }
     rt_buf_fini(&envelope->text);
     rt_free(envelope);
-    writing_continue(log);
+    batch_write_next(log);
 }
 
 // EACH LOOP
@@ -123,8 +123,8 @@ static void line_post(struct audit_log *log, enum broker_audit_kind kind, struct
     rt_post(rt_machine_loop(log->machine, 0), &envelope->task);
 }
 
-static void gap_post(struct audit_log *log, enum broker_audit_kind kind, const char *tenant,
-                     uint64_t count) {
+static void omitted_count_post(struct audit_log *log, enum broker_audit_kind kind,
+                               const char *tenant, uint64_t count) {
     struct rt_buf text = {0};
     if (!count) return;
     audit_gap_print(kind, rt_bytes_of(tenant), count, wall_ms(log), &text);
@@ -135,14 +135,14 @@ static void window_end(struct rt_timer *timer) {
     struct audit_part *part = rt_container_of(timer, struct audit_part, window_end);
     for (unsigned kind = 0; kind < BROKER_AUDIT_KINDS; kind++) {
         struct audit_budget *budget = &part->budgets[kind];
-        gap_post(part->log, kind, "", budget->left_out);
+        omitted_count_post(part->log, kind, "", budget->left_out);
         for (const struct audit_share *tenant = budget->tenants; tenant; tenant = tenant->hh.next)
-            gap_post(part->log, kind, tenant->name, tenant->left_out);
+            omitted_count_post(part->log, kind, tenant->name, tenant->left_out);
         audit_budget_fini(budget);
     }
 }
 
-static void window_begin(struct audit_part *part) {
+static void rate_window_begin(struct audit_part *part) {
     for (unsigned kind = 0; kind < BROKER_AUDIT_KINDS; kind++)
         part->budgets[kind].left =
             part->log->window_lines * (kind == BROKER_AUDIT_CHANGED ? CHANGES_FACTOR : 1);
@@ -153,7 +153,7 @@ void audit_log_add(struct audit_log *log, const struct broker_audit_event *event
     struct audit_part *part = &log->parts[rt_loop_index(rt_loop_current())];
     struct rt_buf text = {0};
     if (part->is_stopped) return;
-    if (!rt_timer_is_armed(&part->window_end)) window_begin(part);
+    if (!rt_timer_is_armed(&part->window_end)) rate_window_begin(part);
     rt_counter_add(&log->events[event->kind], 1);
     if (!audit_budget_admit(&part->budgets[event->kind], event))
         return rt_counter_add(&log->left_out[event->kind], 1);
@@ -168,10 +168,10 @@ void audit_log_add(struct audit_log *log, const struct broker_audit_event *event
 static void on_loop_stopped(struct rt_task *task) {
     struct audit_log *log = rt_container_of(task, struct audit_part, stop)->log;
     log->stopped_parts++;
-    writing_continue(log);
+    batch_write_next(log);
 }
 
-static void loop_state_stop(struct rt_task *task) {
+static void own_loop_stop(struct rt_task *task) {
     struct audit_part *part = rt_container_of(task, struct audit_part, stop);
     part->is_stopped = true;
     rt_timer_cancel(&part->window_end);
@@ -180,17 +180,17 @@ static void loop_state_stop(struct rt_task *task) {
     rt_post(rt_machine_loop(part->log->machine, 0), task);
 }
 
-static void loop_states_stop(struct rt_task *task) {
+static void all_loops_stop(struct rt_task *task) {
     struct audit_log *log = rt_container_of(task, struct audit_log, stopper);
     for (unsigned i = 0; i < log->machine->loop_count; i++) {
-        rt_task_init(&log->parts[i].stop, loop_state_stop, "audit.stop");
+        rt_task_init(&log->parts[i].stop, own_loop_stop, "audit.stop");
         rt_post(rt_machine_loop(log->machine, i), &log->parts[i].stop);
     }
 }
 
 struct rt_task *audit_log_stop_task(struct audit_log *log, struct rt_task *stopped) {
     log->stopped = stopped;
-    rt_task_init(&log->stopper, loop_states_stop, "audit.stop");
+    rt_task_init(&log->stopper, all_loops_stop, "audit.stop");
     return &log->stopper;
 }
 

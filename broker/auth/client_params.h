@@ -9,6 +9,6 @@ struct broker_config;
 
 // How this broker verifies the certificates of other brokers. The result has no certificate of its
 // own, and borrows from `config`.
-struct rt_tls broker_client_trust(const struct broker_config *config);
+struct rt_tls broker_client_tls_verify_options(const struct broker_config *config);
 
 #endif

@@ -21,7 +21,7 @@ struct party {
     struct rt_ip host;
 };
 
-static struct party party_of(const struct broker_asking *asking, size_t i) {
+static struct party client_or_proxy_of(const struct broker_asking *asking, size_t i) {
     const struct broker_role_lists *lists = &asking->lists;
     return (struct party){asking->roles[i], i ? lists->proxy : lists->client, lists->host};
 }
@@ -108,9 +108,11 @@ static bool reads_topic(const struct broker_access_request *access_request) {
 }
 
 // Finds a Deny of Read on `topic`, or on any topic of the namespace if `topic` is NULL.
-static struct broker_ruling denial_find(const struct broker_authority *by, struct rt_bytes role,
-                                        const struct broker_subject *client, struct rt_bytes space,
-                                        const struct broker_name *topic) {
+static struct broker_ruling read_denial_find(const struct broker_authority *by,
+                                             struct rt_bytes role,
+                                             const struct broker_subject *client,
+                                             struct rt_bytes space,
+                                             const struct broker_name *topic) {
     const struct broker_access_request reading = {.action = BROKER_CONSUME, .topic = topic};
     struct broker_subject subject;
     if (broker_subject_find(by, space, role, &subject))
@@ -121,16 +123,16 @@ static struct broker_ruling denial_find(const struct broker_authority *by, struc
     return ruling.verdict == BROKER_RULES_DENY ? ruling : (struct broker_ruling){0};
 }
 
-static struct broker_ruling tenant_denial_find(const struct broker_authority *by,
-                                               struct rt_bytes role,
-                                               const struct broker_subject *client,
-                                               struct rt_bytes tenant) {
+static struct broker_ruling tenant_read_denial_find(const struct broker_authority *by,
+                                                    struct rt_bytes role,
+                                                    const struct broker_subject *client,
+                                                    struct rt_bytes tenant) {
     struct broker_ruling ruling = {0};
     for (size_t i = 0; !ruling.verdict; i++) {
         const struct rt_bytes space = broker_tables_namespace_at(by->tables, BROKER_TABLE_RULES, i);
         if (!space.size) break;
         if (rt_bytes_equal(broker_tenant_of(space), tenant))
-            ruling = denial_find(by, role, client, space, NULL);
+            ruling = read_denial_find(by, role, client, space, NULL);
     }
     return ruling;
 }
@@ -159,9 +161,9 @@ struct broker_ruling broker_origins_ruling(const struct broker_authority *by, st
         struct broker_ruling ruling = silent;
         if (sees_letters && origin->is_in_letters) continue;
         if (!broker_origin_is_unknown(origin))
-            ruling = denial_find(by, role, client, origin->space, topic);
-        else if (!broker_rules_name_reader(client, access_request->topic))
-            ruling = tenant_denial_find(by, role, client, origin->text);
+            ruling = read_denial_find(by, role, client, origin->space, topic);
+        else if (!broker_rules_allow_read_by_name(client, access_request->topic))
+            ruling = tenant_read_denial_find(by, role, client, origin->text);
         if (ruling.verdict) return ruling;
     }
     return silent;
@@ -193,7 +195,7 @@ bool broker_may_be_denied(const struct broker_authority *by, const struct broker
     struct rt_bytes role;
     if (!reads_topic(asking->access_request) || !has_rules(by)) return false;
     for (size_t i = 0; i < 2; i++) {
-        for (struct party rest = party_of(asking, i); role_next(&rest, &role);) {
+        for (struct party rest = client_or_proxy_of(asking, i); role_next(&rest, &role);) {
             if (broker_rule_index_may_deny(by->index, principal_of(role, room))) return true;
         }
     }
@@ -210,8 +212,8 @@ bool broker_may_be_denied(const struct broker_authority *by, const struct broker
 // without compaction, the topic loses policies that only superusers may change. Staging topics of
 // delayed messages are protected because the broker forwards the messages with its own rights; a
 // producer is checked against the final topic when it sends.
-static bool is_protected(const struct broker_config *config, const char *role,
-                         const struct broker_access_request *access_request) {
+static bool is_barred_on_system_topic(const struct broker_config *config, const char *role,
+                                      const struct broker_access_request *access_request) {
     const char *replicators = config->replicator_roles;
     if (!access_request->topic) return false;
     const enum broker_half_role half = broker_half_role_of(access_request->topic, NULL);
@@ -247,8 +249,8 @@ static struct broker_decision grants_decide(const struct broker_authority *by,
     if (!broker_grants_allow(asking->tenant, asking->space, role, access_request))
         return decision_of(RT_EACCESS, BROKER_BY_NOTHING, claim);
     if (resource == BROKER_ON_GROUP || resource == BROKER_ON_TRANSACTIONAL_ID)
-        claim = broker_rule_index_claim(by->index, namespace_of(access_request),
-                                        &access_request->query);
+        claim = broker_rule_index_find_claim(by->index, namespace_of(access_request),
+                                             &access_request->query);
     if (claim.verdict == BROKER_RULES_UNKNOWN)
         return decision_of(RT_EUNREACHABLE, BROKER_BY_NOTHING, claim);
     return claim.rule ? decision_of(RT_EACCESS, BROKER_BY_CLAIM, claim)
@@ -260,7 +262,7 @@ static struct broker_decision request_decide(const struct broker_authority *by,
                                              const struct broker_access_request *access_request) {
     const struct broker_ruling none = {0};
     struct broker_decision decision;
-    if (is_protected(by->config, role, access_request))
+    if (is_barred_on_system_topic(by->config, role, access_request))
         return decision_of(RT_EACCESS, BROKER_BY_PROTECTION, none);
     const struct broker_ruling ruling =
         role_ruling(by, rt_bytes_of(role), asking->lists.host, access_request);
@@ -277,8 +279,9 @@ static struct broker_decision request_decide(const struct broker_authority *by,
 
 // A producer that asks for a subscription to be created needs the right to consume it. Using a
 // share group's subscription needs Read on that group, in any protocol.
-static struct broker_decision rights_decide(const struct broker_authority *by,
-                                            const struct broker_asking *asking, const char *role) {
+static struct broker_decision needed_rights_decide(const struct broker_authority *by,
+                                                   const struct broker_asking *asking,
+                                                   const char *role) {
     const struct rt_bytes subscription = asking->access_request->subscription;
     struct broker_access_request access_request = *asking->access_request;
     access_request.uses_wildcards = by->config->authorizes_wildcards;
@@ -344,12 +347,12 @@ static rt_err group_owners_check(const struct broker_authority *by,
 // the second check is skipped if `asking` has no client role.
 static struct broker_decision role_decide(const struct broker_authority *by,
                                           const struct broker_asking *asking, const char *role) {
-    const struct broker_decision decision = rights_decide(by, asking, role);
+    const struct broker_decision decision = needed_rights_decide(by, asking, role);
     const bool changes_all =
         asking->access_request->changes_all && !asking->access_request->subscription.size;
     struct broker_owned owned;
     if (decision.err || !asking->roles[0]) return decision;
-    const bool has_name = broker_owned_of(asking->access_request, &owned);
+    const bool has_name = broker_owned_name_of(asking->access_request, &owned);
     if ((!has_name && !changes_all) || broker_grants_name_administrator(asking->tenant, role))
         return decision;
     rt_err err = has_name ? owner_check(by, asking, role, &owned) : RT_OK;
@@ -362,9 +365,10 @@ static struct broker_decision role_decide(const struct broker_authority *by,
 // ALL ROLES OF A CLIENT
 
 // A Deny for one of the roles holds for the client.
-static struct broker_ruling party_ruling(const struct broker_authority *by, struct party party,
-                                         const struct broker_access_request *access_request,
-                                         struct rt_bytes *role) {
+static struct broker_ruling party_roles_ruling(const struct broker_authority *by,
+                                               struct party party,
+                                               const struct broker_access_request *access_request,
+                                               struct rt_bytes *role) {
     // If the client has a list of roles, its own role only identifies it and allows nothing, as
     // with grants.
     bool counts = !party.list;
@@ -379,8 +383,9 @@ static struct broker_ruling party_ruling(const struct broker_authority *by, stru
 }
 
 // Decides for a list of roles. Rights do not add up: a single role must have the whole permission.
-static struct broker_decision list_decide(const struct broker_authority *by,
-                                          const struct broker_asking *asking, struct party party) {
+static struct broker_decision role_list_decide(const struct broker_authority *by,
+                                               const struct broker_asking *asking,
+                                               struct party party) {
     struct broker_decision result = {.err = RT_EACCESS, .role = rt_bytes_of(party.role)};
     struct rt_buf text = {0};
     for (struct rt_bytes role; result.err && broker_role_list_next(&party.list, &role);) {
@@ -406,12 +411,12 @@ static struct broker_decision party_decide(const struct broker_authority *by,
     const bool asks_all_roles = party.list || asking->access_request->asks_only_denials;
     if (!err ||
         (asks_all_roles &&
-         ruling_refuses(party_ruling(by, party, asking->access_request, &role), &decision))) {
+         ruling_refuses(party_roles_ruling(by, party, asking->access_request, &role), &decision))) {
         decision.role = role;
     } else if (asking->access_request->asks_only_denials) {
         decision = (struct broker_decision){.role = rt_bytes_of(party.role)};
     } else if (party.list) {
-        decision = list_decide(by, asking, party);
+        decision = role_list_decide(by, asking, party);
     } else {
         decision = role_decide(by, asking, party.role);
         decision.role = rt_bytes_of(party.role);
@@ -423,11 +428,12 @@ static struct broker_decision party_decide(const struct broker_authority *by,
 struct broker_decision broker_decide(const struct broker_authority *by,
                                      const struct broker_asking *asking) {
     if (!asking->roles[0]) return (struct broker_decision){.err = RT_EACCESS};
-    const struct broker_decision of_client = party_decide(by, asking, party_of(asking, 0));
+    const struct broker_decision of_client =
+        party_decide(by, asking, client_or_proxy_of(asking, 0));
     if (of_client.err || !asking->roles[1]) return of_client;
     struct broker_asking alone = *asking;
     alone.roles[0] = NULL;
-    const struct broker_decision of_proxy = party_decide(by, &alone, party_of(asking, 1));
+    const struct broker_decision of_proxy = party_decide(by, &alone, client_or_proxy_of(asking, 1));
     return of_proxy.err ? of_proxy : of_client;
 }
 
@@ -435,11 +441,12 @@ struct broker_ruling broker_decide_by_rules(const struct broker_authority *by,
                                             const struct broker_asking *asking) {
     struct broker_ruling result = {.verdict = BROKER_RULES_ALLOW};
     for (size_t i = 0; by->config->authorizes && i < (asking->roles[1] ? 2U : 1U); i++) {
-        struct party party = party_of(asking, i);
+        struct party party = client_or_proxy_of(asking, i);
         struct rt_bytes role;
         if (!broker_superuser_find(by, party.role, party.list, true, &role)) continue;
         if (!party.role) party.role = "";
-        const struct broker_ruling ruling = party_ruling(by, party, asking->access_request, &role);
+        const struct broker_ruling ruling =
+            party_roles_ruling(by, party, asking->access_request, &role);
         if (ruling.verdict >= BROKER_RULES_DENY) return ruling;
         if (result.verdict == BROKER_RULES_ALLOW || ruling.verdict == BROKER_RULES_OMIT)
             result = ruling;
@@ -477,9 +484,9 @@ static void grant_print(const struct broker_authority *by, const struct broker_a
 
 // Explains which ACL a topic with unknown origins needs. Silent if the role has it, or a Deny on
 // the topic overrides it.
-static void unknown_origins_print(const struct broker_authority *by,
-                                  const struct broker_asking *asking, struct rt_bytes role,
-                                  struct rt_buf *out) {
+static void unknown_origins_hint_print(const struct broker_authority *by,
+                                       const struct broker_asking *asking, struct rt_bytes role,
+                                       struct rt_buf *out) {
     const struct broker_access_request *access_request = asking->access_request;
     const struct broker_origins *origins = NULL;
     struct broker_subject subject;
@@ -488,7 +495,7 @@ static void unknown_origins_print(const struct broker_authority *by,
         broker_subject_find(by, namespace_of(access_request), role, &subject))
         return;
     subject.host = asking->lists.host;
-    if (broker_rules_name_reader(&subject, access_request->topic) ||
+    if (broker_rules_allow_read_by_name(&subject, access_request->topic) ||
         broker_rules_ask(&subject, access_request).verdict == BROKER_RULES_DENY)
         return;
     const struct broker_origin all = {.text = access_request->topic->tenant,
@@ -522,7 +529,7 @@ void broker_decision_print(const struct broker_authority *by, const struct broke
         break;
     case BROKER_BY_PROTECTION: rt_buf_print(out, "Only superusers change system topics"); break;
     case BROKER_BY_RULE:
-        if (decision->err) unknown_origins_print(by, asking, decision->role, out);
+        if (decision->err) unknown_origins_hint_print(by, asking, decision->role, out);
         break;
     case BROKER_BY_OMISSION:
         rt_buf_print(out, "The rules of %s do not allow it%s", role, ruling->rule ? ". " : "");
@@ -530,7 +537,7 @@ void broker_decision_print(const struct broker_authority *by, const struct broke
     case BROKER_BY_CLAIM:
         if (ruling->rule)
             rt_buf_print(out, "A grant does not reach what an ACL gives away. ");
-        else if (broker_owned_of(asking->access_request, &owned))
+        else if (broker_owned_name_of(asking->access_request, &owned))
             broker_owner_print(by->tables, &owned, out);
         else
             rt_buf_print(out, "A group of the namespace belongs to another role");

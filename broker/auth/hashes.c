@@ -121,8 +121,8 @@ static bool sha_crypt_read(struct rt_bytes rest, size_t sum_size, struct parts *
 }
 
 // Reads what follows "$NAME$".
-static enum form named_format_parse(struct rt_bytes name, struct rt_bytes rest,
-                                    struct parts *parts) {
+static enum form dollar_hash_parse(struct rt_bytes name, struct rt_bytes rest,
+                                   struct parts *parts) {
     const bool is_apr1 = rt_bytes_equal(name, RT_BYTES_LITERAL("apr1"));
     const int number = name.size == 1 ? name.data[0] : 0;
     if (name.size == 2 && name.data[0] == '2' && memchr("aby", name.data[1], 3)) {
@@ -166,7 +166,7 @@ static struct parts hash_parse(struct rt_bytes hash) {
     if (is_crypt_text(hash, DES_SIZE, DES_SIZE)) return (struct parts){.form = FORM_CRYPT};
     if (rt_bytes_strip(&hash, "$")) {
         const struct rt_bytes name = proto_text_take(&hash, '$');
-        parts.form = named_format_parse(name, hash, &parts);
+        parts.form = dollar_hash_parse(name, hash, &parts);
     } else if (rt_bytes_strip(&hash, "{SHA}") && base64_size(hash) == SHA1_SIZE) {
         parts = (struct parts){.form = FORM_SALT_BEHIND, .digest = "SHA1", .sum = hash};
     }
@@ -208,18 +208,18 @@ uint64_t broker_hash_id(struct rt_bytes hash) {
 
 // THE HASH of htpasswd -m, as Apache's HTTP server defines it
 
-static void digest_compute(struct rt_buf *text, uint8_t digest[RT_MD5_SIZE]) {
+static void md5_compute_and_clear(struct rt_buf *text, uint8_t digest[RT_MD5_SIZE]) {
     rt_md5_of(rt_buf_bytes(text), digest);
     rt_buf_clear(text);
 }
 
 // Computes the digest that the rounds begin with.
-static void digest_begin(struct rt_bytes password, struct rt_bytes salt, struct rt_buf *text,
-                         uint8_t digest[RT_MD5_SIZE]) {
+static void apr1_initial_digest_compute(struct rt_bytes password, struct rt_bytes salt,
+                                        struct rt_buf *text, uint8_t digest[RT_MD5_SIZE]) {
     rt_buf_append(text, password);
     rt_buf_append(text, salt);
     rt_buf_append(text, password);
-    digest_compute(text, digest);
+    md5_compute_and_clear(text, digest);
     rt_buf_append(text, password);
     rt_buf_append(text, rt_bytes_of("$apr1$"));
     rt_buf_append(text, salt);
@@ -230,7 +230,7 @@ static void digest_begin(struct rt_bytes password, struct rt_bytes salt, struct 
     }
     for (size_t bits = password.size; bits; bits >>= 1)
         rt_buf_append(text, bits & 1 ? RT_BYTES("", 1) : RT_BYTES(password.data, 1));
-    digest_compute(text, digest);
+    md5_compute_and_clear(text, digest);
 }
 
 static void digest_print(const uint8_t digest[RT_MD5_SIZE], char sum[MD5_SUM_SIZE]) {
@@ -248,13 +248,13 @@ static void digest_print(const uint8_t digest[RT_MD5_SIZE], char sum[MD5_SUM_SIZ
 static void apr1_compute(struct rt_bytes password, struct rt_bytes salt, char sum[MD5_SUM_SIZE]) {
     struct rt_buf text = {0};
     uint8_t digest[RT_MD5_SIZE] = {0};
-    digest_begin(password, salt, &text, digest);
+    apr1_initial_digest_compute(password, salt, &text, digest);
     for (unsigned i = 0; i < MD5_ROUNDS; i++) {
         rt_buf_append(&text, i & 1 ? password : RT_BYTES(digest, RT_MD5_SIZE));
         if (i % 3) rt_buf_append(&text, salt);
         if (i % 7) rt_buf_append(&text, password);
         rt_buf_append(&text, i & 1 ? RT_BYTES(digest, RT_MD5_SIZE) : password);
-        digest_compute(&text, digest);
+        md5_compute_and_clear(&text, digest);
     }
     digest_print(digest, sum);
     rt_buf_fini(&text);
@@ -301,8 +301,8 @@ static size_t joined_digest_compute(const char *digest, struct rt_bytes first,
     return size;
 }
 
-static bool decoded_matches(const struct parts *parts, struct rt_bytes salt, struct rt_bytes sum,
-                            struct rt_bytes password) {
+static bool password_matches_decoded_hash(const struct parts *parts, struct rt_bytes salt,
+                                          struct rt_bytes sum, struct rt_bytes password) {
     uint8_t made[RT_DIGEST_SIZE_MAX];
     size_t size;
     if (parts->form == FORM_RABBIT) {
@@ -332,8 +332,9 @@ bool broker_hash_matches(struct rt_bytes hash, struct rt_bytes password) {
         apr1_compute(password, parts.salt, apr1);
         return rt_secret_equal(parts.sum, RT_BYTES(apr1, sizeof(apr1)));
     }
-    bool matches = !rt_base64_decode(parts.salt, &salt) && !rt_base64_decode(parts.sum, &sum) &&
-                   decoded_matches(&parts, rt_buf_bytes(&salt), rt_buf_bytes(&sum), password);
+    bool matches =
+        !rt_base64_decode(parts.salt, &salt) && !rt_base64_decode(parts.sum, &sum) &&
+        password_matches_decoded_hash(&parts, rt_buf_bytes(&salt), rt_buf_bytes(&sum), password);
     rt_buf_fini(&salt);
     rt_buf_fini(&sum);
     return matches;

@@ -25,19 +25,19 @@ static void fail(struct issuer_load *load, rt_err err, const char *problem) {
     load->done(load, rt_why_set(&load->why, err, "%s: %s", load->fetch.url, problem));
 }
 
-static void keys_accept(struct issuer_load *load, struct rt_bytes answer) {
+static void on_keys_fetched(struct issuer_load *load, struct rt_bytes answer) {
     load->keys = answer;
     load->done(load, RT_OK);
 }
 
-static void on_answer(struct rt_fetch *fetch, rt_err err) {
+static void on_http_response(struct rt_fetch *fetch, rt_err err) {
     struct issuer_load *load = rt_container_of(fetch, struct issuer_load, fetch);
     struct rt_bytes answer = rt_arena_copy(&load->arena, rt_buf_bytes(&fetch->answer));
     rt_fetch_fini(fetch);
     load->is_fetching = false;
     if (load->is_canceled) return load->done(load, RT_ECANCELED);
     if (!err && fetch->status == 200) return load->next(load, answer);
-    if (load->next == keys_accept) text_replace(&load->keys_url, NULL);  // they may have moved
+    if (load->next == on_keys_fetched) text_replace(&load->keys_url, NULL);  // they may have moved
     if (err) return fail(load, err, fetch->why.text);
     fail(load, RT_EUNREACHABLE, rt_arena_print(&load->arena, "status %d", fetch->status));
 }
@@ -60,7 +60,7 @@ static void request_start(struct issuer_load *load, const char *url, bool is_for
         .tls = {.authorities = trust, .has_all_authorities = trust != NULL},
         .is_local = is_for_kubernetes,
         .answer_size_max = KEY_SET_DOCUMENT_SIZE_MAX,
-        .done = on_answer};
+        .done = on_http_response};
     load->next = next;
     load->is_fetching = true;
     rt_fetch_start(&load->fetch, load->loop);
@@ -68,7 +68,7 @@ static void request_start(struct issuer_load *load, const char *url, bool is_for
 
 // AN ISSUER
 
-static void on_discovery(struct issuer_load *load, struct rt_bytes answer) {
+static void on_discovery_fetched(struct issuer_load *load, struct rt_bytes answer) {
     bool requires_https = load->config->requires_https;
     struct issuer_discovery found = key_set_discovery_parse(answer, requires_https, &load->arena);
     if (!found.issuer) return fail(load, RT_EPROTO, "the answer is no JSON with an issuer");
@@ -80,17 +80,18 @@ static void on_discovery(struct issuer_load *load, struct rt_bytes answer) {
                     requires_https ? "it has no jwks_uri that begins with https://"
                                    : "it has no valid jwks_uri");
     text_replace(&load->keys_url, found.keys_url);
-    request_start(load, load->keys_url, false, keys_accept);
+    request_start(load, load->keys_url, false, on_keys_fetched);
 }
 
 static void issuer_discover(struct issuer_load *load) {
-    request_start(load, url_join(load, load->issuer, discovery_path), false, on_discovery);
+    request_start(load, url_join(load, load->issuer, discovery_path), false, on_discovery_fetched);
 }
 
 // KUBERNETES. Its default role allows the discovery and key paths only without a trailing slash.
 
 static void kubernetes_keys_fetch(struct issuer_load *load) {
-    request_start(load, url_join(load, load->kubernetes_url, "/openid/v1/jwks"), true, keys_accept);
+    request_start(load, url_join(load, load->kubernetes_url, "/openid/v1/jwks"), true,
+                  on_keys_fetched);
 }
 
 static void on_kubernetes_discovery(struct issuer_load *load, struct rt_bytes answer) {
@@ -114,7 +115,7 @@ static void token_read(struct rt_work *work) {
         rt_small_file_read_now(rt_loop_machine(load->loop), path, &load->token, &load->why);
 }
 
-static void on_token(struct rt_work *work) {
+static void on_kubernetes_token_read(struct rt_work *work) {
     struct issuer_load *load = rt_container_of(work, struct issuer_load, work);
     struct rt_bytes token = rt_buf_bytes(&load->token);
     if (load->is_canceled) return load->done(load, RT_ECANCELED);
@@ -137,9 +138,10 @@ void issuer_load_start(struct issuer_load *load, bool rediscovers) {
     load->rediscovers = rediscovers;
     load->why.text[0] = '\0';
     if (load->keys_url && !rediscovers)
-        request_start(load, load->keys_url, false, keys_accept);
+        request_start(load, load->keys_url, false, on_keys_fetched);
     else if (load->kubernetes_url)
-        rt_work_submit(&load->work, load->loop, token_read, on_token, "auth.kubernetes_token");
+        rt_work_submit(&load->work, load->loop, token_read, on_kubernetes_token_read,
+                       "auth.kubernetes_token");
     else
         issuer_discover(load);
 }

@@ -116,8 +116,8 @@ bool issuers_may_allow(const struct issuers *self, const char *issuer) {
     return key_copy_find(state_of(self), issuer) != NULL;
 }
 
-rt_err issuers_find(const struct issuers *self, const char *issuer, const char *id, bool has_waited,
-                    const struct key_set **keys) {
+rt_err issuers_find_keys(const struct issuers *self, const char *issuer, const char *id,
+                         bool has_waited, const struct key_set **keys) {
     const struct loop_state *state = state_of(self);
     const struct copy *copy = key_copy_find(state, issuer);
     assert(copy);
@@ -130,12 +130,13 @@ rt_err issuers_find(const struct issuers *self, const char *issuer, const char *
 
 // WAITING, on each loop
 
-static void on_request(struct rt_task *task);
+static void on_key_load_request(struct rt_task *task);
 
 static void key_load_request(struct loop_state *state, struct copy *copy) {
     if (copy->is_asking) return;
     copy->is_asking = true;
-    struct message *request = message_new(state, (unsigned)(copy - state->copies), on_request);
+    struct message *request =
+        message_new(state, (unsigned)(copy - state->copies), on_key_load_request);
     rt_post(state->issuers->loops[0].loop, &request->task);
 }
 
@@ -191,7 +192,7 @@ static void waiters_resume(struct loop_state *state, struct copy *copy, bool is_
     if (!rt_list_is_empty(&copy->waiters)) key_load_request(state, copy);
 }
 
-static void result_accept(struct copy *copy, struct message *answer, uint64_t now_ns) {
+static void loaded_keys_store(struct copy *copy, struct message *answer, uint64_t now_ns) {
     bool is_renamed =
         answer->issuer && (!copy->issuer || strcmp(copy->issuer, answer->issuer) != 0);
     if (is_renamed || !answer->has_failed) key_set_fini(&copy->keys);
@@ -205,11 +206,11 @@ static void result_accept(struct copy *copy, struct message *answer, uint64_t no
     if (!copy->has_failed) copy->loaded_ns = now_ns;
 }
 
-static void on_answer(struct rt_task *task) {
+static void on_key_load_answer(struct rt_task *task) {
     struct message *answer = rt_container_of(task, struct message, task);
     struct loop_state *state = answer->state;
     struct copy *copy = &state->copies[answer->source];
-    if (answer->has_result) result_accept(copy, answer, rt_loop_now(state->loop));
+    if (answer->has_result) loaded_keys_store(copy, answer, rt_loop_now(state->loop));
     copy->is_asking = false;
     waiters_resume(state, copy, answer->is_final);
     message_free(answer);
@@ -224,13 +225,13 @@ static void load_start(struct source *source, bool was_asked) {
     issuer_load_start(&source->load, !was_asked);
 }
 
-static void on_next_load(struct rt_timer *timer) {
+static void on_reload_timer(struct rt_timer *timer) {
     load_start(rt_container_of(timer, struct source, next_load), false);
 }
 
 // Handles a loop's request for a load. A load in progress serves this request too, because its
 // result goes to all loops.
-static void on_request(struct rt_task *task) {
+static void on_key_load_request(struct rt_task *task) {
     struct message *message = rt_container_of(task, struct message, task);
     struct issuers *self = message->state->issuers;
     struct source *source = &self->sources[message->source];
@@ -240,7 +241,7 @@ static void on_request(struct rt_task *task) {
         return message_free(message);
     }
     message->is_final = true;
-    rt_task_init(task, on_answer, "auth.issuer_keys");
+    rt_task_init(task, on_key_load_answer, "auth.issuer_keys");
     rt_post(message->state->loop, task);
 }
 
@@ -248,7 +249,7 @@ static const char *name_of(const struct source *source) {
     return source->load.issuer ? source->load.issuer : source->load.kubernetes_url;
 }
 
-static void failure_record(struct source *source) {
+static void load_failure_record(struct source *source) {
     if (strcmp(source->logged.text, source->load.why.text) != 0)
         rt_log_warn("auth", "cannot fetch the keys of an issuer issuer=%s why=\"%s\"",
                     name_of(source), source->load.why.text);
@@ -261,7 +262,7 @@ static void failure_record(struct source *source) {
 
 // Records a successful load. Schedules the next one before the keys expire, even if refresh_s is
 // too long for that.
-static void success_record(struct source *source, size_t key_count) {
+static void load_success_record(struct source *source, size_t key_count) {
     const struct broker_openid_config *config = source->issuers->config;
     uint64_t refresh_ns = (uint64_t)config->refresh_s * RT_NS_PER_S;
     uint64_t latest_ns = (uint64_t)config->expiration_s * (RT_NS_PER_S / 4 * 3);
@@ -276,25 +277,25 @@ static void success_record(struct source *source, size_t key_count) {
     rt_timer_after(&source->next_load, refresh_ns < latest_ns ? refresh_ns : latest_ns);
 }
 
-static void stop_count_down(struct issuers *self) {
+static void stop_step_finish(struct issuers *self) {
     if (--self->stop_steps == 0) rt_defer(self->loops[0].loop, self->stopped);
 }
 
-static void on_loaded(struct issuer_load *load, rt_err err) {
+static void on_keys_loaded(struct issuer_load *load, rt_err err) {
     struct source *source = rt_container_of(load, struct source, load);
     struct issuers *self = source->issuers;
     struct key_set keys = {0};
     source->is_loading = false;
-    if (self->stopped) return stop_count_down(self);
+    if (self->stopped) return stop_step_finish(self);
     if (!err) err = key_set_parse(&keys, load->keys, &load->why);
     if (err)
-        failure_record(source);
+        load_failure_record(source);
     else
-        success_record(source, keys.count);
+        load_success_record(source, keys.count);
     key_set_fini(&keys);
     for (unsigned i = 0; i < self->loop_count; i++) {
         struct message *answer =
-            message_new(&self->loops[i], (unsigned)(source - self->sources), on_answer);
+            message_new(&self->loops[i], (unsigned)(source - self->sources), on_key_load_answer);
         answer->is_final = err || source->was_asked;
         answer->has_result = true;
         answer->has_failed = err != RT_OK;
@@ -311,7 +312,7 @@ static void source_add(struct issuers *self, struct rt_bytes issuer) {
     struct source *source = &self->sources[self->count];
     *source = (struct source){
         .issuers = self,
-        .load = {.loop = self->loops[0].loop, .config = self->config, .done = on_loaded}};
+        .load = {.loop = self->loops[0].loop, .config = self->config, .done = on_keys_loaded}};
     if (issuer.size)
         source->load.issuer = memcpy(rt_alloc_zero(1, issuer.size + 1), issuer.data, issuer.size);
     else
@@ -349,13 +350,13 @@ void issuers_start(struct issuers *self) {
     self->is_started = true;
     for (unsigned i = 0; i < self->count; i++) {
         struct source *source = &self->sources[i];
-        rt_timer_init(&source->next_load, source->load.loop, on_next_load, "auth.issuer_load");
+        rt_timer_init(&source->next_load, source->load.loop, on_reload_timer, "auth.issuer_load");
         load_start(source, false);
     }
 }
 
 static void on_loop_stopped(struct rt_task *task) {
-    stop_count_down(rt_container_of(task, struct loop_state, stop)->issuers);
+    stop_step_finish(rt_container_of(task, struct loop_state, stop)->issuers);
 }
 
 // Sends the stop task back to the first loop. Posts arrive in order, so once it arrives, no message

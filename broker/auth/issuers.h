@@ -31,8 +31,8 @@ bool issuers_may_allow(const struct issuers *issuers, const char *issuer);
 // Finds the keys of an issuer that issuers_may_allow accepts. They are valid until the end of the
 // callback. Fails with RT_EAGAIN if the key is unknown and `has_waited` is not set, RT_ENOTFOUND if
 // the issuer has no such key, and RT_EUNREACHABLE if it could not be asked.
-rt_err issuers_find(const struct issuers *issuers, const char *issuer, const char *id,
-                    bool has_waited, const struct key_set **keys);
+rt_err issuers_find_keys(const struct issuers *issuers, const char *issuer, const char *id,
+                         bool has_waited, const struct key_set **keys);
 // Waits until the issuer's keys have been fetched. `done` is called once, in a later turn and after
 // 8 s at the latest. `issuer` may be NULL.
 void issuers_await(struct issuers *self, const char *issuer, const char *id,

@@ -41,8 +41,8 @@ struct broker_user_watch {
 
 // PASSWORDS
 
-static bool line_find(const struct broker_known_users *users, struct rt_bytes name,
-                      struct rt_bytes *hash, uint64_t *id) {
+static bool password_file_entry_find(const struct broker_known_users *users, struct rt_bytes name,
+                                     struct rt_bytes *hash, uint64_t *id) {
     return broker_passwords_find(broker_password_file_users(users->file), name, hash, id);
 }
 
@@ -53,7 +53,7 @@ rt_err broker_known_password_find(const struct broker_known_users *users, struct
     json_t *password = NULL;
     struct rt_bytes hash = {0};
     *found = (struct broker_known_password){0};
-    found->has_user = line_find(users, name, &hash, &found->id);
+    found->has_user = password_file_entry_find(users, name, &hash, &found->id);
     if (!found->has_user || (scram && broker_scram_verifier_of(hash).kind != scram)) {
         rt_err err = broker_user_find(users->tables, name, &user, &password);
         if (err && err != RT_ENOTFOUND) return RT_EUNREACHABLE;
@@ -71,7 +71,7 @@ bool broker_known_password_is_outdated(const struct broker_known_users *users, s
     const struct broker_user *user = NULL;
     struct rt_bytes hash;
     uint64_t line_id = 0;
-    if (line_find(users, name, &hash, &line_id) && line_id == id) return false;
+    if (password_file_entry_find(users, name, &hash, &line_id) && line_id == id) return false;
     rt_err err = broker_user_find(users->tables, name, &user, NULL);
     return err ? err == RT_ENOTFOUND || line_id : user->password_id != id;
 }
@@ -80,13 +80,13 @@ bool broker_known_password_is_in_file(const struct broker_known_users *users, st
                                       uint64_t id) {
     struct rt_bytes hash;
     uint64_t line_id = 0;
-    return line_find(users, name, &hash, &line_id) && line_id == id;
+    return password_file_entry_find(users, name, &hash, &line_id) && line_id == id;
 }
 
 bool broker_known_user_is_in_file(const struct broker_known_users *users, struct rt_bytes name) {
     struct rt_bytes hash;
     uint64_t id;
-    return line_find(users, name, &hash, &id);
+    return password_file_entry_find(users, name, &hash, &id);
 }
 
 rt_err broker_known_users_decoy_salt(const struct broker_known_users *users, struct rt_bytes name,
@@ -114,14 +114,14 @@ static bool is_login_revoked(struct broker_user_watch *watch) {
             broker_known_password_is_outdated(users, name, watch->password_id));
 }
 
-static void sweep_later(struct watches *all) {
+static void login_recheck_schedule(struct watches *all) {
     if (!rt_timer_is_armed(&all->timer)) rt_timer_after(&all->timer, GATHER_MS * RT_NS_PER_MS);
 }
 
 static void on_file_changed(struct broker_password_watch *watch) {
     struct watches *all = rt_container_of(watch, struct watches, file_watch);
     all->has_changed = true;
-    sweep_later(all);
+    login_recheck_schedule(all);
 }
 
 static void on_table_changed(struct broker_tables_watch *watch, enum broker_table_kind kind,
@@ -129,10 +129,10 @@ static void on_table_changed(struct broker_tables_watch *watch, enum broker_tabl
     struct watches *all = rt_container_of(watch, struct watches, tables_watch);
     (void)kind, (void)space, (void)key;
     all->has_changed = true;
-    sweep_later(all);
+    login_recheck_schedule(all);
 }
 
-static void sweep_run(struct rt_timer *timer) {
+static void logins_recheck(struct rt_timer *timer) {
     struct watches *all = rt_container_of(timer, struct watches, timer);
     if (all->has_changed && rt_list_is_empty(&all->unswept)) {
         all->has_changed = false;
@@ -149,7 +149,7 @@ static void sweep_run(struct rt_timer *timer) {
     if (!rt_list_is_empty(&all->unswept))
         rt_timer_after(timer, 0);
     else if (all->has_changed && all->count)
-        sweep_later(all);
+        login_recheck_schedule(all);
 }
 
 struct broker_user_watch *broker_user_watch_start(struct broker_known_users *users,
@@ -162,7 +162,7 @@ struct broker_user_watch *broker_user_watch_start(struct broker_known_users *use
         .all = all, .lost = lost, .owner = owner, .password_id = password_id};
     memcpy(watch->name, name, strlen(name) + 1);
     if (!all->count++) {
-        rt_timer_init(&all->timer, loop, sweep_run, "broker.user_watches");
+        rt_timer_init(&all->timer, loop, logins_recheck, "broker.user_watches");
         all->file_watch.changed = on_file_changed;
         all->tables_watch.changed = on_table_changed;
         broker_password_file_watch(users->file, &all->file_watch);
@@ -171,7 +171,7 @@ struct broker_user_watch *broker_user_watch_start(struct broker_known_users *use
     // If the password changed after the login was checked, queues the watch for a sweep: the sweep
     // for that change may already be over.
     rt_list_push_back(is_login_revoked(watch) ? &all->unswept : &all->swept, &watch->link);
-    if (!rt_list_is_empty(&all->unswept)) sweep_later(all);
+    if (!rt_list_is_empty(&all->unswept)) login_recheck_schedule(all);
     return watch;
 }
 
@@ -179,13 +179,13 @@ void broker_user_watch_renew(struct broker_user_watch *watch, uint64_t password_
     watch->password_id = password_id;
 }
 
-bool broker_user_watch_has_no_login(const struct broker_user_watch *watch) {
+bool broker_user_watch_has_lost_password(const struct broker_user_watch *watch) {
     if (!watch || !watch->password_id) return false;
     const struct rt_bytes name = rt_bytes_of(watch->name);
     const struct broker_user *user = NULL;
     struct rt_bytes hash;
     uint64_t id;
-    if (line_find(watch->all->users, name, &hash, &id)) return false;
+    if (password_file_entry_find(watch->all->users, name, &hash, &id)) return false;
     rt_err err = broker_user_find(watch->all->users->tables, name, &user, NULL);
     return err ? err == RT_ENOTFOUND : !user->password_id;
 }

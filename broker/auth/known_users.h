@@ -56,7 +56,7 @@ struct broker_user_watch *broker_user_watch_start(struct broker_known_users *use
 void broker_user_watch_renew(struct broker_user_watch *watch, uint64_t password_id);
 // Returns whether the client logged in with a password and its user now has none. `lost` is then
 // called later. `watch` may be NULL.
-bool broker_user_watch_has_no_login(const struct broker_user_watch *watch);
+bool broker_user_watch_has_lost_password(const struct broker_user_watch *watch);
 void broker_user_watch_end(struct broker_user_watch *watch);  // also after `lost`; may be NULL
 
 #endif

@@ -26,7 +26,7 @@ static rt_err issuers_check(const struct broker_openid_config *config, struct rt
     return RT_OK;
 }
 
-static rt_err trust_check(const char *path, struct rt_why *why) {
+static rt_err trust_certs_file_check(const char *path, struct rt_why *why) {
     struct rt_tls_context *context = NULL;
     const struct rt_tls tls = {.ca_file = path, .verify_peer = true};
     if (!path[0]) return RT_OK;
@@ -63,7 +63,7 @@ rt_err broker_openid_open(struct broker_openid *openid, struct rt_machine *machi
         err = rt_why_set(why, RT_EINVAL,
                          "authenticationProviders has AuthenticationProviderOpenID: set "
                          "openIDAllowedAudiences");
-    if (!err) err = trust_check(config->trust_file, why);
+    if (!err) err = trust_certs_file_check(config->trust_file, why);
     if (!err && config->fallback != BROKER_OPENID_NO_FALLBACK)
         err = kubernetes_locate(machine, config, &kubernetes_url, why);
     openid->config = config;
@@ -121,7 +121,7 @@ static const char *header_fault(const struct jwt *jwt) {
 static rt_err signature_check(const struct broker_openid *openid, const struct jwt *jwt,
                               const char *issuer, bool has_waited, struct rt_why *why) {
     const struct key_set *keys = NULL;
-    rt_err err = issuers_find(openid->issuers, issuer, key_id_of(jwt), has_waited, &keys);
+    rt_err err = issuers_find_keys(openid->issuers, issuer, key_id_of(jwt), has_waited, &keys);
     if (err == RT_ENOTFOUND)
         return rt_why_set(why, RT_EACCESS, "the token's issuer does not have the token's key");
     if (err) return rt_why_set(why, err, "the keys of the token's issuer are not available now");

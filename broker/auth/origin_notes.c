@@ -78,7 +78,7 @@ static void changes_requeue(struct origin_notes *self) {
     }
 }
 
-static void on_edited(struct broker_table_edit *edit, rt_err err) {
+static void on_origins_stored(struct broker_table_edit *edit, rt_err err) {
     struct origin_notes *self = rt_container_of(edit, struct origin_notes, edit);
     const char *why = err && err != RT_ENOTFOUND ? rt_err_text(err) : NULL;
     for (size_t i = 0; !why && i < edit->count; i++) why = edit->items[i].why;
@@ -108,14 +108,14 @@ static void edit_begin(struct rt_timer *timer) {
                                sizeof(struct broker_table_item)),
         .arena = &self->arena,
         .merge = change_merge,
-        .done = on_edited};
+        .done = on_origins_stored};
     for (void *at = json_object_iter(self->changes); at;
          at = json_object_iter_next(self->changes, at))
         self->edit.items[self->edit.count++].key = rt_bytes_of(json_object_iter_key(at));
     broker_table_edit_start(&self->edit, self->tables);
 }
 
-static void on_request(struct rt_task *task) {
+static void on_origin_change_posted(struct rt_task *task) {
     struct request *request = rt_container_of(task, struct request, task);
     struct origin_notes *self = request->notes;
     if (!self->stopped) {
@@ -136,14 +136,14 @@ static void on_request(struct rt_task *task) {
 // REQUESTS, on any loop
 
 // Takes over `change`.
-static void request_post(const struct broker_auth *auth, const struct broker_name *topic,
-                         json_t *change) {
+static void origin_change_post(const struct broker_auth *auth, const struct broker_name *topic,
+                               json_t *change) {
     struct request *request = RT_NEW(struct request);
     request->notes = broker_auth_origin_notes(auth);
     request->change = change;
     rt_buf_append(&request->space, broker_name_namespace(topic));
     rt_buf_append(&request->key, broker_origins_key(topic));
-    rt_task_init(&request->task, on_request, "auth.origin");
+    rt_task_init(&request->task, on_origin_change_posted, "auth.origin");
     rt_post(rt_machine_loop(request->notes->machine, 0), &request->task);
 }
 
@@ -156,22 +156,22 @@ static struct rt_bytes base_topic_of(const struct broker_name *topic) {
 static void origin_add_if_new(json_t *change, const struct broker_name *target,
                               const struct broker_origins *known,
                               const struct broker_origin *origin) {
-    const bool is_named = origin->topic.full.size &&
-                          rt_bytes_equal(origin->space, broker_name_namespace(target)) &&
-                          broker_rules_name_copy(broker_name_base_local(target),
-                                                 broker_name_base_local(&origin->topic));
+    const bool is_named =
+        origin->topic.full.size && rt_bytes_equal(origin->space, broker_name_namespace(target)) &&
+        broker_rules_is_same_or_derived_topic(broker_name_base_local(target),
+                                              broker_name_base_local(&origin->topic));
     if (!is_named && !broker_origins_cover(known, origin))
         broker_origin_add(change, origin->text, origin->is_in_letters);
 }
 
 // Posts `change`, and takes ownership of it. Returns true if it had nothing to add.
-static bool change_post(const struct broker_auth *auth, const struct broker_name *target,
-                        json_t *change) {
+static bool change_post_unless_empty(const struct broker_auth *auth,
+                                     const struct broker_name *target, json_t *change) {
     const bool is_stored = !json_object_size(change);
     if (is_stored)
         json_decref(change);
     else
-        request_post(auth, target, change);
+        origin_change_post(auth, target, change);
     return is_stored;
 }
 
@@ -202,7 +202,7 @@ bool broker_origin_record(const struct broker_auth *auth, struct rt_bytes source
         broker_name_parse(target, &to))
         return true;
     json_t *change = missing_origins_list(auth, &from, &to, is_in_letters, &known);
-    return change && change_post(auth, &to, change);
+    return change && change_post_unless_empty(auth, &to, change);
 }
 
 bool broker_unknown_origin_record(const struct broker_auth *auth, const struct broker_name *target,
@@ -214,7 +214,7 @@ bool broker_unknown_origin_record(const struct broker_auth *auth, const struct b
     if (broker_origins_cover(known, &all)) return true;
     json_t *change = json_object();
     origin_add_if_new(change, target, known, &all);
-    return change_post(auth, target, change);
+    return change_post_unless_empty(auth, target, change);
 }
 
 bool broker_claimed_origin_record(const struct broker_auth *auth, struct rt_bytes source,
@@ -229,7 +229,7 @@ bool broker_claimed_origin_record(const struct broker_auth *auth, struct rt_byte
     const size_t added = json_object_size(change);
     if (!added ||
         (source.size <= CLAIM_BYTES_MAX && added + (known ? known->count : 0) <= CLAIMS_MAX))
-        return change_post(auth, target, change);
+        return change_post_unless_empty(auth, target, change);
     json_decref(change);
     return broker_unknown_origin_record(auth, target, false);
 }
@@ -240,7 +240,7 @@ void broker_origins_forget(const struct broker_auth *auth, const struct broker_n
         broker_origins_key(topic).size + RT_UTF8_SIZE_MAX > BROKER_TABLE_KEY_BYTES_MAX;
     if (topic->is_persistent && topic->partition < 0 && !shares_key &&
         !broker_origins_find(broker_auth_tables(auth), topic, &known) && known)
-        request_post(auth, topic, json_pack("{sb}", CLEARS, true));
+        origin_change_post(auth, topic, json_pack("{sb}", CLEARS, true));
 }
 
 // LIFE

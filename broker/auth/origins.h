@@ -5,7 +5,7 @@
 // object with one member per origin. The member's name is a topic's full name, or
 // "tenant/namespace" for all topics there. The member is true if the dead letters are AMQP's and
 // name that origin themselves. An origin that follows from the topic's name
-// (broker_rules_name_copy) is not stored.
+// (broker_rules_is_same_or_derived_topic) is not stored.
 //
 // A bare tenant name stands for unknown origins. Any Deny of Read in that tenant then bars the role
 // from the topic, unless an ACL allows it to read the topic by name.

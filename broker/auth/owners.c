@@ -12,15 +12,15 @@
 
 // NAMES
 
-static bool owned_from_group(struct broker_owned *owned, bool is_of_rocketmq,
-                             struct rt_bytes name) {
+static bool owned_name_from_group(struct broker_owned *owned, bool is_of_rocketmq,
+                                  struct rt_bytes name) {
     owned->kind = is_of_rocketmq ? BROKER_OWNED_ROCKETMQ_GROUP : BROKER_OWNED_KAFKA_GROUP;
     owned->name = name;
     // TOOLS_CONSUMER has no owner, because every mqadmin reads as this group.
     return !is_of_rocketmq || !rt_bytes_equal(name, RT_BYTES_LITERAL("TOOLS_CONSUMER"));
 }
 
-static bool owned_from_subscription(struct broker_owned *owned, struct rt_bytes name) {
+static bool owned_name_from_subscription(struct broker_owned *owned, struct rt_bytes name) {
     const char *const mirror = broker_mirror_traits(BROKER_MIRRORS_OF_ROCKETMQ)->prefix;
     const bool is_of_rocketmq =
         rt_bytes_strip(&name, BROKER_POP_GROUP_PREFIX) || rt_bytes_strip(&name, mirror);
@@ -29,11 +29,12 @@ static bool owned_from_subscription(struct broker_owned *owned, struct rt_bytes 
         return false;
     owned->query = (struct broker_request){
         .resource = BROKER_ON_GROUP, .operation = BROKER_OP_READ, .name = name};
-    return owned_from_group(owned, is_of_rocketmq, name) && name.size <= BROKER_OWNED_NAME_MAX;
+    return owned_name_from_group(owned, is_of_rocketmq, name) && name.size <= BROKER_OWNED_NAME_MAX;
 }
 
 // Treats a RocketMQ producer group like a Kafka transactional id.
-static bool owned_from_staging(struct broker_owned *owned, const struct broker_name *topic) {
+static bool owned_name_from_staging_topic(struct broker_owned *owned,
+                                          const struct broker_name *topic) {
     struct rt_bytes target;
     const enum broker_half_role half = broker_half_role_of(topic, &target);
     if (half != BROKER_HALF_STAGING && half != BROKER_HALF_LETTERS) return false;
@@ -47,8 +48,8 @@ static bool owned_from_staging(struct broker_owned *owned, const struct broker_n
     return owned->name.size <= BROKER_OWNED_NAME_MAX;
 }
 
-bool broker_owned_of(const struct broker_access_request *access_request,
-                     struct broker_owned *owned) {
+bool broker_owned_name_of(const struct broker_access_request *access_request,
+                          struct broker_owned *owned) {
     const struct broker_request *query = &access_request->query;
     *owned = (struct broker_owned){.kind = BROKER_OWNED_TRANSACTIONAL_ID,
                                    .space = access_request->topic
@@ -58,14 +59,15 @@ bool broker_owned_of(const struct broker_access_request *access_request,
                                    .query = *query};
     if (query->resource == BROKER_ON_TRANSACTIONAL_ID) return true;
     if (query->resource == BROKER_ON_GROUP)
-        return owned_from_group(
+        return owned_name_from_group(
             owned, rt_bytes_equal(query->client, RT_BYTES_LITERAL(BROKER_OWNED_BY_ROCKETMQ)),
             query->name);
     if (access_request->action != BROKER_PRODUCE && access_request->action != BROKER_CONSUME)
         return false;
-    if (access_request->topic && owned_from_staging(owned, access_request->topic)) return true;
+    if (access_request->topic && owned_name_from_staging_topic(owned, access_request->topic))
+        return true;
     return query->resource == BROKER_ON_DEFAULT &&
-           owned_from_subscription(owned, access_request->subscription);
+           owned_name_from_subscription(owned, access_request->subscription);
 }
 
 // Checks only the grant on `topic`, so the cost does not grow with the number of grants on other
@@ -73,8 +75,8 @@ bool broker_owned_of(const struct broker_access_request *access_request,
 bool broker_group_description_access(const struct broker_name *topic, struct rt_bytes subscription,
                                      struct broker_access_request *access_request) {
     struct broker_owned owned = {.kind = BROKER_OWNED_KAFKA_GROUP};
-    (void)owned_from_subscription(&owned,
-                                  subscription);  // a group that can have no owner counts too
+    (void)owned_name_from_subscription(&owned,
+                                       subscription);  // a group that can have no owner counts too
     if (owned.query.resource != BROKER_ON_GROUP) return false;
     *access_request = (struct broker_access_request){
         .action = BROKER_CONSUME, .topic = topic, .subscription = owned.name, .query = owned.query};
@@ -173,13 +175,14 @@ const struct broker_name_owner *broker_owner_claim_of(const struct broker_name_o
 }
 
 // Returns whether the claim is a removed user's, which keeps the name locked.
-static bool is_closed(const json_t *claim) {
+static bool is_claim_of_removed_user(const json_t *claim) {
     return strcmp(rt_json_text_of(claim, "role"), BROKER_OWN_ROLE) == 0;
 }
 
-static bool precedes(const json_t *a, const json_t *b) {
+static bool claim_precedes(const json_t *a, const json_t *b) {
     if (claim_time_ms(a) != claim_time_ms(b)) return claim_time_ms(a) < claim_time_ms(b);
-    if (is_closed(a) != is_closed(b)) return is_closed(a);
+    if (is_claim_of_removed_user(a) != is_claim_of_removed_user(b))
+        return is_claim_of_removed_user(a);
     return strcmp(rt_json_text_of(a, "cluster"), rt_json_text_of(b, "cluster")) < 0;
 }
 
@@ -187,11 +190,11 @@ static bool precedes(const json_t *a, const json_t *b) {
 // longest.
 static void claim_insert(json_t *claims, const json_t *former, const char *cluster,
                          const char *role, uint64_t ms) {
-    if (is_closed(former) && ms == claim_time_ms(former)) role = BROKER_OWN_ROLE;
+    if (is_claim_of_removed_user(former) && ms == claim_time_ms(former)) role = BROKER_OWN_ROLE;
     json_t *claim = json_pack("{so so sI}", "role", rt_json_text(rt_bytes_of(role)), "cluster",
                               rt_json_text(rt_bytes_of(cluster)), "ms", (json_int_t)ms);
     size_t at = 0;
-    while (at < json_array_size(claims) && precedes(json_array_get(claims, at), claim)) at++;
+    while (at < json_array_size(claims) && claim_precedes(json_array_get(claims, at), claim)) at++;
     json_array_insert_new(claims, at, claim);
 }
 

@@ -41,8 +41,8 @@ extern const struct broker_table_form broker_owners_form;
 
 // Finds the group or other ownable name that the request uses, directly or through a group's
 // subscription. `owned` borrows from the request.
-bool broker_owned_of(const struct broker_access_request *access_request,
-                     struct broker_owned *owned);
+bool broker_owned_name_of(const struct broker_access_request *access_request,
+                          struct broker_owned *owned);
 // Builds the request to describe the group behind a subscription. Returns false if it stands for no
 // group. `access_request` borrows.
 bool broker_group_description_access(const struct broker_name *topic, struct rt_bytes subscription,

@@ -65,7 +65,7 @@ static void file_read_now(struct rt_work *work) {
     file->is_judged = is_same;
 }
 
-static void round_end(struct broker_password_file *file) {
+static void file_poll_end(struct broker_password_file *file) {
     file->is_busy = false;
     if (file->is_stopping) return rt_defer(file->machine->loops[0], file->stopped);
     rt_timer_after(&file->timer, (file->is_judged ? INTERVAL_MS : CONFIRMATION_MS) * RT_NS_PER_MS);
@@ -85,17 +85,17 @@ static void users_distribute(struct rt_task *task) {
     warnings_log(file->users);
     rt_log_info("broker", "the password file was read again users=%zu",
                 broker_passwords_count(file->users));
-    round_end(file);
+    file_poll_end(file);
 }
 
-static void on_read(struct rt_work *work) {
+static void on_file_read(struct rt_work *work) {
     struct broker_password_file *file = rt_container_of(work, struct broker_password_file, work);
     if (file->refusal.text[0])
         rt_log_warn("broker", "%s why=\"%s\"",
                     file->fresh ? "the password file has wrong lines, whose users stay as they were"
                                 : "the password file is refused, and its former users stay",
                     file->refusal.text);
-    if (!file->fresh || file->is_stopping) return round_end(file);
+    if (!file->fresh || file->is_stopping) return file_poll_end(file);
     rt_post(file->machine->loops[file->machine->loop_count - 1], &file->visit);
 }
 
@@ -103,7 +103,7 @@ static void on_read(struct rt_work *work) {
 static void read_start(struct rt_timer *timer) {
     struct broker_password_file *file = rt_container_of(timer, struct broker_password_file, timer);
     file->is_busy = true;
-    rt_work_submit_detached(&file->work, timer->loop, file_read_now, on_read,
+    rt_work_submit_detached(&file->work, timer->loop, file_read_now, on_file_read,
                             "broker.password_file");
 }
 
@@ -127,7 +127,8 @@ static const char *path_of(struct rt_machine *machine, const char *given) {
     return !rt_path_exists_now(machine, given, &exists) && exists ? given : NULL;
 }
 
-static rt_err first_read(struct broker_password_file *file, const char *given, struct rt_why *why) {
+static rt_err file_load_initial(struct broker_password_file *file, const char *given,
+                                struct rt_why *why) {
     file->path = path_of(file->machine, given);
     file->is_judged = true;
     rt_err err = file->path ? rt_text_file_read_now(file->machine, file->path, FILE_BYTES_MAX,
@@ -142,7 +143,7 @@ rt_err broker_password_file_open(struct rt_machine *machine, const char *given,
     struct broker_password_file *file = RT_NEW(struct broker_password_file);
     const unsigned loop_count = machine ? machine->loop_count : 1;
     file->machine = machine;
-    rt_err err = given[0] ? first_read(file, given, why) : RT_OK;
+    rt_err err = given[0] ? file_load_initial(file, given, why) : RT_OK;
     if (err) {
         broker_password_file_close(file);
         return rt_why_prefix(why, err, "basicAuthConf");
@@ -158,14 +159,14 @@ void broker_password_file_start(struct broker_password_file *file) {
     if (!file->path) return;
     rt_task_init(&file->visit, users_distribute, "broker.password_file");
     rt_timer_init(&file->timer, file->machine->loops[0], read_start, "broker.password_file");
-    round_end(file);
+    file_poll_end(file);
 }
 
 static void reading_stop(struct rt_task *task) {
     struct broker_password_file *file = rt_container_of(task, struct broker_password_file, stopper);
     if (file->timer.loop) rt_timer_cancel(&file->timer);
     file->is_stopping = true;
-    if (!file->is_busy) round_end(file);
+    if (!file->is_busy) file_poll_end(file);
 }
 
 struct rt_task *broker_password_file_stop_task(struct broker_password_file *file,

@@ -115,7 +115,7 @@ static void permit_decide(struct broker_permit *permit, bool may_have_source) {
 // THE SOURCE OF A SHADOW TOPIC is stored in its partitioned topic's record, or else in its log's
 // record. The topic of a queue with x-pulsar-topic counts as a shadow of the topic named there.
 
-static void source_apply(struct broker_permit *permit, struct rt_bytes given) {
+static void shadow_source_apply(struct broker_permit *permit, struct rt_bytes given) {
     struct rt_buf full = {0};
     struct broker_name source = {0};
     broker_name_complete(given, &full);
@@ -129,13 +129,13 @@ static void source_apply(struct broker_permit *permit, struct rt_bytes given) {
     permit_decide(permit, is_shadow);
 }
 
-static void on_log_record(struct meta_record_op *op, rt_err err) {
+static void on_managed_ledger_read(struct meta_record_op *op, rt_err err) {
     struct broker_permit *permit = rt_container_of(op, struct broker_permit, record);
     struct rt_bytes source = RT_BYTES("", 0);
     if (permit->is_canceled) return permit_end(permit, RT_ECANCELED);
     if (!err) err = shadow_origin_of_log(op->data, &permit->arena, &source);
     if (err && err != RT_ENOTFOUND) return permit_end(permit, err);
-    source_apply(permit, source);
+    shadow_source_apply(permit, source);
 }
 
 static void path_read(struct broker_permit *permit, struct rt_buf *path,
@@ -145,36 +145,36 @@ static void path_read(struct broker_permit *permit, struct rt_buf *path,
     meta_record_read(permit->records, &permit->record, kept, &permit->arena, NULL, done);
 }
 
-static void on_partitions(struct meta_record_op *op, rt_err err) {
+static void on_partition_metadata_read(struct meta_record_op *op, rt_err err) {
     struct broker_permit *permit = rt_container_of(op, struct broker_permit, record);
     struct rt_buf text = {0};
     if (permit->is_canceled) return permit_end(permit, RT_ECANCELED);
     if (err == RT_ENOTFOUND && !broker_partitions_are_current(permit->records))
         err = RT_EUNREACHABLE;
     if (err && err != RT_ENOTFOUND) return permit_end(permit, err);
-    if (!err) broker_partitions_source(op->data, -1, &text);
+    if (!err) broker_partitions_shadow_source(op->data, -1, &text);
     if (text.size) {
-        source_apply(permit, rt_buf_bytes(&text));
+        shadow_source_apply(permit, rt_buf_bytes(&text));
         return rt_buf_fini(&text);
     }
     rt_buf_print(&text, "/managed-ledgers/");
-    broker_name_managed(&permit->source, &text);
-    path_read(permit, &text, on_log_record);
+    broker_name_to_managed_ledger(&permit->source, &text);
+    path_read(permit, &text, on_managed_ledger_read);
 }
 
 static void shadow_source_find(struct broker_permit *permit) {
     struct rt_buf path = {0};
     if (!permit->source_count) permit->source = *permit->access_request.topic;
     broker_partitions_path(&permit->source, &path);
-    path_read(permit, &path, on_partitions);
+    path_read(permit, &path, on_partition_metadata_read);
 }
 
 // THE RECORDS: the tenant's, then the namespace's
 
-static void record_get(struct broker_permit *permit);
+static void grant_record_get_cached(struct broker_permit *permit);
 
 // Owns `record`, which is NULL after an error or if the record is empty.
-static void record_apply(struct broker_permit *permit, rt_err err, json_t *record) {
+static void grant_record_apply(struct broker_permit *permit, rt_err err, json_t *record) {
     if (permit->has_tenant) {
         if (err && err != RT_ENOTFOUND) return permit_end(permit, err);
         permit->space_record = record;
@@ -186,11 +186,11 @@ static void record_apply(struct broker_permit *permit, rt_err err, json_t *recor
     if (!permit->space.size) return permit_decide(permit, true);
     permit->path = rt_arena_print(&permit->arena, "%s/%.*s", permit->path, (int)permit->space.size,
                                   (const char *)permit->space.data);
-    record_get(permit);
+    grant_record_get_cached(permit);
 }
 
 // Looks in the cache first: another check may have parsed this version during the read.
-static void on_read(struct meta_record_op *op, rt_err err) {
+static void on_grant_record_read(struct meta_record_op *op, rt_err err) {
     struct broker_permit *permit = rt_container_of(op, struct broker_permit, record);
     if (permit->is_canceled) return permit_end(permit, RT_ECANCELED);
     json_t *record =
@@ -203,28 +203,29 @@ static void on_read(struct meta_record_op *op, rt_err err) {
             broker_grant_records_keep(broker_auth_grant_records(permit->auth), permit->path, op,
                                       record);
     }
-    record_apply(permit, err, record);
+    grant_record_apply(permit, err, record);
 }
 
-static void record_read(struct broker_permit *permit) {
+static void grant_record_read(struct broker_permit *permit) {
     meta_record_read(permit->records, &permit->record, rt_bytes_of(permit->path), &permit->arena,
-                     NULL, on_read);
+                     NULL, on_grant_record_read);
 }
 
-static void on_version(struct meta_record_op *op, rt_err err) {
+static void on_grant_record_version_read(struct meta_record_op *op, rt_err err) {
     struct broker_permit *permit = rt_container_of(op, struct broker_permit, record);
     if (permit->is_canceled) return permit_end(permit, RT_ECANCELED);
     json_t *record =
         err ? NULL
             : broker_grant_records_find(broker_auth_grant_records(permit->auth), permit->path, op);
-    if (err || record) return record_apply(permit, err, record);
-    record_read(permit);
+    if (err || record) return grant_record_apply(permit, err, record);
+    grant_record_read(permit);
 }
 
-static void record_get(struct broker_permit *permit) {
+static void grant_record_get_cached(struct broker_permit *permit) {
     if (!broker_grant_records_have(broker_auth_grant_records(permit->auth), permit->path))
-        return record_read(permit);
-    meta_record_stat(permit->records, &permit->record, rt_bytes_of(permit->path), on_version);
+        return grant_record_read(permit);
+    meta_record_stat(permit->records, &permit->record, rt_bytes_of(permit->path),
+                     on_grant_record_version_read);
 }
 
 void broker_permit_ask(struct broker_permit *permit, struct meta_records *records,
@@ -242,7 +243,7 @@ void broker_permit_ask(struct broker_permit *permit, struct meta_records *record
                                        (const char *)permit->space.data));
     permit->path = rt_arena_print(&permit->arena, "/admin/policies/%.*s", (int)permit->tenant.size,
                                   (const char *)permit->tenant.data);
-    record_get(permit);
+    grant_record_get_cached(permit);
 }
 
 void broker_permit_cancel(struct broker_permit *permit) {

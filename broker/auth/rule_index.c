@@ -13,11 +13,11 @@ enum {
 };
 #define PREFIXES_KEY "prefixes"
 
-static json_t *member(const json_t *object, struct rt_bytes name) {
+static json_t *json_member_get(const json_t *object, struct rt_bytes name) {
     return json_object_getn(object, (const char *)name.data, name.size);
 }
 
-static void tenant_add(json_t *deniers, struct rt_bytes space) {
+static void tenant_add_to_deniers(json_t *deniers, struct rt_bytes space) {
     const struct rt_bytes tenant = broker_tenant_of(space);
     json_object_setn_nocheck(deniers, (const char *)tenant.data, tenant.size, json_true());
 }
@@ -27,7 +27,7 @@ static const char *key_of(struct rt_bytes name, char key[KEY_SIZE]) {
     return key;
 }
 
-static void claims_index(json_t *claimers, const struct broker_rules *rules) {
+static void claiming_acls_add_to_index(json_t *claimers, const struct broker_rules *rules) {
     const struct broker_rule_list *acls = &rules->of[BROKER_RULE_KAFKA];
     char room[KEY_SIZE];
     for (size_t i = 0; i < acls->count; i++) {
@@ -42,66 +42,69 @@ static void claims_index(json_t *claimers, const struct broker_rules *rules) {
 
 // Adds the entry's Deny rules to `deniers`, and the names that its rules claim to `claimers`.
 // Either may be NULL.
-static void entry_index(struct rt_bytes space, const struct broker_entry *entry, json_t *deniers,
-                        json_t *claimers) {
+static void entry_add_to_index(struct rt_bytes space, const struct broker_entry *entry,
+                               json_t *deniers, json_t *claimers) {
     const struct broker_rules *rules = entry->value;
-    if (claimers && broker_rules_claim(rules, NULL)) claims_index(claimers, rules);
+    if (claimers && broker_rules_find_claim(rules, NULL))
+        claiming_acls_add_to_index(claimers, rules);
     if (!deniers || !rules->denies_topics) return;
     if (strcmp(rules->principal, BROKER_PRINCIPAL_EVERYBODY) == 0 ||
         strcmp(rules->principal, BROKER_PRINCIPAL_ANONYMOUS) == 0)
-        tenant_add(deniers, space);
+        tenant_add_to_deniers(deniers, space);
     else
         json_object_set(deniers, rules->principal, json_true());
 }
 
-static rt_err table_index(const struct broker_rule_index *index, struct rt_bytes space,
-                          json_t *deniers, json_t *claimers) {
+static rt_err table_add_to_index(const struct broker_rule_index *index, struct rt_bytes space,
+                                 json_t *deniers, json_t *claimers) {
     const struct broker_table *table = NULL;
     const struct broker_entry *entry = NULL;
     rt_err err = broker_tables_get(index->tables, BROKER_TABLE_RULES, space, &table);
     while (!err) {
         err = broker_table_next(table, entry ? entry->key : RT_BYTES_LITERAL(""), &entry);
-        if (!err) entry_index(space, entry, deniers, claimers);
+        if (!err) entry_add_to_index(space, entry, deniers, claimers);
     }
     return err == RT_ENOTFOUND ? RT_OK : err;
 }
 
-static void sets_drop(struct broker_rule_index *index) {
+static void index_clear(struct broker_rule_index *index) {
     json_decref(index->deniers);
     json_decref(index->claimers);
     json_decref(index->damaged);
     index->deniers = index->claimers = index->damaged = NULL;
 }
 
-static void on_changed(struct broker_tables_watch *watch, enum broker_table_kind kind,
-                       struct rt_bytes space, struct rt_bytes key) {
+static void on_table_changed(struct broker_tables_watch *watch, enum broker_table_kind kind,
+                             struct rt_bytes space, struct rt_bytes key) {
     struct broker_rule_index *index = rt_container_of(watch, struct broker_rule_index, watch);
     const struct broker_entry *entry = NULL;
     if (kind != BROKER_TABLE_RULES) return;
     rt_err err = key.size ? broker_tables_find(index->tables, kind, space, key, &entry) : RT_EAGAIN;
-    if (!err) entry_index(space, entry, index->deniers, member(index->claimers, space));
-    if ((err && err != RT_ENOTFOUND) || ++index->change_count % CHANGES_MAX == 0) sets_drop(index);
+    if (!err)
+        entry_add_to_index(space, entry, index->deniers, json_member_get(index->claimers, space));
+    if ((err && err != RT_ENOTFOUND) || ++index->change_count % CHANGES_MAX == 0)
+        index_clear(index);
 }
 
 static void watch_begin(struct broker_rule_index *index) {
     if (index->is_watching) return;
     index->is_watching = true;
-    index->watch.changed = on_changed;
+    index->watch.changed = on_table_changed;
     broker_tables_watch(index->tables, &index->watch);
 }
 
 void broker_rule_index_fini(struct broker_rule_index *index) {
     broker_tables_unwatch(&index->watch);
-    sets_drop(index);
+    index_clear(index);
 }
 
 // Returns NULL if the table cannot be read.
-static json_t *claimers_ensure(struct broker_rule_index *index, struct rt_bytes space) {
-    json_t *claimers = member(index->claimers, space);
+static json_t *claiming_principals_ensure(struct broker_rule_index *index, struct rt_bytes space) {
+    json_t *claimers = json_member_get(index->claimers, space);
     if (claimers) return claimers;
     watch_begin(index);
     claimers = json_object();
-    if (table_index(index, space, NULL, claimers)) {
+    if (table_add_to_index(index, space, NULL, claimers)) {
         json_decref(claimers);
         return NULL;
     }
@@ -110,36 +113,37 @@ static json_t *claimers_ensure(struct broker_rule_index *index, struct rt_bytes 
     return claimers;
 }
 
-static struct broker_ruling set_search(json_t *set, const struct broker_table *table,
-                                       const struct broker_request *query) {
+static struct broker_ruling principals_find_claim(json_t *set, const struct broker_table *table,
+                                                  const struct broker_request *query) {
     for (void *at = json_object_iter(set); at; at = json_object_iter_next(set, at)) {
         const struct broker_entry *entry = NULL;
         rt_err err = broker_table_find(table, rt_bytes_of(json_object_iter_key(at)), &entry);
         if (err && err != RT_ENOTFOUND)
             return (struct broker_ruling){.verdict = BROKER_RULES_UNKNOWN};
-        const struct broker_rule *rule = err ? NULL : broker_rules_claim(entry->value, query);
+        const struct broker_rule *rule = err ? NULL : broker_rules_find_claim(entry->value, query);
         if (rule) return (struct broker_ruling){BROKER_RULES_ALLOW, entry->value, rule};
     }
     return (struct broker_ruling){.verdict = BROKER_RULES_SILENT};
 }
 
-struct broker_ruling broker_rule_index_claim(struct broker_rule_index *index, struct rt_bytes space,
-                                             const struct broker_request *query) {
+struct broker_ruling broker_rule_index_find_claim(struct broker_rule_index *index,
+                                                  struct rt_bytes space,
+                                                  const struct broker_request *query) {
     const struct broker_table *table = NULL;
     char key[KEY_SIZE];
     rt_err err = broker_tables_get(index->tables, BROKER_TABLE_RULES, space, &table);
     if (!err && !table) return (struct broker_ruling){.verdict = BROKER_RULES_SILENT};
-    const json_t *claimers = err ? NULL : claimers_ensure(index, space);
+    const json_t *claimers = err ? NULL : claiming_principals_ensure(index, space);
     if (!claimers) return (struct broker_ruling){.verdict = BROKER_RULES_UNKNOWN};
     const struct broker_ruling ruling =
-        set_search(json_object_get(claimers, key_of(query->name, key)), table, query);
+        principals_find_claim(json_object_get(claimers, key_of(query->name, key)), table, query);
     if (ruling.verdict != BROKER_RULES_SILENT) return ruling;
-    return set_search(json_object_get(claimers, PREFIXES_KEY), table, query);
+    return principals_find_claim(json_object_get(claimers, PREFIXES_KEY), table, query);
 }
 
 // Builds the set of principals that have a Deny. Unreadable rules count as a possible Deny for
 // every client of the tenant.
-static void deniers_build(struct broker_rule_index *index) {
+static void denied_principals_build(struct broker_rule_index *index) {
     watch_begin(index);
     index->deniers = json_object();
     index->damaged = json_object();
@@ -147,18 +151,18 @@ static void deniers_build(struct broker_rule_index *index) {
         const struct rt_bytes space =
             broker_tables_namespace_at(index->tables, BROKER_TABLE_RULES, i);
         if (!space.size) return;
-        if (!table_index(index, space, index->deniers, NULL)) continue;
-        tenant_add(index->deniers, space);
+        if (!table_add_to_index(index, space, index->deniers, NULL)) continue;
+        tenant_add_to_deniers(index->deniers, space);
         json_object_setn_nocheck(index->damaged, (const char *)space.data, space.size, json_true());
     }
 }
 
 bool broker_rule_index_may_deny(struct broker_rule_index *index, struct rt_bytes name) {
-    if (!index->deniers) deniers_build(index);
-    return member(index->deniers, name) != NULL;
+    if (!index->deniers) denied_principals_build(index);
+    return json_member_get(index->deniers, name) != NULL;
 }
 
 json_t *broker_rule_index_deniers(struct broker_rule_index *index, struct rt_bytes space) {
-    if (!index->deniers) deniers_build(index);
-    return member(index->damaged, space) ? NULL : index->deniers;
+    if (!index->deniers) denied_principals_build(index);
+    return json_member_get(index->damaged, space) ? NULL : index->deniers;
 }

@@ -25,8 +25,9 @@ void broker_rule_index_fini(struct broker_rule_index *index);  // before the tab
 
 // Finds the ACL that gives the group or transactional id in `query` to any principal. The
 // verdict is BROKER_RULES_ALLOW, _SILENT or _UNKNOWN.
-struct broker_ruling broker_rule_index_claim(struct broker_rule_index *index, struct rt_bytes space,
-                                             const struct broker_request *query);
+struct broker_ruling broker_rule_index_find_claim(struct broker_rule_index *index,
+                                                  struct rt_bytes space,
+                                                  const struct broker_request *query);
 // Returns whether an ACL may deny a topic to `name`: a principal, or a tenant, which stands for
 // "User:*" and "User:ANONYMOUS" in its namespaces.
 bool broker_rule_index_may_deny(struct broker_rule_index *index, struct rt_bytes name);

@@ -162,7 +162,7 @@ static void password_hash_work(struct rt_work *work) {
     self->password = password_derive(self->former, rt_buf_bytes(&self->clear), self->entropy);
 }
 
-static void on_derived(struct rt_work *work) {
+static void on_password_hashed(struct rt_work *work) {
     struct making *self = rt_container_of(work, struct making, work);
     self->made(self->owner, self->password);
     json_decref(self->former);
@@ -179,7 +179,7 @@ rt_err broker_password_make(struct rt_loop *loop, const json_t *former, struct r
     *self = (struct making){.former = json_deep_copy(former), .made = made, .owner = owner};
     rt_buf_append(&self->clear, clear);
     rt_machine_entropy(rt_loop_machine(loop), self->entropy, sizeof(self->entropy));
-    rt_work_submit_detached(&self->work, loop, password_hash_work, on_derived,
+    rt_work_submit_detached(&self->work, loop, password_hash_work, on_password_hashed,
                             "broker.new_password");
     return RT_OK;
 }

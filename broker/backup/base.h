@@ -27,7 +27,7 @@ struct backup_base {
 };
 void backup_base_find(struct backup_base *self);
 // Returns an upper bound for the id of the newest complete backup.
-uint64_t backup_base_last_whole(const struct backup_base *self);
+uint64_t backup_base_last_complete_id(const struct backup_base *self);
 void backup_base_fini(struct backup_base *self);
 
 #endif

@@ -19,7 +19,7 @@ enum {
     BROKER_ID_SIZE = 320
 };
 
-static void finish(struct backup_cut *cut, rt_err err);
+static void cut_finish(struct backup_cut *cut, rt_err err);
 
 static uint64_t wall_ms(const struct backup_cut *cut) {
     return rt_machine_wall_ns(rt_loop_machine(cut->loop)) / RT_NS_PER_MS;
@@ -34,25 +34,26 @@ struct change {
     int64_t attempt;
 };
 
-static void turn_poll_later(struct backup_cut *cut) {
+static void cut_lock_poll_later(struct backup_cut *cut) {
     cut->is_called = false;
     rt_timer_after(&cut->timer, RT_NS_PER_S);
 }
 
-static void on_changed(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {
+static void on_metadata_changed(struct meta_client_op *op, rt_err err,
+                                const struct proto_zk_reply *reply) {
     struct change *change = rt_container_of(op, struct change, op);
     struct backup_cut *cut = change->cut;
     const bool has_failed = err && cut && cut->is_called && cut->attempt == change->attempt;
     (void)reply;
     if (has_failed && op->zk_err == PROTO_ZK_ERR_NODEEXISTS)
-        turn_poll_later(cut);
+        cut_lock_poll_later(cut);
     else if (has_failed)
-        finish(cut, rt_why_set(&cut->why, err, "writing " BACKUP_CALL_PATH ": %s",
-                               op->zk_err ? proto_zk_err_text(op->zk_err) : rt_err_text(err)));
+        cut_finish(cut, rt_why_set(&cut->why, err, "writing " BACKUP_CALL_PATH ": %s",
+                                   op->zk_err ? proto_zk_err_text(op->zk_err) : rt_err_text(err)));
     rt_free(change);
 }
 
-static struct meta_client_op *change_new(struct backup_cut *cut) {
+static struct meta_client_op *metadata_op_new(struct backup_cut *cut) {
     struct change *change = RT_NEW(struct change);
     change->cut = cut;
     change->attempt = cut ? cut->attempt : 0;
@@ -61,12 +62,13 @@ static struct meta_client_op *change_new(struct backup_cut *cut) {
 
 static void folder_ensure(struct backup_cut *cut, const char *path) {
     if (backup_tree_find(&cut->tree, path)) return;
-    meta_client_create(cut->tree.client, change_new(NULL), rt_bytes_of(path), (struct rt_bytes){0},
-                       PROTO_ZK_MODE_PERSISTENT, NULL, on_changed);
+    meta_client_create(cut->tree.client, metadata_op_new(NULL), rt_bytes_of(path),
+                       (struct rt_bytes){0}, PROTO_ZK_MODE_PERSISTENT, NULL, on_metadata_changed);
 }
 
 static void node_delete(struct backup_cut *cut, const char *path, int32_t version) {
-    meta_client_delete(cut->tree.client, change_new(NULL), rt_bytes_of(path), version, on_changed);
+    meta_client_delete(cut->tree.client, metadata_op_new(NULL), rt_bytes_of(path), version,
+                       on_metadata_changed);
 }
 
 static void stage_announce(struct backup_cut *cut, enum backup_stage stage, uint64_t limit_ms) {
@@ -79,12 +81,13 @@ static void stage_announce(struct backup_cut *cut, enum backup_stage stage, uint
     cut->stage = stage;
     rt_timer_after(&cut->timer, limit_ms * RT_NS_PER_MS);
     if (cut->is_called)
-        return meta_client_set(client, change_new(cut), path, rt_bytes_of(text), -1, on_changed);
+        return meta_client_set(client, metadata_op_new(cut), path, rt_bytes_of(text), -1,
+                               on_metadata_changed);
     cut->is_called = true;
     folder_ensure(cut, "/admin");
     folder_ensure(cut, BACKUP_RECORDS);
-    meta_client_create(client, change_new(cut), path, rt_bytes_of(text), PROTO_ZK_MODE_EPHEMERAL,
-                       NULL, on_changed);
+    meta_client_create(client, metadata_op_new(cut), path, rt_bytes_of(text),
+                       PROTO_ZK_MODE_EPHEMERAL, NULL, on_metadata_changed);
 }
 
 // The call record, as the local copy of the metadata has it.
@@ -95,7 +98,7 @@ struct stored_call {
 };
 
 // Returns the stored call. An invalid one gets attempt 0, which matches no attempt.
-static struct stored_call call_find(const struct backup_cut *cut) {
+static struct stored_call call_record_find(const struct backup_cut *cut) {
     struct stored_call found = {.node = backup_tree_find(&cut->tree, BACKUP_CALL_PATH)};
     json_t *value = NULL;
     if (found.node && (rt_json_parse(rt_buf_bytes(&found.node->data), &value, NULL) ||
@@ -110,7 +113,7 @@ static bool is_below(const struct backup_node *node, const char *folder) {
     return node->exists && strncmp(node->path, folder, strlen(folder)) == 0;
 }
 
-static void on_finished(struct rt_task *task) {
+static void on_cut_finished(struct rt_task *task) {
     struct backup_cut *cut = rt_container_of(task, struct backup_cut, finished);
     cut->done(cut, cut->err);
 }
@@ -118,8 +121,8 @@ static void on_finished(struct rt_task *task) {
 // Releases the lock on cuts by deleting this cut's call record, which resumes every loop. Also
 // deletes the answer records. A call record that is still being written disappears with the
 // session.
-static void turn_end(struct backup_cut *cut) {
-    const struct stored_call own = call_find(cut);
+static void cut_lock_release(struct backup_cut *cut) {
+    const struct stored_call own = call_record_find(cut);
     cut->is_called = false;
     if (!own.node || own.node->stat.ephemeral_owner != meta_client_session_id(cut->tree.client)) {
         if (!cut->lost) cut->lost = cut->err;
@@ -133,12 +136,12 @@ static void turn_end(struct backup_cut *cut) {
     node_delete(cut, BACKUP_CALL_PATH, -1);
 }
 
-static void finish(struct backup_cut *cut, rt_err err) {
+static void cut_finish(struct backup_cut *cut, rt_err err) {
     cut->err = err;
     cut->is_taking = false;
     rt_timer_cancel(&cut->timer);
-    if (cut->is_called) turn_end(cut);
-    rt_task_init(&cut->finished, on_finished, "backup.cut_finished");
+    if (cut->is_called) cut_lock_release(cut);
+    rt_task_init(&cut->finished, on_cut_finished, "backup.cut_finished");
     rt_defer(cut->loop, &cut->finished);
 }
 
@@ -154,7 +157,7 @@ static void attempt_begin(struct backup_cut *cut) {
 // Returns whether another cut's call record is abandoned. If it is of the same kind as this cut
 // (backup or series), a killed broker left it. If it has stopped changing, a failed cut whose
 // session is still open left it.
-static bool is_abandoned(struct backup_cut *cut, const struct stored_call *found) {
+static bool is_other_cut_abandoned(struct backup_cut *cut, const struct stored_call *found) {
     const struct proto_zk_stat *stat = &found->node->stat;
     const uint64_t now_ns = rt_loop_now(cut->loop);
     if (stat->mzxid != cut->awaited_zxid) cut->awaited_ns = now_ns;
@@ -165,9 +168,9 @@ static bool is_abandoned(struct backup_cut *cut, const struct stored_call *found
            stat->ephemeral_owner != meta_client_session_id(cut->tree.client);
 }
 
-static void turn_try_acquire(struct backup_cut *cut) {
-    const struct stored_call found = call_find(cut);
-    if (found.node && !is_abandoned(cut, &found)) return;
+static void cut_lock_try_acquire(struct backup_cut *cut) {
+    const struct stored_call found = call_record_find(cut);
+    if (found.node && !is_other_cut_abandoned(cut, &found)) return;
     if (found.node) node_delete(cut, BACKUP_CALL_PATH, found.node->stat.version);
     attempt_begin(cut);
 }
@@ -175,7 +178,7 @@ static void turn_try_acquire(struct backup_cut *cut) {
 // Gives up the attempt, and retries unless it was the last. `cut->why` has the reason.
 static void attempt_fail(struct backup_cut *cut) {
     if (++cut->failures == ATTEMPTS_MAX)
-        return finish(
+        return cut_finish(
             cut, rt_why_prefix(&cut->why, RT_ETIMEDOUT, "no cut in %d attempts", ATTEMPTS_MAX));
     rt_log_info("backup", "a cut was given up and is repeated: %s", cut->why.text);
     stage_announce(cut, BACKUP_OFF,
@@ -286,7 +289,7 @@ static struct survey answers_summarize(struct backup_cut *cut) {
 
 // THE ENDS
 
-static bool ends_chunk_parse(struct backup_cut *cut, const struct backup_node *part) {
+static bool ledger_ends_chunk_parse(struct backup_cut *cut, const struct backup_node *part) {
     if (!part) return false;
     struct rt_reader r = rt_reader_over(rt_buf_bytes(&part->data));
     if (rt_read_varint(&r) != (uint64_t)cut->attempt) return false;
@@ -300,18 +303,18 @@ static bool ends_chunk_parse(struct backup_cut *cut, const struct backup_node *p
     return rt_reader_done(&r);
 }
 
-static bool ends_collect(struct backup_cut *cut, const char *member) {
+static bool member_ledger_ends_collect(struct backup_cut *cut, const char *member) {
     int parts = answer_of(cut, backup_tree_find(&cut->tree, member))->parts;
     for (int i = 0; i < parts; i++) {
         const char *path =
             rt_arena_print(&cut->arena, BACKUP_ENDS "%s-%d", member + strlen(BACKUP_ANSWERS), i);
-        if (!ends_chunk_parse(cut, backup_tree_find(&cut->tree, path))) return false;
+        if (!ledger_ends_chunk_parse(cut, backup_tree_find(&cut->tree, path))) return false;
     }
     return true;
 }
 
 // Checks and collects the ledger ends of the loops that paused.
-static void ends_check(struct backup_cut *cut) {
+static void cut_finish_if_all_resumed(struct backup_cut *cut) {
     const char *const *members = (const void *)cut->members.data;
     size_t count = cut->members.size / sizeof(*members);
     for (size_t i = 0; i < count; i++) {
@@ -327,40 +330,40 @@ static void ends_check(struct backup_cut *cut) {
     cut->pause_ms = (rt_loop_now(cut->loop) - cut->paused_ns) / RT_NS_PER_MS;
     rt_buf_clear(&cut->ends);
     for (size_t i = 0; i < count; i++) {
-        if (ends_collect(cut, members[i])) continue;
+        if (member_ledger_ends_collect(cut, members[i])) continue;
         rt_why_write(&cut->why, "the loop %s could not store the ends of its ledgers",
                      members[i] + strlen(BACKUP_ANSWERS));
         return attempt_fail(cut);
     }
     cut->last_attempt = cut->attempt;
     cut->last_members_hash = cut->members_hash;
-    finish(cut, RT_OK);
+    cut_finish(cut, RT_OK);
 }
 
 // STAGES
 
 // Finishes without a pause, because the last cut still covers all writes confirmed before this cut
 // began.
-static void pause_skip(struct backup_cut *cut, const struct backup_node *ready) {
+static void cut_finish_without_pause(struct backup_cut *cut, const struct backup_node *ready) {
     backup_tree_freeze(&cut->tree);
     cut->pause_zxid = ready->stat.mzxid;
     rt_buf_clear(&cut->ends);
     cut->pause_ms = 0;
-    finish(cut, RT_OK);
+    cut_finish(cut, RT_OK);
 }
 
 static void pause_request(struct backup_cut *cut, const struct backup_node *ready) {
     const struct survey survey = answers_summarize(cut);
     cut->is_partial = survey.knows_changes;
     if (cut->is_partial && !survey.has_grown && rt_list_is_empty(&cut->tree.changes))
-        return pause_skip(cut, ready);
+        return cut_finish_without_pause(cut, ready);
     cut->wall_ms = wall_ms(cut);
     cut->paused_ns = rt_loop_now(cut->loop);
     rt_why_write(&cut->why, "the metadata service was too busy for %d ms", BACKUP_PAUSE_MAX_MS);
     stage_announce(cut, BACKUP_PAUSE, BACKUP_PAUSE_MAX_MS);
 }
 
-static void freeze(struct backup_cut *cut, const struct backup_node *pause) {
+static void tree_freeze_and_resume_loops(struct backup_cut *cut, const struct backup_node *pause) {
     const struct survey survey = answers_summarize(cut);
     if (cut->is_partial && !survey.knows_changes) {
         rt_why_write(&cut->why, "a loop has come or gone, or has given up an open ledger");
@@ -385,55 +388,55 @@ static void freeze(struct backup_cut *cut, const struct backup_node *pause) {
 static void cut_derive(struct backup_cut *cut) {
     if (!cut->tree.is_listed) return;
     backup_tree_freeze(&cut->tree);
-    finish(cut, cut->derive(cut));
+    cut_finish(cut, cut->derive(cut));
 }
 
-static void tree_changed(struct backup_tree *tree, rt_err err) {
+static void on_tree_changed(struct backup_tree *tree, rt_err err) {
     struct backup_cut *cut = rt_container_of(tree, struct backup_cut, tree);
     if (err) cut->lost = err;
     if (!cut->is_taking) return;
-    if (err) return finish(cut, rt_why_set(&cut->why, err, "%s", tree->why.text));
+    if (err) return cut_finish(cut, rt_why_set(&cut->why, err, "%s", tree->why.text));
     if (cut->derive) return cut_derive(cut);
-    if (!cut->is_called) return turn_try_acquire(cut);
-    const struct stored_call own = call_find(cut);
+    if (!cut->is_called) return cut_lock_try_acquire(cut);
+    const struct stored_call own = call_record_find(cut);
     if (cut->stage == BACKUP_OFF || own.attempt != cut->attempt || own.stage != (int)cut->stage)
         return;
-    if (cut->stage == BACKUP_RESUME) return ends_check(cut);
+    if (cut->stage == BACKUP_RESUME) return cut_finish_if_all_resumed(cut);
     err = answers_check(cut);
     if (err == RT_EFAILED) return attempt_fail(cut);
     if (err) return;
     if (cut->stage == BACKUP_READY) return pause_request(cut, own.node);
-    freeze(cut, own.node);
+    tree_freeze_and_resume_loops(cut, own.node);
 }
 
 // Waits until no other cut is running. The timeout starts once the metadata have been read. The
 // copy of the metadata need not be quiet (tree.h).
-static void turn_check(struct backup_cut *cut) {
+static void cut_lock_poll(struct backup_cut *cut) {
     const uint64_t now_ns = rt_loop_now(cut->loop);
     if (!cut->tree.is_listed) cut->began_ns = now_ns;
     if (now_ns - cut->began_ns > TURN_MS * RT_NS_PER_MS)
-        return finish(cut, rt_why_set(&cut->why, RT_ETIMEDOUT,
-                                      "another cut has not ended within %d ms", TURN_MS));
-    turn_poll_later(cut);
-    if (cut->tree.is_listed) turn_try_acquire(cut);
+        return cut_finish(cut, rt_why_set(&cut->why, RT_ETIMEDOUT,
+                                          "another cut has not ended within %d ms", TURN_MS));
+    cut_lock_poll_later(cut);
+    if (cut->tree.is_listed) cut_lock_try_acquire(cut);
 }
 
 // Fails without another attempt if a broker does not answer at all.
 static void timer_fire(struct rt_timer *timer) {
     struct backup_cut *cut = rt_container_of(timer, struct backup_cut, timer);
-    if (!cut->is_called) return turn_check(cut);
+    if (!cut->is_called) return cut_lock_poll(cut);
     if (cut->stage == BACKUP_OFF) return attempt_begin(cut);
     if (cut->stage != BACKUP_READY) return attempt_fail(cut);
     if (!answers_check(cut))
         rt_why_write(&cut->why, "the metadata change faster than they can be read");
-    finish(cut, RT_ETIMEDOUT);
+    cut_finish(cut, RT_ETIMEDOUT);
 }
 
 void backup_cut_open(struct backup_cut *cut) {
     cut->tree = (struct backup_tree){.ledgers_root = cut->ledgers_root,
                                      .collects_changes = cut->is_series,
                                      .syncs = cut->derive != NULL,
-                                     .changed = tree_changed};
+                                     .changed = on_tree_changed};
     rt_timer_init(&cut->timer, cut->loop, timer_fire, "backup.cut");
     backup_tree_open(&cut->tree, cut->loop, cut->session);
 }
@@ -444,11 +447,11 @@ void backup_cut_take(struct backup_cut *cut) {
     cut->failures = 0;
     cut->began_ns = rt_loop_now(cut->loop);
     backup_tree_thaw(&cut->tree);
-    if (!cut->derive) turn_check(cut);
+    if (!cut->derive) cut_lock_poll(cut);
 }
 
 void backup_cut_cancel(struct backup_cut *cut) {
-    if (cut->is_taking) finish(cut, rt_why_set(&cut->why, RT_ECANCELED, "canceled"));
+    if (cut->is_taking) cut_finish(cut, rt_why_set(&cut->why, RT_ECANCELED, "canceled"));
 }
 
 void backup_cut_close(struct backup_cut *cut, struct rt_task *closed) {

@@ -46,7 +46,7 @@ static void end_if_idle(struct backup_member *self) {
 
 static void answer_write(struct backup_member *self);
 
-static void on_created(struct meta_record_op *op, rt_err err) {
+static void on_answer_stored(struct meta_record_op *op, rt_err err) {
     struct backup_member *self = rt_container_of(op, struct backup_member, write);
     (void)err;
     self->is_writing = false;
@@ -54,15 +54,15 @@ static void on_created(struct meta_record_op *op, rt_err err) {
     answer_write(self);
 }
 
-static void on_written(struct meta_record_op *op, rt_err err) {
+static void on_answer_overwritten(struct meta_record_op *op, rt_err err) {
     struct backup_member *self = rt_container_of(op, struct backup_member, write);
-    if (err != RT_ENOTFOUND || self->closed) return on_created(op, err);
+    if (err != RT_ENOTFOUND || self->closed) return on_answer_stored(op, err);
     meta_record_create_ephemeral(self->access->records, op, rt_buf_bytes(&self->path),
-                                 rt_buf_bytes(&self->data), on_created);
+                                 rt_buf_bytes(&self->data), on_answer_stored);
 }
 
 // Prints the next record of ledger ends. Returns false if all ends have been written.
-static bool ends_chunk_encode(struct backup_member *self) {
+static bool ledger_ends_chunk_encode(struct backup_member *self) {
     const struct ledger_cut_end *ends = (const void *)self->ends.data;
     size_t count = self->ends.size / sizeof(*ends), first = (size_t)self->parts * PART_ENDS;
     struct rt_writer w = rt_writer_into(&self->data);
@@ -94,26 +94,26 @@ static void answer_write(struct backup_member *self) {
     if (self->is_writing || self->is_told || self->stage == BACKUP_OFF) return;
     rt_buf_clear(&self->path);
     rt_buf_clear(&self->data);
-    if (!ends_chunk_encode(self)) answer_print(self);
+    if (!ledger_ends_chunk_encode(self)) answer_print(self);
     self->is_writing = true;
     meta_record_write(self->access->records, &self->write, rt_buf_bytes(&self->path),
-                      rt_buf_bytes(&self->data), -1, on_written);
+                      rt_buf_bytes(&self->data), -1, on_answer_overwritten);
 }
 
 // STAGES
 
-static void ends_collect(struct backup_member *self) {
+static void ledger_ends_collect(struct backup_member *self) {
     struct ledger_client *ledgers = self->access->ledgers;
     if (self->is_series) {
         self->series_attempt = self->attempt;
-        ledger_client_take_grown(ledgers, &self->ends);
+        ledger_client_take_grown_ends(ledgers, &self->ends);
     }
     if (self->is_partial) return;
     rt_buf_clear(&self->ends);
     ledger_client_list_ends(ledgers, &self->ends);
 }
 
-static void become(struct backup_member *self, enum backup_stage stage) {
+static void member_stage_enter(struct backup_member *self, enum backup_stage stage) {
     struct ledger_client *ledgers = self->access->ledgers;
     bool was_still = self->stage == BACKUP_PAUSE && ledger_client_resume(ledgers);
     rt_timer_cancel(&self->limit);
@@ -127,18 +127,18 @@ static void become(struct backup_member *self, enum backup_stage stage) {
     self->has_grown = growth != LEDGER_GROWTH_NONE;
     if (stage == BACKUP_PAUSE) {
         ledger_client_pause(ledgers);
-        ends_collect(self);
+        ledger_ends_collect(self);
         rt_timer_after(&self->limit, BACKUP_PAUSE_MAX_MS * RT_NS_PER_MS);
     }
     answer_write(self);
 }
 
-static void limit_fire(struct rt_timer *timer) {
-    become(rt_container_of(timer, struct backup_member, limit), BACKUP_BROKEN);
+static void pause_timeout_fire(struct rt_timer *timer) {
+    member_stage_enter(rt_container_of(timer, struct backup_member, limit), BACKUP_BROKEN);
 }
 
 // Stages only advance, so a loop pauses at most once in an attempt.
-static void call_apply(struct backup_member *self, struct rt_bytes text) {
+static void call_record_apply(struct backup_member *self, struct rt_bytes text) {
     json_t *call = NULL;
     json_int_t attempt = 0;
     int stage = BACKUP_OFF, is_series = false, is_partial = false;
@@ -150,56 +150,57 @@ static void call_apply(struct backup_member *self, struct rt_bytes text) {
     json_decref(call);
     if (attempt != self->attempt) {
         if (self->attempt) self->left = self->attempt;
-        become(self, BACKUP_OFF);
+        member_stage_enter(self, BACKUP_OFF);
     }
     self->attempt = attempt;
     self->is_series = is_series;
     self->is_partial = is_partial;
     if (attempt && attempt == self->left) stage = BACKUP_BROKEN;
-    if (stage > (int)self->stage) become(self, (enum backup_stage)stage);
+    if (stage > (int)self->stage) member_stage_enter(self, (enum backup_stage)stage);
 }
 
 // FOLLOWING THE CALL
 
-static void call_read(struct backup_member *self);
+static void call_record_read(struct backup_member *self);
 
-static void on_followed(struct meta_record_op *op, rt_err err) {
+static void on_call_record_result(struct meta_record_op *op, rt_err err) {
     struct backup_member *self = rt_container_of(op, struct backup_member, read);
     self->is_reading = false;
     if (self->closed) return end_if_idle(self);
-    call_apply(self, err ? (struct rt_bytes){0} : op->data);
-    if (self->reads_again) return call_read(self);
+    call_record_apply(self, err ? (struct rt_bytes){0} : op->data);
+    if (self->reads_again) return call_record_read(self);
     if (err && err != RT_ENOTFOUND) rt_timer_retry(&self->retry, RT_RETRY_NORMAL);
 }
 
 // If the record is missing, reads it again with meta_record_follow, the only read that sets a watch
 // on a missing record. It is not used first because its sync would prolong the pause.
-static void on_read(struct meta_record_op *op, rt_err err) {
+static void on_call_record_read(struct meta_record_op *op, rt_err err) {
     struct backup_member *self = rt_container_of(op, struct backup_member, read);
-    if (err != RT_ENOTFOUND || self->closed) return on_followed(op, err);
+    if (err != RT_ENOTFOUND || self->closed) return on_call_record_result(op, err);
     meta_record_follow(self->access->records, op, RT_BYTES_LITERAL(BACKUP_CALL_PATH), &self->arena,
-                       &self->watch, on_followed);
+                       &self->watch, on_call_record_result);
 }
 
-static void call_read(struct backup_member *self) {
+static void call_record_read(struct backup_member *self) {
     self->reads_again = self->is_reading;
     if (self->is_reading || self->closed) return;
     self->is_reading = true;
     rt_arena_clear(&self->arena);
     meta_record_read(self->access->records, &self->read, RT_BYTES_LITERAL(BACKUP_CALL_PATH),
-                     &self->arena, &self->watch, on_read);
+                     &self->arena, &self->watch, on_call_record_read);
 }
 
-static void watch_fired(struct meta_client_watch *watch, const struct proto_zk_event *event) {
+static void on_call_record_changed(struct meta_client_watch *watch,
+                                   const struct proto_zk_event *event) {
     struct backup_member *self = rt_container_of(watch, struct backup_member, watch);
     // After a session event, defers the read, because `records` still use the ended session's
     // client for a moment.
-    if (event->type != PROTO_ZK_EVENT_NONE) return call_read(self);
+    if (event->type != PROTO_ZK_EVENT_NONE) return call_record_read(self);
     if (!self->closed) rt_timer_after(&self->retry, 0);
 }
 
 static void retry_fire(struct rt_timer *timer) {
-    call_read(rt_container_of(timer, struct backup_member, retry));
+    call_record_read(rt_container_of(timer, struct backup_member, retry));
 }
 
 struct backup_member *backup_member_open(struct ledger_access *access, const char *broker,
@@ -209,15 +210,15 @@ struct backup_member *backup_member_open(struct ledger_access *access, const cha
                                    .broker = rt_strdup(broker),
                                    .index = index,
                                    .count = count,
-                                   .watch.fired = watch_fired};
-    rt_timer_init(&self->limit, access->loop, limit_fire, "backup.pause_limit");
+                                   .watch.fired = on_call_record_changed};
+    rt_timer_init(&self->limit, access->loop, pause_timeout_fire, "backup.pause_limit");
     rt_timer_init(&self->retry, access->loop, retry_fire, "backup.call_retry");
-    call_read(self);
+    call_record_read(self);
     return self;
 }
 
 void backup_member_close(struct backup_member *self, struct rt_task *closed) {
-    become(self, BACKUP_OFF);
+    member_stage_enter(self, BACKUP_OFF);
     self->closed = closed;
     rt_timer_cancel(&self->retry);
     if (self->is_reading) meta_record_cancel(&self->read);

@@ -22,19 +22,19 @@ static void pin_op_end(struct backup_pin *self, rt_err err) {
 
 // OPENING
 
-static struct rt_bytes step_path(const struct backup_pin *self) {
+static struct rt_bytes current_pin_path(const struct backup_pin *self) {
     return rt_bytes_of(self->step == PIN ? self->path : OFFLOAD_PIN_PATH);
 }
 
 static void record_create(struct backup_pin *self);
 
-static void on_former_deleted(struct meta_record_op *op, rt_err err) {
+static void on_stale_pin_deleted(struct meta_record_op *op, rt_err err) {
     if (err && err != RT_ENOTFOUND && err != RT_EAGAIN) return pin_op_end(pin_of(op), err);
     record_create(pin_of(op));
 }
 
 // Takes over a pin with this broker's id, which a killed process has left.
-static void on_other_read(struct meta_record_op *op, rt_err err) {
+static void on_existing_pin_read(struct meta_record_op *op, rt_err err) {
     struct backup_pin *self = pin_of(op);
     json_t *other = NULL;
     if (err == RT_ENOTFOUND) return record_create(self);
@@ -49,14 +49,14 @@ static void on_other_read(struct meta_record_op *op, rt_err err) {
                  broker ? broker : "?");
     json_decref(other);
     if (!is_former) return pin_op_end(self, RT_EBUSY);
-    meta_record_delete_read(self->records, op, step_path(self), on_former_deleted);
+    meta_record_delete_read(self->records, op, current_pin_path(self), on_stale_pin_deleted);
 }
 
-static void on_created(struct meta_record_op *op, rt_err err) {
+static void on_pin_created(struct meta_record_op *op, rt_err err) {
     struct backup_pin *self = pin_of(op);
     if (err == RT_EEXIST && !self->is_lost)
-        return meta_record_read(self->records, op, step_path(self), &self->arena, NULL,
-                                on_other_read);
+        return meta_record_read(self->records, op, current_pin_path(self), &self->arena, NULL,
+                                on_existing_pin_read);
     if (self->is_for_standby) {
         self->version = op->version;
         return pin_op_end(self, err);
@@ -70,11 +70,11 @@ static void on_created(struct meta_record_op *op, rt_err err) {
 
 static void record_create(struct backup_pin *self) {
     if (self->is_lost) return pin_op_end(self, RT_ECANCELED);
-    meta_record_create_ephemeral(self->records, &self->op, step_path(self),
-                                 rt_buf_bytes(&self->text), on_created);
+    meta_record_create_ephemeral(self->records, &self->op, current_pin_path(self),
+                                 rt_buf_bytes(&self->text), on_pin_created);
 }
 
-static void on_state(struct meta_client *client, enum meta_client_state state) {
+static void on_session_state(struct meta_client *client, enum meta_client_state state) {
     struct backup_pin *self = rt_container_of(meta_client_owner(client), struct backup_pin, owner);
     if ((state != META_CLIENT_EXPIRED && state != META_CLIENT_AUTH_FAILED) || self->closed) return;
     backup_pin_cancel(self);
@@ -86,7 +86,7 @@ void backup_pin_open(struct backup_pin *self, const struct meta_client_options *
     struct meta_client_options own = *session;
     self->owner.name = "backup-pin";
     own.owner = &self->owner;
-    own.on_state = on_state;
+    own.on_state = on_session_state;
     if (meta_client_open(self->loop, &own, &self->client, &self->why))
         rt_panic("the servers of an open session are malformed: %s", self->why.text);
     self->records = meta_records_open(self->loop, self->client);
@@ -97,7 +97,7 @@ void backup_pin_open(struct backup_pin *self, const struct meta_client_options *
 
 // WHILE IT LASTS
 
-static void on_confirmed(struct meta_record_op *op, rt_err err) {
+static void on_pin_confirmed(struct meta_record_op *op, rt_err err) {
     struct backup_pin *self = pin_of(op);
     self->is_lost |= err == RT_ENOTFOUND || (!err && !op->is_own);
     pin_op_end(self, err);
@@ -107,11 +107,11 @@ void backup_pin_confirm(struct backup_pin *self) {
     self->is_busy = true;
     rt_arena_clear(&self->arena);
     meta_record_follow(self->records, &self->op, rt_bytes_of(self->path), &self->arena, NULL,
-                       on_confirmed);
+                       on_pin_confirmed);
     if (self->is_lost) meta_record_cancel(&self->op);
 }
 
-static void on_renewed(struct meta_record_op *op, rt_err err) {
+static void on_pin_renewed(struct meta_record_op *op, rt_err err) {
     struct backup_pin *self = pin_of(op);
     self->is_lost |= err == RT_ENOTFOUND || err == RT_EAGAIN;
     if (!err) self->version = op->version;
@@ -122,7 +122,7 @@ void backup_pin_renew(struct backup_pin *self) {
     assert(self->is_for_standby && !self->is_busy);
     self->is_busy = true;
     meta_record_write(self->records, &self->op, rt_bytes_of(self->path), rt_buf_bytes(&self->text),
-                      self->version, on_renewed);
+                      self->version, on_pin_renewed);
     if (self->is_lost) meta_record_cancel(&self->op);
 }
 
@@ -156,7 +156,7 @@ void backup_pin_cancel(struct backup_pin *self) {
 
 // CLOSING
 
-static void on_closed(struct rt_task *task) {
+static void on_close_step_done(struct rt_task *task) {
     struct backup_pin *self = rt_container_of(task, struct backup_pin, records_closed);
     if (--self->closing) return;
     rt_arena_fini(&self->arena);
@@ -165,13 +165,13 @@ static void on_closed(struct rt_task *task) {
 }
 
 static void on_client_closed(struct rt_task *task) {
-    on_closed(&rt_container_of(task, struct backup_pin, client_closed)->records_closed);
+    on_close_step_done(&rt_container_of(task, struct backup_pin, client_closed)->records_closed);
 }
 
 void backup_pin_close(struct backup_pin *self, struct rt_task *closed) {
     self->closed = closed;
     self->closing = 2;
-    rt_task_init(&self->records_closed, on_closed, "backup.pin_closed");
+    rt_task_init(&self->records_closed, on_close_step_done, "backup.pin_closed");
     rt_task_init(&self->client_closed, on_client_closed, "backup.pin_closed");
     meta_records_set_client(self->records, NULL);
     meta_records_close(self->records, &self->records_closed);

@@ -63,8 +63,8 @@ static bool is_topic(const char *path) {
 // Records the ledgers that a topic's record or page lists. They must exist: a ledger is created
 // before it is listed, and deleted only after it is unlisted. Only a shadow topic lists ledgers
 // that its source has deleted.
-static void rows_collect(struct planning *self, const char *name,
-                         const struct proto_ml_info *rows) {
+static void topic_ledgers_collect(struct planning *self, const char *name,
+                                  const struct proto_ml_info *rows) {
     struct rt_arena *arena = &self->plan->arena;
     const char *topic = NULL;
     for (size_t i = 0; i < rows->ledger_count; i++) {
@@ -85,7 +85,8 @@ static void rows_collect(struct planning *self, const char *name,
     }
 }
 
-static void loss_record(struct backup_plan *plan, const char *kind, const char *path, bool exists) {
+static void lost_ledger_list_record(struct backup_plan *plan, const char *kind, const char *path,
+                                    bool exists) {
     if (!plan->lost_lists++)
         rt_why_write(&plan->loss, "the %s %s is %s", kind, path, exists ? "damaged" : "missing");
 }
@@ -93,7 +94,8 @@ static void loss_record(struct backup_plan *plan, const char *kind, const char *
 // Records the ledgers listed in one page of a topic's record. A page missing from the cut is lost:
 // a page exists for as long as the record names it, and a cut fails unless the server has answered
 // every read.
-static void page_scan(struct planning *self, const char *name, const struct broker_page *page) {
+static void ledger_list_page_scan(struct planning *self, const char *name,
+                                  const struct broker_page *page) {
     struct rt_buf path = {0};
     struct proto_ml_info rows;
     rt_arena_clear(&self->page_scratch);
@@ -102,8 +104,8 @@ static void page_scan(struct planning *self, const char *name, const struct brok
     rt_buf_fini(&path);
     const struct backup_node *node = backup_tree_find(&self->plan->cut->tree, text);
     if (!node || broker_page_decode(rt_buf_bytes(&node->data), page, &self->page_scratch, &rows))
-        return loss_record(self->plan, "page", text, node != NULL);
-    rows_collect(self, name, &rows);
+        return lost_ledger_list_record(self->plan, "page", text, node != NULL);
+    topic_ledgers_collect(self, name, &rows);
 }
 
 // A record that cannot be decoded is still backed up, as are those of its ledgers that are on
@@ -114,14 +116,14 @@ static void log_record_scan(struct planning *self, const struct backup_node *nod
     rt_arena_clear(&self->scratch);
     if (broker_record_decode(rt_buf_bytes(&node->data), &self->scratch, &record)) {
         if (broker_record_is_topic(rt_bytes_of(node->path)))
-            loss_record(self->plan, "record", node->path, true);
+            lost_ledger_list_record(self->plan, "record", node->path, true);
         return;
     }
     self->owner =
         broker_record_has_property(&record.info, BROKER_SHADOW_SOURCE) ? NULL : node->path;
-    rows_collect(self, name, &record.info);
+    topic_ledgers_collect(self, name, &record.info);
     for (size_t i = 0; i < record.directory.count; i++)
-        page_scan(self, name, &record.directory.pages[i]);
+        ledger_list_page_scan(self, name, &record.directory.pages[i]);
 }
 
 static void needed_ledger_add(struct rt_buf *mentions, int64_t id, const struct backup_node *node) {
@@ -210,8 +212,9 @@ static rt_err nodes_classify(struct planning *self) {
 
 // THE END OF EACH LEDGER
 
-static void open_end_find(struct planning *self, const struct mention *mention,
-                          const struct proto_ledger_metadata *metadata, struct backup_job *job) {
+static void open_ledger_end_find(struct planning *self, const struct mention *mention,
+                                 const struct proto_ledger_metadata *metadata,
+                                 struct backup_job *job) {
     struct backup_plan *plan = self->plan;
     const struct rt_buf *ends = &plan->cut->ends;
     const struct ledger_cut_end *end =
@@ -290,7 +293,8 @@ static void ledger_add(struct planning *self, const struct mention *mention) {
         job.ledger->identity =
             (uint64_t)(metadata.has_ctime ? metadata.ctime_ms : mention->node->stat.ctime_ms);
         job.end = (struct ledger_cut_end){mention->id, metadata.last_entry, metadata.length};
-        if (metadata.state != PROTO_LEDGER_CLOSED) open_end_find(self, mention, &metadata, &job);
+        if (metadata.state != PROTO_LEDGER_CLOSED)
+            open_ledger_end_find(self, mention, &metadata, &job);
     } else if (offloaded) {
         job.ledger->identity = (uint64_t)offloaded->offload.uid_lsb;
         job.end = (struct ledger_cut_end){mention->id, offloaded->entries - 1, offloaded->size};
@@ -356,7 +360,7 @@ static bool has_sparse_pack(const struct backup_plan *plan, const struct backup_
     return false;
 }
 
-static void jobs_choose(struct planning *self) {
+static void upload_jobs_choose(struct planning *self) {
     struct backup_plan *plan = self->plan;
     struct backup_job *all = (void *)self->jobs.data;
     size_t count = self->jobs.size / sizeof(*all);
@@ -414,7 +418,7 @@ rt_err backup_plan_make(struct backup_plan *plan, struct rt_why *why) {
     if (!err) ledgers_find(&self);
     if (!err && !plan->strays.size) {
         snapshot_write(&self);
-        jobs_choose(&self);
+        upload_jobs_choose(&self);
     }
     rt_buf_fini(&self.nodes);
     rt_buf_fini(&self.mentions);

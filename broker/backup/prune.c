@@ -17,8 +17,8 @@ enum { UPLOADS, PACKS, SNAPSHOTS, CHECKPOINTS, MANIFESTS, HOLDS, LISTS };
 static_assert(LISTS == sizeof(((struct backup_prune *)0)->lists) / sizeof(struct backup_listing),
               "one for each");
 
-void backup_keeping_apply(struct backup_keeping keeping, const struct backup_listing *manifests,
-                          bool *is_kept) {
+void backup_keeping_mark_kept(struct backup_keeping keeping, const struct backup_listing *manifests,
+                              bool *is_kept) {
     const struct backup_object *all = manifests->objects;
     unsigned days = 0;
     assert(keeping.newest > 0);
@@ -31,7 +31,7 @@ void backup_keeping_apply(struct backup_keeping keeping, const struct backup_lis
 bool backup_keeping_has_surplus(struct backup_keeping keeping,
                                 const struct backup_listing *manifests) {
     bool *is_kept = rt_alloc_zero(manifests->count + 1, sizeof(bool));
-    backup_keeping_apply(keeping, manifests, is_kept);
+    backup_keeping_mark_kept(keeping, manifests, is_kept);
     const bool has_surplus = memchr(is_kept, 0, manifests->count) != NULL;
     rt_free(is_kept);
     return has_surplus;
@@ -52,8 +52,8 @@ static void finish(struct backup_prune *self, rt_err err, const struct rt_why *w
     self->done(self, self->err);
 }
 
-static void list(struct backup_prune *self, unsigned which,
-                 void (*done)(struct backup_listing *, rt_err)) {
+static void objects_list(struct backup_prune *self, unsigned which,
+                         void (*done)(struct backup_listing *, rt_err)) {
     static const enum backup_kind kinds[LISTS] = {BACKUP_PACKS,     BACKUP_PACKS,
                                                   BACKUP_SNAPSHOTS, BACKUP_CHECKPOINTS,
                                                   BACKUP_MANIFESTS, BACKUP_HOLDS};
@@ -77,7 +77,7 @@ static bool is_kept(const struct backup_prune *self, uint64_t id) {
     return self->is_kept[backup_listing_find(&self->lists[MANIFESTS], id)];
 }
 
-static bool is_held(const struct backup_prune *self, uint64_t id) {
+static bool is_held_by_restore(const struct backup_prune *self, uint64_t id) {
     const struct backup_listing *holds = &self->lists[HOLDS];
     for (size_t i = backup_listing_find(holds, id);
          i < holds->count && holds->objects[i].number == id; i++) {
@@ -89,7 +89,7 @@ static bool is_held(const struct backup_prune *self, uint64_t id) {
 
 // Returns whether this pruning has deleted the manifest, and no restored cluster holds the backup.
 static bool is_deleted(const struct backup_prune *self, uint64_t id) {
-    return is_listed(self, MANIFESTS, id) && !is_kept(self, id) && !is_held(self, id);
+    return is_listed(self, MANIFESTS, id) && !is_kept(self, id) && !is_held_by_restore(self, id);
 }
 
 // DELETING
@@ -98,64 +98,66 @@ static void deletion_queue(struct backup_prune *self, const struct backup_object
     rt_buf_append(&self->doomed, RT_BYTES(&object, sizeof(const struct backup_object *)));
 }
 
-static const struct backup_object *doomed_at(const struct backup_prune *self, size_t index) {
+static const struct backup_object *queued_deletion_at(const struct backup_prune *self,
+                                                      size_t index) {
     const void *data = self->doomed.data;
     const struct backup_object *const *all = (const struct backup_object *const *)data;
     return index < self->doomed.size / sizeof(const struct backup_object *) ? all[index] : NULL;
 }
 
-static void doomed_next(struct backup_prune *self);
-static void manifests_deleted(struct backup_prune *self);
+static void queued_object_delete_next(struct backup_prune *self);
+static void on_manifests_deleted(struct backup_prune *self);
 
-static void on_doomed_read(struct backup_fetch *fetch, rt_err err) {
+static void on_deletion_candidate_read(struct backup_fetch *fetch, rt_err err) {
     struct backup_prune *self = rt_container_of(fetch, struct backup_prune, fetch);
     if (err == RT_ECANCELED || err == RT_EUNREACHABLE) return finish(self, err, &fetch->why);
     if (err ? err == RT_ENOTFOUND : backup_manifest_gaps(&fetch->manifest, NULL) > 0)
         return object_delete(self->place->store, &self->delete);
     self->is_kept[fetch->object - self->lists[MANIFESTS].objects] = true;
     self->next_doomed++;
-    doomed_next(self);
+    queued_object_delete_next(self);
 }
 
-static void doomed_next(struct backup_prune *self) {
-    const struct backup_object *object = doomed_at(self, self->next_doomed);
+static void queued_object_delete_next(struct backup_prune *self) {
+    const struct backup_object *object = queued_deletion_at(self, self->next_doomed);
     if (!object) {
         rt_buf_clear(&self->doomed);
         return self->deleted(self);
     }
     self->delete.keys = &object->key;
-    if (self->deleted != manifests_deleted || !self->spares_whole)
+    if (self->deleted != on_manifests_deleted || !self->spares_whole)
         return object_delete(self->place->store, &self->delete);
     self->fetch.object = object;
-    self->fetch.done = on_doomed_read;
+    self->fetch.done = on_deletion_candidate_read;
     backup_fetch(self->place, &self->fetch);
 }
 
-static void on_deleted(struct object_delete *delete, rt_err err) {
+static void on_object_deleted(struct object_delete *delete, rt_err err) {
     struct backup_prune *self = rt_container_of(delete, struct backup_prune, delete);
-    const struct backup_object *object = doomed_at(self, self->next_doomed++);
+    const struct backup_object *object = queued_deletion_at(self, self->next_doomed++);
     if (err == RT_ECANCELED || err == RT_EUNREACHABLE) return finish(self, err, &delete->why);
     error_record(self, err, &delete->why);
-    if (self->deleted == manifests_deleted) {
+    if (self->deleted == on_manifests_deleted) {
         self->is_kept[object - self->lists[MANIFESTS].objects] = err != RT_OK;
         self->deleted_backups += !err;
     }
-    doomed_next(self);
+    queued_object_delete_next(self);
 }
 
-static void doomed_delete(struct backup_prune *self, bool uploads,
-                          void (*deleted)(struct backup_prune *self)) {
+static void queued_objects_delete(struct backup_prune *self, bool uploads,
+                                  void (*deleted)(struct backup_prune *self)) {
     self->deleted = deleted;
     self->next_doomed = 0;
-    self->delete = (struct object_delete){.key_count = 1, .uploads = uploads, .done = on_deleted};
-    doomed_next(self);
+    self->delete =
+        (struct object_delete){.key_count = 1, .uploads = uploads, .done = on_object_deleted};
+    queued_object_delete_next(self);
 }
 
-static void all_deleted(struct backup_prune *self) {
+static void on_all_deleted(struct backup_prune *self) {
     finish(self, RT_OK, NULL);
 }
 
-static void unreferenced_doom(struct backup_prune *self, unsigned which) {
+static void unreferenced_queue_deletion(struct backup_prune *self, unsigned which) {
     for (size_t i = 0; i < self->lists[which].count; i++) {
         if (!self->is_named[which][i]) deletion_queue(self, &self->lists[which].objects[i]);
     }
@@ -163,8 +165,8 @@ static void unreferenced_doom(struct backup_prune *self, unsigned which) {
 
 // Deleting an unfinished upload also deletes the object of its name.
 static void uploads_delete(struct backup_prune *self) {
-    unreferenced_doom(self, UPLOADS);
-    doomed_delete(self, true, all_deleted);
+    unreferenced_queue_deletion(self, UPLOADS);
+    queued_objects_delete(self, true, on_all_deleted);
 }
 
 static void unreferenced_delete(struct backup_prune *self) {
@@ -179,34 +181,35 @@ static void unreferenced_delete(struct backup_prune *self) {
         bool is_needed = id == self->failed || (self->newest && id == self->newest->id);
         if (!is_needed || is_kept(self, id)) deletion_queue(self, &checkpoints->objects[i]);
     }
-    unreferenced_doom(self, PACKS);
-    doomed_delete(self, false, uploads_delete);
+    unreferenced_queue_deletion(self, PACKS);
+    queued_objects_delete(self, false, uploads_delete);
 }
 
 // THE PACKS THAT STAY
 
-static void reference_mark(struct backup_prune *self, unsigned which, size_t at) {
+static void object_mark_referenced(struct backup_prune *self, unsigned which, size_t at) {
     if (at == self->lists[which].count || self->is_named[which][at]) return;
     self->is_named[which][at] = true;
     self->unnamed--;
 }
 
-static void references_mark(struct backup_prune *self, const struct backup_manifest *manifest) {
+static void manifest_packs_mark_referenced(struct backup_prune *self,
+                                           const struct backup_manifest *manifest) {
     for (size_t i = 0; i < manifest->ledger_count; i++) {
         for (size_t k = 0; k < manifest->ledgers[i].piece_count; k++) {
             const uint64_t pack = manifest->ledgers[i].pieces[k].pack;
             for (unsigned which = UPLOADS; which <= PACKS; which++)
-                reference_mark(self, which, backup_listing_find(&self->lists[which], pack));
+                object_mark_referenced(self, which, backup_listing_find(&self->lists[which], pack));
         }
     }
 }
 
 // Keeps all packs that the backups from `first` to `last` have written.
-static void range_mark_used(struct backup_prune *self, uint64_t first, uint64_t last) {
+static void backup_range_mark_referenced(struct backup_prune *self, uint64_t first, uint64_t last) {
     for (unsigned which = UPLOADS; which <= PACKS; which++) {
         for (size_t i = 0; i < self->lists[which].count; i++) {
             const uint64_t id = BACKUP_OF_PACK(self->lists[which].objects[i].number);
-            if (first <= id && id <= last) reference_mark(self, which, i);
+            if (first <= id && id <= last) object_mark_referenced(self, which, i);
         }
     }
 }
@@ -222,18 +225,18 @@ static bool has_unreferenced_pack(const struct backup_prune *self, uint64_t id) 
 
 // THE MANIFESTS THAT STAY, from the newest, which usually names most packs
 
-static void manifest_next(struct backup_prune *self);
+static void manifest_fetch_next(struct backup_prune *self);
 
 static void fetched_packs_mark(struct rt_work *work) {
     struct backup_prune *self = rt_container_of(work, struct backup_prune, work);
-    references_mark(self, &self->fetch.manifest);
+    manifest_packs_mark_referenced(self, &self->fetch.manifest);
 }
 
 static void on_packs_marked(struct rt_work *work) {
-    manifest_next(rt_container_of(work, struct backup_prune, work));
+    manifest_fetch_next(rt_container_of(work, struct backup_prune, work));
 }
 
-static void on_fetched(struct backup_fetch *fetch, rt_err err) {
+static void on_manifest_fetched(struct backup_fetch *fetch, rt_err err) {
     struct backup_prune *self = rt_container_of(fetch, struct backup_prune, fetch);
     const struct backup_listing *snapshots = &self->lists[SNAPSHOTS];
     const uint64_t id = self->manifest.number;
@@ -241,29 +244,29 @@ static void on_fetched(struct backup_fetch *fetch, rt_err err) {
     if (!err)
         return rt_work_submit(&self->work, rt_loop_current(), fetched_packs_mark, on_packs_marked,
                               "backup.prune");
-    if (err == RT_ENOTFOUND && !is_held(self, id) && !is_kept(self, id)) {
+    if (err == RT_ENOTFOUND && !is_held_by_restore(self, id) && !is_kept(self, id)) {
         const size_t at = backup_listing_find(snapshots, id);
         if (at < snapshots->count) deletion_queue(self, &snapshots->objects[at]);
-        return manifest_next(self);
+        return manifest_fetch_next(self);
     }
-    if (err == RT_ENOTFOUND && is_held(self, id))
+    if (err == RT_ENOTFOUND && is_held_by_restore(self, id))
         rt_why_write(&fetch->why, "a restored cluster still reads the deleted backup %s",
                      self->manifest.key);
     error_record(self, err, &fetch->why);
-    range_mark_used(self, 0, id);
+    backup_range_mark_referenced(self, 0, id);
     unreferenced_delete(self);
 }
 
 static bool needs_manifest(const struct backup_prune *self, uint64_t id) {
     if (!is_listed(self, MANIFESTS, id))
-        return is_listed(self, SNAPSHOTS, id) || is_held(self, id) ||
+        return is_listed(self, SNAPSHOTS, id) || is_held_by_restore(self, id) ||
                has_unreferenced_pack(self, id);
     // A checkpoint (it has no snapshot) does not list all packs of the manifest with the same id.
     const bool is_noted = self->newest && self->newest->id == id && self->newest->snapshot_size;
     return self->unnamed && !is_deleted(self, id) && !is_noted;
 }
 
-static void manifest_next(struct backup_prune *self) {
+static void manifest_fetch_next(struct backup_prune *self) {
     const uint64_t *ids = (const void *)self->ids.data;
     while (self->ids.size) {
         self->ids.size -= sizeof(*ids);
@@ -275,13 +278,13 @@ static void manifest_next(struct backup_prune *self) {
                                    .instance = self->instance,
                                    .number = id};
         self->fetch.object = &self->manifest;
-        self->fetch.done = on_fetched;
+        self->fetch.done = on_manifest_fetched;
         return backup_fetch(self->place, &self->fetch);
     }
     unreferenced_delete(self);
 }
 
-static void ids_collect(struct backup_prune *self) {
+static void backup_ids_collect(struct backup_prune *self) {
     for (unsigned which = PACKS; which < LISTS; which++) {
         uint64_t last = 0;
         for (size_t i = 0; i < self->lists[which].count; i++) {
@@ -300,9 +303,9 @@ static void newest_packs_mark(struct rt_work *work) {
     const uint64_t unfinished =
         self->failed ? self->failed
                      : backup_listing_unfinished(&self->lists[PACKS], &self->lists[MANIFESTS]);
-    if (unfinished) range_mark_used(self, unfinished, UINT64_MAX);
-    if (self->newest) references_mark(self, self->newest);
-    ids_collect(self);
+    if (unfinished) backup_range_mark_referenced(self, unfinished, UINT64_MAX);
+    if (self->newest) manifest_packs_mark_referenced(self, self->newest);
+    backup_ids_collect(self);
 }
 
 // THE MANIFESTS THAT GO
@@ -319,14 +322,14 @@ static void on_holds_relisted(struct backup_listing *listing, rt_err err) {
                    "backup.prune");
 }
 
-static void manifests_deleted(struct backup_prune *self) {
-    list(self, HOLDS, on_holds_relisted);
+static void on_manifests_deleted(struct backup_prune *self) {
+    objects_list(self, HOLDS, on_holds_relisted);
 }
 
 // Returns whether the roster (the list of manifests) lacks a stored backup. A place written by
 // Geminga 0.4 has no roster until the next backup is stored, and may need pruning to fit that
 // backup.
-static bool roster_lags(const struct backup_prune *self) {
+static bool roster_lacks_stored_backup(const struct backup_prune *self) {
     const struct backup_listing *manifests = &self->lists[MANIFESTS];
     const uint64_t newest = self->newest && self->newest->snapshot_size ? self->newest->id : 0;
     if (!manifests->enrolled) return newest > self->spared_up_to;
@@ -336,33 +339,33 @@ static bool roster_lags(const struct backup_prune *self) {
 void backup_prune_continue(struct backup_prune *self, rt_err err) {
     const struct backup_listing *manifests = &self->lists[MANIFESTS];
     if (err) return finish(self, err, NULL);
-    if (roster_lags(self)) {
+    if (roster_lacks_stored_backup(self)) {
         struct rt_why why;
         rt_why_write(&why, "the roster in %srosters/%s lacks the newest backup",
                      self->place->prefix, self->instance);
         return finish(self, RT_EACCESS, &why);
     }
     self->is_kept = rt_arena_zero(&self->arena, manifests->count + 1, sizeof(bool));
-    backup_keeping_apply(self->keeping, manifests, self->is_kept);
+    backup_keeping_mark_kept(self->keeping, manifests, self->is_kept);
     for (size_t i = 0; i < manifests->count; i++) {
         const uint64_t id = manifests->objects[i].number;
         self->is_kept[i] |= id <= self->spared_up_to || id == self->fallback ||
-                            id == self->last_whole || is_held(self, id);
+                            id == self->last_whole || is_held_by_restore(self, id);
         if (!self->is_kept[i]) deletion_queue(self, &manifests->objects[i]);
     }
-    doomed_delete(self, false, manifests_deleted);
+    queued_objects_delete(self, false, on_manifests_deleted);
 }
 
 // Tolerates a refused listing of unfinished uploads, because the usual rights for a bucket do not
 // include them.
-static void on_listed(struct backup_listing *listing, rt_err err) {
+static void on_objects_listed(struct backup_listing *listing, rt_err err) {
     struct backup_prune *self = prune_of(listing);
     if (err && !(listing->uploads && (err == RT_EACCESS || err == RT_EUNSUPPORTED)))
         return finish(self, err, &listing->list.why);
     if (++self->list_count == LISTS) return self->confirm(self);
-    list(self, self->list_count, on_listed);
+    objects_list(self, self->list_count, on_objects_listed);
 }
 
 void backup_prune_start(struct backup_prune *self) {
-    list(self, 0, on_listed);
+    objects_list(self, 0, on_objects_listed);
 }

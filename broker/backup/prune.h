@@ -20,8 +20,8 @@ struct backup_keeping {
     unsigned days;    // the first backup of each of the last days that have one
 };
 // Sets `is_kept` for each of the manifests of one instance. Pure.
-void backup_keeping_apply(struct backup_keeping keeping, const struct backup_listing *manifests,
-                          bool *is_kept);
+void backup_keeping_mark_kept(struct backup_keeping keeping, const struct backup_listing *manifests,
+                              bool *is_kept);
 bool backup_keeping_has_surplus(struct backup_keeping keeping,
                                 const struct backup_listing *manifests);
 

@@ -57,7 +57,7 @@ static const char *text_move_to_arena(struct rt_buf *text, struct rt_arena *aren
 
 const char *backup_topic_path(const struct broker_name *name, struct rt_arena *arena) {
     struct rt_buf managed = {0};
-    broker_name_managed(name, &managed);
+    broker_name_to_managed_ledger(name, &managed);
     return broker_record_path(rt_bytes_of(text_move_to_arena(&managed, arena)), arena);
 }
 
@@ -82,7 +82,7 @@ const char *backup_property(const struct proto_ml_info *info, const char *key,
 // POSITIONS
 
 // Returns how many of the topic's ledgers had at most this id.
-static size_t count_upto(const struct backup_renumbering *ids, int64_t ledger) {
+static size_t ledger_count_up_to(const struct backup_renumbering *ids, int64_t ledger) {
     size_t low = 0, high = ids->count;
     while (low < high) {
         const size_t middle = low + (high - low) / 2;
@@ -95,13 +95,13 @@ static size_t count_upto(const struct backup_renumbering *ids, int64_t ledger) {
 }
 
 bool backup_renumber_is_exact(const struct backup_renumbering *ids, int64_t ledger) {
-    const size_t count = count_upto(ids, ledger);
+    const size_t count = ledger_count_up_to(ids, ledger);
     return count ? ids->ledgers[count - 1].former == ledger : ledger < ids->ledgers[0].id;
 }
 
 struct proto_ml_position backup_renumber_position(const struct backup_renumbering *ids,
                                                   struct proto_ml_position position) {
-    const size_t count = count_upto(ids, position.ledger);
+    const size_t count = ledger_count_up_to(ids, position.ledger);
     const bool is_exact = backup_renumber_is_exact(ids, position.ledger);
     if (!count) return is_exact ? position : (struct proto_ml_position){ids->ledgers[0].id, -1};
     const struct backup_renumbered *ledger = &ids->ledgers[count - 1];
@@ -130,13 +130,13 @@ static const char *positions_rewrite(const struct backup_renumbering *ids, const
 
 // Rewrites a list of floors ("LEDGER…;"). Each applies from its ledger on, so it moves to the
 // topic's next existing ledger.
-static const char *floors_rewrite(const struct backup_renumbering *ids, const char *text,
-                                  struct rt_arena *arena) {
+static const char *offset_floors_rewrite(const struct backup_renumbering *ids, const char *text,
+                                         struct rt_arena *arena) {
     struct rt_buf out = {0};
     for (const char *end; (end = strchr(text, ';')); text = end + 1) {
         char *rest = NULL;
         const int64_t former = strtoll(text, &rest, 10);
-        const size_t at = former > 0 ? count_upto(ids, former - 1) : 0;
+        const size_t at = former > 0 ? ledger_count_up_to(ids, former - 1) : 0;
         const int64_t first = at ? ids->ledgers[at - 1].id + 1 : 0;
         rt_buf_print(&out, "%" PRId64 "%.*s;", first, (int)(end - rest), rest);
     }
@@ -161,7 +161,7 @@ static const char *value_rewrite(const struct backup_renumbering *ids, const cha
     if (is_same(key, BROKER_OFFSETS_KEY) || is_same(key, "geminga.unclaimed") ||
         is_same(key, BROKER_TXN_COMMITS_KEY))
         return positions_rewrite(ids, value, arena);
-    if (is_same(key, BACKUP_LEDGER_FLOORS)) return floors_rewrite(ids, value, arena);
+    if (is_same(key, BACKUP_LEDGER_FLOORS)) return offset_floors_rewrite(ids, value, arena);
     if (!is_same(key, "geminga.transactionsSuspendedUpTo")) return value;
     const struct proto_ml_position position = {strtoll(value, NULL, 10), 0};
     return rt_arena_print(arena, "%" PRId64, backup_renumber_position(ids, position).ledger);
@@ -170,8 +170,8 @@ static const char *value_rewrite(const struct backup_renumbering *ids, const cha
 // Returns the start of the transaction replay, translated to the new ledger ids. The replay finds
 // the open transactions and ends them, since they count as foreign after the restore and no
 // coordinator knows their ids.
-static const char *replay_start_of(const struct backup_renumbering *ids,
-                                   const struct proto_ml_info *info, struct rt_arena *arena) {
+static const char *txn_replay_start_of(const struct backup_renumbering *ids,
+                                       const struct proto_ml_info *info, struct rt_arena *arena) {
     const struct backup_renumbered *last = &ids->ledgers[ids->count - 1];
     const char *start = backup_property(info, BROKER_TXN_START_KEY, arena);
     if (!*start) return rt_arena_print(arena, "%" PRId64 ":%" PRId64, last->id, last->entries - 1);
@@ -205,7 +205,7 @@ void backup_renumber_topic(const struct backup_renumbering *ids, struct proto_ml
             kept[count++] = property_of(key, value_rewrite(ids, key, value, arena));
     }
     if (is_of_queue) kept[count++] = property_of(QUEUE_FORMER, "restored");
-    kept[count++] = property_of(BROKER_TXN_START_KEY, replay_start_of(ids, info, arena));
+    kept[count++] = property_of(BROKER_TXN_START_KEY, txn_replay_start_of(ids, info, arena));
     kept[count++] = property_of(BROKER_TXN_RESTORED_KEY,
                                 rt_arena_print(arena, "%" PRId64, rows[ids->count - 1].ledger));
     kept[count++] = property_of(BROKER_RESTORED_MARK, mark);
@@ -219,8 +219,8 @@ void backup_renumber_topic(const struct backup_renumbering *ids, struct proto_ml
 
 // For a number named NAMELedger or NAME.ledger, returns the matching number that holds the entry
 // id, or NULL.
-static struct proto_ml_number *entry_number_of(struct proto_ml_number *all, size_t count,
-                                               const char *name, struct rt_arena *arena) {
+static struct proto_ml_number *entry_id_property_of(struct proto_ml_number *all, size_t count,
+                                                    const char *name, struct rt_arena *arena) {
     const int stem = (int)strlen(name) - (int)strlen("ledger");
     if (stem < 0 || !rt_bytes_starts_with(rt_bytes_of(name), RT_BYTES_LITERAL("geminga.")) ||
         !is_same(name + stem + 1, "edger"))
@@ -233,7 +233,7 @@ static struct proto_ml_number *entry_number_of(struct proto_ml_number *all, size
     return NULL;
 }
 
-static bool number_is_dropped(struct rt_bytes name) {
+static bool is_property_dropped(struct rt_bytes name) {
     for (const char *const *dropped = dropped_numbers; *dropped; dropped++) {
         if (rt_bytes_starts_with(name, rt_bytes_of(*dropped))) return true;
     }
@@ -254,11 +254,11 @@ static void numbers_rewrite(const struct backup_renumbering *ids, const struct p
     struct proto_ml_number *all = rt_arena_zero(arena, state->property_count + 1, sizeof(*all));
     size_t count = 0;
     for (size_t i = 0; i < state->property_count; i++) {
-        if (!number_is_dropped(state->properties[i].name)) all[count++] = state->properties[i];
+        if (!is_property_dropped(state->properties[i].name)) all[count++] = state->properties[i];
     }
     for (struct proto_ml_number *number = all; number < all + count; number++) {
         const char *name = rt_arena_text(arena, number->name);
-        struct proto_ml_number *entry = entry_number_of(all, count, name, arena);
+        struct proto_ml_number *entry = entry_id_property_of(all, count, name, arena);
         if (is_same(name, BROKER_COMPACTION_NUMBER)) number->value = compacted;
         if (!entry) continue;
         const struct proto_ml_position position =
@@ -272,8 +272,8 @@ static void numbers_rewrite(const struct backup_renumbering *ids, const struct p
     cursor->property_count = count;
 }
 
-static void range_add(const struct backup_renumbering *ids, struct proto_ml_range range,
-                      struct rt_buf *ranges) {
+static void renumbered_range_append(const struct backup_renumbering *ids,
+                                    struct proto_ml_range range, struct rt_buf *ranges) {
     range = (struct proto_ml_range){backup_renumber_position(ids, range.after),
                                     backup_renumber_position(ids, range.last)};
     rt_buf_append(ranges, RT_BYTES(&range, sizeof(range)));
@@ -286,13 +286,14 @@ static bool bit_is_set(const struct proto_ml_ledger_bits *bits, int64_t entry) {
 
 // Converts a bit set of acknowledged entries to ranges, because a cursor's record cannot hold bit
 // sets.
-static void bits_add(const struct backup_renumbering *ids, const struct proto_ml_ledger_bits *bits,
-                     struct rt_buf *ranges) {
+static void ack_bits_append_as_ranges(const struct backup_renumbering *ids,
+                                      const struct proto_ml_ledger_bits *bits,
+                                      struct rt_buf *ranges) {
     for (int64_t entry = 0; (size_t)entry / 64 < bits->word_count; entry++) {
         const int64_t first = entry;
         while (bit_is_set(bits, entry)) entry++;
         const struct proto_ml_range run = {{bits->ledger, first - 1}, {bits->ledger, entry - 1}};
-        if (entry > first) range_add(ids, run, ranges);
+        if (entry > first) renumbered_range_append(ids, run, ranges);
     }
 }
 
@@ -304,8 +305,10 @@ void backup_renumber_cursor(const struct backup_renumbering *ids, const struct p
     cursor->cursor_ledger = -1;
     cursor->mark_delete = backup_renumber_position(ids, state->mark_delete);
     cursor->has_mark_delete_ledger = cursor->has_mark_delete_entry = true;
-    for (size_t i = 0; i < state->range_count; i++) range_add(ids, state->ranges[i], &ranges);
-    for (size_t i = 0; i < state->bits_count; i++) bits_add(ids, &state->bits[i], &ranges);
+    for (size_t i = 0; i < state->range_count; i++)
+        renumbered_range_append(ids, state->ranges[i], &ranges);
+    for (size_t i = 0; i < state->bits_count; i++)
+        ack_bits_append_as_ranges(ids, &state->bits[i], &ranges);
     void *kept = rt_arena_alloc(arena, ranges.size + 1);
     cursor->ranges = ranges.size ? memcpy(kept, ranges.data, ranges.size) : NULL;
     cursor->range_count = ranges.size / sizeof(*cursor->ranges);

@@ -103,7 +103,7 @@ json_t *backup_run_describe(const struct backup_run *self) {
 
 // ENDING
 
-static void finish(struct backup_run *self) {
+static void run_finish(struct backup_run *self) {
     rt_timer_cancel(&self->tick);
     self->waiting = AT_OTHER;
     rt_err err = !self->is_stored ? self->err : self->gaps.text[0] ? RT_ENOTFOUND : RT_OK;
@@ -121,11 +121,11 @@ static bool finish_if_failed(struct backup_run *self, rt_err err, const struct r
         self->why = *why;
     }
     if (!self->err) return false;
-    finish(self);
+    run_finish(self);
     return true;
 }
 
-static void stop(struct backup_run *self, rt_err err, const char *reason) {
+static void run_abort(struct backup_run *self, rt_err err, const char *reason) {
     if (self->err || !rt_timer_is_armed(&self->tick)) return;
     self->err = rt_why_set(&self->why, err, "%s", reason);
     object_store_cancel_all(self->place.store);
@@ -140,15 +140,15 @@ static void stop(struct backup_run *self, rt_err err, const char *reason) {
 }
 
 void backup_run_cancel(struct backup_run *self, const char *reason) {
-    stop(self, RT_ECANCELED, reason);
+    run_abort(self, RT_ECANCELED, reason);
 }
 
 // Stops the run, unless the manifest is being written. In that case the pin check after the write
 // decides the result.
-static void pin_lost(struct backup_pin *pin) {
+static void on_pin_lost(struct backup_pin *pin) {
     struct backup_run *self = rt_container_of(pin, struct backup_run, pin);
     if (self->is_committing && !self->is_stored) return;
-    stop(self, RT_ETIMEDOUT, "the pin of the backup has expired with its session");
+    run_abort(self, RT_ETIMEDOUT, "the pin of the backup has expired with its session");
 }
 
 static void tick_fire(struct rt_timer *timer) {
@@ -160,7 +160,7 @@ static void tick_fire(struct rt_timer *timer) {
     json_decref(progress);
 }
 
-static void on_pin(struct backup_pin *pin, rt_err err) {
+static void on_pin_op_done(struct backup_pin *pin, rt_err err) {
     struct backup_run *self = rt_container_of(pin, struct backup_run, pin);
     self->waiting = AT_OTHER;
     self->confirmed(self, err);
@@ -185,9 +185,9 @@ static void custody_check(struct backup_run *self, bool deletes,
 
 // PRUNING. Its failure is only a warning.
 
-static void scrub(struct backup_run *self);
+static void base_scrub_start(struct backup_run *self);
 
-static void full_report(struct backup_run *self) {
+static void run_fail_for_full_store(struct backup_run *self) {
     struct rt_why why;
     rt_why_write(&why, "%s; %zu old backups were deleted to make room%s%s", self->full.text,
                  self->deleted_backups, self->unpruned.text[0] ? "; " : "", self->unpruned.text);
@@ -201,30 +201,31 @@ static void on_pruned(struct backup_prune *prune, rt_err err) {
     if (err)
         rt_why_write(&self->unpruned, "some objects of old backups were not deleted: %s",
                      prune->why.text);
-    if (self->is_stored || self->err) return finish(self);
-    if (self->full.text[0]) return full_report(self);
-    scrub(self);
+    if (self->is_stored || self->err) return run_finish(self);
+    if (self->full.text[0]) return run_fail_for_full_store(self);
+    base_scrub_start(self);
 }
 
-static void on_prune_pinned(struct backup_run *self, rt_err err) {
+static void on_pin_confirmed_for_prune(struct backup_run *self, rt_err err) {
     if (err) self->prune.why = self->pin.why;
     backup_prune_continue(&self->prune, err);
 }
 
-static void on_prune_custody(struct offload_custody_ask *ask, rt_err err) {
+static void on_custody_checked_for_prune(struct offload_custody_ask *ask, rt_err err) {
     struct backup_run *self = rt_container_of(ask, struct backup_run, custody);
-    if (!err) return pin_confirm(self, on_prune_pinned);
+    if (!err) return pin_confirm(self, on_pin_confirmed_for_prune);
     self->prune.why = ask->why;
     backup_prune_continue(&self->prune, err);
 }
 
 static void prune_confirm(struct backup_prune *prune) {
-    custody_check(rt_container_of(prune, struct backup_run, prune), true, on_prune_custody);
+    custody_check(rt_container_of(prune, struct backup_run, prune), true,
+                  on_custody_checked_for_prune);
 }
 
-static void prune(struct backup_run *self, const struct backup_manifest *newest,
-                  uint64_t spared_up_to, uint64_t fallback) {
-    const uint64_t last_whole = self->full.text[0] ? backup_base_last_whole(&self->base) : 0;
+static void prune_start(struct backup_run *self, const struct backup_manifest *newest,
+                        uint64_t spared_up_to, uint64_t fallback) {
+    const uint64_t last_whole = self->full.text[0] ? backup_base_last_complete_id(&self->base) : 0;
     self->phase = "pruning";
     self->prune = (struct backup_prune){.place = &self->place,
                                         .instance = self->manifest.instance,
@@ -245,14 +246,14 @@ static void prune(struct backup_run *self, const struct backup_manifest *newest,
 
 // Prunes to free space, but keeps the last checkpoint and the packs that the plan has taken from
 // it.
-static void on_fallback(struct backup_fallback *fallback, uint64_t id) {
+static void on_fallback_backup_found(struct backup_fallback *fallback, uint64_t id) {
     struct backup_run *self = rt_container_of(fallback, struct backup_run, fallback);
     if (finish_if_failed(self, RT_OK, NULL)) return;
     self->planned = (struct backup_manifest){
         .id = self->base.is_checkpoint ? self->base.manifest->id : self->manifest.id,
         .ledgers = self->plan.ledgers,
         .ledger_count = self->plan.ledger_count};
-    prune(self, &self->planned, id ? 0 : UINT64_MAX, id);
+    prune_start(self, &self->planned, id ? 0 : UINT64_MAX, id);
 }
 
 // Called first after each write. Returns true if the run has ended, or will end after pruning a
@@ -266,26 +267,26 @@ static bool write_failure_handle(struct backup_run *self, rt_err err, const stru
     self->fallback = (struct backup_fallback){.place = &self->place,
                                               .manifests = &self->base.manifests,
                                               .key = &self->options.key,
-                                              .done = on_fallback};
+                                              .done = on_fallback_backup_found};
     if (backup_keeping_has_surplus(self->options.keeping, &self->base.manifests))
         backup_fallback_find(&self->fallback);
     else
-        on_fallback(&self->fallback, 0);
+        on_fallback_backup_found(&self->fallback, 0);
     return true;
 }
 
 // THE SNAPSHOT AND THE MANIFEST. If the pin was lost, another run may have deleted the new packs.
 
-static void save(struct backup_run *self, enum backup_kind kind, struct rt_bytes bytes,
-                 void (*done)(struct backup_save *, rt_err)) {
+static void backup_object_save(struct backup_run *self, enum backup_kind kind,
+                               struct rt_bytes bytes, void (*done)(struct backup_save *, rt_err)) {
     const char *key = backup_object_key(&self->place, kind, self->manifest.instance,
                                         self->manifest.id, &self->arena);
     self->save = (struct backup_save){.key = key, .bytes = bytes, .done = done};
     if (kind != BACKUP_MANIFESTS) return backup_save(&self->place, &self->save);
-    backup_save_enrolled(&self->place, &self->save, kind, self->manifest.instance);
+    backup_save_with_roster(&self->place, &self->save, kind, self->manifest.instance);
 }
 
-static void on_withdrawn(struct object_delete *delete, rt_err err) {
+static void on_manifest_withdrawn(struct object_delete *delete, rt_err err) {
     struct backup_run *self = rt_container_of(delete, struct backup_run, withdrawal);
     if (err)
         rt_log_error("backup", "a backup may be incomplete, delete its manifest key=%s err=%s: %s",
@@ -293,42 +294,44 @@ static void on_withdrawn(struct object_delete *delete, rt_err err) {
     finish_if_failed(self, RT_ETIMEDOUT, &self->pin.why);
 }
 
-static void on_still_pinned(struct backup_run *self, rt_err err) {
+static void on_pin_checked_after_manifest(struct backup_run *self, rt_err err) {
     if (err && !self->err) {
-        self->withdrawal =
-            (struct object_delete){.keys = &self->save.key, .key_count = 1, .done = on_withdrawn};
+        self->withdrawal = (struct object_delete){
+            .keys = &self->save.key, .key_count = 1, .done = on_manifest_withdrawn};
         return object_delete(self->place.store, &self->withdrawal);
     }
     if (finish_if_failed(self, err, &self->pin.why)) return;
     self->is_stored = true;
     // An incomplete backup may displace only incomplete ones, so all backups up to `last_whole` are
     // kept. `last_whole` may miss a backup that appeared late in the listing.
-    prune(self, &self->manifest, self->gaps.text[0] ? self->manifest.last_whole : 0, 0);
+    prune_start(self, &self->manifest, self->gaps.text[0] ? self->manifest.last_whole : 0, 0);
 }
 
 static void on_manifest_saved(struct backup_save *done, rt_err err) {
     struct backup_run *self = rt_container_of(done, struct backup_run, save);
-    if (!write_failure_handle(self, err, &done->why)) pin_confirm(self, on_still_pinned);
+    if (!write_failure_handle(self, err, &done->why))
+        pin_confirm(self, on_pin_checked_after_manifest);
 }
 
-static void on_pinned_for_manifest(struct backup_run *self, rt_err err) {
+static void on_pin_checked_before_manifest(struct backup_run *self, rt_err err) {
     if (finish_if_failed(self, err, &self->pin.why)) return;
     self->is_committing = true;
     self->manifest_size = self->encoded.size;
-    save(self, BACKUP_MANIFESTS, rt_buf_bytes(&self->encoded), on_manifest_saved);
+    backup_object_save(self, BACKUP_MANIFESTS, rt_buf_bytes(&self->encoded), on_manifest_saved);
 }
 
-static void on_read_back(struct object_get *get, rt_err err) {
+static void on_snapshot_read_back(struct object_get *get, rt_err err) {
     struct backup_run *self = rt_container_of(get, struct backup_run, read_back);
     rt_slice_drop(&get->data);
-    if (!finish_if_failed(self, err, &get->why)) pin_confirm(self, on_pinned_for_manifest);
+    if (!finish_if_failed(self, err, &get->why)) pin_confirm(self, on_pin_checked_before_manifest);
 }
 
 // Reads a byte of the snapshot back, because a bucket may archive each new object.
 static void on_snapshot_saved(struct backup_save *done, rt_err err) {
     struct backup_run *self = rt_container_of(done, struct backup_run, save);
     if (write_failure_handle(self, err, &done->why)) return;
-    self->read_back = (struct object_get){.key = done->key, .size = 1, .done = on_read_back};
+    self->read_back =
+        (struct object_get){.key = done->key, .size = 1, .done = on_snapshot_read_back};
     object_get(self->place.store, &self->read_back);
 }
 
@@ -337,19 +340,20 @@ static void manifest_encode(struct rt_work *work) {
     self->work_err = backup_manifest_encode(&self->manifest, &self->encoded);
 }
 
-static void on_encoded(struct rt_work *work) {
+static void on_manifest_encoded(struct rt_work *work) {
     struct backup_run *self = rt_container_of(work, struct backup_run, work);
     if (finish_if_failed(self, self->work_err, &(struct rt_why){"the manifest is too large"}))
         return;
-    save(self, BACKUP_SNAPSHOTS, rt_buf_bytes(&self->plan.snapshot.out), on_snapshot_saved);
+    backup_object_save(self, BACKUP_SNAPSHOTS, rt_buf_bytes(&self->plan.snapshot.out),
+                       on_snapshot_saved);
 }
 
-static void gaps_describe(struct backup_run *self) {
+static void missing_data_describe(struct backup_run *self) {
     struct backup_manifest *manifest = &self->manifest;
     const struct rt_why *cause = self->upload.gap.text[0] ? &self->upload.gap : &self->unrecovered;
     if (self->plan.damage.text[0]) cause = &self->plan.damage;
     size_t count = backup_manifest_gaps(manifest, NULL);
-    manifest->last_whole = count ? backup_base_last_whole(&self->base) : manifest->id;
+    manifest->last_whole = count ? backup_base_last_complete_id(&self->base) : manifest->id;
     size_t cut_short = count - (size_t)manifest->lost_lists;
     if (manifest->lost_lists)
         rt_why_write(&self->gaps,
@@ -361,7 +365,7 @@ static void gaps_describe(struct backup_run *self) {
                      cut_short, cause->text);
 }
 
-static void on_uploaded(struct backup_upload *upload, rt_err err) {
+static void on_upload_done(struct backup_upload *upload, rt_err err) {
     struct backup_run *self = rt_container_of(upload, struct backup_run, upload);
     struct backup_manifest *manifest = &self->manifest;
     const struct backup_plan *plan = &self->plan;
@@ -373,11 +377,12 @@ static void on_uploaded(struct backup_upload *upload, rt_err err) {
     manifest->lost_lists = plan->lost_lists;
     manifest->snapshot_size = plan->snapshot.out.size;
     manifest->uploaded_bytes = upload->uploaded_bytes;
-    gaps_describe(self);
-    rt_work_submit(&self->work, self->loop, manifest_encode, on_encoded, "backup.manifest");
+    missing_data_describe(self);
+    rt_work_submit(&self->work, self->loop, manifest_encode, on_manifest_encoded,
+                   "backup.manifest");
 }
 
-static void upload(struct backup_run *self, int64_t next_ledger) {
+static void upload_start(struct backup_run *self, int64_t next_ledger) {
     self->manifest.next_ledger = (uint64_t)next_ledger;
     if (!self->plan.reads_objects) backup_pin_release_objects(&self->pin);
     self->phase = "uploading";
@@ -386,47 +391,48 @@ static void upload(struct backup_run *self, int64_t next_ledger) {
                                           .policies = self->host->policies,
                                           .place = &self->place,
                                           .plan = &self->plan,
-                                          .last_whole = backup_base_last_whole(&self->base),
+                                          .last_whole = backup_base_last_complete_id(&self->base),
                                           .verified_pack = self->manifest.verified_pack,
                                           .bytes_per_s = self->options.bytes_per_s,
-                                          .done = on_uploaded};
+                                          .done = on_upload_done};
     backup_upload_start(&self->upload);
 }
 
-static void on_counter(struct ledger_store_op *op, rt_err err) {
+static void on_next_ledger_id_read(struct ledger_store_op *op, rt_err err) {
     struct backup_run *self = rt_container_of(op, struct backup_run, counter);
     rt_why_write(&self->work_why, "reading the counter of ledger ids: %s", rt_err_text(err));
-    if (!finish_if_failed(self, err, &self->work_why)) upload(self, op->ledger);
+    if (!finish_if_failed(self, err, &self->work_why)) upload_start(self, op->ledger);
 }
 
 // Reads the counter of ledger ids, because cursors may name deleted ledgers with far higher ids
 // than any ledger that exists.
-static void counter_read(struct backup_run *self) {
-    if (self->cut.next_ledger) return upload(self, self->cut.next_ledger);
+static void next_ledger_id_read(struct backup_run *self) {
+    if (self->cut.next_ledger) return upload_start(self, self->cut.next_ledger);
     self->waiting = AT_COUNTER;
-    ledger_store_next_id(self->host->storage->context.store, &self->counter, on_counter);
+    ledger_store_next_id(self->host->storage->context.store, &self->counter,
+                         on_next_ledger_id_read);
 }
 
 // THE CUT AND THE PLAN
 
 static void cut_start(struct backup_run *self);
-static void stray_recover(struct backup_run *self);
+static void stray_ledger_recover_next(struct backup_run *self);
 
-static void on_recovered(struct ledger_open *open, rt_err err) {
+static void on_stray_ledger_recovered(struct ledger_open *open, rt_err err) {
     struct backup_run *self = rt_container_of(open, struct backup_run, recovery);
     if (!err) ledger_free(open->ledger);
     if (err && err != RT_ENOTFOUND)
         rt_why_write(&self->unrecovered, "recovering a ledger that no broker writes: %s",
                      open->why.text);
-    if (!finish_if_failed(self, RT_OK, NULL)) stray_recover(self);
+    if (!finish_if_failed(self, RT_OK, NULL)) stray_ledger_recover_next(self);
 }
 
-static void stray_recover(struct backup_run *self) {
+static void stray_ledger_recover_next(struct backup_run *self) {
     const struct backup_stray *strays = (const void *)self->plan.strays.data;
     if (self->recovered == self->plan.strays.size / sizeof(*strays)) return cut_start(self);
     const struct backup_stray *stray = &strays[self->recovered++];
     ledger_open(self->host->storage->context.ledgers, &self->recovery, stray->id, stray->password,
-                LEDGER_RECOVER, on_recovered);
+                LEDGER_RECOVER, on_stray_ledger_recovered);
 }
 
 static void plan_build(struct rt_work *work) {
@@ -438,11 +444,11 @@ static void plan_build(struct rt_work *work) {
 static void on_planned(struct rt_work *work) {
     struct backup_run *self = rt_container_of(work, struct backup_run, work);
     if (finish_if_failed(self, self->work_err, &self->work_why)) return;
-    if (!self->plan.strays.size) return counter_read(self);
+    if (!self->plan.strays.size) return next_ledger_id_read(self);
     rt_why_write(&self->work_why, "each of %d cuts had ledgers that no broker writes", CUTS_MAX);
     if (finish_if_failed(self, self->cuts == CUTS_MAX ? RT_EAGAIN : RT_OK, &self->work_why)) return;
     self->recovered = 0;
-    stray_recover(self);
+    stray_ledger_recover_next(self);
 }
 
 static void on_cut_closed(struct rt_task *task) {
@@ -465,7 +471,7 @@ static void on_cut_closed(struct rt_task *task) {
     rt_work_submit(&self->work, self->loop, plan_build, on_planned, "backup.plan");
 }
 
-static void on_cut(struct backup_cut *done, rt_err err) {
+static void on_cut_taken(struct backup_cut *done, rt_err err) {
     struct backup_run *self = rt_container_of(done, struct backup_run, cut);
     self->waiting = AT_OTHER;
     self->work_err = err;
@@ -484,21 +490,21 @@ static void cut_start(struct backup_run *self) {
                                     .broker = self->host->broker,
                                     .alone_since_ms = self->host->alone_since_ms,
                                     .derive = self->host->derive,
-                                    .done = on_cut};
+                                    .done = on_cut_taken};
     backup_cut_open(&self->cut);
     backup_cut_take(&self->cut);
 }
 
 // WHAT THE PLACE HAS
 
-static void on_scrubbed(struct backup_scrub *done) {
+static void on_base_scrubbed(struct backup_scrub *done) {
     struct backup_run *self = rt_container_of(done, struct backup_run, scrub);
     self->manifest.verified_pack = done->verified_pack;
     self->warning = done->warning;
     if (!finish_if_failed(self, RT_OK, NULL)) cut_start(self);
 }
 
-static void scrub(struct backup_run *self) {
+static void base_scrub_start(struct backup_run *self) {
     if (self->base.manifest && !self->base.manifest->key)
         rt_why_write(&self->warning,
                      "the backup before was made with another key, so all entries "
@@ -510,47 +516,48 @@ static void scrub(struct backup_run *self) {
                                         .is_checkpoint = self->base.is_checkpoint,
                                         .packs = &self->base.packs,
                                         .now_ms = wall_ms(self),
-                                        .done = on_scrubbed};
+                                        .done = on_base_scrubbed};
     backup_scrub_start(&self->scrub);
 }
 
-static void on_base(struct backup_base *base, rt_err err) {
+static void on_base_backup_found(struct backup_base *base, rt_err err) {
     struct backup_run *self = rt_container_of(base, struct backup_run, base);
     if (finish_if_failed(self, err, &base->why)) return;
     self->manifest.id = base->next_id;  // becomes the time of the cut, unless clocks differ
     // Prunes the packs of failed runs, so that repeated failures do not fill the place. No backup
     // is deleted here.
     if (backup_listing_unfinished(&base->packs, &base->manifests))
-        return prune(self, base->manifest, UINT64_MAX, 0);
-    scrub(self);
+        return prune_start(self, base->manifest, UINT64_MAX, 0);
+    base_scrub_start(self);
 }
 
-static void on_custody(struct offload_custody_ask *ask, rt_err err) {
+static void on_custody_checked(struct offload_custody_ask *ask, rt_err err) {
     struct backup_run *self = rt_container_of(ask, struct backup_run, custody);
     if (finish_if_failed(self, err, &ask->why)) return;
     self->base = (struct backup_base){.place = &self->place,
                                       .instance = self->manifest.instance,
                                       .key = &self->options.key,
                                       .arena = &self->arena,
-                                      .done = on_base};
+                                      .done = on_base_backup_found};
     backup_base_find(&self->base);
 }
 
-static void on_instance(struct meta_record_op *op, rt_err err) {
+static void on_instance_id_read(struct meta_record_op *op, rt_err err) {
     struct backup_run *self = rt_container_of(op, struct backup_run, record);
     self->manifest.instance = err ? "" : rt_arena_text(&self->arena, op->data);
     if (!err && !backup_instance_is_valid(self->manifest.instance)) err = RT_EINVAL;
     rt_why_write(&self->work_why, "the cluster's id at %s/INSTANCEID: %s",
                  self->manifest.ledgers_root, rt_err_text(err));
-    if (!finish_if_failed(self, err, &self->work_why)) custody_check(self, false, on_custody);
+    if (!finish_if_failed(self, err, &self->work_why))
+        custody_check(self, false, on_custody_checked);
 }
 
-static void on_pinned(struct backup_run *self, rt_err err) {
+static void on_pin_acquired(struct backup_run *self, rt_err err) {
     if (finish_if_failed(self, err, &self->pin.why)) return;
     const char *path = rt_arena_print(&self->arena, "%s/INSTANCEID", self->manifest.ledgers_root);
     self->waiting = AT_INSTANCE;
     meta_record_read(self->host->storage->context.records, &self->record, rt_bytes_of(path),
-                     &self->arena, NULL, on_instance);
+                     &self->arena, NULL, on_instance_id_read);
     if (self->host->pinned) self->host->pinned(self->host);
 }
 
@@ -564,7 +571,7 @@ static void run_free(struct backup_run *self) {
     rt_free(self);
 }
 
-static rt_err place_open(struct backup_run *self, struct rt_why *why) {
+static rt_err destination_store_open(struct backup_run *self, struct rt_why *why) {
     const struct backup_run_options *options = &self->options;
     rt_err err = backup_place_parse(options->url, &self->arena, &self->place, why);
     if (err) return err;
@@ -586,7 +593,7 @@ rt_err backup_run_start(struct backup_host *host, const struct backup_run_option
     self->loop = access->loop;
     self->options = *options;
     self->options.url = rt_arena_optional_text(&self->arena, options->url);
-    rt_err err = place_open(self, why);
+    rt_err err = destination_store_open(self, why);
     if (err) {
         run_free(self);
         return err;
@@ -606,10 +613,10 @@ rt_err backup_run_start(struct backup_host *host, const struct backup_run_option
                             .path = rt_arena_print(&self->arena, "%s" PROTO_PIN_PATH, access->root),
                             .broker = host->broker,
                             .alone_since_ms = host->alone_since_ms,
-                            .done = on_pin,
-                            .lost = pin_lost};
+                            .done = on_pin_op_done,
+                            .lost = on_pin_lost};
     self->waiting = AT_PIN;
-    self->confirmed = on_pinned;
+    self->confirmed = on_pin_acquired;
     json_t *progress = backup_run_describe(self);
     backup_pin_open(&self->pin, &access->sessions.options, progress);
     json_decref(progress);

@@ -96,7 +96,7 @@ static void run_close(struct backup_service *self) {
     backup_run_close(self->run, &self->run_closed);
 }
 
-static void status_change(const struct backup_service *self, json_t *status) {
+static void status_add_result(const struct backup_service *self, json_t *status) {
     json_t *result = self->result, *runs = json_object_get(status, "runs");
     bool is_whole = !json_object_get(result, "error");
     if (!json_is_array(runs)) json_object_set_new(status, "runs", runs = json_array());
@@ -118,7 +118,7 @@ static void status_change(const struct backup_service *self, json_t *status) {
 
 static void result_store(struct backup_service *self);
 
-static void on_stored(struct meta_record_op *op, rt_err err) {
+static void on_result_stored(struct meta_record_op *op, rt_err err) {
     struct backup_service *self = rt_container_of(op, struct backup_service, store);
     if ((err == RT_EAGAIN || err == RT_EEXIST) && !self->is_stopped) return result_store(self);
     if (err && !self->is_stopped)
@@ -130,16 +130,17 @@ static void on_status_read(struct meta_record_op *op, rt_err err) {
     struct backup_service *self = rt_container_of(op, struct backup_service, store);
     const struct rt_bytes path = RT_BYTES_LITERAL(BACKUP_STATUS_PATH);
     struct rt_buf text = {0};
-    if ((err && err != RT_ENOTFOUND) || self->is_stopped) return on_stored(op, err);
+    if ((err && err != RT_ENOTFOUND) || self->is_stopped) return on_result_stored(op, err);
     json_t *status = object_parse(err ? NULL : op);
-    status_change(self, status);
+    status_add_result(self, status);
     rt_json_print(status, &text);
     json_decref(self->status);
     self->status = status;
     if (err)
-        meta_record_create(self->records, op, path, rt_buf_bytes(&text), on_stored);
+        meta_record_create(self->records, op, path, rt_buf_bytes(&text), on_result_stored);
     else
-        meta_record_write(self->records, op, path, rt_buf_bytes(&text), op->version, on_stored);
+        meta_record_write(self->records, op, path, rt_buf_bytes(&text), op->version,
+                          on_result_stored);
     rt_buf_fini(&text);
 }
 
@@ -159,7 +160,7 @@ static void request_answer(struct backup_service *self, rt_err err, json_t *run)
     request->begun(request, err);
 }
 
-static void on_pinned(struct backup_host *host) {
+static void on_run_pinned(struct backup_host *host) {
     struct backup_service *self = rt_container_of(host, struct backup_service, host);
     json_t *run = backup_run_describe(self->run);
     self->is_pinned = true;
@@ -180,7 +181,7 @@ static void attempt_record(struct backup_service *self, rt_err err, const char *
     rt_why_write(&self->failure, "%s", why);
 }
 
-static void on_ended(struct backup_host *host, rt_err err, json_t *result) {
+static void on_run_ended(struct backup_host *host, rt_err err, json_t *result) {
     struct backup_service *self = rt_container_of(host, struct backup_service, host);
     const char *to = rt_json_text_of(result, "to"), *warning = rt_json_text_of(result, "warning");
     if (err)
@@ -226,7 +227,7 @@ rt_err backup_request_read(struct backup_request *request, json_t *body, struct 
                : rt_why_set(&request->why, RT_EINVAL, "'keySha256' must be 32 bytes in Base64");
 }
 
-static bool is_own_place(const struct broker_config_backup *config, const char *url) {
+static bool is_configured_backup_url(const struct broker_config_backup *config, const char *url) {
     return is_set(config->url) && strcmp(url, config->url) == 0;
 }
 
@@ -239,7 +240,7 @@ rt_err backup_request_options(struct backup_request *request,
         return rt_why_set(why, RT_EINVAL, "no place is given, and geminga.backupUrl is not set");
     if (!request->key && !is_set(config->key_file))
         return rt_why_set(why, RT_EINVAL, "no key is given, and geminga.backupKeyFile is not set");
-    const bool has_login = is_own_place(config, url) && is_set(config->key_id);
+    const bool has_login = is_configured_backup_url(config, url) && is_set(config->key_id);
     *options = (struct backup_run_options){
         .url = url,
         .key_id = has_login ? config->key_id : NULL,
@@ -271,7 +272,7 @@ static rt_err key_renew(struct backup_service *self, struct rt_why *why) {
     return err;
 }
 
-bool backup_service_has_used(const struct backup_service *self, const char *url) {
+bool backup_service_is_last_scheduled_url(const struct backup_service *self, const char *url) {
     return strcmp(rt_json_text_of(self->status, "scheduledUrl"), url) == 0;
 }
 
@@ -291,9 +292,9 @@ static rt_err run_begin(struct backup_service *self, struct backup_request *requ
     if (self->run)
         return rt_why_set(why, RT_EBUSY, "another backup is running, on the broker %s",
                           self->options.broker);
-    self->is_at_own_place = is_own_place(config, options.url);
+    self->is_at_own_place = is_configured_backup_url(config, options.url);
     self->is_pinned = false;
-    options.needs_mark = is_scheduled && backup_service_has_used(self, options.url);
+    options.needs_mark = is_scheduled && backup_service_is_last_scheduled_url(self, options.url);
     return backup_run_start(&self->host, &options, &self->run, why);
 }
 
@@ -318,7 +319,7 @@ static bool is_due(const struct backup_service *self) {
     uint64_t last_ms = number_of(self->status, "scheduledMs"), now_ms = wall_ms(self);
     if (!interval_s(self) || !self->status || self->run || rt_loop_now(self->loop) < self->retry_ns)
         return false;
-    if (!broker_peers_lead(self->options.peers) ||
+    if (!broker_peers_is_self_leader(self->options.peers) ||
         offload_custody_state(self->options.storage->offload) != OFFLOAD_CUSTODY_HELD ||
         offload_custody_is_watching(self->options.storage->offload))
         return false;
@@ -408,7 +409,7 @@ static void gauges_register(struct backup_service *self) {
 }
 
 // Renews the cluster's claim on the place of scheduled backups between runs.
-static void custody_follow(const struct backup_service *self) {
+static void destination_claim_keep_fresh(const struct backup_service *self) {
     const struct broker_config_backup *config = &self->options.config->backup;
     struct rt_arena arena = {0};
     struct backup_place place;
@@ -429,7 +430,7 @@ void backup_service_reconfigure(struct backup_service *self) {
     self->was_scheduled = interval_s(self) != 0;
     self->retry_ns = 0;
     rt_gauge_set(&self->interval, (int64_t)interval_s(self));
-    custody_follow(self);
+    destination_claim_keep_fresh(self);
     rt_timer_after(&self->tick, 0);
 }
 
@@ -446,8 +447,8 @@ struct backup_service *backup_service_open(const struct backup_service_options *
                                       .broker = options->broker,
                                       .cluster = options->config->cluster,
                                       .release = options->release,
-                                      .pinned = on_pinned,
-                                      .ended = on_ended};
+                                      .pinned = on_run_pinned,
+                                      .ended = on_run_ended};
     self->opened_ms = wall_ms(self);
     self->host.alone_since_ms = options->is_alone ? (int64_t)self->opened_ms : 0;
     rt_timer_init(&self->tick, self->loop, tick_fire, "backup.schedule");

@@ -36,7 +36,7 @@ struct backup_service *backup_service_open(const struct backup_service_options *
 // NULL.
 void backup_service_reconfigure(struct backup_service *self);
 // Whether the last backup of the schedule went to this place.
-bool backup_service_has_used(const struct backup_service *self, const char *url);
+bool backup_service_is_last_scheduled_url(const struct backup_service *self, const char *url);
 // Cancels the running backup, and refuses new ones. `self` may be NULL.
 void backup_service_stop(struct backup_service *self);
 // After the stop. Frees the service and defers `closed`.

@@ -135,7 +135,7 @@ static const struct proto_zk_acls *acl_intern(struct backup_tree *tree,
 
 // READING
 
-static void reads_begin(struct backup_tree *tree);
+static void queued_reads_begin(struct backup_tree *tree);
 
 static void reading_drop(struct reading *reading) {
     struct backup_tree *tree = reading->tree;
@@ -148,13 +148,14 @@ static void reading_drop(struct reading *reading) {
     node_free_if_gone(tree, node);
     if (tree->is_over) return;
     tree->is_listed = tree->unlisted == 0;
-    reads_begin(tree);
+    queued_reads_begin(tree);
     if (!tree->reads) tree->changed(tree, RT_OK);
 }
 
-static void page_request(struct reading *reading, struct rt_bytes after);
+static void children_page_request(struct reading *reading, struct rt_bytes after);
 
-static void on_page(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {
+static void on_children_page_read(struct meta_client_op *op, rt_err err,
+                                  const struct proto_zk_reply *reply) {
     struct reading *reading = rt_container_of(op, struct reading, data);
     const struct backup_node *node = reading->node;
     if (!reply_check(reading, op, err)) return reading_drop(reading);
@@ -167,17 +168,19 @@ static void on_page(struct meta_client_op *op, rt_err err, const struct proto_zk
         read_queue(reading->tree, rt_buf_bytes(&path), true);
     }
     rt_buf_fini(&path);
-    if (reply->body.has_more && names->count) page_request(reading, names->items[names->count - 1]);
+    if (reply->body.has_more && names->count)
+        children_page_request(reading, names->items[names->count - 1]);
     reading_drop(reading);
 }
 
-static void page_request(struct reading *reading, struct rt_bytes after) {
+static void children_page_request(struct reading *reading, struct rt_bytes after) {
     reading->pending++;
     meta_client_children_page(reading->tree->client, &reading->data, path_of(reading->node), after,
-                              PAGE_BYTES, NULL, on_page);
+                              PAGE_BYTES, NULL, on_children_page_read);
 }
 
-static void on_data(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {
+static void on_node_data_read(struct meta_client_op *op, rt_err err,
+                              const struct proto_zk_reply *reply) {
     struct reading *reading = rt_container_of(op, struct reading, data);
     struct backup_node *node = reading->node;
     if (reading->tree->is_over) return reading_drop(reading);
@@ -192,18 +195,19 @@ static void on_data(struct meta_client_op *op, rt_err err, const struct proto_zk
     node->data.size = node->data.capacity = reply->body.data.size;
     node->data.data = rt_realloc(node->data.data, node->data.size + 1);
     if (node->data.size) memcpy(node->data.data, reply->body.data.data, node->data.size);
-    if (reading->lists && node->stat.children) page_request(reading, (struct rt_bytes){0});
+    if (reading->lists && node->stat.children) children_page_request(reading, (struct rt_bytes){0});
     reading_drop(reading);
 }
 
-static void on_acl(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {
+static void on_node_acl_read(struct meta_client_op *op, rt_err err,
+                             const struct proto_zk_reply *reply) {
     struct reading *reading = rt_container_of(op, struct reading, acl);
     if (reply_check(reading, op, err))
         reading->node->acl = acl_intern(reading->tree, &reply->body.acl);
     reading_drop(reading);
 }
 
-static void reading_begin(struct backup_tree *tree, struct backup_node *node) {
+static void node_read_begin(struct backup_tree *tree, struct backup_node *node) {
     struct reading *reading = RT_NEW(struct reading);
     struct rt_bytes path = path_of(node);
     *reading = (struct reading){.tree = tree, .node = node, .lists = node->needs_list};
@@ -211,17 +215,17 @@ static void reading_begin(struct backup_tree *tree, struct backup_node *node) {
     node->reads++;
     tree->reads++;
     reading->pending = 1;
-    meta_client_get(tree->client, &reading->data, path, NULL, on_data);
+    meta_client_get(tree->client, &reading->data, path, NULL, on_node_data_read);
     if (meta_path_is_within(path, rt_bytes_of(tree->ledgers_root))) return;
     const struct proto_zk_request request = {.op = {.opcode = PROTO_ZK_OP_GET_ACL, .path = path}};
     reading->pending++;
-    meta_client_send(tree->client, &reading->acl, &request, NULL, on_acl);
+    meta_client_send(tree->client, &reading->acl, &request, NULL, on_node_acl_read);
 }
 
-static void reads_begin(struct backup_tree *tree) {
+static void queued_reads_begin(struct backup_tree *tree) {
     struct rt_list *link;
     while (tree->reads < READS_MAX && (link = rt_list_pop_front(&tree->wanted)))
-        reading_begin(tree, rt_container_of(link, struct backup_node, wanted));
+        node_read_begin(tree, rt_container_of(link, struct backup_node, wanted));
 }
 
 // CHANGES
@@ -235,10 +239,11 @@ static void watch_fired(struct meta_client_watch *watch, const struct proto_zk_e
     while (parent.size > 1 && parent.data[parent.size - 1] != '/') parent.size--;
     parent.size -= parent.size > 1;
     if (event->type != PROTO_ZK_EVENT_NODE_DATA_CHANGED) read_queue(tree, parent, false);
-    reads_begin(tree);
+    queued_reads_begin(tree);
 }
 
-static void on_watching(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {
+static void on_watch_added(struct meta_client_op *op, rt_err err,
+                           const struct proto_zk_reply *reply) {
     struct backup_tree *tree = rt_container_of(op, struct backup_tree, watching);
     (void)reply;
     if (tree->is_over) return;
@@ -247,7 +252,7 @@ static void on_watching(struct meta_client_op *op, rt_err err, const struct prot
                     rt_why_set(&tree->why, err, "watching the metadata: %s",
                                op->zk_err ? proto_zk_err_text(op->zk_err) : rt_err_text(err)));
     read_queue(tree, RT_BYTES_LITERAL("/"), true);
-    reads_begin(tree);
+    queued_reads_begin(tree);
 }
 
 static void on_synced(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {
@@ -256,7 +261,7 @@ static void on_synced(struct meta_client_op *op, rt_err err, const struct proto_
     if (err) fail(tree, rt_why_set(&tree->why, err, "reading the metadata: %s", rt_err_text(err)));
 }
 
-static void on_state(struct meta_client *client, enum meta_client_state state) {
+static void on_session_state(struct meta_client *client, enum meta_client_state state) {
     struct backup_tree *tree =
         rt_container_of(meta_client_owner(client), struct backup_tree, owner);
     if (state == META_CLIENT_CONNECTING || state == META_CLIENT_CONNECTED || tree->is_over) return;
@@ -286,7 +291,7 @@ void backup_tree_put(struct backup_tree *tree, struct rt_bytes path, struct rt_b
 void backup_tree_thaw(struct backup_tree *tree) {
     tree->is_frozen = false;
     rt_list_splice(&tree->wanted, &tree->postponed);
-    reads_begin(tree);
+    queued_reads_begin(tree);
 }
 
 // OPENING AND CLOSING
@@ -296,7 +301,7 @@ void backup_tree_open(struct backup_tree *tree, struct rt_loop *loop,
     struct meta_client_options own = *options;
     tree->owner.name = "backup-metadata";
     own.owner = &tree->owner;
-    own.on_state = on_state;
+    own.on_state = on_session_state;
     rt_list_init(&tree->noted);
     rt_list_init(&tree->changes);
     rt_list_init(&tree->wanted);
@@ -307,7 +312,7 @@ void backup_tree_open(struct backup_tree *tree, struct rt_loop *loop,
     if (tree->syncs)
         meta_client_sync(tree->client, &tree->syncing, RT_BYTES_LITERAL("/"), on_synced);
     meta_client_add_watch(tree->client, &tree->watching, RT_BYTES_LITERAL("/"),
-                          PROTO_ZK_ADD_PERSISTENT_RECURSIVE, &tree->watch, on_watching);
+                          PROTO_ZK_ADD_PERSISTENT_RECURSIVE, &tree->watch, on_watch_added);
 }
 
 void backup_tree_close(struct backup_tree *tree, struct rt_task *closed) {

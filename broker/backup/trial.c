@@ -73,8 +73,8 @@ struct store_trial_state {
 
 // Fails if the option would have no effect: a driver's own key takes precedence over the general
 // one, even if only broker.conf sets it.
-static rt_err value_in_effect_check(const json_t *values, const char *name, const char *in_effect,
-                                    struct rt_why *why) {
+static rt_err option_check_not_overridden(const json_t *values, const char *name,
+                                          const char *in_effect, struct rt_why *why) {
     const char *wanted = rt_json_text_of(values, name);
     if (!*wanted || strcmp(wanted, in_effect) == 0) return RT_OK;
     return rt_why_set(why, RT_EINVAL,
@@ -100,12 +100,14 @@ static rt_err offload_check(struct store_trial_state *self, struct rt_machine *m
                          "with this driver, only broker.conf can name an endpoint outside "
                          "googleapis.com");
     if (!err)
-        err = value_in_effect_check(values, "managedLedgerOffloadBucket", settings.bucket, why);
+        err =
+            option_check_not_overridden(values, "managedLedgerOffloadBucket", settings.bucket, why);
     if (!err)
-        err = value_in_effect_check(values, "managedLedgerOffloadRegion", settings.region, why);
+        err =
+            option_check_not_overridden(values, "managedLedgerOffloadRegion", settings.region, why);
     if (!err)
-        err = value_in_effect_check(values, "managedLedgerOffloadServiceEndpoint",
-                                    settings.endpoint, why);
+        err = option_check_not_overridden(values, "managedLedgerOffloadServiceEndpoint",
+                                          settings.endpoint, why);
     if (!err && *settings.key_file)
         err = rt_small_file_read_now(machine, settings.key_file, &text, why);
     rt_buf_fini(&text);
@@ -151,13 +153,13 @@ static void checks_run(struct rt_work *work) {
 
 // THE STEPS at one place
 
-static void store_trial_next(struct store_trial_state *self);
+static void next_store_try(struct store_trial_state *self);
 static void store_request_send(struct store_trial_state *self);
 
-static void on_closed(struct rt_task *task) {
+static void on_store_closed(struct rt_task *task) {
     struct store_trial_state *self = rt_container_of(task, struct store_trial_state, closed);
     self->at++;
-    store_trial_next(self);
+    next_store_try(self);
 }
 
 static void error_record(struct store_trial_state *self, enum step step, rt_err err,
@@ -175,11 +177,11 @@ static void step_end(struct store_trial_state *self, rt_err err, const struct rt
     const bool goes_on = !self->err || (step == READ && err != RT_ECANCELED);
     if (goes_on && *self->step != END && !self->is_canceled) return store_request_send(self);
     rt_timer_cancel(&self->limit);
-    rt_task_init(&self->closed, on_closed, "backup.trial_store_closed");
+    rt_task_init(&self->closed, on_store_closed, "backup.trial_store_closed");
     object_store_close(self->places[self->at].store, &self->closed);
 }
 
-static void on_saved(struct backup_save *save, rt_err err) {
+static void on_test_object_saved(struct backup_save *save, rt_err err) {
     step_end(rt_container_of(save, struct store_trial_state, save), err, &save->why);
 }
 
@@ -193,11 +195,11 @@ static void on_object_read(struct object_get *get, rt_err err) {
     step_end(self, err, &get->why);
 }
 
-static void on_deleted(struct object_delete *delete, rt_err err) {
+static void on_test_object_deleted(struct object_delete *delete, rt_err err) {
     step_end(rt_container_of(delete, struct store_trial_state, delete), err, &delete->why);
 }
 
-static void on_manifest(struct backup_fetch *fetch, rt_err err) {
+static void on_manifest_fetched(struct backup_fetch *fetch, rt_err err) {
     if (!err && !fetch->manifest.key)
         err = rt_why_set(&fetch->why, RT_EINVAL,
                          "its backups were made with another key. Give the new key together with a "
@@ -205,12 +207,12 @@ static void on_manifest(struct backup_fetch *fetch, rt_err err) {
     step_end(rt_container_of(fetch, struct store_trial_state, fetch), err, &fetch->why);
 }
 
-static void on_listed(struct backup_listing *listing, rt_err err) {
+static void on_manifests_listed(struct backup_listing *listing, rt_err err) {
     struct store_trial_state *self = rt_container_of(listing, struct store_trial_state, listing);
     if (err || !listing->count) return step_end(self, err, &listing->list.why);
     self->fetch.object = &listing->objects[listing->count - 1];
     self->fetch.key = &self->key;
-    self->fetch.done = on_manifest;
+    self->fetch.done = on_manifest_fetched;
     backup_fetch(&self->places[BACKUPS], &self->fetch);
 }
 
@@ -227,16 +229,18 @@ static void store_request_send(struct store_trial_state *self) {
     rt_timer_after(&self->limit, STEP_MS * RT_NS_PER_MS);
     if (step == WITNESS_WRITE) trial->witnessed |= kinds[self->at];
     if (step == WRITE || step == WITNESS_WRITE) {
-        self->save = (struct backup_save){.key = *key, .bytes = CONTENT, .done = on_saved};
+        self->save =
+            (struct backup_save){.key = *key, .bytes = CONTENT, .done = on_test_object_saved};
         backup_save(place, &self->save);
     } else if (step == DELETE || step == WITNESS_DELETE) {
-        self->delete = (struct object_delete){.keys = key, .key_count = 1, .done = on_deleted};
+        self->delete =
+            (struct object_delete){.keys = key, .key_count = 1, .done = on_test_object_deleted};
         object_delete(place->store, &self->delete);
     } else if (step == KEY_CHECK) {
         self->listing = (struct backup_listing){.kind = BACKUP_MANIFESTS,
                                                 .instance = trial->instance,
                                                 .arena = &self->arena,
-                                                .done = on_listed};
+                                                .done = on_manifests_listed};
         backup_list(place, &self->listing);
     } else {
         self->get =
@@ -246,7 +250,7 @@ static void store_request_send(struct store_trial_state *self) {
 }
 
 // Rearms the timeout, because a step may have several requests.
-static void limit_fire(struct rt_timer *timer) {
+static void step_timeout_fire(struct rt_timer *timer) {
     struct store_trial_state *self = rt_container_of(timer, struct store_trial_state, limit);
     rt_timer_after(timer, GIVEN_UP_POLL_MS * RT_NS_PER_MS);
     object_store_cancel_all(self->places[self->at].store);
@@ -254,7 +258,7 @@ static void limit_fire(struct rt_timer *timer) {
 
 // THE PLACES
 
-static void finish(struct store_trial_state *self) {
+static void trial_finish(struct store_trial_state *self) {
     struct store_trial *trial = self->trial;
     const rt_err err =
         self->is_canceled ? rt_why_set(&trial->why, RT_ECANCELED, "the broker stops") : self->err;
@@ -266,17 +270,17 @@ static void finish(struct store_trial_state *self) {
     trial->done(trial, err);
 }
 
-static void store_trial_next(struct store_trial_state *self) {
+static void next_store_try(struct store_trial_state *self) {
     struct store_trial *trial = self->trial;
     struct rt_why why = {{0}};
     while (self->at < PLACES && !self->places[self->at].settings.driver) self->at++;
     if (self->at >= PLACES || self->err || self->is_canceled || trial->is_of_copy)
-        return finish(self);
+        return trial_finish(self);
     struct backup_place *place = &self->places[self->at];
     place->settings.wait_timeout_ms = TIMEOUT_MS;
     error_record(self, END, object_store_open(trial->loop, &place->settings, &place->store, &why),
                  &why);
-    if (self->err) return finish(self);
+    if (self->err) return trial_finish(self);
     self->witness =
         rt_arena_print(&self->arena, "%sgeminga-trial-%016" PRIx64, place->prefix, trial->witness);
     self->own = rt_arena_print(&self->arena, "%s-%016" PRIx64, self->witness,
@@ -285,16 +289,16 @@ static void store_trial_next(struct store_trial_state *self) {
     store_request_send(self);
 }
 
-static void on_checked(struct rt_work *work) {
-    store_trial_next(rt_container_of(work, struct store_trial_state, work));
+static void on_config_checked(struct rt_work *work) {
+    next_store_try(rt_container_of(work, struct store_trial_state, work));
 }
 
 void store_trial_start(struct store_trial *trial) {
     struct store_trial_state *self = trial->state = RT_NEW(struct store_trial_state);
     self->trial = trial;
     rt_config_defaults(&broker_options, &self->config);
-    rt_timer_init(&self->limit, trial->loop, limit_fire, "backup.trial_limit");
-    rt_work_submit(&self->work, trial->loop, checks_run, on_checked, "backup.trial");
+    rt_timer_init(&self->limit, trial->loop, step_timeout_fire, "backup.trial_limit");
+    rt_work_submit(&self->work, trial->loop, checks_run, on_config_checked, "backup.trial");
 }
 
 void store_trial_cancel(struct store_trial *trial) {

@@ -15,7 +15,7 @@ static uint64_t now_ns(const struct backup_upload *self) {
     return rt_loop_now(self->context->loop);
 }
 
-static void fail(struct backup_upload *self, rt_err err, const struct rt_why *why) {
+static void upload_fail(struct backup_upload *self, rt_err err, const struct rt_why *why) {
     if (self->err) return;
     self->err = err;
     self->why = *why;
@@ -29,14 +29,14 @@ static const struct backup_piece *pieces_copy(const struct rt_buf *pieces, struc
     return pieces->size ? memcpy(copy, pieces->data, pieces->size) : copy;
 }
 
-static void worker_describe(const struct backup_worker *worker, struct backup_ledger *ledger,
-                            struct rt_arena *arena) {
+static void worker_pieces_copy_to_ledger(const struct backup_worker *worker,
+                                         struct backup_ledger *ledger, struct rt_arena *arena) {
     ledger->pieces = pieces_copy(&worker->pieces, arena);
     ledger->piece_count = worker->pieces.size / sizeof(struct backup_piece);
     ledger->length = worker->pieces_length;
 }
 
-static void on_checkpoint(struct backup_checkpoint *checkpoint) {
+static void on_checkpoint_done(struct backup_checkpoint *checkpoint) {
     struct backup_upload *self = rt_container_of(checkpoint, struct backup_upload, checkpoint);
     self->is_at_checkpoint = false;
     self->checkpoint_ns = now_ns(self);
@@ -61,15 +61,15 @@ static void checkpoint_begin(struct backup_upload *self) {
                                                           .verified_pack = self->verified_pack,
                                                           .key = plan->key},
                                              .waits = self->saves,
-                                             .done = on_checkpoint};
+                                             .done = on_checkpoint_done};
     size_t size = plan->ledger_count * sizeof(*plan->ledgers);
     struct backup_ledger *ledgers = rt_arena_alloc(&checkpoint->arena, size);
     checkpoint->manifest.ledgers = memcpy(ledgers, plan->ledgers, size);
     for (const struct backup_worker *worker = self->workers;
          worker < self->workers + BACKUP_WORKERS; worker++) {
         if (worker->job && worker->taken == worker->job->ledger->piece_count)
-            worker_describe(worker, &ledgers[worker->job->ledger - plan->ledgers],
-                            &checkpoint->arena);
+            worker_pieces_copy_to_ledger(worker, &ledgers[worker->job->ledger - plan->ledgers],
+                                         &checkpoint->arena);
     }
     self->is_at_checkpoint = true;
     self->checkpoint_packs = self->pack_number;
@@ -86,10 +86,10 @@ struct pack_save {
     struct rt_arena key;
 };
 
-static void on_saved(struct backup_save *save, rt_err err) {
+static void on_pack_saved(struct backup_save *save, rt_err err) {
     struct pack_save *pack = rt_container_of(save, struct pack_save, save);
     struct backup_upload *self = pack->upload;
-    if (err) fail(self, err, &save->why);
+    if (err) upload_fail(self, err, &save->why);
     self->uploaded_bytes += err ? 0 : pack->bytes.size;
     self->saves--;
     if (pack->number < self->checkpoint_packs) backup_checkpoint_pack_ended(&self->checkpoint, err);
@@ -106,12 +106,12 @@ static void pack_save(struct backup_upload *self) {
     pack->save = (struct backup_save){
         .key = backup_object_key(self->place, BACKUP_PACKS, self->plan->instance, id, &pack->key),
         .bytes = rt_buf_bytes(&pack->bytes),
-        .done = on_saved};
+        .done = on_pack_saved};
     self->pack = (struct rt_buf){0};
     self->saves++;
     backup_save(self->place, &pack->save);
     if (self->pack_number >> BACKUP_PACK_NUMBER_BITS)
-        fail(self, RT_ETOOBIG, &(struct rt_why){"the backup has too many packs"});
+        upload_fail(self, RT_ETOOBIG, &(struct rt_why){"the backup has too many packs"});
     else if (self->pack_bytes <= pack->bytes.size && is_checkpoint_due(self))
         checkpoint_begin(self);
 }
@@ -135,7 +135,7 @@ static void rate_charge(struct backup_upload *self, size_t size) {
 // PIECES OF EARLIER BACKUPS
 
 // If a piece cannot be read or is damaged, its ledger is read anew.
-static void on_piece(struct object_get *get, rt_err err) {
+static void on_base_piece_fetched(struct object_get *get, rt_err err) {
     struct backup_worker *worker = rt_container_of(get, struct backup_worker, get);
     struct backup_ledger *ledger = worker->job->ledger;
     const struct backup_piece *piece = &ledger->pieces[worker->taken++];
@@ -169,13 +169,13 @@ static void base_piece_fetch(struct backup_worker *worker) {
                                                      piece->pack, &worker->key),
                             .offset = piece->offset,
                             .size = piece->size,
-                            .done = on_piece};
+                            .done = on_base_piece_fetched};
     object_get(self->place->store, &worker->get);
 }
 
 // NEW ENTRIES
 
-static void writer_end(struct backup_worker *worker) {
+static void piece_seal_and_store(struct backup_worker *worker) {
     const struct backup_piece piece = {.entries = worker->writer.entries,
                                        .first_entry = worker->next - worker->writer.entries};
     const struct backup_key key = backup_ledger_key(worker->job->ledger);
@@ -191,8 +191,8 @@ static void writer_end(struct backup_worker *worker) {
 
 static void job_end(struct backup_worker *worker, bool is_cut_short) {
     struct backup_ledger *ledger = worker->job->ledger;
-    if (worker->writer.entries) writer_end(worker);
-    worker_describe(worker, ledger, &worker->upload->plan->arena);
+    if (worker->writer.entries) piece_seal_and_store(worker);
+    worker_pieces_copy_to_ledger(worker, ledger, &worker->upload->plan->arena);
     ledger->is_cut_short = is_cut_short || worker->job->is_stray;
     backup_reader_close(&worker->reader);
     worker->is_open = false;
@@ -233,7 +233,7 @@ static void read_failed(struct backup_worker *worker, rt_err err) {
     upload_advance(self);
 }
 
-static void on_read(struct ledger_read *read, rt_err err) {
+static void on_entries_read(struct ledger_read *read, rt_err err) {
     struct backup_worker *worker = rt_container_of(read, struct backup_worker, read);
     struct backup_upload *self = worker->upload;
     int64_t length = worker->length;
@@ -244,7 +244,7 @@ static void on_read(struct ledger_read *read, rt_err err) {
             backup_piece_begin(&worker->writer, worker->job->end.id, worker->next, worker->length);
         worker->next++;
         worker->length += (int64_t)payload.size;
-        if (backup_piece_add(&worker->writer, payload)) writer_end(worker);
+        if (backup_piece_add(&worker->writer, payload)) piece_seal_and_store(worker);
     }
     ledger_read_fini(read);
     if (err) return read_failed(worker, err);
@@ -264,10 +264,10 @@ static void entries_read(struct backup_worker *worker) {
                              .count_max = left < READ_ENTRIES ? (unsigned)left : READ_ENTRIES,
                              .size_max = BACKUP_PIECE_BYTES,
                              .takes_unconfirmed = true};  // the writer has confirmed them
-    source->kind->read(source, &worker->read, on_read);
+    source->kind->read(source, &worker->read, on_entries_read);
 }
 
-static void on_opened(struct backup_reader *reader, rt_err err) {
+static void on_reader_opened(struct backup_reader *reader, rt_err err) {
     struct backup_worker *worker = rt_container_of(reader, struct backup_worker, reader);
     if (err) return read_failed(worker, err);
     worker->upload->has_read_tiered |= reader->is_tiered;
@@ -312,7 +312,7 @@ static void worker_advance(struct backup_worker *worker) {
 }
 
 // Returns false while the pack is full and cannot be sent.
-static bool capacity_ensure(struct backup_upload *self) {
+static bool pack_room_ensure(struct backup_upload *self) {
     if (self->pack.size >= self->pack_bytes && self->saves < SAVES_MAX) pack_save(self);
     return self->pack.size < self->pack_bytes;
 }
@@ -321,7 +321,7 @@ static bool capacity_ensure(struct backup_upload *self) {
 // something other than time.
 static uint64_t worker_run(struct backup_worker *worker) {
     struct backup_upload *self = worker->upload;
-    while (!self->err && capacity_ensure(self) && !worker->is_busy &&
+    while (!self->err && pack_room_ensure(self) && !worker->is_busy &&
            (worker->job || has_jobs(self))) {
         uint64_t due_ns = worker->due_ns > self->due_ns ? worker->due_ns : self->due_ns;
         if (due_ns > now_ns(self)) return due_ns;
@@ -330,7 +330,7 @@ static uint64_t worker_run(struct backup_worker *worker) {
     return UINT64_MAX;
 }
 
-static void finish(struct backup_upload *self) {
+static void upload_finish(struct backup_upload *self) {
     rt_timer_cancel(&self->timer);
     for (unsigned i = 0; i < BACKUP_WORKERS; i++) {
         backup_reader_close(&self->workers[i].reader);
@@ -355,7 +355,7 @@ static void upload_advance(struct backup_upload *self) {
     if (due_ns != UINT64_MAX) rt_timer_at(&self->timer, due_ns);
     if (is_busy || (!self->err && (has_job || has_jobs(self)))) return;
     if (!self->err && self->pack.size && self->saves < SAVES_MAX) pack_save(self);
-    if (!self->saves && !self->is_at_checkpoint) finish(self);
+    if (!self->saves && !self->is_at_checkpoint) upload_finish(self);
 }
 
 static void timer_fire(struct rt_timer *timer) {
@@ -370,13 +370,13 @@ void backup_upload_start(struct backup_upload *self) {
     for (unsigned i = 0; i < BACKUP_WORKERS; i++) {
         self->workers[i].upload = self;
         self->workers[i].reader = (struct backup_reader){
-            .context = self->context, .policies = self->policies, .opened = on_opened};
+            .context = self->context, .policies = self->policies, .opened = on_reader_opened};
     }
     rt_timer_init(&self->timer, self->context->loop, timer_fire, "backup.upload");
     rt_timer_after(&self->timer, 0);
 }
 
 void backup_upload_cancel(struct backup_upload *self) {
-    fail(self, RT_ECANCELED, &(struct rt_why){"canceled"});
+    upload_fail(self, RT_ECANCELED, &(struct rt_why){"canceled"});
     rt_timer_after(&self->timer, 0);
 }

@@ -15,7 +15,7 @@ struct located {
     const struct backup_ledger *ledger;
 };
 
-static void finish(struct backup_verify *self, rt_err err, const struct rt_why *why) {
+static void verify_finish(struct backup_verify *self, rt_err err, const struct rt_why *why) {
     if (err) self->why = *why;
     if (!err && self->damaged_objects)
         err = rt_why_set(&self->why, RT_ECORRUPT, "missing or damaged objects: %zu",
@@ -41,7 +41,7 @@ static const char *reason_of(rt_err err) {
 
 // THE PACKS
 
-static const struct located *located_at(const struct backup_verify *self, size_t index) {
+static const struct located *located_piece_at(const struct backup_verify *self, size_t index) {
     const struct located *all = (const void *)self->pieces.data;
     return index < self->pieces.size / sizeof(*all) ? &all[index] : NULL;
 }
@@ -62,36 +62,37 @@ static bool is_piece_intact(struct backup_verify *self, const struct located *it
     return piece != &ledger->pieces[ledger->piece_count - 1] || reader.length == ledger->length;
 }
 
-static void window_read(struct backup_verify *self);
+static void pack_range_read_next(struct backup_verify *self);
 
-static void on_window(struct object_get *get, rt_err err) {
+static void on_pack_range_read(struct object_get *get, rt_err err) {
     struct backup_verify *self = rt_container_of(get, struct backup_verify, get);
-    const struct located *item = located_at(self, self->next);
+    const struct located *item = located_piece_at(self, self->next);
     const uint64_t pack = item->piece->pack;
     const char *reason = reason_of(err);
     self->is_interrupted = err && !reason;
-    if (self->is_interrupted) return finish(self, err, &get->why);
+    if (self->is_interrupted) return verify_finish(self, err, &get->why);
     for (; !reason && self->next < self->window_end; self->next++) {
-        item = located_at(self, self->next);
+        item = located_piece_at(self, self->next);
         if (is_piece_intact(self, item, rt_slice_bytes(get->data))) continue;
         reason = rt_arena_print(&self->arena, "ledger %" PRId64 " is damaged from entry %" PRId64,
                                 item->ledger->id, item->piece->first_entry);
     }
     if (!err) rt_slice_drop(&get->data);
     if (reason) damage_report(self, get->key, reason);
-    while (reason && (item = located_at(self, self->next)) && item->piece->pack == pack)
+    while (reason && (item = located_piece_at(self, self->next)) && item->piece->pack == pack)
         self->next++;
-    window_read(self);
+    pack_range_read_next(self);
 }
 
-static void window_read(struct backup_verify *self) {
-    const struct located *item = located_at(self, self->next);
+static void pack_range_read_next(struct backup_verify *self) {
+    const struct located *item = located_piece_at(self, self->next);
     const bool is_enough = self->is_partial && self->spent >= self->budget;
-    if (!item || (is_enough && item->piece->pack != self->pack)) return finish(self, RT_OK, NULL);
+    if (!item || (is_enough && item->piece->pack != self->pack))
+        return verify_finish(self, RT_OK, NULL);
     const struct backup_piece *first = item->piece;
     uint64_t size = first->size;
     self->window_end = self->next + 1;
-    for (; (item = located_at(self, self->window_end)); self->window_end++) {
+    for (; (item = located_piece_at(self, self->window_end)); self->window_end++) {
         uint64_t end = item->piece->offset - first->offset + item->piece->size;
         if (item->piece->pack != first->pack || end > WINDOW_BYTES) break;
         if (end > size) size = end;
@@ -104,11 +105,11 @@ static void window_read(struct backup_verify *self) {
                                                              &self->arena),
                                     .offset = first->offset,
                                     .size = (size_t)size,
-                                    .done = on_window};
+                                    .done = on_pack_range_read};
     object_get(self->place->store, &self->get);
 }
 
-static int located_compare(const void *one, const void *other) {
+static int located_piece_compare(const void *one, const void *other) {
     const struct located *a = one, *b = other;
     if (a->rank != b->rank) return a->rank < b->rank ? -1 : 1;
     return (a->piece->offset > b->piece->offset) - (a->piece->offset < b->piece->offset);
@@ -129,7 +130,7 @@ static void pieces_locate(struct backup_verify *self) {
     struct located *all = (void *)self->pieces.data;
     const size_t count = self->pieces.size / sizeof(*all);
     uint64_t cost = self->located_bytes;
-    if (count) qsort(all, count, sizeof(*all), located_compare);
+    if (count) qsort(all, count, sizeof(*all), located_piece_compare);
     for (size_t i = 0; i < count; i++) {
         if (!i || all[i].rank != all[i - 1].rank) cost += REQUEST_BYTES;
     }
@@ -165,27 +166,27 @@ static void on_prepared(struct rt_work *work) {
     struct backup_verify *self = rt_container_of(work, struct backup_verify, work);
     const struct rt_why why = self->why;
     if (self->snapshot_err && self->snapshot_err != RT_ECORRUPT)
-        return finish(self, self->snapshot_err, &why);
+        return verify_finish(self, self->snapshot_err, &why);
     if (self->snapshot_err) damage_report(self, self->snapshot.key, why.text);
     self->total_bytes = self->located_bytes;
-    window_read(self);
+    pack_range_read_next(self);
 }
 
-static void prepare(struct backup_verify *self) {
+static void prepare_submit(struct backup_verify *self) {
     rt_work_submit(&self->work, rt_loop_current(), prepare_run, on_prepared, "backup.verify");
 }
 
-static void on_snapshot(struct backup_load *load, rt_err err) {
+static void on_snapshot_loaded(struct backup_load *load, rt_err err) {
     struct backup_verify *self = rt_container_of(load, struct backup_verify, snapshot);
-    if (err && !reason_of(err)) return finish(self, err, &load->get.why);
+    if (err && !reason_of(err)) return verify_finish(self, err, &load->get.why);
     if (err) damage_report(self, load->key, reason_of(err));
-    prepare(self);
+    prepare_submit(self);
 }
 
 void backup_verify_start(struct backup_verify *self) {
-    if (self->is_partial) return prepare(self);
+    if (self->is_partial) return prepare_submit(self);
     self->snapshot.key = backup_object_key(self->place, BACKUP_SNAPSHOTS, self->manifest->instance,
                                            self->manifest->id, &self->arena);
-    self->snapshot.done = on_snapshot;
+    self->snapshot.done = on_snapshot_loaded;
     backup_load(self->place, &self->snapshot);
 }

@@ -17,10 +17,10 @@ struct broker_load_history_step {
     struct rt_bytes record;  // no data: list the path
 };
 
-static void step_next(struct broker_load_history *history);
+static void step_run_next(struct broker_load_history *history);
 
-static void step_add(struct broker_load_history *history, const char *path,
-                     struct rt_bytes record) {
+static void record_step_push(struct broker_load_history *history, const char *path,
+                             struct rt_bytes record) {
     struct broker_load_history_step *step = rt_arena_zero(&history->arena, 1, sizeof(*step));
     step->path = path;
     step->record = record;
@@ -40,32 +40,32 @@ static struct broker_load_history *history_of(struct meta_record_op *op) {
 }
 
 // A single record that cannot be read or written is skipped.
-static void on_done(struct meta_record_op *op, rt_err err) {
+static void on_step_done(struct meta_record_op *op, rt_err err) {
     (void)err;
-    step_next(history_of(op));
+    step_run_next(history_of(op));
 }
 
 // WRITING
 
-static void on_written(struct meta_record_op *op, rt_err err) {
+static void on_record_written(struct meta_record_op *op, rt_err err) {
     struct broker_load_history *history = history_of(op);
     const struct broker_load_history_step *step = history->step;
-    if (err != RT_ENOTFOUND || history->closed) return step_next(history);
+    if (err != RT_ENOTFOUND || history->closed) return step_run_next(history);
     meta_record_create(history->peers->access->records, op, rt_bytes_of(step->path), step->record,
-                       on_done);
+                       on_step_done);
 }
 
 // READING AND DELETING
 
 // Returns the name of the bundle or broker in `path`, or NULL if the path is not below `root`.
-static const char *name_in(const char *path, const char *root) {
+static const char *name_below_root(const char *path, const char *root) {
     size_t size = strlen(root);
     return strncmp(path, root, size) == 0 && path[size] == '/' ? path + size + 1 : NULL;
 }
 
-static void step_delete(struct broker_load_history *history) {
+static void current_record_delete(struct broker_load_history *history) {
     meta_record_delete(history->peers->access->records, &history->op,
-                       rt_bytes_of(history->step->path), -1, on_done);
+                       rt_bytes_of(history->step->path), -1, on_step_done);
 }
 
 // Returns whether the namespace's policies show that the bundle has been split. Returns false if
@@ -84,58 +84,59 @@ static bool is_split(struct rt_bytes policies, const char *path) {
 
 // Deletes the bundle's record if it was split or its namespace is gone. A namespace has local
 // policies from its first lookup until its deletion.
-static void on_policies(struct meta_record_op *op, rt_err err) {
+static void on_local_policies_read(struct meta_record_op *op, rt_err err) {
     struct broker_load_history *history = history_of(op);
     bool is_gone = err ? err == RT_ENOTFOUND : is_split(op->data, history->step->path);
-    if (is_gone && !history->closed) return step_delete(history);
-    step_next(history);
+    if (is_gone && !history->closed) return current_record_delete(history);
+    step_run_next(history);
 }
 
 // Deletes the record of a bundle or broker that is gone. An unowned bundle stays in memory for an
 // hour, and each new leader that reads its record restarts that hour. So only its namespace's
 // policies tell whether it still exists.
-static void stale_sweep(struct broker_load_history *history, const char *path) {
+static void record_delete_if_stale(struct broker_load_history *history, const char *path) {
     const struct broker_load_cluster *cluster = &history->peers->cluster;
-    const char *bundle = name_in(path, bundles_root), *broker = name_in(path, brokers_root);
+    const char *bundle = name_below_root(path, bundles_root),
+               *broker = name_below_root(path, brokers_root);
     struct broker_load_bundle *found = NULL;
     if (bundle) HASH_FIND_STR(cluster->bundles, bundle, found);
     if ((bundle && !found) || (broker && !broker_load_member_find(cluster, broker)))
-        return step_delete(history);
-    if (!found || found->at) return step_next(history);
+        return current_record_delete(history);
+    if (!found || found->at) return step_run_next(history);
     path = rt_arena_print(&history->arena, "/admin/local-policies/%s", found->space->name);
     meta_record_read(history->peers->access->records, &history->op, rt_bytes_of(path),
-                     &history->arena, NULL, on_policies);
+                     &history->arena, NULL, on_local_policies_read);
 }
 
-static void on_read(struct meta_record_op *op, rt_err err) {
+static void on_record_read(struct meta_record_op *op, rt_err err) {
     struct broker_load_history *history = history_of(op);
-    const char *bundle = name_in(history->step->path, bundles_root);
+    const char *bundle = name_below_root(history->step->path, bundles_root);
     json_t *record = NULL;
     if (!err && bundle && !rt_json_parse(op->data, &record, NULL))
         broker_load_averages_restore(&history->peers->cluster, bundle, record,
                                      rt_loop_now(history->loop));
     json_decref(record);
-    step_next(history);
+    step_run_next(history);
 }
 
-static void on_listed(struct meta_record_op *op, rt_err err) {
+static void on_children_listed(struct meta_record_op *op, rt_err err) {
     struct broker_load_history *history = history_of(op);
     const char *path = history->step->path;
     struct meta_records *records = history->peers->access->records;
-    if (err || history->closed) return step_next(history);
+    if (err || history->closed) return step_run_next(history);
     for (size_t i = 0; i < op->name_count; i++)
-        step_add(history,
-                 rt_arena_print(&history->arena, "%s/%.*s", path, (int)op->names[i].size,
-                                (const char *)op->names[i].data),
-                 RT_BYTES(NULL, 0));
-    if (op->name_count) return step_next(history);
-    if (history->sweeps) return stale_sweep(history, path);
-    meta_record_read(records, op, rt_bytes_of(path), &history->arena, NULL, on_read);
+        record_step_push(history,
+                         rt_arena_print(&history->arena, "%s/%.*s", path, (int)op->names[i].size,
+                                        (const char *)op->names[i].data),
+                         RT_BYTES(NULL, 0));
+    if (op->name_count) return step_run_next(history);
+    if (history->sweeps) return record_delete_if_stale(history, path);
+    meta_record_read(records, op, rt_bytes_of(path), &history->arena, NULL, on_record_read);
 }
 
 // STEPS
 
-static void step_next(struct broker_load_history *history) {
+static void step_run_next(struct broker_load_history *history) {
     struct broker_load_history_step *step = history->steps;
     struct meta_records *records = history->peers->access->records;
     if (!step || history->closed) return pass_end(history);
@@ -143,10 +144,10 @@ static void step_next(struct broker_load_history *history) {
     history->step = step;
     if (step->record.data)
         meta_record_write(records, &history->op, rt_bytes_of(step->path), step->record, -1,
-                          on_written);
+                          on_record_written);
     else
         meta_record_list(records, &history->op, rt_bytes_of(step->path), &history->arena, NULL,
-                         on_listed);
+                         on_children_listed);
 }
 
 static bool pass_begin(struct broker_load_history *history, bool sweeps) {
@@ -158,8 +159,8 @@ static bool pass_begin(struct broker_load_history *history, bool sweeps) {
 
 void broker_load_history_read(struct broker_load_history *history) {
     if (!pass_begin(history, false)) return;
-    step_add(history, bundles_root, RT_BYTES(NULL, 0));
-    step_next(history);
+    record_step_push(history, bundles_root, RT_BYTES(NULL, 0));
+    step_run_next(history);
 }
 
 static int traffic_compare(const void *a, const void *b) {
@@ -170,7 +171,7 @@ static int traffic_compare(const void *a, const void *b) {
     return (more < less) - (more > less);
 }
 
-static void add_bundles(struct broker_load_history *history) {
+static void bundle_writes_queue(struct broker_load_history *history) {
     struct broker_load_cluster *cluster = &history->peers->cluster;
     struct rt_arena *arena = &history->arena;
     size_t count = 0, most = history->settings->stored_bundles * HASH_COUNT(cluster->members);
@@ -184,8 +185,8 @@ static void add_bundles(struct broker_load_history *history) {
     for (size_t i = 0; i < count && (!most || i < most); i++) {
         struct rt_buf record = {0};
         broker_load_averages_print(all[i], &record);
-        step_add(history, rt_arena_print(arena, "%s/%s", bundles_root, all[i]->name),
-                 rt_arena_copy(arena, rt_buf_bytes(&record)));
+        record_step_push(history, rt_arena_print(arena, "%s/%s", bundles_root, all[i]->name),
+                         rt_arena_copy(arena, rt_buf_bytes(&record)));
         rt_buf_fini(&record);
     }
 }
@@ -194,17 +195,18 @@ void broker_load_history_write(struct broker_load_history *history) {
     const struct broker_load_cluster *cluster = &history->peers->cluster;
     const struct broker_load_member *member = cluster->members;
     if (!pass_begin(history, true)) return;
-    step_add(history, bundles_root, RT_BYTES(NULL, 0));
-    step_add(history, brokers_root, RT_BYTES(NULL, 0));
+    record_step_push(history, bundles_root, RT_BYTES(NULL, 0));
+    record_step_push(history, brokers_root, RT_BYTES(NULL, 0));
     for (; member; member = member->hh.next) {
         struct rt_buf record = {0};
         broker_load_averages_sum(cluster, member, &record);
-        step_add(history, rt_arena_print(&history->arena, "%s/%s", brokers_root, member->id),
-                 rt_arena_copy(&history->arena, rt_buf_bytes(&record)));
+        record_step_push(history,
+                         rt_arena_print(&history->arena, "%s/%s", brokers_root, member->id),
+                         rt_arena_copy(&history->arena, rt_buf_bytes(&record)));
         rt_buf_fini(&record);
     }
-    add_bundles(history);
-    step_next(history);
+    bundle_writes_queue(history);
+    step_run_next(history);
 }
 
 // OPENING AND CLOSING

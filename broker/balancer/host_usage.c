@@ -25,7 +25,7 @@ static double number_after(const char *text, const char *name) {
 
 // The first line has the times of all processors: user, nice, system, idle, iowait, irq, softirq,
 // steal. Idle and iowait do not count as busy.
-static double busy_s(const char *stat) {
+static double cpu_busy_seconds(const char *stat) {
     enum { COLUMNS = 8, IDLE = 3, WAITING = 4 };
     double ticks = 0;
     if (strncmp(stat, "cpu ", 4) != 0) return 0;
@@ -49,7 +49,8 @@ void broker_host_parse(const struct broker_host_files *files, struct broker_host
     double present = cpus_count(files->proc_stat);
     sample->cpus = rt_cgroup_cpus(group, files->cpu_request, present);
     bool is_confined = group->cpus > 0 || files->cpu_request;
-    sample->cpu_s = is_confined && group->cpu_s > 0 ? group->cpu_s : busy_s(files->proc_stat);
+    sample->cpu_s =
+        is_confined && group->cpu_s > 0 ? group->cpu_s : cpu_busy_seconds(files->proc_stat);
     (void)strtod(files->statm, &rest);  // the second number is the resident size
     sample->memory_mib = strtod(rest, NULL) * PAGE_SIZE_BYTES / MIB;
     sample->memory_mib_max = number_after(files->meminfo, "MemTotal:") / 1024;
@@ -102,8 +103,8 @@ struct group_files {
     struct rt_machine *machine;
 };
 
-static const char *group_file_read(const struct rt_cgroup_files *files, const char *path,
-                                   struct rt_arena *arena) {
+static const char *cgroup_file_read(const struct rt_cgroup_files *files, const char *path,
+                                    struct rt_arena *arena) {
     return file_read(((const struct group_files *)files)->machine, path, arena);
 }
 
@@ -129,7 +130,7 @@ static void network_read(struct rt_machine *machine, const char *network, double
 void broker_host_read(struct rt_machine *machine, double gigabits,
                       struct broker_host_sample *sample) {
     struct rt_arena arena = {0};
-    const struct group_files group = {{group_file_read}, machine};
+    const struct group_files group = {{cgroup_file_read}, machine};
     const struct broker_host_files files = {
         .proc_stat = file_read(machine, "/proc/stat", &arena),
         .group = rt_cgroup_read(&group.base),

@@ -56,7 +56,7 @@ static struct broker_peers *peers_of(const struct broker_load_manager *manager) 
     return broker_owners_peers(manager->options.owners);
 }
 
-static void decision_keep(struct broker_load_manager *manager, const char *text) {
+static void decision_history_add(struct broker_load_manager *manager, const char *text) {
     struct decision *decision = rt_alloc_zero(1, sizeof(*decision) + strlen(text) + 1);
     memcpy(decision->text, text, strlen(text));
     decision->at_ms = rt_machine_wall_ns(rt_loop_machine(manager->loop)) / RT_NS_PER_MS;
@@ -85,7 +85,7 @@ static void manager_free(struct broker_load_manager *manager) {
     rt_free(manager);
 }
 
-static void on_moved(struct broker_load_request *request, int status) {
+static void on_move_or_split_done(struct broker_load_request *request, int status) {
     struct move *move = rt_container_of(request, struct move, request);
     struct broker_load_manager *manager = move->manager;
     uint64_t ms = (rt_loop_now(manager->loop) - move->began_ns) / RT_NS_PER_MS;
@@ -150,22 +150,23 @@ static void move_begin(struct broker_load_manager *manager, struct broker_load_m
         rt_arena_print(&arena, "move bundle=%s from=%s to=%s reason=%s", bundle->name,
                        planned->from->id, planned->to->id, planned->reason);
     rt_log_info("broker", "load manager: %s", text);
-    decision_keep(manager, text);
+    decision_history_add(manager, text);
     move->manager = manager;
     move->bundle = rt_arena_text(&arena, rt_bytes_of(bundle->name));
     move->from = rt_arena_text(&arena, rt_bytes_of(planned->from->id));
     move->to = rt_arena_text(&arena, rt_bytes_of(planned->to->id));
     move->is_first = is_first;
-    move->request = (struct broker_load_request){.method = "PUT", .done = on_moved};
+    move->request = (struct broker_load_request){.method = "PUT", .done = on_move_or_split_done};
     move->arena = arena;
     rt_list_push_back(&manager->queue, &move->link);
-    broker_load_moved(planned, rt_loop_now(manager->loop));
+    broker_load_record_move(planned, rt_loop_now(manager->loop));
 }
 
 // SPLITTING. The owner keeps all new bundles; they may move in the next rounds.
 
 // Returns the cut points as a JSON array, or NULL if the bundle is split in the middle.
-static const char *cuts_print(const struct broker_load_split *split, struct rt_arena *arena) {
+static const char *split_points_print(const struct broker_load_split *split,
+                                      struct rt_arena *arena) {
     const char *text = "";
     for (unsigned i = 0; i < split->cut_count; i++)
         text = rt_arena_print(arena, "%s%s%" PRIu32, text, i ? "," : "", split->cuts[i].at);
@@ -179,7 +180,7 @@ static void split_begin(struct broker_load_manager *manager, struct broker_load_
     const char *text = rt_arena_print(&arena, "split bundle=%s broker=%s reason=%s", bundle->name,
                                       bundle->at->id, planned->reason);
     rt_log_info("broker", "load manager: %s", text);
-    decision_keep(manager, text);
+    decision_history_add(manager, text);
     broker_load_split_begin(&peers_of(manager)->cluster, planned, rt_loop_now(manager->loop));
     move->manager = manager;
     move->bundle = rt_arena_text(&arena, rt_bytes_of(bundle->name));
@@ -189,8 +190,8 @@ static void split_begin(struct broker_load_manager *manager, struct broker_load_
         .path = rt_arena_print(&arena, "/admin/v2/namespaces/%s/split?unload=false%s", move->bundle,
                                planned->cut_count ? "&splitAlgorithmName=specified_positions_divide"
                                                   : ""),
-        .body = cuts_print(planned, &arena),
-        .done = on_moved};
+        .body = split_points_print(planned, &arena),
+        .done = on_move_or_split_done};
     move->arena = arena;
     rt_list_push_back(&manager->queue, &move->link);
 }
@@ -204,8 +205,8 @@ static void splits_begin(struct broker_load_manager *manager, struct rt_arena *a
 
 // PLANNING
 
-static size_t bundles_of(void *owners, const char *space) {
-    return broker_owners_bundles_of(owners, space);
+static size_t namespace_bundle_count(void *owners, const char *space) {
+    return broker_owners_bundle_count(owners, space);
 }
 
 static struct broker_load_plan plan_new(const struct broker_load_manager *manager,
@@ -216,13 +217,13 @@ static struct broker_load_plan plan_new(const struct broker_load_manager *manage
                                     .rules = &peers->rules,
                                     .now_ns = rt_loop_now(manager->loop),
                                     .arena = arena,
-                                    .bundles_of = bundles_of,
+                                    .bundles_of = namespace_bundle_count,
                                     .context = manager->options.owners};
     broker_load_rounds_plan(rounds, &plan);
     return plan;
 }
 
-static bool is_first_of_source(const struct broker_load_plan *plan, size_t index) {
+static bool is_first_move_from_broker(const struct broker_load_plan *plan, size_t index) {
     for (size_t i = 0; i < index; i++) {
         if (plan->moves[i].from == plan->moves[index].from) return false;
     }
@@ -239,7 +240,7 @@ static void round_plan_and_send(struct broker_load_manager *manager) {
     if (manager->options.settings->sheds && rt_list_is_empty(&manager->queue)) {
         const struct broker_load_plan plan = plan_new(manager, &arena, &manager->rounds);
         for (size_t i = 0; i < plan.count; i++)
-            move_begin(manager, &plan.moves[i], is_first_of_source(&plan, i));
+            move_begin(manager, &plan.moves[i], is_first_move_from_broker(&plan, i));
         for (size_t i = 0; i < plan.split_count; i++) split_begin(manager, &plan.splits[i]);
     }
     rt_arena_fini(&arena);
@@ -252,8 +253,8 @@ static bool may_act(const struct broker_load_manager *manager) {
     const struct broker_load_settings *settings = manager->options.settings;
     const struct broker_peers *peers = peers_of(manager);
     uint64_t since_ns;
-    return settings->is_enabled && broker_peers_can_choose(peers) && broker_peers_lead(peers) &&
-           HASH_COUNT(peers->cluster.members) > 1 &&
+    return settings->is_enabled && broker_peers_can_choose(peers) &&
+           broker_peers_is_self_leader(peers) && HASH_COUNT(peers->cluster.members) > 1 &&
            meta_records_are_reachable(peers->access->records, &since_ns);
 }
 
@@ -272,7 +273,7 @@ static void balance_fire(struct rt_timer *timer) {
     struct broker_load_manager *manager = rt_container_of(timer, struct broker_load_manager, timer);
     uint64_t now_ns = rt_loop_now(manager->loop);
     struct broker_peers *peers = peers_of(manager);
-    bool leads = peers->is_known && broker_peers_lead(peers);
+    bool leads = peers->is_known && broker_peers_is_self_leader(peers);
     bool is_due = broker_load_rounds_tick(&manager->rounds, &peers->cluster, leads, now_ns);
     history_tick(manager, leads, now_ns);
     bool is_free = !manager->sending && rt_list_is_empty(&manager->queue);
@@ -306,8 +307,8 @@ json_t *broker_load_manager_explain(struct broker_load_manager *manager) {
                                         "decision", decision->text));
     }
     rt_arena_fini(&arena);
-    return json_pack("{s:b, s:o, s:o}", "isLeader", broker_peers_lead(peers_of(manager)), "planned",
-                     planned, "decisions", decisions);
+    return json_pack("{s:b, s:o, s:o}", "isLeader", broker_peers_is_self_leader(peers_of(manager)),
+                     "planned", planned, "decisions", decisions);
 }
 
 // OPENING AND CLOSING
@@ -328,7 +329,7 @@ struct broker_load_manager *broker_load_manager_open(
     return manager;
 }
 
-static void history_closed(struct rt_task *task) {
+static void on_history_closed(struct rt_task *task) {
     struct broker_load_manager *manager =
         rt_container_of(task, struct broker_load_manager, history_closed);
     if (!--manager->sending) manager_free(manager);

@@ -59,7 +59,7 @@ void broker_measuring_add(struct broker_measuring *measuring, const struct broke
     if (stats) hot_spot_add(measuring, stats, name, work);
 }
 
-static double work_read(struct broker_traffic *traffic) {
+static double topic_work_read(struct broker_traffic *traffic) {
     if (!traffic) return 0;
     union broker_sampled *sampled = broker_traffic_sampled(traffic);
     double sum = broker_load_work((double)traffic->messages.count, (double)traffic->bytes.count);
@@ -69,11 +69,12 @@ static double work_read(struct broker_traffic *traffic) {
 // Adds a topic's load to its bundle. Topics bound to the leader do not count as hot spots, because
 // they do not move with their bundle.
 static void topic_add(struct broker_measuring *measuring, const struct broker_topic *topic) {
-    double work = work_read(topic->in) + work_read(topic->out);
+    double work = topic_work_read(topic->in) + topic_work_read(topic->out);
     struct broker_load_stats *stats =
         stats_of(measuring->places, measuring->count, measuring->stats, &topic->name);
     if (!stats) return;
-    if (!broker_name_is_of_leader(&topic->name)) hot_spot_add(measuring, stats, &topic->name, work);
+    if (!broker_name_is_leader_topic(&topic->name))
+        hot_spot_add(measuring, stats, &topic->name, work);
     const struct broker_subscription *item = topic->subscriptions;
     uint64_t now_ns = rt_loop_now(topic->loop);
     stats->topics++;
@@ -110,8 +111,8 @@ static void on_usage_read(struct rt_work *work) {
     measuring->before_ns = measuring->now_ns;
     double pinned = broker_load_meter_read(&measuring->pinned, measuring->pinned_sum);
     if (!measuring->closed)
-        broker_owners_measured(measuring->owners, usage, measuring->names, measuring->stats,
-                               measuring->count, pinned / measuring->seconds);
+        broker_owners_record_load(measuring->owners, usage, measuring->names, measuring->stats,
+                                  measuring->count, pinned / measuring->seconds);
     round_end(measuring);
 }
 
@@ -176,7 +177,7 @@ static int name_compare(const void *a, const void *b) {
 static void round_fire(struct rt_timer *timer) {
     struct broker_measuring *measuring = rt_container_of(timer, struct broker_measuring, timer);
     struct rt_arena *arena = &measuring->arena;
-    measuring->names = broker_owners_held(measuring->owners, arena, &measuring->count);
+    measuring->names = broker_owners_list_held_bundles(measuring->owners, arena, &measuring->count);
     measuring->stats = rt_arena_zero(arena, measuring->count + 1, sizeof(*measuring->stats));
     for (size_t i = 0; i < measuring->count; i++)
         measuring->names[i] = rt_arena_text(arena, rt_bytes_of(measuring->names[i]));

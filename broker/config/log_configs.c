@@ -94,7 +94,7 @@ static void cleanup_policy_read(struct rt_bytes list, struct broker_log_configs 
     }
 }
 
-static void replicas_limit(struct broker_log_configs *configs) {
+static void replica_counts_clamp(struct broker_log_configs *configs) {
     if (configs->replicas == BROKER_LOG_UNSET) configs->replicas = configs->replicas_in_sync;
     if (configs->replicas > BROKER_LOG_REPLICAS_MAX) configs->replicas = BROKER_LOG_REPLICAS_MAX;
     if (configs->replicas_in_sync > configs->replicas)
@@ -146,7 +146,7 @@ struct broker_log_configs broker_log_configs_read(broker_log_property_fn *proper
         int64_t value = integer_read(&integers[i], property(source, integers[i].key));
         memcpy((char *)&configs + integers[i].offset, &value, sizeof(value));
     }
-    replicas_limit(&configs);
+    replica_counts_clamp(&configs);
     tiering_read(property, source, &configs);
     cleanup_policy_read(property(source, BROKER_LOG_CONFIG_PREFIX "cleanup.policy"), &configs);
     timestamp_retention_read(property, source, &configs);
@@ -158,7 +158,7 @@ struct broker_log_configs broker_log_configs_read(broker_log_property_fn *proper
     return configs;
 }
 
-bool broker_log_is_marked(broker_log_property_fn *property, const void *source) {
+bool broker_log_has_kafka_mark(broker_log_property_fn *property, const void *source) {
     static const char *const marks[] = {BROKER_OFFSETS_MARK,
                                         BROKER_LOG_NONCE,
                                         (BROKER_LOG_SOURCE_RETENTION),
@@ -213,9 +213,9 @@ static bool is_lower(int64_t limit, int64_t than) {
     return limit >= 0 && (than < 0 || limit < than);
 }
 
-bool broker_log_needs_exemption(const void *properties, const void *space_properties,
-                                struct broker_retention inherited) {
-    if (broker_log_is_marked(broker_log_json_property, properties)) return false;
+bool broker_log_needs_retention_exemption(const void *properties, const void *space_properties,
+                                          struct broker_retention inherited) {
+    if (broker_log_has_kafka_mark(broker_log_json_property, properties)) return false;
     const struct broker_log_layers layers = {broker_log_json_property, properties,
                                              space_properties};
     const struct broker_log_configs configs =

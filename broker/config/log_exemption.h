@@ -11,7 +11,7 @@
 
 // Whether a topic would keep less once it is read by offset. Both properties are JSON objects or
 // NULL, and `inherited` is the retention of the namespace.
-bool broker_log_needs_exemption(const void *properties, const void *space_properties,
-                                struct broker_retention inherited);
+bool broker_log_needs_retention_exemption(const void *properties, const void *space_properties,
+                                          struct broker_retention inherited);
 
 #endif

@@ -16,7 +16,7 @@ static bool has_scheme(const struct listener_entry *entry, const char *scheme) {
 }
 
 // Fills in the rest of `bind` from its entry. Returns false if the entry is invalid.
-static bool bind_parse(struct bind *bind) {
+static bool bind_address_parse(struct bind *bind) {
     const struct listener_entry *entry = &bind->entry;
     struct rt_buf url = {0};
     rt_buf_print(&url, "%.*s", (int)entry->url.size, (const char *)entry->url.data);
@@ -72,7 +72,7 @@ void broker_ports_plan(const struct broker_config *config, bool is_web, const ch
             (struct broker_port_plan){rt_arena_text(arena, rt_bytes_of(own[i])), "", i == 1};
     }
     while (plans->count < BROKER_PORTS_MAX && listener_entry_next(&rest, &bind.entry)) {
-        if (bind_parse(&bind) && bind.is_web == is_web) plan_add(plans, &bind, arena);
+        if (bind_address_parse(&bind) && bind.is_web == is_web) plan_add(plans, &bind, arena);
     }
 }
 
@@ -82,12 +82,13 @@ static rt_err bind_error(const struct bind *bind, const char *what, struct rt_wh
     return listener_entry_fault("bindAddresses", &bind->entry, what, why);
 }
 
-static bool repeats_socket(const struct broker_config *config, const struct bind *bind) {
+static bool is_duplicate_bind_address(const struct broker_config *config, const struct bind *bind) {
     struct rt_bytes rest = rt_bytes_of(config->binds);
     struct bind other;
     while (listener_entry_next(&rest, &other.entry) &&
            other.entry.url.data != bind->entry.url.data) {
-        if (bind_parse(&other) && is_same_socket(&other.address, &bind->address)) return true;
+        if (bind_address_parse(&other) && is_same_socket(&other.address, &bind->address))
+            return true;
     }
     return false;
 }
@@ -96,10 +97,10 @@ static rt_err bind_check(const struct broker_config *config, struct bind *bind,
                          struct rt_why *why) {
     const struct broker_listeners listeners = broker_config_listeners(config);
     struct rt_tls tls;
-    if (!bind_parse(bind)) return bind_error(bind, "is not name:pulsar://host:port", why);
+    if (!bind_address_parse(bind)) return bind_error(bind, "is not name:pulsar://host:port", why);
     if (!broker_listeners_have(&listeners, bind->entry.name))
         return bind_error(bind, "names a listener that is not in advertisedListeners", why);
-    if (repeats_socket(config, bind))
+    if (is_duplicate_bind_address(config, bind))
         return bind_error(bind, "has the address of another entry", why);
     if (!bind->uses_tls) return RT_OK;
     if (bind->is_web)

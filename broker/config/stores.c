@@ -84,23 +84,23 @@ static rt_err value_format_check(const struct rt_option *option, const char *val
     return RT_OK;
 }
 
-static struct broker_config *scratch_new(void) {
+static struct broker_config *default_config_new(void) {
     struct broker_config *scratch = RT_NEW(struct broker_config);
     rt_config_defaults(&broker_options, scratch);
     return scratch;
 }
 
-static void scratch_free(struct broker_config *scratch) {
+static void default_config_free(struct broker_config *scratch) {
     rt_config_fini(&broker_options, scratch);
     rt_free(scratch);
 }
 
 rt_err broker_store_value_check(const struct rt_option *option, const char *value,
                                 struct rt_why *why) {
-    struct broker_config *scratch = scratch_new();
+    struct broker_config *scratch = default_config_new();
     rt_err err = value_format_check(option, value, why);
     if (!err) err = rt_config_set(option, scratch, value, why);
-    scratch_free(scratch);
+    default_config_free(scratch);
     return err ? rt_why_prefix(why, RT_EINVAL, "%s", option->name) : RT_OK;
 }
 
@@ -200,14 +200,16 @@ rt_err broker_stores_apply_now(struct rt_machine *machine, const struct broker_c
     return first;
 }
 
-rt_err broker_stores_layer_now(struct rt_machine *machine, const struct broker_config *files,
-                               const json_t *values, json_t **layer, struct rt_why *why) {
-    struct broker_config *scratch = scratch_new();
+rt_err broker_stores_build_offload_layer_now(struct rt_machine *machine,
+                                             const struct broker_config *files,
+                                             const json_t *values, json_t **layer,
+                                             struct rt_why *why) {
+    struct broker_config *scratch = default_config_new();
     rt_config_copy(&broker_options, scratch, files);
     const rt_err err =
         broker_stores_apply_now(machine, files, values, BROKER_OFFLOAD_PLACE, scratch, why);
     *layer = broker_config_offload(scratch);
-    scratch_free(scratch);
+    default_config_free(scratch);
     return err;
 }
 
@@ -238,7 +240,7 @@ static bool is_unchanged(const json_t *before, const json_t *after, const char *
     return strcmp(rt_json_text_of(before, name), rt_json_text_of(after, name)) == 0;
 }
 
-rt_err broker_stores_remember(const json_t *before, json_t *after, struct rt_why *why) {
+rt_err broker_stores_remember_former(const json_t *before, json_t *after, struct rt_why *why) {
     static const char secret[] = "s3ManagedLedgerOffloadCredentialSecret";
     if (is_same_place(before, after)) return RT_OK;
     if (*rt_json_text_of(before, secret) && is_unchanged(before, after, secret) &&
@@ -263,16 +265,18 @@ rt_err broker_stores_remember(const json_t *before, json_t *after, struct rt_why
                              "a cluster remembers at most %d former offload stores", FORMERS_MAX);
 }
 
-rt_err broker_stores_formers_now(struct rt_machine *machine, const struct broker_config *files,
-                                 const json_t *values, json_t **layers, struct rt_why *why) {
+rt_err broker_stores_build_former_layers_now(struct rt_machine *machine,
+                                             const struct broker_config *files,
+                                             const json_t *values, json_t **layers,
+                                             struct rt_why *why) {
     json_t *formers = former_stores_of(values);
     rt_err first = RT_OK;
     *layers = json_array();
     for (size_t i = 0; i < json_array_size(formers); i++) {
         struct rt_why own = {{0}};
         json_t *layer;
-        const rt_err err =
-            broker_stores_layer_now(machine, files, json_array_get(formers, i), &layer, &own);
+        const rt_err err = broker_stores_build_offload_layer_now(
+            machine, files, json_array_get(formers, i), &layer, &own);
         if (err && !first) first = rt_why_set(why, err, "a former offload store: %s", own.text);
         json_array_append_new(*layers, layer);
     }

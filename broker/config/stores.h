@@ -31,7 +31,7 @@ rt_err broker_store_value_check(const struct rt_option *option, const char *valu
 json_t *broker_stores_select(const json_t *values, unsigned kinds);
 // Adds the offload store of `before` to the former ones in `after`. Fails with RT_ETOOBIG, or with
 // RT_EINVAL if both stores name one file for different secrets.
-rt_err broker_stores_remember(const json_t *before, json_t *after, struct rt_why *why);
+rt_err broker_stores_remember_former(const json_t *before, json_t *after, struct rt_why *why);
 
 // Sets all options of these kinds in `config`, and returns the first error. If a secret cannot be
 // read, its file name stays as the value, so requests to its store fail instead of going to another
@@ -42,10 +42,14 @@ rt_err broker_stores_apply_now(struct rt_machine *machine, const struct broker_c
 bool broker_store_secret_is_unread(const char *secret);
 // Sets `layer` to broker_config_offload() of the offload store, as a new reference. It is complete
 // even after an error, which can only concern a secret.
-rt_err broker_stores_layer_now(struct rt_machine *machine, const struct broker_config *files,
-                               const json_t *values, json_t **layer, struct rt_why *why);
-// Like broker_stores_layer_now, for each former store. `layers` is an array.
-rt_err broker_stores_formers_now(struct rt_machine *machine, const struct broker_config *files,
-                                 const json_t *values, json_t **layers, struct rt_why *why);
+rt_err broker_stores_build_offload_layer_now(struct rt_machine *machine,
+                                             const struct broker_config *files,
+                                             const json_t *values, json_t **layer,
+                                             struct rt_why *why);
+// Like broker_stores_build_offload_layer_now, for each former store. `layers` is an array.
+rt_err broker_stores_build_former_layers_now(struct rt_machine *machine,
+                                             const struct broker_config *files,
+                                             const json_t *values, json_t **layers,
+                                             struct rt_why *why);
 
 #endif

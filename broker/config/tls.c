@@ -10,7 +10,7 @@ static const char *value_if_set(const char *text) {
 
 // THE BROKER'S PORTS
 
-static struct rt_tls stores_files(const struct broker_config_stores *stores) {
+static struct rt_tls key_store_files(const struct broker_config_stores *stores) {
     return (struct rt_tls){.cert_file = value_if_set(stores->keys),
                            .key_password = value_if_set(stores->keys_password),
                            .ca_file = value_if_set(stores->trust),
@@ -18,7 +18,7 @@ static struct rt_tls stores_files(const struct broker_config_stores *stores) {
 }
 
 static struct rt_tls server_files(const struct broker_config *config) {
-    if (config->stores.is_used) return stores_files(&config->stores);
+    if (config->stores.is_used) return key_store_files(&config->stores);
     return (struct rt_tls){.cert_file = value_if_set(config->tls_cert),
                            .key_file = value_if_set(config->tls_key),
                            .ca_file = value_if_set(config->tls_ca)};
@@ -46,7 +46,7 @@ void broker_config_web_tls(const struct broker_config *config, struct rt_tls *tl
 // OTHER BROKERS
 
 static struct rt_tls client_files(const struct broker_config *config) {
-    if (config->client_stores.is_used) return stores_files(&config->client_stores);
+    if (config->client_stores.is_used) return key_store_files(&config->client_stores);
     return (struct rt_tls){.cert_file = value_if_set(config->client_tls_cert),
                            .key_file = value_if_set(config->client_tls_key),
                            .ca_file = value_if_set(config->client_tls_ca)};

@@ -76,7 +76,7 @@ struct taking {
     struct managed_op op;
 };
 
-static struct added *added_of(struct broker_feature *feature) {
+static struct added *added_partition_of(struct broker_feature *feature) {
     return rt_container_of(feature, struct added, feature);
 }
 
@@ -89,9 +89,9 @@ static int64_t now_ms(const struct broker_topic *topic) {
 }
 
 // Returns the path of the first partition's log.
-static const char *first_path_of(const struct broker_topic *topic, struct rt_arena *arena) {
+static const char *first_partition_path(const struct broker_topic *topic, struct rt_arena *arena) {
     struct rt_buf managed = {0};
-    broker_name_managed(&topic->name, &managed);
+    broker_name_to_managed_ledger(&topic->name, &managed);
     const char *own = rt_arena_text(arena, rt_buf_bytes(&managed));
     rt_buf_fini(&managed);
     return rt_arena_print(arena, "/managed-ledgers/%.*s-0", (int)(strrchr(own, '-') - own), own);
@@ -106,14 +106,15 @@ static bool should_be_copied(const struct broker_topic *topic, struct rt_bytes n
 
 // Whether the first partition got this subscription during the grace period. `cursor` has read its
 // record.
-static bool is_late(const struct added *self, const struct meta_record_op *cursor) {
+static bool is_created_in_grace_period(const struct added *self,
+                                       const struct meta_record_op *cursor) {
     return cursor->made_zxid > self->grace.zxid &&
            cursor->made_ms - self->lead_ms <= self->grace.end_ms;
 }
 
 // ARRIVALS. The publish times of messages cannot be used, since they come from producers' clocks.
 
-static void arrival_record(struct added *self, uint64_t ordinal) {
+static void entry_arrival_record(struct added *self, uint64_t ordinal) {
     const struct arrival now = {now_ms(self->feature.topic), ordinal};
     const size_t count = self->arrivals.size / sizeof(now);
     struct arrival *newest = count ? (struct arrival *)self->arrivals.data + count - 1 : NULL;
@@ -127,7 +128,7 @@ static void arrival_record(struct added *self, uint64_t ordinal) {
 // Returns an ordinal up to which all entries were stored before `ms`, a time of the metadata
 // service. A consumer that subscribed promptly gets the smallest allowance for clock skew, since it
 // does not want earlier messages.
-static uint64_t stored_before(const struct added *self, int64_t ms) {
+static uint64_t last_ordinal_stored_before(const struct added *self, int64_t ms) {
     const struct arrival *arrivals = (const struct arrival *)self->arrivals.data;
     const int64_t delay_ms = now_ms(self->feature.topic) - ms - PROMPT_MS;
     uint64_t last = broker_ledger_list_first(managed_ledger_spans(self->feature.topic->log));
@@ -140,7 +141,7 @@ static uint64_t stored_before(const struct added *self, int64_t ms) {
 }
 
 // For the entries of former owners, only the times at which their ledgers were closed are known.
-static void grace_begin(struct added *self, struct grace grace) {
+static void grace_period_begin(struct added *self, struct grace grace) {
     const struct proto_ml_info *info = managed_ledger_info(self->feature.topic->log);
     const struct broker_ledger_list *spans = managed_ledger_spans(self->feature.topic->log);
     self->stage = STAGE_GRACE;
@@ -152,12 +153,12 @@ static void grace_begin(struct added *self, struct grace grace) {
         const struct arrival closed = {ledger->closed_ms, span->before + (uint64_t)ledger->entries};
         rt_buf_append(&self->arrivals, RT_BYTES(&closed, sizeof(closed)));
     }
-    arrival_record(self, broker_ledger_list_last(spans));
+    entry_arrival_record(self, broker_ledger_list_last(spans));
 }
 
 // ENDING
 
-static void copying_end(struct taking *self) {
+static void subscriptions_copy_end(struct taking *self) {
     struct broker_topic *topic = self->topic;
     self->added->taking = NULL;
     rt_arena_fini(&self->arena);
@@ -170,7 +171,7 @@ static void copying_end(struct taking *self) {
 // Returns false after ending the attempt.
 static bool continue_or_retry(struct taking *self, rt_err err) {
     if (self->topic->state != BROKER_TOPIC_READY) {
-        copying_end(self);
+        subscriptions_copy_end(self);
         return false;
     }
     if (!err) return true;
@@ -188,44 +189,44 @@ static bool continue_or_retry(struct taking *self, rt_err err) {
 
 // Measures how far the metadata service's clock is ahead, from the time that it gave the write of
 // the property TAKEN.
-static void on_mark_time_read(struct meta_record_op *op, rt_err err) {
+static void on_copied_mark_time_read(struct meta_record_op *op, rt_err err) {
     struct taking *self = rt_container_of(op, struct taking, record);
     if (!continue_or_retry(self, err)) return;
     const int64_t lead_ms = op->changed_ms - (self->grace.end_ms - GRACE_MS);
     self->added->lead_ms = lead_ms > 0 ? lead_ms : 0;
-    grace_begin(self->added, self->grace);
-    copying_end(self);
+    grace_period_begin(self->added, self->grace);
+    subscriptions_copy_end(self);
 }
 
-static void on_marked(struct managed_op *op, rt_err err) {
+static void on_copied_mark_stored(struct managed_op *op, rt_err err) {
     struct taking *self = rt_container_of(op, struct taking, op);
     if (!continue_or_retry(self, err)) return;
     if (self->added->stage == STAGE_EMPTY)
         return meta_record_follow(records_of(self->topic), &self->record,
                                   rt_bytes_of(managed_ledger_path(self->topic->log)), &self->arena,
-                                  NULL, on_mark_time_read);
+                                  NULL, on_copied_mark_time_read);
     self->added->stage = STAGE_DONE;
     rt_buf_fini(&self->added->arrivals);
-    copying_end(self);
+    subscriptions_copy_end(self);
 }
 
-static void copying_mark_done(struct taking *self) {
+static void copied_mark_store(struct taking *self) {
     const char *value = FOR_GOOD;
     self->grace.end_ms = now_ms(self->topic) + GRACE_MS;
     if (self->added->stage == STAGE_EMPTY)
         value = rt_arena_print(&self->arena, "%" PRId64 ".%" PRId64, self->grace.end_ms,
                                self->grace.zxid);
     managed_ledger_set_property(self->topic->log, &self->op, RT_BYTES_LITERAL(TAKEN),
-                                rt_bytes_of(value), on_marked);
+                                rt_bytes_of(value), on_copied_mark_stored);
 }
 
 // ONE SUBSCRIPTION AFTER THE OTHER
 
-static void subscription_next(struct taking *self);
+static void subscription_copy_next(struct taking *self);
 
-static void on_stored(struct managed_op *op, rt_err err) {
+static void on_cursor_properties_stored(struct managed_op *op, rt_err err) {
     struct taking *self = rt_container_of(op, struct taking, op);
-    if (continue_or_retry(self, err)) subscription_next(self);
+    if (continue_or_retry(self, err)) subscription_copy_next(self);
 }
 
 static void properties_copy(struct taking *self, struct broker_subscription *to) {
@@ -238,13 +239,13 @@ static void properties_copy(struct taking *self, struct broker_subscription *to)
         if (!rt_bytes_starts_with(pair->key, RT_BYTES_LITERAL("#pulsar.internal.")))
             pairs[count++] = *pair;
     }
-    if (!count) return subscription_next(self);
+    if (!count) return subscription_copy_next(self);
     managed_cursor_set_properties(to->cursor, pairs, count);
-    managed_cursor_flush(to->cursor, &self->op, on_stored);
+    managed_cursor_flush(to->cursor, &self->op, on_cursor_properties_stored);
     broker_topic_properties_changed(self->topic);
 }
 
-static void on_created(struct broker_wait *wait, rt_err err) {
+static void on_subscription_created(struct broker_wait *wait, rt_err err) {
     struct taking *self = rt_container_of(wait, struct taking, wait);
     if (continue_or_retry(self, err)) properties_copy(self, wait->subscription);
 }
@@ -256,7 +257,7 @@ static bool is_mirror_name(struct rt_bytes name) {
 
 // Decides by the name if the cursor has a ledger, because its record then lacks the numeric
 // properties.
-static bool is_mirror(const struct taking *self) {
+static bool is_mirror_cursor(const struct taking *self) {
     if (self->cursor.cursor_ledger >= 0) return is_mirror_name(rt_buf_bytes(&self->name));
     for (size_t i = 0; i < self->cursor.property_count; i++) {
         if (rt_bytes_equal(self->cursor.properties[i].name, RT_BYTES_LITERAL(BROKER_MIRROR_OFFSET)))
@@ -276,28 +277,28 @@ static void cursor_decode(struct taking *self, struct rt_bytes stored) {
 
 // The subscription may already exist without its properties, if a consumer created it or an earlier
 // attempt failed.
-static void on_cursor(struct meta_record_op *op, rt_err err) {
+static void on_source_cursor_read(struct meta_record_op *op, rt_err err) {
     struct taking *self = rt_container_of(op, struct taking, record);
     const struct rt_bytes name = rt_buf_bytes(&self->name);
     if (!continue_or_retry(self, err == RT_ENOTFOUND ? RT_OK : err)) return;
-    if (err || (self->added->stage == STAGE_GRACE && !is_late(self->added, op)))
-        return subscription_next(self);
+    if (err || (self->added->stage == STAGE_GRACE && !is_created_in_grace_period(self->added, op)))
+        return subscription_copy_next(self);
     cursor_decode(self, op->data);
-    if (is_mirror(self)) return subscription_next(self);
+    if (is_mirror_cursor(self)) return subscription_copy_next(self);
     struct broker_subscription *found = broker_topic_subscription(self->topic, name);
     if (!found) {
-        const uint64_t start = stored_before(self->added, op->made_ms);
-        self->wait = (struct broker_wait){.done = on_created};
+        const uint64_t start = last_ordinal_stored_before(self->added, op->made_ms);
+        self->wait = (struct broker_wait){.done = on_subscription_created};
         return broker_topic_cursor_open(self->topic, name, start, &self->wait);
     }
-    if (!found->cursor || found->is_mirror) return subscription_next(self);
+    if (!found->cursor || found->is_mirror) return subscription_copy_next(self);
     size_t count = 0;
     managed_cursor_properties(found->cursor, &count);
-    if (count) return subscription_next(self);
+    if (count) return subscription_copy_next(self);
     properties_copy(self, found);
 }
 
-static void subscription_next(struct taking *self) {
+static void subscription_copy_next(struct taking *self) {
     while (self->left) {
         const struct rt_bytes encoded = self->encoded_names[--self->left];
         rt_buf_clear(&self->name);
@@ -307,27 +308,27 @@ static void subscription_next(struct taking *self) {
         const char *path = rt_arena_print(&self->arena, "%s/%.*s", self->first_path,
                                           (int)encoded.size, (const char *)encoded.data);
         return meta_record_read(records_of(self->topic), &self->record, rt_bytes_of(path),
-                                &self->arena, NULL, on_cursor);
+                                &self->arena, NULL, on_source_cursor_read);
     }
-    copying_mark_done(self);
+    copied_mark_store(self);
 }
 
 // THE FIRST PARTITION
 
-static void on_listed(struct meta_record_op *op, rt_err err) {
+static void on_subscriptions_listed(struct meta_record_op *op, rt_err err) {
     struct taking *self = rt_container_of(op, struct taking, record);
     if (!continue_or_retry(self, err == RT_ENOTFOUND ? RT_OK : err)) return;
     self->encoded_names = op->names;
     self->left = err ? 0 : op->name_count;
-    subscription_next(self);
+    subscription_copy_next(self);
 }
 
-static void on_synced(struct meta_record_op *op, rt_err err) {
+static void on_first_partition_read(struct meta_record_op *op, rt_err err) {
     struct taking *self = rt_container_of(op, struct taking, record);
     if (!continue_or_retry(self, err == RT_ENOTFOUND ? RT_OK : err)) return;
     self->grace.zxid = err ? 0 : op->children_zxid;
     meta_record_list(records_of(self->topic), op, rt_bytes_of(self->first_path), &self->arena, NULL,
-                     on_listed);
+                     on_subscriptions_listed);
 }
 
 // Syncs first, since a metadata server that lags would list too few cursors.
@@ -335,12 +336,12 @@ static void attempt_begin(struct rt_timer *retry) {
     struct taking *self = rt_container_of(retry, struct taking, retry);
     if (!continue_or_retry(self, RT_OK)) return;
     rt_arena_clear(&self->arena);
-    self->first_path = first_path_of(self->topic, &self->arena);
+    self->first_path = first_partition_path(self->topic, &self->arena);
     meta_record_follow(records_of(self->topic), &self->record, rt_bytes_of(self->first_path),
-                       &self->arena, NULL, on_synced);
+                       &self->arena, NULL, on_first_partition_read);
 }
 
-static void copying_begin(struct added *self) {
+static void subscriptions_copy_begin(struct added *self) {
     struct broker_topic *topic = self->feature.topic;
     if (self->taking) return;
     self->taking = RT_NEW(struct taking);
@@ -360,11 +361,12 @@ struct starting {
     struct meta_record_op record;
 };
 
-static void on_first_cursor_read(struct meta_record_op *op, rt_err err) {
+static void on_first_partition_cursor_read(struct meta_record_op *op, rt_err err) {
     struct starting *self = rt_container_of(op, struct starting, record);
     if (!err && self->added->feature.topic->state != BROKER_TOPIC_READY) err = RT_EAGAIN;
-    if (!err && is_late(self->added, op))
-        broker_cursor_creation_lower(self->change, stored_before(self->added, op->made_ms));
+    if (!err && is_created_in_grace_period(self->added, op))
+        broker_cursor_creation_lower_start(self->change,
+                                           last_ordinal_stored_before(self->added, op->made_ms));
     broker_cursor_creation_resume(self->change, err == RT_ENOTFOUND ? RT_OK : err);
     rt_arena_fini(&self->arena);
     rt_free(self);
@@ -374,21 +376,22 @@ static void on_first_cursor_read(struct meta_record_op *op, rt_err err) {
 static void before_cursor_create(struct broker_topic *topic, struct rt_bytes name,
                                  struct broker_cursor_change *change) {
     struct broker_feature *feature = broker_feature_of(topic, &broker_feature_added_partition);
-    if (!feature || added_of(feature)->stage != STAGE_GRACE || !should_be_copied(topic, name) ||
-        is_mirror_name(name) ||
-        broker_cursor_creation_start(change) < broker_topic_last_readable(topic))
+    if (!feature || added_partition_of(feature)->stage != STAGE_GRACE ||
+        !should_be_copied(topic, name) || is_mirror_name(name) ||
+        broker_cursor_creation_start_ordinal(change) < broker_topic_last_readable(topic))
         return;
     struct starting *self = RT_NEW(struct starting);
     struct rt_buf encoded = {0};
-    self->added = added_of(feature);
+    self->added = added_partition_of(feature);
     self->change = change;
     broker_name_encode(name, &encoded);
-    const char *path = rt_arena_print(&self->arena, "%s/%s", first_path_of(topic, &self->arena),
-                                      rt_arena_text(&self->arena, rt_buf_bytes(&encoded)));
+    const char *path =
+        rt_arena_print(&self->arena, "%s/%s", first_partition_path(topic, &self->arena),
+                       rt_arena_text(&self->arena, rt_buf_bytes(&encoded)));
     rt_buf_fini(&encoded);
     broker_cursor_creation_delay(change);
     meta_record_follow(records_of(topic), &self->record, rt_bytes_of(path), &self->arena, NULL,
-                       on_first_cursor_read);
+                       on_first_partition_cursor_read);
 }
 
 // THE TOPIC'S LIFE
@@ -397,36 +400,36 @@ static void before_cursor_create(struct broker_topic *topic, struct rt_bytes nam
 static enum broker_publish_decision check_publish(struct broker_feature *feature,
                                                   struct broker_publish *publish,
                                                   struct rt_bytes entry) {
-    struct added *self = added_of(feature);
+    struct added *self = added_partition_of(feature);
     struct broker_topic *topic = feature->topic;
     (void)entry;
     if (self->stage != STAGE_EMPTY || publish->facts->is_marker ||
         topic->state != BROKER_TOPIC_READY || publish->producer->state != BROKER_PRODUCER_IN)
         return BROKER_PUBLISH_CONTINUE;
-    copying_begin(self);
+    subscriptions_copy_begin(self);
     return BROKER_PUBLISH_WAIT;
 }
 
 static void on_append_done(struct broker_feature *feature, struct broker_publish *publish,
                            rt_err err) {
-    if (!err && added_of(feature)->stage == STAGE_GRACE)
-        arrival_record(added_of(feature), publish->add.ordinal);
+    if (!err && added_partition_of(feature)->stage == STAGE_GRACE)
+        entry_arrival_record(added_partition_of(feature), publish->add.ordinal);
 }
 
 static void on_periodic_check(struct broker_feature *feature) {
-    struct added *self = added_of(feature);
+    struct added *self = added_partition_of(feature);
     if (self->stage == STAGE_GRACE && feature->topic->state == BROKER_TOPIC_READY &&
         now_ms(feature->topic) > self->grace.end_ms)
-        copying_begin(self);
+        subscriptions_copy_begin(self);
 }
 
 static bool limit_trim(struct broker_feature *feature, uint64_t *consumed) {
     on_periodic_check(feature);
-    if (added_of(feature)->stage == STAGE_GRACE) *consumed = 0;
+    if (added_partition_of(feature)->stage == STAGE_GRACE) *consumed = 0;
     return true;
 }
 
-static bool grace_read(struct rt_bytes value, struct grace *grace) {
+static bool grace_period_parse(struct rt_bytes value, struct grace *grace) {
     const uint8_t *dot = value.size ? memchr(value.data, '.', value.size) : NULL;
     if (!dot) return false;
     const size_t size = (size_t)(dot - value.data);
@@ -441,22 +444,22 @@ static void on_settings_change(struct broker_topic *topic) {
         return;
     const struct rt_bytes taken = managed_ledger_property(topic->log, TAKEN);
     struct grace grace = {0};
-    if (taken.size && !grace_read(taken, &grace)) return;
+    if (taken.size && !grace_period_parse(taken, &grace)) return;
     struct added *self = RT_NEW(struct added);
     self->lead_ms = SKEW_MAX_MS;  // unless this owner writes the mark
     broker_feature_add(topic, &self->feature, &broker_feature_added_partition);
-    if (taken.size) grace_begin(self, grace);
+    if (taken.size) grace_period_begin(self, grace);
 }
 
 static void on_topic_close(struct broker_feature *feature, bool deletes) {
-    struct taking *taking = added_of(feature)->taking;
+    struct taking *taking = added_partition_of(feature)->taking;
     (void)deletes;
     if (taking && rt_timer_is_armed(&taking->retry)) rt_timer_after(&taking->retry, 0);
 }
 
 static void destroy(struct broker_feature *feature) {
-    rt_buf_fini(&added_of(feature)->arrivals);
-    rt_free(added_of(feature));
+    rt_buf_fini(&added_partition_of(feature)->arrivals);
+    rt_free(added_partition_of(feature));
 }
 
 const struct broker_feature_kind broker_feature_added_partition = {

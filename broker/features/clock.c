@@ -45,7 +45,7 @@ static uint64_t wall_us(const struct clock *self) {
 
 // Advances the clock to at least `least_us`, and returns its time. Reads the loop's real clock:
 // using the turn's start time would push this clock ahead by the time spent in the turn.
-static uint64_t clock_raise(struct clock *self, uint64_t least_us) {
+static uint64_t clock_advance_to_at_least(struct clock *self, uint64_t least_us) {
     uint64_t passed_us = (rt_loop_clock(self->feature.topic->loop) - self->at_ns) / RT_NS_PER_US;
     self->at_ns += passed_us * RT_NS_PER_US;
     self->time_us += passed_us;
@@ -55,13 +55,13 @@ static uint64_t clock_raise(struct clock *self, uint64_t least_us) {
 
 // THE LAST ENTRY. The search holds the topic, also between two attempts.
 
-static void on_read(struct managed_lookup *lookup, const struct managed_answer *answer);
+static void on_entry_read(struct managed_lookup *lookup, const struct managed_answer *answer);
 
-static void search_end(struct clock *self, uint64_t time_us) {
+static void clock_recovery_end(struct clock *self, uint64_t time_us) {
     struct broker_topic *topic = self->feature.topic;
     rt_free(self->search);
     self->search = NULL;
-    (void)clock_raise(self, time_us + 1);
+    (void)clock_advance_to_at_least(self, time_us + 1);
     if (self->label_us < time_us) self->label_us = time_us;
     if (topic->state != BROKER_TOPIC_CLOSING) self->state = STATE_RUNNING;
     broker_topic_resume(topic);
@@ -74,8 +74,8 @@ static void entry_read(struct rt_timer *retry) {
     struct broker_topic *topic = search->clock->feature.topic;
     if (topic->state == BROKER_TOPIC_CLOSING ||
         search->ordinal <= broker_ledger_list_first(managed_ledger_spans(topic->log)))
-        return search_end(search->clock, 0);
-    managed_lookup_start(&search->lookup, topic->log, search->ordinal, on_read);
+        return clock_recovery_end(search->clock, 0);
+    managed_lookup_start(&search->lookup, topic->log, search->ordinal, on_entry_read);
 }
 
 static void read_retry(struct search *search, rt_err cause) {
@@ -91,7 +91,7 @@ static void read_retry(struct search *search, rt_err cause) {
     broker_topic_resume(topic);  // releases the entries of producers that have left
 }
 
-static void on_read(struct managed_lookup *lookup, const struct managed_answer *answer) {
+static void on_entry_read(struct managed_lookup *lookup, const struct managed_answer *answer) {
     struct search *search = rt_container_of(lookup, struct search, lookup);
     struct broker_entry_facts facts;
     if (answer->outcome == MANAGED_FAILED &&
@@ -102,7 +102,7 @@ static void on_read(struct managed_lookup *lookup, const struct managed_answer *
     uint64_t time_us = is_read ? broker_clock_label_read(&facts.parts) : 0;
     // The search stops at the first readable message, so a log without any times takes one read.
     bool goes_on = !time_us && (!is_read || facts.is_marker) && ++search->passed < PASSED_MAX;
-    if (!goes_on) return search_end(search->clock, time_us);
+    if (!goes_on) return clock_recovery_end(search->clock, time_us);
     search->ordinal--;
     entry_read(&search->retry);
 }
@@ -140,10 +140,11 @@ static enum broker_publish_decision check_publish(struct broker_feature *feature
 static void before_append(struct broker_feature *feature, struct broker_publish *publish,
                           struct broker_append *append) {
     struct clock *self = clock_of(feature);
-    if (publish->facts->is_replicated) (void)clock_raise(self, self->original.time_us + 1);
+    if (publish->facts->is_replicated)
+        (void)clock_advance_to_at_least(self, self->original.time_us + 1);
     bool is_estimate = self->state != STATE_RUNNING;
     if (is_estimate && publish->facts->is_marker) return;  // the next search passes it
-    self->label_us = clock_raise(self, wall_us(self));
+    self->label_us = clock_advance_to_at_least(self, wall_us(self));
     broker_clock_label_write(self->label_us, is_estimate, &append->metadata);
 }
 
@@ -153,7 +154,7 @@ static void on_append_done(struct broker_feature *feature, struct broker_publish
         clock_of(feature)->last_copy = publish->add.ordinal;
 }
 
-uint64_t broker_clock_last_copy(const struct broker_topic *topic) {
+uint64_t broker_clock_last_replicated_ordinal(const struct broker_topic *topic) {
     const struct broker_feature *feature = broker_feature_of(topic, &broker_feature_clock);
     return feature ? clock_of(feature)->last_copy
                    : broker_ledger_list_last(managed_ledger_spans(topic->log));
@@ -161,25 +162,25 @@ uint64_t broker_clock_last_copy(const struct broker_topic *topic) {
 
 // THE TOPIC'S LIFE
 
-static void clock_add(struct broker_topic *topic) {
+static void clock_feature_add(struct broker_topic *topic) {
     if (!topic->log || managed_ledger_is_shadow(topic->log) ||
         broker_feature_of(topic, &broker_feature_clock))
         return;
     struct clock *self = RT_NEW(struct clock);
-    self->last_copy = broker_clock_last_copy(topic);
+    self->last_copy = broker_clock_last_replicated_ordinal(topic);
     self->at_ns = rt_loop_clock(topic->loop);
     broker_feature_add(topic, &self->feature, &broker_feature_clock);
 }
 
 static void on_settings_change(struct broker_topic *topic) {
-    if (topic->settings.replicates) clock_add(topic);
+    if (topic->settings.replicates) clock_feature_add(topic);
 }
 
 // Adds the clock when a replicator connects, since a topic may receive replicated entries without
 // sending any.
 static void before_producer_add(struct broker_topic *topic,
                                 const struct broker_producer *producer) {
-    if (producer->is_replicator) clock_add(topic);
+    if (producer->is_replicator) clock_feature_add(topic);
 }
 
 // Keeps the last entry from being trimmed until the wall clock has passed its time.

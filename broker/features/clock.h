@@ -12,6 +12,6 @@
 #include "broker/topic/topic.h"
 
 // Returns an ordinal after which the log has no message of another cluster.
-uint64_t broker_clock_last_copy(const struct broker_topic *topic);
+uint64_t broker_clock_last_replicated_ordinal(const struct broker_topic *topic);
 
 #endif

@@ -26,13 +26,13 @@ static void index_raise(struct broker_entry_metadata *self, int64_t index) {
 
 enum { DAMAGED_MAX = 100 };
 
-static void on_last_entry(struct managed_lookup *lookup, const struct managed_answer *answer);
+static void on_last_entry_read(struct managed_lookup *lookup, const struct managed_answer *answer);
 
 static void last_entry_read(struct broker_entry_metadata *self, uint64_t ordinal) {
-    managed_lookup_start(&self->lookup, self->feature.topic->log, ordinal, on_last_entry);
+    managed_lookup_start(&self->lookup, self->feature.topic->log, ordinal, on_last_entry_read);
 }
 
-static void on_final_saved(struct managed_op *op, rt_err err) {
+static void on_final_index_saved(struct managed_op *op, rt_err err) {
     struct broker_topic *topic =
         rt_container_of(op, struct broker_entry_metadata, op)->feature.topic;
     if (err) broker_topic_fail(topic, err, "the index of its last message could not be stored");
@@ -46,7 +46,7 @@ static void final_index_save(struct broker_entry_metadata *self) {
     self->finals[0] = (struct proto_ml_property){rt_bytes_of(index_key), rt_bytes_of(self->final)};
     self->finals[1] = (struct proto_ml_property){rt_bytes_of(final_key), rt_bytes_of(self->final)};
     managed_ledger_set_properties(self->feature.topic->log, &self->op, self->finals, 2,
-                                  on_final_saved);
+                                  on_final_index_saved);
 }
 
 // Returns false if the entry has no index.
@@ -74,7 +74,7 @@ static uint64_t earlier_ordinal_of(const struct broker_entry_metadata *self,
 
 // If the last entry is damaged in all copies, the one before it is read. Each damaged entry counts
 // as one message.
-static void on_last_entry(struct managed_lookup *lookup, const struct managed_answer *answer) {
+static void on_last_entry_read(struct managed_lookup *lookup, const struct managed_answer *answer) {
     struct broker_entry_metadata *self =
         rt_container_of(lookup, struct broker_entry_metadata, lookup);
     const rt_err err = answer->err;
@@ -154,7 +154,7 @@ static void before_append(struct broker_feature *feature, struct broker_publish 
 
 // STORING THE INDEX
 
-static void on_saved(struct managed_op *op, rt_err err) {
+static void on_index_saved(struct managed_op *op, rt_err err) {
     struct broker_entry_metadata *self = rt_container_of(op, struct broker_entry_metadata, op);
     struct broker_topic *topic = self->feature.topic;
     bool trims = self->trims;
@@ -176,7 +176,7 @@ static void index_save(struct broker_entry_metadata *self) {
     snprintf(self->text, sizeof(self->text), "%" PRId64, self->index);
     broker_topic_hold(topic);
     managed_ledger_set_property(topic->log, &self->op, rt_bytes_of(index_key),
-                                rt_bytes_of(self->text), on_saved);
+                                rt_bytes_of(self->text), on_index_saved);
 }
 
 static void on_append_done(struct broker_feature *feature, struct broker_publish *publish,

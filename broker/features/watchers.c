@@ -61,12 +61,12 @@ static void on_topic_close(struct broker_feature *feature, bool deletes) {
     watchers_notify(feature);
 }
 
-static bool watchers_use(const struct broker_feature *feature) {
+static bool has_watchers(const struct broker_feature *feature) {
     return !rt_list_is_empty(&watchers_of(feature)->items);
 }
 
 static void destroy(struct broker_feature *feature) {
-    assert(!watchers_use(feature));  // each watcher holds the topic
+    assert(!has_watchers(feature));  // each watcher holds the topic
     rt_free(watchers_of(feature));
 }
 
@@ -89,7 +89,7 @@ static void on_loop_stop(struct broker_common *common) {
     rt_free(self);
 }
 
-static void observers_notify(struct broker_topic *topic) {
+static void load_observers_notify(struct broker_topic *topic) {
     struct rt_list *observers = broker_load_observers(topic->topics);
     if (!observers) return;
     rt_list_each (node, observers) {
@@ -103,9 +103,9 @@ const struct broker_feature_kind broker_feature_watchers = {
     .name = "watchers",
     .on_loop_start = on_loop_start,
     .on_loop_stop = on_loop_stop,
-    .on_settings_change = observers_notify,
+    .on_settings_change = load_observers_notify,
     .on_topic_close = on_topic_close,
     .destroy = destroy,
     .on_dispatch_wake = watchers_notify,
-    .is_in_use = watchers_use,
+    .is_in_use = has_watchers,
 };

@@ -5,7 +5,7 @@
 
 enum { KEPT_CAPACITY_MAX = 2 << 20 };
 
-static void buffers_free_above(struct broker_form_scratch *scratch, size_t capacity) {
+static void large_buffers_free(struct broker_form_scratch *scratch, size_t capacity) {
     struct rt_buf *buffers[] = {&scratch->plain,    &scratch->built, &scratch->packed,
                                 &scratch->metadata, &scratch->text,  &scratch->headers};
     for (size_t i = 0; i < sizeof(buffers) / sizeof(*buffers); i++) {
@@ -14,11 +14,11 @@ static void buffers_free_above(struct broker_form_scratch *scratch, size_t capac
 }
 
 void broker_form_scratch_trim(struct broker_form_scratch *scratch) {
-    buffers_free_above(scratch, KEPT_CAPACITY_MAX);
+    large_buffers_free(scratch, KEPT_CAPACITY_MAX);
 }
 
 void broker_form_scratch_fini(struct broker_form_scratch *scratch) {
-    buffers_free_above(scratch, 0);
+    large_buffers_free(scratch, 0);
     rt_expander_free(scratch->expander);
     scratch->expander = NULL;
 }

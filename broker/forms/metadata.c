@@ -33,7 +33,8 @@ static void event_time_set(struct form_message *message, uint64_t event_ms) {
 
 // Reads our header and timestamp fields, which have the same numbers in an entry's and a batched
 // message's metadata.
-static void exact_field_apply(struct form_message *message, const struct proto_pb_item *item) {
+static void headers_or_timestamp_apply(struct form_message *message,
+                                       const struct proto_pb_item *item) {
     if (item->number == BROKER_FORM_HEADERS_FIELD) message->exact_headers = item->bytes;
     if (item->number != BROKER_FORM_TIMESTAMP_FIELD) return;
     message->timestamp = (int64_t)item->value;
@@ -70,7 +71,7 @@ static void entry_field_apply(struct form_metadata *self, const struct proto_pb_
     case PROTO_METADATA_ORDERING_KEY: message->ordering_key = item->bytes; break;
     case PROTO_METADATA_EVENT_TIME: event_time_set(message, item->value); break;
     case PROTO_METADATA_NULL_VALUE: message->has_null_value = item->value != 0; break;
-    default: exact_field_apply(message, item); break;
+    default: headers_or_timestamp_apply(message, item); break;
     }
 }
 
@@ -118,7 +119,7 @@ bool form_message_next(struct rt_reader *payload, struct form_message *message) 
         case PROTO_SINGLE_COMPACTED_OUT: message->is_removed = item.value != 0; break;
         case PROTO_SINGLE_EVENT_TIME: event_time_set(message, item.value); break;
         case PROTO_SINGLE_NULL_VALUE: message->has_null_value = item.value != 0; break;
-        default: exact_field_apply(message, &item); break;
+        default: headers_or_timestamp_apply(message, &item); break;
         }
     }
     message->value = rt_read_bytes(payload, (size_t)size);

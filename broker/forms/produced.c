@@ -8,14 +8,14 @@
 
 enum { USUAL_HEAD_SIZE = 256 };
 
-#define VALID verdict(BROKER_BATCH_VALID, NULL)
+#define VALID verdict_new(BROKER_BATCH_VALID, NULL)
 
-static struct broker_batch_verdict verdict(enum broker_batch_error error, const char *message) {
+static struct broker_batch_verdict verdict_new(enum broker_batch_error error, const char *message) {
     return (struct broker_batch_verdict){.error = error, .message = message};
 }
 
-static struct broker_batch_verdict invalid(const char *message) {
-    return verdict(BROKER_BATCH_BAD_RECORD, message);
+static struct broker_batch_verdict bad_record_verdict(const char *message) {
+    return verdict_new(BROKER_BATCH_BAD_RECORD, message);
 }
 
 // CHECKING
@@ -25,26 +25,28 @@ static struct broker_batch_verdict head_check(const struct proto_kafka_batch *ba
     unsigned codec = batch->attributes & PROTO_KAFKA_BATCH_COMPRESSION;
     bool has_producer = batch->producer_id >= 0;
     if (rules->size_max && PROTO_KAFKA_BATCH_HEAD_SIZE + batch->records.size > rules->size_max)
-        return verdict(BROKER_BATCH_TOO_LARGE, "The batch is larger than the topic allows");
+        return verdict_new(BROKER_BATCH_TOO_LARGE, "The batch is larger than the topic allows");
     if (!proto_kafka_batch_is_intact(batch))
-        return verdict(BROKER_BATCH_CORRUPT, "The checksum of the batch is wrong");
+        return verdict_new(BROKER_BATCH_CORRUPT, "The checksum of the batch is wrong");
     if (codec > PROTO_KAFKA_ZSTD || (codec == PROTO_KAFKA_ZSTD && rules->refuses_zstd))
-        return verdict(BROKER_BATCH_BAD_COMPRESSION, "This version of Produce has no such codec");
-    if (batch->base_offset) return invalid("The base offset of a produced batch must be 0");
+        return verdict_new(BROKER_BATCH_BAD_COMPRESSION,
+                           "This version of Produce has no such codec");
+    if (batch->base_offset)
+        return bad_record_verdict("The base offset of a produced batch must be 0");
     if (batch->count <= 0 || batch->count - 1 != batch->last_offset_delta)
-        return invalid("The number of records must be the last offset delta plus 1");
+        return bad_record_verdict("The number of records must be the last offset delta plus 1");
     if (batch->count > BROKER_FORM_RECORDS_MAX)
-        return verdict(BROKER_BATCH_TOO_LARGE, "The batch has too many records");
+        return verdict_new(BROKER_BATCH_TOO_LARGE, "The batch has too many records");
     if (batch->attributes & PROTO_KAFKA_BATCH_CONTROL)
-        return invalid("A client may not write a control batch");
+        return bad_record_verdict("A client may not write a control batch");
     if (has_producer && batch->base_sequence < 0)
-        return invalid("A batch with a producer id needs a sequence number");
+        return bad_record_verdict("A batch with a producer id needs a sequence number");
     if (!has_producer && batch->attributes & PROTO_KAFKA_BATCH_TRANSACTIONAL)
-        return invalid("A transactional batch needs a producer id");
+        return bad_record_verdict("A transactional batch needs a producer id");
     return VALID;
 }
 
-static bool is_timely(int64_t timestamp, const struct broker_batch_rules *rules) {
+static bool is_timestamp_within_limits(int64_t timestamp, const struct broker_batch_rules *rules) {
     if (!rules->limits_timestamps || rules->sets_append_time || timestamp == PROTO_KAFKA_ABSENT)
         return true;
     int64_t age_ms;
@@ -56,12 +58,12 @@ static struct broker_batch_verdict record_check(const struct proto_kafka_record 
                                                 int64_t timestamp,
                                                 const struct broker_batch_rules *rules) {
     if (rules->requires_keys && !record->key.data)
-        return invalid("A record for a compacted topic needs a key");
+        return bad_record_verdict("A record for a compacted topic needs a key");
     if (record->header_count > BROKER_FORM_HEADERS_MAX)
-        return invalid("The record has too many headers");
-    if (!is_timely(timestamp, rules))
-        return verdict(BROKER_BATCH_BAD_TIMESTAMP,
-                       "The timestamp is too far from the broker's time");
+        return bad_record_verdict("The record has too many headers");
+    if (!is_timestamp_within_limits(timestamp, rules))
+        return verdict_new(BROKER_BATCH_BAD_TIMESTAMP,
+                           "The timestamp is too far from the broker's time");
     return VALID;
 }
 
@@ -90,21 +92,23 @@ static struct broker_batch_verdict records_check(struct broker_form_scratch *scr
     rt_err err =
         form_batch_expand(scratch, batch, has_limit ? rules->plain_max : BROKER_FORM_PLAIN_MAX, &r);
     if (err == RT_ETOOBIG)
-        return verdict(BROKER_BATCH_TOO_LARGE, "The records are too large once they are expanded");
-    if (err) return invalid("The records cannot be expanded with the codec of the batch");
+        return verdict_new(BROKER_BATCH_TOO_LARGE,
+                           "The records are too large once they are expanded");
+    if (err)
+        return bad_record_verdict("The records cannot be expanded with the codec of the batch");
     rt_buf_clear(&scratch->built);
     for (; index < batch->count && proto_kafka_record_next(&r, &record); index++) {
         int64_t timestamp = proto_kafka_batch_timestamp(batch, &record);
         if (has_gaps ? record.offset_delta < least || record.offset_delta > batch->last_offset_delta
                      : record.offset_delta != index)
-            return invalid("Offset deltas must count up from 0");
+            return bad_record_verdict("Offset deltas must count up from 0");
         least = record.offset_delta + 1;
         const struct broker_batch_verdict one = record_check(&record, timestamp, rules);
         if (one.error) bad_record_add(&all, one, index, &scratch->built);
         if (timestamp > largest) largest = timestamp;
     }
     if (index < batch->count || !rt_reader_done(&r))
-        return invalid("The records are malformed, or not as many as the batch says");
+        return bad_record_verdict("The records are malformed, or not as many as the batch says");
     batch->max_timestamp = largest;
     return all;
 }
@@ -114,8 +118,10 @@ struct broker_batch_verdict broker_batch_check(struct broker_form_scratch *scrat
                                                const struct broker_batch_rules *rules,
                                                struct proto_kafka_batch *batch) {
     rt_err err = proto_kafka_batch_decode(&sent, batch);
-    if (err == RT_EUNSUPPORTED) return invalid("Only record batches with magic 2 are supported");
-    if (err || sent.size) return invalid("A partition takes exactly one whole batch in a request");
+    if (err == RT_EUNSUPPORTED)
+        return bad_record_verdict("Only record batches with magic 2 are supported");
+    if (err || sent.size)
+        return bad_record_verdict("A partition takes exactly one whole batch in a request");
     struct broker_batch_verdict result = head_check(batch, rules);
     // Clears the attributes that only the broker may set.
     batch->attributes &= PROTO_KAFKA_BATCH_COMPRESSION | PROTO_KAFKA_BATCH_TRANSACTIONAL;
@@ -132,7 +138,7 @@ struct broker_batch_verdict broker_batch_check(struct broker_form_scratch *scrat
 
 // Returns why a replicated Kafka batch is refused, or NULL. Apache's brokers with KoP replicate
 // Kafka entries unchanged, including control batches.
-static const char *replica_refusal(struct proto_kafka_batch *batch) {
+static const char *replicated_batch_refusal(struct proto_kafka_batch *batch) {
     struct broker_form_scratch scratch = {0};
     const struct broker_batch_rules rules = {0};
     if (!proto_kafka_batch_is_intact(batch) || batch->count != batch->last_offset_delta + 1)
@@ -146,7 +152,7 @@ const char *broker_form_refusal(const struct proto_pulsar_entry *entry) {
     const struct form_metadata metadata = form_metadata_read(entry);
     struct proto_kafka_batch batch;
     bool is_kafka = form_batch_of(entry, &metadata, &batch);
-    if (metadata.is_replicated && is_kafka) return replica_refusal(&batch);
+    if (metadata.is_replicated && is_kafka) return replicated_batch_refusal(&batch);
     if (metadata.is_replicated) return NULL;
     if (!is_kafka && !metadata.mark.size) return NULL;
     return "A Kafka batch can only be published with Kafka's protocol";
@@ -179,8 +185,8 @@ void broker_batch_entry_head(const struct proto_kafka_batch *batch,
 }
 
 // Frees `head`.
-static struct rt_slice entry_join(struct rt_buf *head, struct rt_bytes rest, size_t headroom,
-                                  struct rt_slab_pool *pool) {
+static struct rt_slice entry_from_head_and_rest(struct rt_buf *head, struct rt_bytes rest,
+                                                size_t headroom, struct rt_slab_pool *pool) {
     size_t size = head->size + rest.size;
     struct rt_slab *slab = rt_slab_get(pool, headroom + size, NULL);
     struct rt_writer w = rt_writer_over(slab->data + headroom, size);
@@ -209,7 +215,7 @@ struct rt_slice broker_batch_entry(const struct proto_kafka_batch *batch,
                                    struct rt_slab_pool *pool) {
     struct rt_buf head = {0};
     broker_batch_entry_head(batch, envelope, &head);
-    return entry_join(&head, batch->records, envelope->headroom, pool);
+    return entry_from_head_and_rest(&head, batch->records, envelope->headroom, pool);
 }
 
 struct rt_slice broker_batch_pulsar_entry(struct broker_form_scratch *scratch,
@@ -227,5 +233,5 @@ struct rt_slice broker_batch_pulsar_entry(struct broker_form_scratch *scratch,
     rt_err err = form_pulsar_batch_make(scratch, batch, &options, &payload);
     assert(!err);  // the batch was checked
     proto_pulsar_entry_head_encode(rt_buf_bytes(&scratch->metadata), payload, &w);
-    return entry_join(&head, payload, envelope->headroom, pool);
+    return entry_from_head_and_rest(&head, payload, envelope->headroom, pool);
 }

@@ -29,7 +29,7 @@ static struct rt_bytes key_of(const struct form_message *message, struct rt_buf 
 
 // Takes the record's headers from BROKER_FORM_HEADERS_FIELD. Validates them, because any client can
 // send that field.
-static bool exact_headers_apply(struct rt_bytes headers, struct proto_kafka_record *record) {
+static bool kafka_headers_restore(struct rt_bytes headers, struct proto_kafka_record *record) {
     struct rt_reader r = rt_reader_over(headers);
     struct proto_kafka_record_header header;
     uint32_t count = 0;
@@ -63,7 +63,7 @@ static void message_add(struct conversion *self, const struct form_message *mess
                                         .key = key_of(message, &self->scratch->text)};
     if (!message->has_null_value)
         record.value = message->value.size ? message->value : RT_BYTES_LITERAL("");
-    if (!exact_headers_apply(message->exact_headers, &record) && message->has_properties)
+    if (!kafka_headers_restore(message->exact_headers, &record) && message->has_properties)
         properties_to_headers(self, message, &record);
     proto_kafka_builder_add(&self->builder, form_message_timestamp(message, &self->metadata),
                             record);

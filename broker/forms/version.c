@@ -22,7 +22,7 @@ struct broker_original broker_original_read(struct rt_bytes metadata) {
     return original.cluster.data ? original : (struct broker_original){0};
 }
 
-static struct broker_version label_read(const struct proto_pulsar_entry *entry) {
+static struct broker_version clock_label_decode(const struct proto_pulsar_entry *entry) {
     struct rt_reader r = rt_reader_over(entry->broker_metadata);
     struct proto_pb_item item;
     while (proto_pb_next_inline(&r, &item)) {
@@ -35,7 +35,7 @@ static struct broker_version label_read(const struct proto_pulsar_entry *entry) 
 }
 
 uint64_t broker_clock_label_read(const struct proto_pulsar_entry *entry) {
-    return label_read(entry).time_us;
+    return clock_label_decode(entry).time_us;
 }
 
 void broker_clock_label_write(uint64_t time_us, bool is_estimate, struct rt_writer *fields) {
@@ -48,7 +48,7 @@ struct broker_version broker_version_of(const struct proto_pulsar_entry *entry,
     bool is_copy = original.cluster.data != NULL;
     uint32_t sum = rt_crc32c(0, is_copy ? original.cluster : local);
     struct broker_version version =
-        is_copy ? (struct broker_version){.time_us = original.time_us} : label_read(entry);
+        is_copy ? (struct broker_version){.time_us = original.time_us} : clock_label_decode(entry);
     version.origin = 1 + sum % ((UINT32_C(1) << BROKER_ORIGIN_BITS) - 1);
     return version;
 }

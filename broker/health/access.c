@@ -17,8 +17,8 @@ static bool is_all_loopback(const char *ports) {
 
 // Adds a note about ports that need no login, except for a developer's server: one without
 // authentication, on loopback.
-static void ports_check(const struct health_facts *facts, const char *kind, const char *name,
-                        const json_t *server, json_t *notes) {
+static void open_ports_check(const struct health_facts *facts, const char *kind, const char *name,
+                             const json_t *server, json_t *notes) {
     const char *ports = json_string_value(json_object_get(server, "openPorts"));
     bool authenticates =
         strcmp(health_text_of(facts->config, "authenticationEnabled"), "true") == 0;
@@ -51,11 +51,11 @@ static void certificate_check(const struct health_facts *facts, const char *kind
 
 static void server_check(const struct health_facts *facts, const char *kind, const char *name,
                          const json_t *server, json_t *told, struct health_findings *findings) {
-    ports_check(facts, kind, name, server, findings->notes);
+    open_ports_check(facts, kind, name, server, findings->notes);
     certificate_check(facts, kind, name, server, told, findings);
 }
 
-static void refusals_check(const char *id, const json_t *view, json_t *problems) {
+static void peer_login_refusals_check(const char *id, const json_t *view, json_t *problems) {
     struct rt_buf names = {0};
     const json_t *peer;
     size_t i = 0;
@@ -78,7 +78,7 @@ void health_access_check(const struct health_facts *facts, struct health_finding
     json_t *server, *told = json_object();
     size_t i = 0;
     json_object_foreach(facts->views, id, server) {
-        refusals_check(id, server, findings->problems);
+        peer_login_refusals_check(id, server, findings->problems);
         server_check(facts, "Broker", id, server, told, findings);
     }
     json_array_foreach(facts->servers, i, server) {

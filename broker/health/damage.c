@@ -9,7 +9,7 @@ static const struct kind {
              {"found", "dataDamaged", "A replica is damaged"},
              {"repaired", "dataRepaired", "Damage was repaired"}};
 
-static void place_print(const json_t *report, struct rt_buf *out) {
+static void damage_location_print(const json_t *report, struct rt_buf *out) {
     const json_t *ledger = json_object_get(report, "ledger");
     const json_t *first = json_object_get(report, "firstEntry");
     const json_t *last = json_object_get(report, "lastEntry");
@@ -27,7 +27,7 @@ static void place_print(const json_t *report, struct rt_buf *out) {
 static json_t *report_add(json_t *problems, const struct kind *kind, const json_t *report) {
     struct rt_buf title = {0};
     rt_buf_print(&title, "%s", kind->title);
-    place_print(report, &title);
+    damage_location_print(report, &title);
     json_t *finding =
         health_finding_add(problems, kind->finding, "%.*s: %s (%s, %s).", (int)title.size,
                            (const char *)title.data, health_text_of(report, "text"),

@@ -139,7 +139,7 @@ static void servers_check(struct health_findings *findings, const json_t *server
 
 // Reports missing brokers. One that has stepped aside is unregistered, too, but has its own
 // finding.
-static void absences_check(json_t *problems, const struct health_facts *facts) {
+static void missing_brokers_check(json_t *problems, const struct health_facts *facts) {
     const json_t *broker;
     size_t i = 0;
     json_array_foreach(facts->absent, i, broker) {
@@ -168,8 +168,8 @@ static void failed_queries_check(json_t *problems, const struct health_facts *fa
                            name, json_string_value(reason));
 }
 
-static void processors_check(struct health_findings *findings, const char *id,
-                             const json_t *report) {
+static void cpu_usage_check(struct health_findings *findings, const char *id,
+                            const json_t *report) {
     double messages =
         health_number_of(report, "msgRateIn") + health_number_of(report, "msgRateOut");
     double bytes =
@@ -210,7 +210,7 @@ static void brokers_check(struct health_findings *findings, const struct health_
                 "Broker %s has another version than the others (%s). Finish the upgrade.", id,
                 version);
         if (!first) first = version;
-        processors_check(findings, id, report);
+        cpu_usage_check(findings, id, report);
         report_age_check(findings, facts, id, report);
     }
     if (!first)
@@ -294,14 +294,15 @@ static void bookies_check(json_t *problems, const struct health_facts *facts) {
 
 // TOPICS
 
-static void command_add(json_t *finding, const json_t *topic) {
+static void why_blocked_command_add(json_t *finding, const json_t *topic) {
     health_why_command_add(finding, health_text_of(topic, "topic"),
                            health_text_of(json_object_get(topic, "blocked"), "subscription"));
 }
 
 // Returns the blocked topic with the largest backlog, or NULL, and counts the candidates.
 // `lack_consumers` selects those without consumers; false selects the rest.
-static const json_t *worst_blocked_find(const json_t *topics, bool lack_consumers, size_t *count) {
+static const json_t *worst_blocked_topic_find(const json_t *topics, bool lack_consumers,
+                                              size_t *count) {
     const json_t *topic, *worst = NULL;
     size_t i = 0;
     *count = 0;
@@ -319,17 +320,17 @@ static const json_t *worst_blocked_find(const json_t *topics, bool lack_consumer
 // to keep messages for them.
 static void topics_check(struct health_findings *findings, const struct health_facts *facts) {
     size_t count = 0;
-    const json_t *topic = worst_blocked_find(facts->blocked, false, &count);
+    const json_t *topic = worst_blocked_topic_find(facts->blocked, false, &count);
     if (topic)
-        command_add(
+        why_blocked_command_add(
             health_finding_add(findings->problems, "subscriptionBlocked",
                                "Topics with a subscription that does not advance: %zu. This "
                                "command says why:",
                                count),
             topic);
-    topic = worst_blocked_find(facts->blocked, true, &count);
+    topic = worst_blocked_topic_find(facts->blocked, true, &count);
     if (topic)
-        command_add(
+        why_blocked_command_add(
             health_finding_add(findings->notes, "noConsumers",
                                "Topics with a backlog for a subscription without a consumer: "
                                "%zu. This command shows one:",
@@ -360,7 +361,7 @@ static void cluster_check(const struct health_facts *facts, struct health_findin
     health_custody_check(facts, findings->problems);
     bookies_check(findings->problems, facts);
     health_views_check(facts, findings->problems);
-    absences_check(findings->problems, facts);
+    missing_brokers_check(findings->problems, facts);
     servers_check(findings, facts->servers);
     servers_health_check(findings->problems, facts->servers);
     health_protection_check(facts, findings->problems);

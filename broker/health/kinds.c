@@ -94,7 +94,7 @@ static size_t index_of(const char *name) {
 }
 
 // A note of an unlisted kind has no alert, and so no entry.
-static void list_describe(json_t *list, bool are_notes) {
+static void runbook_links_add(json_t *list, bool are_notes) {
     json_t *finding;
     size_t i = 0;
     json_array_foreach(list, i, finding) {
@@ -122,11 +122,11 @@ void health_standby_add(json_t *problems, const char *url, const char *state) {
 }
 
 void health_findings_describe(struct health_findings *findings) {
-    list_describe(findings->problems, false);
-    list_describe(findings->notes, true);
+    runbook_links_add(findings->problems, false);
+    runbook_links_add(findings->notes, true);
 }
 
-static void list_count(const json_t *list, unsigned counts[KINDS]) {
+static void findings_count_by_kind(const json_t *list, unsigned counts[KINDS]) {
     for (size_t i = 0; i < json_array_size(list); i++)
         counts[index_of(health_text_of(json_array_get(list, i), "kind"))]++;
 }
@@ -134,9 +134,9 @@ static void list_count(const json_t *list, unsigned counts[KINDS]) {
 void health_metrics_print(const json_t *report, const char *cluster, struct rt_buf *out) {
     unsigned counts[KINDS] = {0};
     struct rt_buf labels = {0};
-    list_count(json_object_get(report, "notes"), counts);
+    findings_count_by_kind(json_object_get(report, "notes"), counts);
     counts[0] = 0;
-    list_count(json_object_get(report, "problems"), counts);
+    findings_count_by_kind(json_object_get(report, "problems"), counts);
     if (!report) counts[index_of("notAsked")] = 1;
     rt_metric_label(&labels, "cluster", rt_bytes_of(cluster));
     rt_buf_print(out,

@@ -18,7 +18,7 @@ struct sum {
 };
 
 // Sums `member` over all views, or member[key] if `key` is set.
-static struct sum sum_of(json_t *views, const char *member, const char *key) {
+static struct sum counts_sum_over_views(json_t *views, const char *member, const char *key) {
     struct sum sum = {0};
     const char *id;
     json_t *view;
@@ -34,14 +34,14 @@ static struct sum sum_of(json_t *views, const char *member, const char *key) {
 }
 
 static void topics_check(json_t *views, json_t *problems) {
-    struct sum sum = sum_of(views, "refusingTopics", NULL);
+    struct sum sum = counts_sum_over_views(views, "refusingTopics", NULL);
     if (sum.example)
         health_finding_add(problems, "producersRefused",
                            "Topics that refuse producers: %.0f, such as %s, because %s. Consume "
                            "the backlog, or raise the limit.",
                            sum.count, health_text_of(sum.example, "topic"),
                            health_text_of(sum.example, "reason"));
-    sum = sum_of(views, "failingOffloads", NULL);
+    sum = counts_sum_over_views(views, "failingOffloads", NULL);
     if (sum.example)
         health_finding_add(problems, "offloadFails",
                            "Topics that cannot offload to tiered storage: %.0f, such as %s: %s. "
@@ -54,8 +54,8 @@ static void topics_check(json_t *views, json_t *problems) {
 // REGIONS
 
 static void region_check(json_t *views, const char *cluster, json_t *problems) {
-    const struct sum held = sum_of(views, "heldUpReplication", cluster);
-    const struct sum late = sum_of(views, "lateReplication", cluster);
+    const struct sum held = counts_sum_over_views(views, "heldUpReplication", cluster);
+    const struct sum late = counts_sum_over_views(views, "lateReplication", cluster);
     if (health_number_of(held.example, "seconds") >= HELD_UP_S)
         health_finding_add(problems, "replicationHeldUp",
                            "Topics that are not being replicated to cluster %s: %.0f, such as %s "

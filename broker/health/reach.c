@@ -2,7 +2,7 @@
 // network link is broken. judge.c reports a server that none reaches as down.
 #include "broker/health/findings.h"
 
-static size_t unreached_count(const json_t *view, const char *group) {
+static size_t unreached_server_count(const json_t *view, const char *group) {
     const char *name;
     json_t *is_reached;
     size_t count = 0;
@@ -15,8 +15,8 @@ size_t health_view_fault_score(const json_t *view) {
     enum { GRAVE = 1000 };  // more than any number of servers
     bool is_grave = json_object_get(view, "metadataSilentSeconds") ||
                     json_is_string(json_object_get(view, "steppedAside"));
-    return (is_grave ? GRAVE : 0) + unreached_count(view, "metadataServers") +
-           unreached_count(view, "bookies");
+    return (is_grave ? GRAVE : 0) + unreached_server_count(view, "metadataServers") +
+           unreached_server_count(view, "bookies");
 }
 
 static bool is_reached_by_any(json_t *views, const char *group, const char *name) {

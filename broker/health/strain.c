@@ -66,7 +66,7 @@ static const struct strain {
      " since its start. Raise the device's Maximum Packet Size, or send smaller messages.", NULL},
 };
 
-static void command_add(json_t *finding, const char *words, const char *topic) {
+static void admin_command_add(json_t *finding, const char *words, const char *topic) {
     struct rt_buf command = {0};
     rt_buf_print(&command, "geminga admin %s ", words);
     rt_escape_shell_word(&command, rt_bytes_of(topic));
@@ -82,7 +82,8 @@ static void strain_check(const struct strain *strain, const char *id, const json
     json_t *finding = health_finding_add(strain->is_problem ? findings->problems : findings->notes,
                                          strain->kind, "Broker %s %s%.0f%s", id, strain->before,
                                          health_number_of(member, "count"), strain->after);
-    if (strain->command) command_add(finding, strain->command, health_text_of(member, "topic"));
+    if (strain->command)
+        admin_command_add(finding, strain->command, health_text_of(member, "topic"));
 }
 
 static void servers_check(const json_t *servers, const char *noun, const char *key,

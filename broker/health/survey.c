@@ -25,7 +25,7 @@ struct health_subject {
 
 // TAKING ANSWERS
 
-static json_t **fact_of(struct health_survey *self, const struct health_request *request) {
+static json_t **fact_slot_of(struct health_survey *self, const struct health_request *request) {
     return (json_t **)(void *)((char *)&self->facts + request->subject->fact);
 }
 
@@ -41,7 +41,7 @@ static json_t *failure_of(const struct health_request *request) {
 }
 
 static void fact_store(struct health_survey *self, const struct health_request *request) {
-    json_t **fact = fact_of(self, request);
+    json_t **fact = fact_slot_of(self, request);
     if (request->answer) {
         json_decref(*fact);
         *fact = json_incref(request->answer);
@@ -94,14 +94,14 @@ static const char *queried_broker_id(const struct health_survey *self,
 static void topics_store(struct health_survey *self, const struct health_request *request) {
     const char *id = queried_broker_id(self, request);
     json_t *count = json_object_get(request->answer, "topicCount");
-    json_array_extend(*fact_of(self, request), json_object_get(request->answer, "topics"));
+    json_array_extend(*fact_slot_of(self, request), json_object_get(request->answer, "topics"));
     if (count)
         json_object_set(self->counts, id, count);
     else
         json_object_set_new(self->failures, id, failure_of(request));
 }
 
-static void blocked_store(struct health_survey *self, const struct health_request *request) {
+static void blocked_topics_store(struct health_survey *self, const struct health_request *request) {
     json_t *rows = json_object_get(request->answer, "groups"), *row;
     size_t i = 0;
     topics_store(self, request);
@@ -110,7 +110,7 @@ static void blocked_store(struct health_survey *self, const struct health_reques
     json_array_extend(self->facts.groups, rows);
 }
 
-static void reason_store(struct health_survey *self, const struct health_request *request) {
+static void blocked_reason_store(struct health_survey *self, const struct health_request *request) {
     if (request->answer)
         json_object_set(json_array_get(self->facts.groups, request->group), "why", request->answer);
 }
@@ -125,7 +125,7 @@ static const struct health_subject load = {V2 "brokers/load-report", fact_store,
                                              "missing brokers"},
                                    view = {V2 "brokers/reachability", view_store, FACT(views),
                                            "what the broker reaches"},
-                                   reason = {NULL, reason_store, 0, NULL};
+                                   reason = {NULL, blocked_reason_store, 0, NULL};
 
 static const struct health_subject of_cluster[] = {
     {V2 "brokers/metadata-servers", fact_store, FACT(servers), "the metadata servers"},
@@ -141,7 +141,8 @@ static const struct health_subject of_cluster[] = {
 static const struct health_subject of_broker[] = {
     {SUMMARIES "limit=5&sort=msgRateIn", topics_store, FACT(busiest), NULL},
     {SUMMARIES "limit=5&sort=msgBacklog", topics_store, FACT(lagging), NULL},
-    {SUMMARIES "limit=5000&sort=msgBacklog&state=blocked", blocked_store, FACT(blocked), NULL}};
+    {SUMMARIES "limit=5000&sort=msgBacklog&state=blocked", blocked_topics_store, FACT(blocked),
+     NULL}};
 static_assert(HEALTH_TOPICS == 5 && HEALTH_GROUPS == 10);
 
 // ROUNDS
@@ -234,7 +235,7 @@ static void retry_queries_add(struct health_survey *self) {
 
 // Asks why the group's worst partition is blocked. The name of a subscription is encoded twice, as
 // by Pulsar's tools.
-static void reason_query(struct health_survey *self, size_t index) {
+static void blocked_reason_query(struct health_survey *self, size_t index) {
     const json_t *group = json_array_get(self->facts.groups, index);
     const char *topic = json_string_value(json_object_get(group, "partition"));
     const char *subscription = json_string_value(json_object_get(group, "subscription"));
@@ -255,11 +256,12 @@ static void reason_query(struct health_survey *self, size_t index) {
     rt_buf_fini(&path);
 }
 
-static void reasons_query(struct health_survey *self) {
+static void blocked_reasons_query(struct health_survey *self) {
     self->facts.groups = health_groups_merge(self->facts.groups);
     if (health_is_metadata_lost(&self->facts)) return;
     for (size_t i = 0; i < json_array_size(self->facts.groups) && i < HEALTH_GROUPS; i++) {
-        if (health_group_has_finding(json_array_get(self->facts.groups, i))) reason_query(self, i);
+        if (health_group_has_finding(json_array_get(self->facts.groups, i)))
+            blocked_reason_query(self, i);
     }
 }
 
@@ -279,7 +281,7 @@ static void phase_begin(struct health_survey *self) {
     case PHASE_BROKERS: return brokers_query(self);
     case PHASE_ALL: return all_facts_query(self);
     case PHASE_RETRY: return retry_queries_add(self);
-    case PHASE_REASONS: return reasons_query(self);
+    case PHASE_REASONS: return blocked_reasons_query(self);
     }
 }
 
@@ -314,7 +316,7 @@ void health_survey_init(struct health_survey *self, const char *own_id) {
 // THE END
 
 // Moves the topic with the largest value from one list to the other.
-static void largest_move(json_t *from, const char *member, json_t *to) {
+static void largest_topic_move(json_t *from, const char *member, json_t *to) {
     size_t best = 0;
     for (size_t i = 1; i < json_array_size(from); i++) {
         if (health_number_of(json_array_get(from, i), member) >
@@ -325,10 +327,10 @@ static void largest_move(json_t *from, const char *member, json_t *to) {
     json_array_remove(from, best);
 }
 
-static json_t *top_of(json_t *all, const char *member) {
+static json_t *top_topics_take(json_t *all, const char *member) {
     json_t *top = json_array();
     while (json_array_size(all) && json_array_size(top) < HEALTH_TOPICS)
-        largest_move(all, member, top);
+        largest_topic_move(all, member, top);
     json_decref(all);
     return top;
 }
@@ -351,7 +353,7 @@ static void failures_record(struct health_survey *self) {
 
 // Counts a broker that has stepped aside as running, although it is unregistered and may be
 // unreachable.
-static void stepped_aside_apply(struct health_survey *self) {
+static void stepped_aside_brokers_record(struct health_survey *self) {
     const json_t *peer;
     size_t i = 0;
     json_array_foreach(peers_of(self), i, peer) {
@@ -373,10 +375,10 @@ json_t *health_survey_end(struct health_survey *self, uint64_t now_ms) {
     json_t *count;
     replies_process(self, false);
     failures_record(self);
-    stepped_aside_apply(self);
+    stepped_aside_brokers_record(self);
     json_object_foreach(self->counts, id, count) facts->topics += json_integer_value(count);
-    facts->busiest = top_of(facts->busiest, "msgRateIn");
-    facts->lagging = top_of(facts->lagging, "msgBacklog");
+    facts->busiest = top_topics_take(facts->busiest, "msgRateIn");
+    facts->lagging = top_topics_take(facts->lagging, "msgBacklog");
     facts->now_ms = now_ms;
     json_t *report = health_report_make(facts);
     health_facts_fini(facts);

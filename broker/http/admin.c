@@ -106,7 +106,7 @@ const struct admin_table *const *admin_tables(size_t *count) {
     return tables;
 }
 
-static const char *right_of(enum admin_need need) {
+static const char *required_right_name(enum admin_need need) {
     if (need == ADMIN_SUPERUSER) return "superuser";
     if (need == ADMIN_MONITOR) return "monitor";
     if (need == ADMIN_KNOWN) return "authenticated";
@@ -119,7 +119,7 @@ void broker_admin_rights_print(struct rt_buf *out) {
         for (size_t j = 0; j < tables[i]->count; j++) {
             const struct admin_route *route = &tables[i]->routes[j];
             rt_buf_print(out, "| `%s %s` | %s |\n", route->method, route->pattern,
-                         right_of(route->need));
+                         required_right_name(route->need));
         }
     }
 }
@@ -164,7 +164,7 @@ static bool streams_body(const struct rt_http_request *request) {
     return has_route(&admin_workers, route) || has_route(&admin_package_uploads, route);
 }
 
-static bool trusts_head(struct rt_http_request *request) {
+static bool authenticates_by_headers(struct rt_http_request *request) {
     const struct broker_admin *admin = admin_of(request);
     struct broker_login login = broker_login_of_http(request, false);
     struct broker_identity identity;
@@ -212,32 +212,32 @@ static void early_requests_resume(struct broker_admin *admin) {
             rt_container_of(rt_list_pop_front(&waiting), struct early_request, link)->request);
 }
 
-static void early_end_fire(struct rt_timer *timer) {
+static void on_early_requests_timeout(struct rt_timer *timer) {
     early_requests_resume(rt_container_of(timer, struct broker_admin, early_end));
 }
 
 // ROUTES
 
-static void route_put(struct broker_admin *admin, const struct admin_route *route,
-                      const char *pattern) {
+static void route_append(struct broker_admin *admin, const struct admin_route *route,
+                         const char *pattern) {
     admin->sources[admin->route_count] = route;
     admin->routes[admin->route_count++] =
         (struct rt_http_route){route->method, pattern, call_begin, route->help};
 }
 
 // Adds the route also with a slash at the end.
-static void route_add(struct broker_admin *admin, const struct admin_route *route,
-                      const char *pattern) {
+static void route_add_with_slash_variant(struct broker_admin *admin,
+                                         const struct admin_route *route, const char *pattern) {
     char last = pattern[strlen(pattern) - 1];
-    route_put(admin, route, pattern);
+    route_append(admin, route, pattern);
     if (last != '/' && last != '*')
-        route_put(admin, route, rt_arena_print(&admin->arena, "%s/", pattern));
+        route_append(admin, route, rt_arena_print(&admin->arena, "%s/", pattern));
 }
 
 static void legacy_routes_add(struct broker_admin *admin, const struct admin_route *route) {
     const char *old[2];
     size_t count = admin_old_paths(route->pattern, &admin->arena, old);
-    for (size_t i = 0; i < count; i++) route_add(admin, route, old[i]);
+    for (size_t i = 0; i < count; i++) route_add_with_slash_variant(admin, route, old[i]);
 }
 
 // Adds legacy paths last, so that a route of the new API wins if both have the same path.
@@ -251,7 +251,7 @@ static void routes_fill(struct broker_admin *admin) {
         for (size_t j = 0; j < table->count; j++) {
             const struct admin_route *route = &table->routes[j];
             if (i < TABLES)
-                route_add(admin, route, route->pattern);
+                route_add_with_slash_variant(admin, route, route->pattern);
             else
                 legacy_routes_add(admin, route);
         }
@@ -278,7 +278,7 @@ static rt_err port_open(struct broker_admin *admin, const struct broker_admin_op
                                       .tls = plan->uses_tls ? given->tls : NULL,
                                       .body_size_max = BODY_SIZE_MAX,
                                       .streams_body = streams_body,
-                                      .trusts_head = trusts_head,
+                                      .trusts_head = authenticates_by_headers,
                                       .label = plan->network};
     if (config) {
         options.proxies = (struct rt_http_proxies){
@@ -337,7 +337,7 @@ rt_err broker_admin_open(struct rt_loop *loop, const struct broker_admin_options
     rt_list_init(&admin->calls);
     rt_list_init(&admin->early);
     rt_list_init(&admin->stalled_scrapes);
-    rt_timer_init(&admin->early_end, loop, early_end_fire, "admin.early_end");
+    rt_timer_init(&admin->early_end, loop, on_early_requests_timeout, "admin.early_end");
     routes_fill(admin);
     rt_err err = ports_open(admin, options, why);
     if (!err && options->config) err = admin_packages_open_now(admin, options->config, why);
@@ -362,13 +362,13 @@ static void telemetry_start(struct broker_admin *admin) {
         admin->telemetry = telemetry_open(admin->loop, admin->site, &settings);
 }
 
-static void telemetry_ended(struct rt_task *task) {
+static void on_telemetry_closed(struct rt_task *task) {
     struct broker_admin *admin = rt_container_of(task, struct broker_admin, telemetry_closed);
     admin->telemetry = NULL;
     admin_call_ended(admin);
 }
 
-static void damage_watch_ended(struct rt_task *task) {
+static void on_damage_watch_closed(struct rt_task *task) {
     struct broker_admin *admin = rt_container_of(task, struct broker_admin, damage_closed);
     admin->damage = NULL;
     admin_call_ended(admin);
@@ -421,14 +421,14 @@ void broker_admin_detach(struct broker_admin *admin, struct rt_task *detached) {
         if (!call->is_on_other_loop && call->cancel) call->cancel(call);
     }
     admin_websockets_close(admin);
-    rt_task_init(&admin->telemetry_closed, telemetry_ended, "admin.telemetry");
+    rt_task_init(&admin->telemetry_closed, on_telemetry_closed, "admin.telemetry");
     if (admin->telemetry) telemetry_close(admin->telemetry, &admin->telemetry_closed);
-    rt_task_init(&admin->damage_closed, damage_watch_ended, "admin.damage");
+    rt_task_init(&admin->damage_closed, on_damage_watch_closed, "admin.damage");
     if (admin->damage) admin_damage_watch_close(admin->damage, &admin->damage_closed);
     admin_call_ended(admin);
 }
 
-static void on_closed(struct rt_http_closing *closing) {
+static void on_port_closed(struct rt_http_closing *closing) {
     struct broker_admin *admin = rt_container_of(closing, struct admin_port, closing)->admin;
     if (--admin->port_count) return;
     rt_defer(admin->loop, admin->closed);
@@ -439,7 +439,7 @@ void broker_admin_close(struct broker_admin *admin, struct rt_task *closed) {
     closing_begin(admin);
     admin->closed = closed;
     for (size_t i = 0; i < admin->port_count; i++) {
-        admin->ports[i].closing.closed = on_closed;
+        admin->ports[i].closing.closed = on_port_closed;
         rt_http_server_close(admin->ports[i].http, &admin->ports[i].closing);
     }
 }

@@ -23,7 +23,7 @@ struct sent_call {
     struct rt_arena arena;
 };
 
-static void sent_free(struct sent_call *sent) {
+static void sent_call_free(struct sent_call *sent) {
     rt_list_remove(&sent->link);
     rt_buf_fini(&sent->encoded);
     rt_arena_fini(&sent->arena);
@@ -55,7 +55,7 @@ static void on_response(void *owner, client_result result, const char *why,
     struct sent_call *sent = owner;
     struct broker_refusal refusal = {.reason = BROKER_REASON_NOT_READY};
     struct rt_bytes answer = {0};
-    if (!sent->call) return sent_free(sent);
+    if (!sent->call) return sent_call_free(sent);
     if (result)
         refusal.why = failure_explain(sent, result, why);
     else if (!response || response->type != PROTO_PULSAR_GET_SCHEMA_RESPONSE ||
@@ -64,7 +64,7 @@ static void on_response(void *owner, client_result result, const char *why,
         refusal.why = "The broker does not serve MQTT";
     sent->call->transport = NULL;
     sent->call->done(sent->call, refusal.why ? &refusal : NULL, answer);
-    sent_free(sent);
+    sent_call_free(sent);
 }
 
 static void call_start(const struct mqtt_caller *caller, uint32_t shard,
@@ -106,7 +106,7 @@ void mqtt_brokers_close(struct mqtt_brokers *brokers, struct rt_task *closed) {
         struct sent_call *sent = rt_container_of(node, struct sent_call, link);
         assert(!sent->call);
         client_topic_request_cancel(sent->request);
-        sent_free(sent);
+        sent_call_free(sent);
     }
     client_close(brokers->client, closed);
 }

@@ -75,7 +75,7 @@ static rt_err ports_resolve(struct mqtt_host_config *config, struct rt_why *why)
 }
 
 // The gateway reaches the brokers as they reach each other.
-static rt_err access_derive(struct mqtt_host_config *config, struct rt_why *why) {
+static rt_err broker_client_settings_derive(struct mqtt_host_config *config, struct rt_why *why) {
     const char *key = config->shared.client_tls ? "brokerServiceUrlTls" : "brokerServiceUrl";
     const char *record =
         rt_arena_print(&config->arena, "{\"%s\":\"%s\"}", key, config->service_url);
@@ -99,7 +99,7 @@ static rt_err brokers_resolve(struct mqtt_host_config *config, struct rt_why *wh
         return rt_why_set(why, RT_EINVAL,
                           "brokerClientTlsEnabled needs a brokerServiceURL with pulsar+ssl://");
     config->shared.client_tls = is_tls;
-    return access_derive(config, why);
+    return broker_client_settings_derive(config, why);
 }
 
 rt_err mqtt_host_config_resolve(struct mqtt_host_config *config, struct rt_why *why) {

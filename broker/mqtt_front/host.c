@@ -36,12 +36,12 @@ struct mqtt_host {
 
 // THE USERS, which the first loop copies
 
-static bool knows_users(const struct mqtt_host *host) {
+static bool has_loaded_users(const struct mqtt_host *host) {
     return *broker_tables_generation(broker_auth_tables(host->auth)) > 0;
 }
 
-static void on_users(struct broker_remote_call *call, const struct broker_refusal *refusal,
-                     struct rt_bytes answer) {
+static void on_users_query_answered(struct broker_remote_call *call,
+                                    const struct broker_refusal *refusal, struct rt_bytes answer) {
     struct mqtt_host *host = rt_container_of(call, struct mqtt_host, users_call);
     if (!refusal) return broker_user_mirror_answer(&host->users, RT_OK, NULL, answer);
     broker_user_mirror_answer(&host->users, RT_EUNREACHABLE, refusal->why, answer);
@@ -50,8 +50,9 @@ static void on_users(struct broker_remote_call *call, const struct broker_refusa
 static void users_query(struct broker_user_mirror *users, const char *query) {
     struct mqtt_host *host = rt_container_of(users, struct mqtt_host, users);
     const struct mqtt_caller *caller = &host->loops[0].brokers.caller;
-    host->users_call = (struct broker_remote_call){
-        .handler = BROKER_USER_MIRROR_HANDLER, .bytes = rt_bytes_of(query), .done = on_users};
+    host->users_call = (struct broker_remote_call){.handler = BROKER_USER_MIRROR_HANDLER,
+                                                   .bytes = rt_bytes_of(query),
+                                                   .done = on_users_query_answered};
     caller->start(caller, 0, &host->users_call);
 }
 
@@ -137,7 +138,7 @@ static void loop_start(struct rt_task *task) {
     loop->server->logins = broker_logins_open(loop->server->loop, loop->server->auth);
     mqtt_front_open(loop->server, &loop->brokers.caller);
     for (size_t i = 0; i < endpoints->count; i++) {
-        if (mqtt_endpoints_first_of_space(endpoints, i) < i) continue;
+        if (mqtt_endpoints_first_of_namespace(endpoints, i) < i) continue;
         mqtt_rules_mirror_start(&loop->mirrors[loop->mirror_count++], loop->server,
                                 &loop->brokers.caller, endpoints->items[i].space);
     }
@@ -180,7 +181,7 @@ static const char *not_ready_reason(struct mqtt_host_web *web) {
         if (!host->loops[0].mirrors[i].has_rules)
             return "The front has not got its rules from the brokers yet; its log says why";
     }
-    if (broker_auth_takes_passwords(host->auth) && !knows_users(host))
+    if (broker_auth_takes_passwords(host->auth) && !has_loaded_users(host))
         return "The front has not got the users from the brokers yet; its log says why";
     return NULL;
 }

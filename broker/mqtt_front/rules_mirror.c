@@ -14,7 +14,7 @@ enum {
     RULES_SIZE_MAX = 256 << 20,
 };
 
-static void ask(struct rt_timer *timer) {
+static void rules_request_send(struct rt_timer *timer) {
     struct mqtt_rules_mirror *self = rt_container_of(timer, struct mqtt_rules_mirror, timer);
     struct rt_buf bytes = {0};
     struct rt_writer w = rt_writer_into(&bytes);
@@ -28,7 +28,7 @@ static void ask(struct rt_timer *timer) {
     rt_buf_fini(&bytes);
 }
 
-static void partial_discard(struct mqtt_rules_mirror *self) {
+static void partial_rules_discard(struct mqtt_rules_mirror *self) {
     rt_buf_fini(&self->partial);
     self->received = 0;
 }
@@ -59,7 +59,7 @@ static rt_err fragment_append(struct mqtt_rules_mirror *self, struct rt_bytes an
     uint64_t size = rt_read_varint(&r);
     struct rt_bytes piece = rt_read_rest(&r);
     if (!rt_bytes_equal(digest, RT_BYTES(self->digest, sizeof(self->digest))))
-        partial_discard(self);
+        partial_rules_discard(self);
     if (rt_reader_failed(&r) || size > RULES_SIZE_MAX || self->received + piece.size > size)
         return rt_why_set(why, RT_EPROTO, "The answer is not understood");
     memcpy(self->digest, digest.data, sizeof(self->digest));
@@ -68,13 +68,14 @@ static rt_err fragment_append(struct mqtt_rules_mirror *self, struct rt_bytes an
     return piece.size && self->received == size ? rules_publish(self, why) : RT_OK;
 }
 
-static void on_answer(struct broker_remote_call *call, const struct broker_refusal *refusal,
-                      struct rt_bytes answer) {
+static void on_rules_request_answered(struct broker_remote_call *call,
+                                      const struct broker_refusal *refusal,
+                                      struct rt_bytes answer) {
     struct mqtt_rules_mirror *self = rt_container_of(call, struct mqtt_rules_mirror, call);
     struct rt_why why = {{0}};
     if (refusal) return attempt_fail(self, refusal->why);
     if (fragment_append(self, answer, &why)) {
-        partial_discard(self);
+        partial_rules_discard(self);
         return attempt_fail(self, why.text);
     }
     self->failures = 0;
@@ -83,17 +84,17 @@ static void on_answer(struct broker_remote_call *call, const struct broker_refus
 
 void mqtt_rules_mirror_start(struct mqtt_rules_mirror *mirror, struct mqtt_server *server,
                              const struct mqtt_caller *caller, const char *space) {
-    *mirror =
-        (struct mqtt_rules_mirror){.server = server,
-                                   .caller = caller,
-                                   .space = space,
-                                   .call = {.handler = MQTT_RULES_HANDLER, .done = on_answer}};
-    rt_timer_init(&mirror->timer, server->loop, ask, "mqtt.rules_mirror");
+    *mirror = (struct mqtt_rules_mirror){
+        .server = server,
+        .caller = caller,
+        .space = space,
+        .call = {.handler = MQTT_RULES_HANDLER, .done = on_rules_request_answered}};
+    rt_timer_init(&mirror->timer, server->loop, rules_request_send, "mqtt.rules_mirror");
     rt_timer_after(&mirror->timer, 0);
 }
 
 void mqtt_rules_mirror_stop(struct mqtt_rules_mirror *mirror) {
     mirror->caller->abandon(&mirror->call);
     rt_timer_cancel(&mirror->timer);
-    partial_discard(mirror);
+    partial_rules_discard(mirror);
 }

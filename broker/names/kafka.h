@@ -18,6 +18,6 @@ bool broker_kafka_name_is_escaped(struct rt_bytes name);
 struct rt_bytes broker_kafka_name_of(struct rt_bytes name, struct rt_arena *arena);
 // Like rt_bytes_starts_with, but both spellings count as the same, also within a longer name such
 // as that of a topic's dead letters.
-bool broker_spelling_starts_with(struct rt_bytes name, struct rt_bytes start);
+bool broker_unescaped_name_starts_with(struct rt_bytes name, struct rt_bytes start);
 
 #endif

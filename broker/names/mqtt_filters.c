@@ -79,7 +79,7 @@ static bool has_text(const struct mqtt_filter_node *node, struct rt_bytes level)
     return rt_bytes_equal(RT_BYTES(node->text, node->size), level);
 }
 
-static struct mqtt_filter_node *only_literal(const struct mqtt_filter_node *parent) {
+static struct mqtt_filter_node *only_literal_child(const struct mqtt_filter_node *parent) {
     return parent->literal_count == 1 ? (struct mqtt_filter_node *)parent->literal_sum : NULL;
 }
 
@@ -87,7 +87,7 @@ static struct mqtt_filter_node *find_literal(const struct mqtt_filters *filters,
                                              const struct mqtt_filter_node *parent,
                                              struct rt_bytes level) {
     if (!parent->literal_count) return NULL;
-    struct mqtt_filter_node *only = only_literal(parent);
+    struct mqtt_filter_node *only = only_literal_child(parent);
     if (only) return has_text(only, level) ? only : NULL;
     uint32_t hash = hash_level(filters, parent, level);
     for (struct mqtt_filter_node *node = *bucket_of(filters, hash); node; node = node->next)
@@ -114,7 +114,7 @@ static void remove_from_table(struct mqtt_filters *filters, struct mqtt_filter_n
 }
 
 static void link_literal(struct mqtt_filters *filters, struct mqtt_filter_node *node) {
-    struct mqtt_filter_node *parent = node->parent, *only = only_literal(parent);
+    struct mqtt_filter_node *parent = node->parent, *only = only_literal_child(parent);
     if (only) add_to_table(filters, only);
     if (parent->literal_count++) add_to_table(filters, node);
     parent->literal_sum += (uintptr_t)node;
@@ -124,7 +124,7 @@ static void unlink_literal(struct mqtt_filters *filters, struct mqtt_filter_node
     struct mqtt_filter_node *parent = node->parent;
     parent->literal_sum -= (uintptr_t)node;
     if (--parent->literal_count) remove_from_table(filters, node);
-    if (only_literal(parent)) remove_from_table(filters, only_literal(parent));
+    if (only_literal_child(parent)) remove_from_table(filters, only_literal_child(parent));
 }
 
 // NODES
@@ -153,12 +153,12 @@ static struct mqtt_filter_node *add_node(struct mqtt_filters *filters,
     return node;
 }
 
-static bool is_needed(const struct mqtt_filter_node *node) {
+static bool has_members_or_children(const struct mqtt_filter_node *node) {
     return node->members[EXACT] || node->members[MULTI_LEVEL] || node->plus || node->literal_count;
 }
 
 static void prune(struct mqtt_filters *filters, struct mqtt_filter_node *node) {
-    while (node->parent && !is_needed(node)) {
+    while (node->parent && !has_members_or_children(node)) {
         struct mqtt_filter_node *parent = node->parent;
         if (parent->plus == node)
             parent->plus = NULL;
@@ -174,7 +174,7 @@ static void prune(struct mqtt_filters *filters, struct mqtt_filter_node *node) {
 static void free_branch(struct mqtt_filter_node *node) {
     if (node) node->next = NULL;
     while (node) {
-        struct mqtt_filter_node *const children[] = {node->plus, only_literal(node)};
+        struct mqtt_filter_node *const children[] = {node->plus, only_literal_child(node)};
         struct mqtt_filter_node *rest = node->next;
         for (size_t i = 0; i < 2; i++) {
             if (!children[i]) continue;
@@ -204,7 +204,7 @@ void mqtt_filters_fini(struct mqtt_filters *filters) {
 
 // MEMBERS
 
-static enum ending ending_of(struct rt_bytes text) {
+static enum ending filter_ending_of(struct rt_bytes text) {
     return text.size && text.data[text.size - 1] == '#' ? MULTI_LEVEL : EXACT;
 }
 
@@ -226,8 +226,8 @@ void mqtt_filters_add(struct mqtt_filters *filters, struct rt_bytes text,
         struct mqtt_filter_node *child = find_child(filters, node, level);
         node = child ? child : add_node(filters, node, level);
     }
-    member->filter = &node->filters[ending_of(text)];
-    member->link = &node->members[ending_of(text)];
+    member->filter = &node->filters[filter_ending_of(text)];
+    member->link = &node->members[filter_ending_of(text)];
     member->next = *member->link;
     if (member->next) member->next->link = &member->next;
     *member->link = member;
@@ -251,7 +251,8 @@ const struct mqtt_filter *mqtt_filters_find(const struct mqtt_filters *filters,
     struct proto_mqtt_levels levels = {.rest = text};
     for (struct rt_bytes level; node && next_node_level(&levels, &level);)
         node = find_child(filters, node, level);
-    return node && node->members[ending_of(text)] ? &node->filters[ending_of(text)] : NULL;
+    return node && node->members[filter_ending_of(text)] ? &node->filters[filter_ending_of(text)]
+                                                         : NULL;
 }
 
 struct mqtt_filter_member *mqtt_filter_members(const struct mqtt_filter *filter) {
@@ -289,13 +290,13 @@ struct walk {
     size_t pending;  // children `+` of the node's ancestors that are still to be visited
 };
 
-static bool wildcards_apply(const struct walk *walk, const struct mqtt_filter_node *node) {
+static bool wildcards_may_match(const struct walk *walk, const struct mqtt_filter_node *node) {
     return node->parent || walk->name.data[0] != '$';
 }
 
-static const struct mqtt_filter_node *plus_of(const struct walk *walk,
-                                              const struct mqtt_filter_node *node) {
-    return wildcards_apply(walk, node) ? node->plus : NULL;
+static const struct mqtt_filter_node *plus_child_of(const struct walk *walk,
+                                                    const struct mqtt_filter_node *node) {
+    return wildcards_may_match(walk, node) ? node->plus : NULL;
 }
 
 static bool descend(struct walk *walk) {
@@ -304,7 +305,7 @@ static bool descend(struct walk *walk) {
     const uint8_t *slash = memchr(level.data, '/', level.size);
     if (slash) level.size = (size_t)(slash - level.data);
     const struct mqtt_filter_node *literal = find_literal(walk->filters, walk->node, level);
-    const struct mqtt_filter_node *plus = plus_of(walk, walk->node);
+    const struct mqtt_filter_node *plus = plus_child_of(walk, walk->node);
     if (!literal && !plus) return false;
     if (literal && plus) walk->pending++;
     walk->node = literal ? literal : plus;
@@ -317,7 +318,7 @@ static bool return_to_pending_plus(struct walk *walk) {
     walk->pending--;
     for (;; walk->node = walk->node->parent) {
         assert(walk->node->parent);
-        const struct mqtt_filter_node *plus = plus_of(walk, walk->node->parent);
+        const struct mqtt_filter_node *plus = plus_child_of(walk, walk->node->parent);
         if (plus && plus != walk->node) {
             walk->node = plus;
             return true;
@@ -335,7 +336,7 @@ size_t mqtt_filters_match(const struct mqtt_filters *filters, struct rt_bytes na
     do {
         visits++;
         struct mqtt_filter_member *const *members = walk.node->members;
-        if (members[MULTI_LEVEL] && wildcards_apply(&walk, walk.node))
+        if (members[MULTI_LEVEL] && wildcards_may_match(&walk, walk.node))
             on_match(members[MULTI_LEVEL], context);
         if (members[EXACT] && walk.at > name.size) on_match(members[EXACT], context);
     } while (descend(&walk) || return_to_pending_plus(&walk));

@@ -52,8 +52,8 @@ static bool is_partition_number(struct rt_bytes text) {
 }
 
 // `local` begins with the prefix. `partition` is empty for a topic without partitions.
-static bool delays_split(const struct broker_name *name, struct rt_bytes local,
-                         struct rt_bytes *topic, struct rt_bytes *partition) {
+static bool delays_topic_name_split(const struct broker_name *name, struct rt_bytes local,
+                                    struct rt_bytes *topic, struct rt_bytes *partition) {
     uint64_t value;
     *topic = rt_bytes_skip(local, strlen(BROKER_DELAYS_PREFIX));
     const struct rt_bytes tag = last_segment_pop(topic);
@@ -73,11 +73,12 @@ static enum broker_half_role delays_role_of(const struct broker_name *name) {
     struct rt_bytes local = name->local, topic, partition;
     const bool is_unsent = rt_bytes_ends_with(local, BROKER_UNSENT_SUFFIX);
     if (is_unsent) local.size -= strlen(BROKER_UNSENT_SUFFIX);
-    if (!delays_split(name, local, &topic, &partition)) return BROKER_HALF_NONE;
+    if (!delays_topic_name_split(name, local, &topic, &partition)) return BROKER_HALF_NONE;
     return is_unsent ? BROKER_HALF_UNSENT_DELAYS : BROKER_HALF_DELAYS;
 }
 
-void broker_delays_staging(const struct broker_name *target, uint64_t tag, struct rt_buf *full) {
+void broker_delays_staging_name(const struct broker_name *target, uint64_t tag,
+                                struct rt_buf *full) {
     sibling_name(target, RT_BYTES_LITERAL(BROKER_DELAYS_PREFIX), full);
     rt_buf_append(full, broker_name_base_local(target));
     if (target->partition < 0)
@@ -87,9 +88,9 @@ void broker_delays_staging(const struct broker_name *target, uint64_t tag, struc
     rt_buf_print(full, ".%016" PRIx64, tag);
 }
 
-void broker_delays_target(const struct broker_name *staging, struct rt_buf *full) {
+void broker_delays_target_name(const struct broker_name *staging, struct rt_buf *full) {
     struct rt_bytes topic, partition;
-    const bool is_valid = delays_split(staging, staging->local, &topic, &partition);
+    const bool is_valid = delays_topic_name_split(staging, staging->local, &topic, &partition);
     assert(is_valid);
     sibling_name(staging, topic, full);
     if (partition.size) rt_buf_append(full, RT_BYTES_LITERAL("-partition-"));

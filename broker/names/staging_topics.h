@@ -57,8 +57,9 @@ static inline bool broker_name_holds_delays(const struct broker_name *name) {
     return broker_half_role_of(name, NULL) == BROKER_HALF_DELAYS;
 }
 // Appends the full name of the staging topic of a partition, or of a topic without partitions.
-void broker_delays_staging(const struct broker_name *target, uint64_t tag, struct rt_buf *full);
+void broker_delays_staging_name(const struct broker_name *target, uint64_t tag,
+                                struct rt_buf *full);
 // Appends the full name of the target of a staging topic that holds delayed messages.
-void broker_delays_target(const struct broker_name *staging, struct rt_buf *full);
+void broker_delays_target_name(const struct broker_name *staging, struct rt_buf *full);
 
 #endif

@@ -13,7 +13,7 @@
 static const char persistent[] = "persistent://", other[] = "non-persistent://";
 static const char partition_mark[] = "-partition-", escaped_mark[] = "-partition=";
 
-static bool is_plain(struct rt_bytes text) {
+static bool has_only_name_characters(struct rt_bytes text) {
     for (size_t i = 0; i < text.size; i++) {
         uint8_t c = text.data[i];
         bool is_word = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9');
@@ -42,7 +42,7 @@ static bool segment_consume(struct rt_bytes *rest, struct rt_bytes *part) {
     if (!slash) return false;
     *part = RT_BYTES(rest->data, (size_t)(slash - rest->data));
     *rest = rt_bytes_skip(*rest, part->size + 1);
-    return is_plain(*part) && !is_dot_segment(*part);
+    return has_only_name_characters(*part) && !is_dot_segment(*part);
 }
 
 // Returns the number after `mark` at the end, or -1. Numbers with a leading zero do not count.
@@ -106,7 +106,7 @@ bool broker_namespace_needs_no_record(struct rt_bytes space) {
 const char *const broker_leader_topics[BROKER_LEADER_TOPICS] = {
     BROKER_CHANGES_TOPIC, BROKER_LOADS_TOPIC, BROKER_BUSIEST_TOPIC};
 
-bool broker_name_is_of_leader(const struct broker_name *topic) {
+bool broker_name_is_leader_topic(const struct broker_name *topic) {
     for (unsigned i = 0; i < BROKER_LEADER_TOPICS; i++) {
         if (rt_bytes_equal(topic->full, rt_bytes_of(broker_leader_topics[i]))) return true;
     }
@@ -144,7 +144,7 @@ bool broker_name_is_system(const struct broker_name *topic) {
     for (size_t i = 0; i < sizeof(locals) / sizeof(locals[0]); i++) {
         if (rt_bytes_equal(local, locals[i])) return true;
     }
-    return broker_name_is_of_leader(topic) || broker_name_is_of_transactions(topic) ||
+    return broker_name_is_leader_topic(topic) || broker_name_is_of_transactions(topic) ||
            broker_name_is_machine_log(topic);
 }
 
@@ -169,7 +169,7 @@ rt_err broker_name_decode(struct rt_bytes text, struct rt_buf *out) {
 
 static const char managed_domain[] = "/persistent/";
 
-void broker_name_managed(const struct broker_name *name, struct rt_buf *out) {
+void broker_name_to_managed_ledger(const struct broker_name *name, struct rt_buf *out) {
     rt_buf_append(out, name->tenant);
     rt_buf_append(out, RT_BYTES_LITERAL("/"));
     rt_buf_append(out, name->space);
@@ -177,7 +177,7 @@ void broker_name_managed(const struct broker_name *name, struct rt_buf *out) {
     broker_name_encode(name->local, out);
 }
 
-rt_err broker_name_of_managed(struct rt_bytes managed, struct rt_buf *full) {
+rt_err broker_name_from_managed_ledger(struct rt_bytes managed, struct rt_buf *full) {
     const size_t before = full->size;
     struct rt_bytes front = managed;
     while (front.size && front.data[front.size - 1] != '/') front.size--;
@@ -207,7 +207,7 @@ bool broker_local_name_is_system(const char *tenant, const char *space, struct r
 
 // If the local name ends in `mark` and a number, returns the index of the mark's last character.
 // Otherwise returns 0.
-static size_t partition_sign_find(struct rt_bytes name, const char *mark) {
+static size_t partition_separator_find(struct rt_bytes name, const char *mark) {
     if (number_after(name, mark) < 0) return 0;
     size_t at = name.size - 1;
     while (name.data[at] >= '0' && name.data[at] <= '9') at--;
@@ -215,16 +215,16 @@ static size_t partition_sign_find(struct rt_bytes name, const char *mark) {
 }
 
 void broker_kafka_name_escape(void *name, size_t size) {
-    const size_t at = partition_sign_find(RT_BYTES(name, size), partition_mark);
+    const size_t at = partition_separator_find(RT_BYTES(name, size), partition_mark);
     if (at) ((uint8_t *)name)[at] = '=';
 }
 
 bool broker_kafka_name_is_escaped(struct rt_bytes name) {
-    return partition_sign_find(name, escaped_mark) > 0;
+    return partition_separator_find(name, escaped_mark) > 0;
 }
 
 struct rt_bytes broker_kafka_name_of(struct rt_bytes name, struct rt_arena *arena) {
-    const size_t at = partition_sign_find(name, escaped_mark);
+    const size_t at = partition_separator_find(name, escaped_mark);
     if (!at) return name;
     uint8_t *copy = rt_arena_alloc(arena, name.size);
     memcpy(copy, name.data, name.size);
@@ -238,7 +238,7 @@ static uint8_t unescaped_at(struct rt_bytes name, size_t at) {
     return is_sign ? '-' : name.data[at];
 }
 
-bool broker_spelling_starts_with(struct rt_bytes name, struct rt_bytes start) {
+bool broker_unescaped_name_starts_with(struct rt_bytes name, struct rt_bytes start) {
     if (name.size < start.size) return false;
     for (size_t i = 0; i < start.size; i++) {
         if (unescaped_at(name, i) != unescaped_at(start, i)) return false;

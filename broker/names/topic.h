@@ -50,7 +50,7 @@ bool broker_local_name_is_system(const char *tenant, const char *space, struct r
 #define BROKER_BUSIEST_TOPIC "non-persistent://pulsar/system/loadbalancer-top-bundles-load-data"
 enum { BROKER_LEADER_TOPICS = 3 };
 extern const char *const broker_leader_topics[BROKER_LEADER_TOPICS];
-bool broker_name_is_of_leader(const struct broker_name *topic);
+bool broker_name_is_leader_topic(const struct broker_name *topic);
 // Logs and assignments that transactions create themselves.
 bool broker_name_is_of_transactions(const struct broker_name *topic);
 
@@ -67,9 +67,9 @@ bool broker_subscription_is_valid(struct rt_bytes name);
 void broker_name_encode(struct rt_bytes text, struct rt_buf *out);
 rt_err broker_name_decode(struct rt_bytes text, struct rt_buf *out);
 // Appends the name of the topic's managed ledger: tenant/namespace/persistent/encoded.
-void broker_name_managed(const struct broker_name *name, struct rt_buf *out);
+void broker_name_to_managed_ledger(const struct broker_name *name, struct rt_buf *out);
 // The reverse: appends a full name, which is not checked. On RT_EINVAL nothing was appended.
-rt_err broker_name_of_managed(struct rt_bytes managed, struct rt_buf *full);
+rt_err broker_name_from_managed_ledger(struct rt_bytes managed, struct rt_buf *full);
 
 // Returns the local name without the suffix -partition-N, if it has one.
 struct rt_bytes broker_name_base_local(const struct broker_name *name);

@@ -4,7 +4,7 @@
 #include "runtime/utf8.h"
 
 // Control characters, and the Unicode characters that show as a blank or as nothing.
-static bool is_hidden(uint32_t code) {
+static bool is_invisible_character(uint32_t code) {
     static const struct {
         uint32_t first, last;
     } ranges[] = {{0, 0x1f},        {0x7f, 0xa0},     {0xad, 0xad},     {0x61c, 0x61c},
@@ -18,7 +18,7 @@ static bool is_hidden(uint32_t code) {
 
 // Whether the character is allowed only inside a name. Common names of certificates have spaces,
 // and some scripts need the two joiners.
-static bool is_only_valid_inside(uint32_t code) {
+static bool is_valid_only_inside_name(uint32_t code) {
     return code == ' ' || code == 0x3000 || code == 0x200c || code == 0x200d;
 }
 
@@ -28,10 +28,10 @@ rt_err broker_typed_name_check(const char *what, struct rt_bytes name, struct rt
         uint32_t code = 0;
         size = rt_utf8_decode(rt_bytes_skip(name, at), &code);
         if (!size) return rt_why_set(why, RT_EINVAL, "%s is not UTF-8", what);
-        if (is_hidden(code))
+        if (is_invisible_character(code))
             return rt_why_set(why, RT_EINVAL, "%s has the invisible character U+%04X; remove it",
                               what, (unsigned)code);
-        if (is_only_valid_inside(code) && (at == 0 || at + size == name.size))
+        if (is_valid_only_inside_name(code) && (at == 0 || at + size == name.size))
             return rt_why_set(why, RT_EINVAL, "%s begins or ends with a blank; remove it", what);
     }
     return RT_OK;

@@ -63,7 +63,7 @@ static void coordinator_add(void *measuring, const struct broker_name *name, dou
     broker_measuring_add(measuring, name, work);
 }
 
-static double shard_visit(struct broker_measuring *measuring, unsigned shard) {
+static double shard_load_measure(struct broker_measuring *measuring, unsigned shard) {
     const struct broker_balance *balance =
         rt_container_of(measuring, struct broker_balance, measuring);
     const struct broker_service *service = balance->options.services[shard];
@@ -81,7 +81,7 @@ struct outgoing {
     struct rt_list link;
 };
 
-static void on_answered(struct broker_peer_request *peer) {
+static void on_peer_answered(struct broker_peer_request *peer) {
     struct outgoing *sent = rt_container_of(peer, struct outgoing, peer);
     struct broker_load_request *request = sent->request;
     int status = peer->status;
@@ -98,7 +98,7 @@ static void request_send(void *context, struct broker_load_request *request) {
     const char *url = broker_peer_url(peers, &request->urls);
     sent->request = request;
     sent->peer = (struct broker_peer_request){
-        .done = on_answered,
+        .done = on_peer_answered,
         .method = request->method,
         .url = rt_arena_text(&sent->arena, rt_bytes_of(url)),
         .path = rt_arena_text(&sent->arena, rt_bytes_of(request->path))};
@@ -118,7 +118,7 @@ struct broker_balance *broker_balance_open(const struct broker_balance_options *
         (struct broker_measuring){.owners = options->owners,
                                   .shards = options->shards,
                                   .shard_count = options->shard_count,
-                                  .visit = shard_visit,
+                                  .visit = shard_load_measure,
                                   .gigabits = double_parse(options->config->load.nic_gigabits)};
     broker_measuring_open(&balance->measuring, options->loop);
     if (!options->peers) return balance;

@@ -52,7 +52,7 @@ static void closing_count_down(struct visit *visit) {
     rt_post(visit->round->loop, &visit->back);
 }
 
-static void on_evicted(struct broker_bundle_closing *evicting) {
+static void on_bundle_topics_closed(struct broker_bundle_closing *evicting) {
     closing_count_down(rt_container_of(evicting, struct visit, evicting));
 }
 
@@ -71,7 +71,7 @@ static void on_coordinators_closed(struct txn_eviction *coordinators) {
     closing_count_down(visit);
 }
 
-static void evict(struct rt_task *task) {
+static void bundle_evict_on_shard(struct rt_task *task) {
     struct visit *visit = rt_container_of(task, struct visit, there);
     visit->coordinators = (struct txn_eviction){.space = visit->evicting.space,
                                                 .range = visit->evicting.range,
@@ -84,7 +84,7 @@ static void evict(struct rt_task *task) {
 // the rest of the bundle from being opened elsewhere. Its clients are disconnected already. When
 // another broker opens it, the bookies refuse all that this broker may still write.
 
-static void on_open_logged(struct rt_task *task) {
+static void on_unclosed_topics_logged(struct rt_task *task) {
     shard_count_down(rt_container_of(task, struct visit, late)->round);
 }
 
@@ -94,11 +94,11 @@ static void on_evict_overdue(struct rt_task *task) {
     topics_close(visit);   // a coordinator may be what hangs
     broker_topics_log_unclosed(visit->topics, &visit->evicting);
     broker_topics_refuse_waiting(visit->topics, &visit->evicting);
-    rt_task_init(&visit->late, on_open_logged, "broker.open_named");
+    rt_task_init(&visit->late, on_unclosed_topics_logged, "broker.open_named");
     rt_post(visit->round->loop, &visit->late);
 }
 
-static void on_timeout(struct rt_timer *timer) {
+static void on_eviction_timeout(struct rt_timer *timer) {
     struct round *round = rt_container_of(timer, struct round, limit);
     struct broker_eviction *eviction = round->eviction;
     char range[BROKER_RANGE_TEXT_SIZE];
@@ -127,7 +127,7 @@ void broker_shards_evict(struct rt_loop *loop, struct broker_topics *const *shar
     rt_buf_append(&round->space, eviction->space);
     round->has_urls = urls != NULL;
     if (urls) round->urls = broker_urls_copy(urls, &round->arena);
-    rt_timer_init(&round->limit, loop, on_timeout, "broker.unload_limit");
+    rt_timer_init(&round->limit, loop, on_eviction_timeout, "broker.unload_limit");
     rt_timer_after(&round->limit, limit_ms * RT_NS_PER_MS);
     for (unsigned i = 0; i < count; i++) {
         struct visit *visit = &round->visits[i];
@@ -135,9 +135,10 @@ void broker_shards_evict(struct rt_loop *loop, struct broker_topics *const *shar
         visit->topics = shards[i];
         visit->moves = eviction->moves;
         visit->open = 2;
-        visit->evicting = (struct broker_bundle_closing){
-            .space = rt_buf_bytes(&round->space), .range = eviction->range, .done = on_evicted};
-        rt_task_init(&visit->there, evict, "broker.evict");
+        visit->evicting = (struct broker_bundle_closing){.space = rt_buf_bytes(&round->space),
+                                                         .range = eviction->range,
+                                                         .done = on_bundle_topics_closed};
+        rt_task_init(&visit->there, bundle_evict_on_shard, "broker.evict");
         rt_post(shards[i]->loop, &visit->there);
     }
 }
@@ -152,7 +153,7 @@ struct bundle {
     struct rt_buf space;
 };
 
-static void load(struct rt_task *task) {
+static void bundle_load_on_shard(struct rt_task *task) {
     struct bundle *bundle = rt_container_of(task, struct bundle, task);
     broker_bundle_load(bundle->topics, rt_buf_bytes(&bundle->space), &bundle->range, bundle->shard,
                        bundle->shard_count);
@@ -170,7 +171,7 @@ void broker_shards_load(struct broker_topics *const *shards, unsigned count, str
         *bundle =
             (struct bundle){.topics = shards[i], .range = *range, .shard = i, .shard_count = count};
         rt_buf_append(&bundle->space, space);
-        rt_task_init(&bundle->task, load, "broker.bundle_load");
+        rt_task_init(&bundle->task, bundle_load_on_shard, "broker.bundle_load");
         rt_post(shards[i]->loop, &bundle->task);
     }
 }

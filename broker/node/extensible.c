@@ -18,17 +18,17 @@ struct broker_extensible {
     struct rt_task step, *closed;
 };
 
-static void on_load(struct broker_unit_loads_owner *owner, const char *id, json_t *report) {
+static void on_load_report(struct broker_unit_loads_owner *owner, const char *id, json_t *report) {
     broker_owners_apply_report(rt_container_of(owner, struct broker_extensible, owner)->owners, id,
                                report);
 }
 
-static bool is_chosen(const struct broker_config *config) {
+static bool is_extensible_configured(const struct broker_config *config) {
     return strcmp(config->load.manager, BROKER_EXTENSIBLE_MANAGER) == 0;
 }
 
 rt_err broker_extensible_check(const struct broker_config *config, struct rt_why *why) {
-    if (!is_chosen(config)) return RT_OK;
+    if (!is_extensible_configured(config)) return RT_OK;
     if (strcmp(config->load.table, BROKER_TABLE_IN_TOPIC) != 0)
         return rt_why_set(why, RT_EINVAL,
                           "loadManagerServiceUnitStateTableViewClassName has to be %s on all "
@@ -44,10 +44,10 @@ rt_err broker_extensible_check(const struct broker_config *config, struct rt_why
 
 struct broker_extensible *broker_extensible_new(struct rt_loop *loop,
                                                 const struct broker_config *config) {
-    if (!is_chosen(config)) return NULL;
+    if (!is_extensible_configured(config)) return NULL;
     struct broker_extensible *extensible = RT_NEW(struct broker_extensible);
     extensible->loop = loop;
-    extensible->owner.taken = on_load;
+    extensible->owner.taken = on_load_report;
     broker_units_init(&extensible->units, loop);
     return extensible;
 }

@@ -11,7 +11,7 @@
 
 enum { FILE_SIZE_MAX = 64 << 10 };
 
-static void finish(struct broker_first_users *self, rt_err err) {
+static void first_users_finish(struct broker_first_users *self, rt_err err) {
     self->is_busy = false;
     rt_arena_fini(&self->arena);
     json_decref(self->users);
@@ -25,20 +25,22 @@ static void on_marker_written(struct meta_record_op *op, rt_err err) {
                     "a user of geminga.firstUsersFile exists, and keeps its password and rights; "
                     "'geminga users' changes them with --token file:broker.secret");
     if (err == RT_EEXIST) err = RT_OK;  // another broker was faster
-    finish(self, err ? rt_why_set(&self->why, err, "the metadata cannot be written") : RT_OK);
+    first_users_finish(self,
+                       err ? rt_why_set(&self->why, err, "the metadata cannot be written") : RT_OK);
 }
 
 // STORING
 
-static void on_edited(struct broker_table_edit *edit, rt_err err) {
+static void on_users_stored(struct broker_table_edit *edit, rt_err err) {
     struct broker_first_users *self = rt_container_of(edit, struct broker_first_users, edit);
-    if (self->is_canceled) return finish(self, RT_OK);
-    if (err) return finish(self, rt_why_set(&self->why, err, "the users cannot be stored"));
+    if (self->is_canceled) return first_users_finish(self, RT_OK);
+    if (err)
+        return first_users_finish(self, rt_why_set(&self->why, err, "the users cannot be stored"));
     for (const struct broker_table_item *item = edit->items; item < edit->items + edit->count;
          item++) {
         self->has_kept |= item->err == RT_EEXIST;
         if (item->err && item->err != RT_EEXIST)
-            return finish(self, rt_why_set(&self->why, item->err, "%s", item->why));
+            return first_users_finish(self, rt_why_set(&self->why, item->err, "%s", item->why));
     }
     meta_record_create(self->records, &self->op, MARK_PATH, RT_BYTES("", 0), on_marker_written);
 }
@@ -84,7 +86,7 @@ static rt_err file_read(struct broker_first_users *self) {
                                             .items = items,
                                             .arena = &self->arena,
                                             .merge = user_merge,
-                                            .done = on_edited};
+                                            .done = on_users_stored};
     json_object_foreach(self->users, name, user) {
         items[self->edit.count++].key = rt_bytes_of(name);
         if (!err) err = password_hash(user, machine, &self->why);
@@ -94,11 +96,11 @@ static rt_err file_read(struct broker_first_users *self) {
 
 static void on_marker_read(struct meta_record_op *op, rt_err err) {
     struct broker_first_users *self = rt_container_of(op, struct broker_first_users, op);
-    if (!err || self->is_canceled) return finish(self, RT_OK);
+    if (!err || self->is_canceled) return first_users_finish(self, RT_OK);
     if (err != RT_ENOTFOUND)
-        return finish(self, rt_why_set(&self->why, err, "the metadata cannot be read"));
+        return first_users_finish(self, rt_why_set(&self->why, err, "the metadata cannot be read"));
     err = file_read(self);
-    if (err) return finish(self, err);
+    if (err) return first_users_finish(self, err);
     broker_table_edit_start(&self->edit, self->tables);
 }
 

@@ -32,7 +32,7 @@ static void founding_end(struct broker_founding *founding, rt_err err, const cha
     founding->done(founding, err, what);
 }
 
-static void on_created(struct meta_record_op *op, rt_err err) {
+static void on_record_created(struct meta_record_op *op, rt_err err) {
     struct broker_founding *founding = rt_container_of(op, struct broker_founding, op);
     if (err == RT_ENOTFOUND)
         return founding_end(
@@ -54,7 +54,7 @@ static void record_create(struct broker_founding *founding) {
     snprintf(path, sizeof(path), founded[founding->count].path, founding->config->cluster);
     rt_buf_print(&value, founded[founding->count].value, founding->config->cluster);
     meta_record_create(founding->records, &founding->op, rt_bytes_of(path), rt_buf_bytes(&value),
-                       on_created);
+                       on_record_created);
     rt_buf_fini(&value);
 }
 #pragma GCC diagnostic pop
@@ -71,7 +71,7 @@ static void on_release_read(struct meta_record_op *op, rt_err err) {
 
 // The cluster's own record is written last. So if it exists, all other records were written too,
 // and any that an operator has since deleted are not recreated.
-static void on_cluster(struct meta_record_op *op, rt_err err) {
+static void on_cluster_record_read(struct meta_record_op *op, rt_err err) {
     struct broker_founding *founding = rt_container_of(op, struct broker_founding, op);
     if (err && err != RT_ENOTFOUND)
         return founding_end(founding, err, "reading the metadata of the cluster");
@@ -81,20 +81,20 @@ static void on_cluster(struct meta_record_op *op, rt_err err) {
     meta_record_stat(founding->records, op, RT_BYTES_LITERAL(RELEASE_PATH), on_release_read);
 }
 
-static void on_guarded(struct broker_store_guard *guard, rt_err err) {
+static void on_store_guard_done(struct broker_store_guard *guard, rt_err err) {
     struct broker_founding *founding = rt_container_of(guard, struct broker_founding, guard);
     founding->is_guarded = true;
     if (err) return founding_end(founding, err, guard->why.text);
     const char *path =
         rt_arena_print(&founding->arena, "/admin/clusters/%s", founding->config->cluster);
     meta_record_read(founding->records, &founding->op, rt_bytes_of(path), &founding->arena, NULL,
-                     on_cluster);
+                     on_cluster_record_read);
 }
 
 void broker_founding_begin(struct broker_founding *founding) {
     founding->is_busy = true;
     founding->guard = (struct broker_store_guard){
-        .records = founding->records, .config = founding->config, .done = on_guarded};
+        .records = founding->records, .config = founding->config, .done = on_store_guard_done};
     broker_store_guard_begin(&founding->guard);
 }
 

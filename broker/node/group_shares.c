@@ -47,7 +47,7 @@ static void rows_free(struct visit *visit) {
 
 // DIVIDING
 
-static struct sum *sums_of(const struct broker_group_shares *self) {
+static struct sum *group_usage_sum_over_shards(const struct broker_group_shares *self) {
     struct sum *sums = NULL;
     for (unsigned i = 0; i < self->count; i++) {
         for (size_t j = 0; j < self->visits[i].count; j++) {
@@ -68,7 +68,7 @@ static struct sum *sums_of(const struct broker_group_shares *self) {
     return sums;
 }
 
-static void row_divide(struct row *row, const struct sum *sum, unsigned count) {
+static void group_shares_compute(struct row *row, const struct sum *sum, unsigned count) {
     for (unsigned flow = 0; flow < BROKER_FLOWS; flow++) {
         const struct broker_group_usage *own = &row->used[flow], *whole = &sum->used[flow];
         row->shares[flow] = (struct broker_rate_limit){
@@ -80,13 +80,13 @@ static void row_divide(struct row *row, const struct sum *sum, unsigned count) {
 }
 
 static bool limits_divide(struct broker_group_shares *self) {
-    struct sum *sums = sums_of(self), *sum, *next;
+    struct sum *sums = group_usage_sum_over_shards(self), *sum, *next;
     bool has_groups = sums != NULL;
     for (unsigned i = 0; i < self->count; i++) {
         for (size_t j = 0; j < self->visits[i].count; j++) {
             struct row *row = &self->visits[i].rows[j];
             HASH_FIND_STR(sums, row->name, sum);
-            row_divide(row, sum, self->count);
+            group_shares_compute(row, sum, self->count);
         }
     }
     HASH_ITER (hh, sums, sum, next) {
@@ -105,16 +105,16 @@ static void on_shard_done(struct rt_task *task) {
 }
 
 // A limit that has changed meanwhile is divided in the next round.
-static void row_apply(const struct row *row, struct broker_group *group) {
+static void group_shares_apply(const struct row *row, struct broker_group *group) {
     for (unsigned flow = 0; flow < BROKER_FLOWS; flow++) {
         const struct broker_group_side *side = &group->sides[flow];
         if (side->limit.messages == row->limits[flow].messages &&
             side->limit.bytes == row->limits[flow].bytes)
-            broker_group_share(group, flow, &row->shares[flow]);
+            broker_group_set_rate_share(group, flow, &row->shares[flow]);
     }
 }
 
-static void row_fill(struct row *row, struct broker_group *group) {
+static void group_usage_collect(struct row *row, struct broker_group *group) {
     *row = (struct row){.name = rt_strdup(group->name)};
     for (unsigned flow = 0; flow < BROKER_FLOWS; flow++) {
         struct broker_group_side *side = &group->sides[flow];
@@ -131,18 +131,18 @@ static void on_shard_visit(struct rt_task *task) {
     size_t count = 0;
     for (size_t i = 0; i < visit->count; i++) {
         struct broker_group *group = broker_group_find(topics, visit->rows[i].name);
-        if (group) row_apply(&visit->rows[i], group);
+        if (group) group_shares_apply(&visit->rows[i], group);
     }
     rows_free(visit);
     for (struct broker_group *at = NULL; (at = broker_group_next(topics, at));) count++;
     visit->rows = rt_alloc_zero(count + 1, sizeof(*visit->rows));
     for (struct broker_group *at = NULL; (at = broker_group_next(topics, at));)
-        row_fill(&visit->rows[visit->count++], at);
+        group_usage_collect(&visit->rows[visit->count++], at);
     rt_task_init(&visit->back, on_shard_done, "broker.group_shares");
     rt_post(visit->all->loop, &visit->back);
 }
 
-static void round_fire(struct rt_timer *timer) {
+static void on_share_round_timer(struct rt_timer *timer) {
     struct broker_group_shares *self = rt_container_of(timer, struct broker_group_shares, timer);
     self->away = self->count;
     for (unsigned i = 0; i < self->count; i++) {
@@ -160,7 +160,7 @@ struct broker_group_shares *broker_group_shares_open(struct broker_shard *const 
     self->count = count;
     for (unsigned i = 0; i < count; i++)
         self->visits[i] = (struct visit){.all = self, .shard = shards[i]};
-    rt_timer_init(&self->timer, self->loop, round_fire, "broker.group_shares");
+    rt_timer_init(&self->timer, self->loop, on_share_round_timer, "broker.group_shares");
     rt_timer_after(&self->timer, ROUND_MS * RT_NS_PER_MS);
     return self;
 }

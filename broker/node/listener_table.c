@@ -65,7 +65,7 @@ static void names_append(struct rt_buf *names, const char *const *more) {
     for (; more && *more; more++) rt_buf_append(names, RT_BYTES((const void *)more, sizeof(*more)));
 }
 
-static const char *const *protecting_new(const struct broker_listener_kind *const *rows) {
+static const char *const *protecting_keys_collect(const struct broker_listener_kind *const *rows) {
     struct rt_buf names = {0};
     names_append(&names, broker_options.protecting);
     for (; *rows; rows++) names_append(&names, (*rows)->protecting_keys);
@@ -83,7 +83,7 @@ void broker_listener_keys_open(const struct broker_listener_kind *const *rows,
     memcpy(options, broker_options.options, broker_options.count * sizeof(*options));
     *keys = broker_options;
     keys->options = options;
-    keys->protecting = protecting_new(rows);
+    keys->protecting = protecting_keys_collect(rows);
     for (size_t row = 0; rows[row]; row++) {
         for (size_t i = 0; i < rows[row]->key_count; i++) {
             struct rt_option key = rows[row]->keys[i];

@@ -83,8 +83,8 @@ static void on_listener_done(struct rt_task *task) {
 }
 
 // Runs `drain` or `close` of all listeners at the same time.
-static void all_drain_or_close(struct node_listeners *listeners, bool closes,
-                               struct rt_task *done) {
+static void listeners_drain_or_close(struct node_listeners *listeners, bool closes,
+                                     struct rt_task *done) {
     listeners->done = done;
     listeners->busy = 1;
     for (unsigned i = 0; i < listeners->count; i++) {
@@ -99,19 +99,19 @@ static void all_drain_or_close(struct node_listeners *listeners, bool closes,
 }
 
 void node_listeners_drain(struct node_listeners *listeners, struct rt_task *drained) {
-    all_drain_or_close(listeners, false, drained);
+    listeners_drain_or_close(listeners, false, drained);
 }
 
 void node_listeners_close(struct node_listeners *listeners, struct rt_task *closed) {
-    all_drain_or_close(listeners, true, closed);
+    listeners_drain_or_close(listeners, true, closed);
 }
 
-static void walk_continue(struct rt_task *task) {
+static void next_listener_close_loop(struct rt_task *task) {
     struct node_listeners_walk *walk = rt_container_of(task, struct node_listeners_walk, step);
     while (walk->next < walk->listeners->count) {
         struct broker_listener *listener = &walk->listeners->items[walk->next++].listener;
         if (!listener->kind->close_loop) continue;
-        rt_task_init(&walk->step, walk_continue, "broker.listener_closed");
+        rt_task_init(&walk->step, next_listener_close_loop, "broker.listener_closed");
         return listener->kind->close_loop(listener, walk->service, &walk->step);
     }
     rt_defer(walk->service->loop, walk->closed);
@@ -121,7 +121,7 @@ void node_listeners_close_loop(struct node_listeners *listeners, struct node_lis
                                struct broker_service *service, struct rt_task *closed) {
     *walk =
         (struct node_listeners_walk){.listeners = listeners, .service = service, .closed = closed};
-    walk_continue(&walk->step);
+    next_listener_close_loop(&walk->step);
 }
 
 void node_listeners_fini(struct node_listeners *listeners) {

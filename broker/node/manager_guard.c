@@ -14,7 +14,7 @@ static void guard_end(struct broker_manager_guard *guard, rt_err err, const char
     rt_arena_fini(&record);
 }
 
-static void broker_read(struct broker_manager_guard *guard);
+static void next_broker_record_read(struct broker_manager_guard *guard);
 
 const char *broker_manager_problem(struct rt_arena *arena, struct rt_bytes id, const char *manager,
                                    bool is_extensible) {
@@ -34,19 +34,19 @@ static const char *problem_of(struct broker_manager_guard *guard, const char *ma
                                   guard->is_extensible);
 }
 
-static void on_read(struct meta_record_op *op, rt_err err) {
+static void on_broker_record_read(struct meta_record_op *op, rt_err err) {
     struct broker_manager_guard *guard = rt_container_of(op, struct broker_manager_guard, op);
     json_t *value = NULL;
     if (err && err != RT_ENOTFOUND) return guard_end(guard, err, NULL);
-    if (err || rt_json_parse(op->data, &value, NULL)) return broker_read(guard);
+    if (err || rt_json_parse(op->data, &value, NULL)) return next_broker_record_read(guard);
     const char *manager = json_string_value(json_object_get(value, "loadManagerClassName"));
     const char *problem = manager ? problem_of(guard, manager) : NULL;
     json_decref(value);
     if (problem) return guard_end(guard, RT_OK, problem);
-    broker_read(guard);
+    next_broker_record_read(guard);
 }
 
-static void broker_read(struct broker_manager_guard *guard) {
+static void next_broker_record_read(struct broker_manager_guard *guard) {
     if (guard->at < guard->count &&
         rt_bytes_equal(guard->ids[guard->at], rt_bytes_of(guard->own_id)))
         guard->at++;
@@ -55,21 +55,22 @@ static void broker_read(struct broker_manager_guard *guard) {
     rt_arena_clear(&guard->record);
     const char *path = rt_arena_print(&guard->record, "/loadbalance/brokers/%.*s", (int)id.size,
                                       (const char *)id.data);
-    meta_record_read(guard->records, &guard->op, rt_bytes_of(path), &guard->record, NULL, on_read);
+    meta_record_read(guard->records, &guard->op, rt_bytes_of(path), &guard->record, NULL,
+                     on_broker_record_read);
 }
 
-static void on_listed(struct meta_record_op *op, rt_err err) {
+static void on_brokers_listed(struct meta_record_op *op, rt_err err) {
     struct broker_manager_guard *guard = rt_container_of(op, struct broker_manager_guard, op);
     if (err && err != RT_ENOTFOUND) return guard_end(guard, err, NULL);
     guard->ids = op->names;
     guard->count = err ? 0 : op->name_count;
-    broker_read(guard);
+    next_broker_record_read(guard);
 }
 
 void broker_manager_guard_begin(struct broker_manager_guard *guard) {
     guard->is_busy = true;
     meta_record_list(guard->records, &guard->op, RT_BYTES_LITERAL("/loadbalance/brokers"),
-                     &guard->names, NULL, on_listed);
+                     &guard->names, NULL, on_brokers_listed);
 }
 
 bool broker_manager_guard_cancel(struct broker_manager_guard *guard) {

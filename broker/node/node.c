@@ -79,7 +79,7 @@ static void shard_serve(struct rt_task *task) {
     shard->topics.planted_bugs = node->options.planted_bugs;
     shard->topics.owners = node->owners;
     broker_recovery_set(&shard->topics, node->recovery.record);
-    former_standby_set(&shard->topics, &node->former_standby);
+    former_standby_attach_to_loop(&shard->topics, &node->former_standby);
     bookies_set_topology(shard->storage.access.bookies, &shard->storage.access.racks.topology,
                          node->host);
     broker_shard_start_upkeep(shard, service.index);

@@ -32,10 +32,11 @@ static bool next_owner_find(struct broker_node *node, const struct broker_evicti
     const struct broker_unit *unit = broker_units_find(units, name);
     const struct broker_peer *peer =
         unit && unit->to ? broker_peers_find(broker_owners_peers(node->owners), unit->to) : NULL;
-    return peer && broker_urls_read_sole(peer->record, arena, urls);
+    return peer && broker_urls_read_if_unambiguous(peer->record, arena, urls);
 }
 
-static void on_evict(struct broker_owners *owners, struct broker_eviction *eviction) {
+static void on_bundle_evict_request(struct broker_owners *owners,
+                                    struct broker_eviction *eviction) {
     struct broker_node *node =
         rt_container_of(broker_owners_owner(owners), struct broker_node, owner);
     struct broker_topics **shards = node_shards(node);
@@ -89,21 +90,21 @@ struct mix_notice {
     bool is_mixed, has_apache;
 };
 
-static void mix_notice_apply(struct rt_task *task) {
+static void mixed_cluster_flags_apply(struct rt_task *task) {
     struct mix_notice *notice = rt_container_of(task, struct mix_notice, task);
     notice->shard->storage.context.avoids_mirrors = notice->is_mixed;
     notice->shard->storage.context.has_apache_brokers = notice->has_apache;
     rt_free(notice);
 }
 
-static void on_mix_changed(struct broker_owners *owners, bool is_mixed, bool has_apache) {
+static void on_mixed_cluster_changed(struct broker_owners *owners, bool is_mixed, bool has_apache) {
     struct broker_node *node =
         rt_container_of(broker_owners_owner(owners), struct broker_node, owner);
     for (unsigned i = 0; i < node->part_count; i++) {
         struct mix_notice *notice = RT_NEW(struct mix_notice);
         *notice = (struct mix_notice){
             .shard = &node->parts[i].shard, .is_mixed = is_mixed, .has_apache = has_apache};
-        rt_task_init(&notice->task, mix_notice_apply, "broker.mixed");
+        rt_task_init(&notice->task, mixed_cluster_flags_apply, "broker.mixed");
         rt_post(notice->shard->loop, &notice->task);
     }
 }
@@ -135,10 +136,10 @@ void node_owners_open(struct broker_node *node) {
                                                   .cluster = node->config->cluster,
                                                   .uses_domains = node->config->load.uses_domains,
                                                   .settings = &node->load_settings,
-                                                  .evict = on_evict,
+                                                  .evict = on_bundle_evict_request,
                                                   .gained = on_bundle_gained,
                                                   .conflicts = on_manager_conflict,
-                                                  .mixed = on_mix_changed,
+                                                  .mixed = on_mixed_cluster_changed,
                                                   .owner = &node->owner};
     node->owner.name = "broker";
     node->parts[0].shard.reconfigured = on_reconfigured;
@@ -174,7 +175,7 @@ void node_owners_start(struct broker_node *node) {
     broker_owners_start(node->owners, &site);
 }
 
-static void on_reach_changed(void *context, bool is_aside) {
+static void on_reachability_changed(void *context, bool is_aside) {
     struct broker_node *node = context;
     (is_aside ? broker_owners_step_aside : broker_owners_rejoin)(node->owners);
     broker_connection_gate_step_aside(&node->listeners.gate, is_aside);
@@ -185,7 +186,7 @@ void node_reach_start(struct broker_node *node) {
     const struct broker_admin *admin = node->options.admin;
     const struct broker_reach_options options = {.id = broker_owners_id(node->owners),
                                                  .web_url = admin ? admin_any_web_url(admin) : "",
-                                                 .changed = on_reach_changed,
+                                                 .changed = on_reachability_changed,
                                                  .context = node};
     if (!node->options.is_alone && node->config->steps_aside)
         broker_reach_start(node->services[0], &options);

@@ -40,7 +40,8 @@ static void on_change_arrived(struct rt_task *task) {
     rt_free(news);
 }
 
-static void on_changed(struct topic_policies_owner *owner, const struct broker_name *topic) {
+static void on_topic_policies_changed(struct topic_policies_owner *owner,
+                                      const struct broker_name *topic) {
     const struct broker_policy_events *events =
         rt_container_of(owner, const struct broker_policy_events, owner);
     for (unsigned i = 0; i < events->count; i++) {
@@ -60,7 +61,7 @@ struct broker_policy_events *broker_policy_events_open(struct rt_loop *loop,
                                                        const struct broker_config *config) {
     struct broker_policy_events *events =
         rt_alloc_zero(1, sizeof(*events) + count * sizeof(events->topics[0]));
-    events->owner.changed = on_changed;
+    events->owner.changed = on_topic_policies_changed;
     events->config = config;
     events->loop = loop;
     events->count = count;

@@ -102,7 +102,7 @@ static bool is_limited(const struct broker_rate_limit *limit) {
 }
 
 // While there is no limit, nothing is posted to the other loops.
-static void round_fire(struct rt_timer *timer) {
+static void on_share_round_timer(struct rt_timer *timer) {
     struct broker_rate_shares *self = rt_container_of(timer, struct broker_rate_shares, timer);
     bool has_limit = false, had_limit = false;
     for (unsigned kind = 0; kind < KINDS; kind++) {
@@ -131,7 +131,7 @@ struct broker_rate_shares *broker_rate_shares_open(struct broker_shard *const *s
             .shares = self,
             .shard = shards[i],
             .next = {shards[i]->topics.publishing.share, shards[i]->topics.dispatching.share}};
-    rt_timer_init(&self->timer, self->loop, round_fire, "broker.rate_shares");
+    rt_timer_init(&self->timer, self->loop, on_share_round_timer, "broker.rate_shares");
     rt_timer_after(&self->timer, ROUND_MS * RT_NS_PER_MS);
     return self;
 }

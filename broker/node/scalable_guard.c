@@ -30,7 +30,7 @@ static void search_end(struct broker_scalable_guard *guard, bool repeats) {
     rt_timer_backoff(&guard->again, RT_RETRY_LONG, guard->has_changed ? 0 : 1);
 }
 
-static void absence_report(struct broker_scalable_guard *guard, bool has_root) {
+static void no_scalable_topics_report(struct broker_scalable_guard *guard, bool has_root) {
     search_end(guard, has_root);
     if (guard->is_known) return;
     guard->is_known = true;
@@ -73,7 +73,7 @@ static void path_push(struct broker_scalable_guard *guard, const char *path) {
 
 // Checks the record's content, since another program on the same metadata servers may use the same
 // path.
-static void on_topic(struct meta_record_op *op, rt_err err) {
+static void on_topic_record_read(struct meta_record_op *op, rt_err err) {
     static const char mark[] = "\"segments\"";
     struct broker_scalable_guard *guard = rt_container_of(op, struct broker_scalable_guard, op);
     if (step_has_failed(guard, err)) return;
@@ -82,7 +82,7 @@ static void on_topic(struct meta_record_op *op, rt_err err) {
     path_visit_next(guard);
 }
 
-static void on_children(struct meta_record_op *op, rt_err err) {
+static void on_children_listed(struct meta_record_op *op, rt_err err) {
     struct broker_scalable_guard *guard = rt_container_of(op, struct broker_scalable_guard, op);
     if (step_has_failed(guard, err)) return;
     for (size_t i = 0; !err && i < op->name_count; i++) {
@@ -94,21 +94,22 @@ static void on_children(struct meta_record_op *op, rt_err err) {
 
 static void path_visit_next(struct broker_scalable_guard *guard) {
     unsigned depth = 0;
-    if (!guard->waiting.size) return absence_report(guard, true);
+    if (!guard->waiting.size) return no_scalable_topics_report(guard, true);
     guard->waiting.size -= sizeof(guard->path);
     memcpy((void *)&guard->path, guard->waiting.data + guard->waiting.size, sizeof(guard->path));
     for (const char *at = guard->path; *at; at++) depth += *at == '/';
     const struct rt_bytes path = rt_bytes_of(guard->path);
     if (depth == TOPIC_DEPTH)
-        meta_record_read(guard->records, &guard->op, path, &guard->arena, NULL, on_topic);
+        meta_record_read(guard->records, &guard->op, path, &guard->arena, NULL,
+                         on_topic_record_read);
     else
-        meta_record_list(guard->records, &guard->op, path, &guard->arena, NULL, on_children);
+        meta_record_list(guard->records, &guard->op, path, &guard->arena, NULL, on_children_listed);
 }
 
-static void on_root(struct meta_record_op *op, rt_err err) {
+static void on_root_path_checked(struct meta_record_op *op, rt_err err) {
     struct broker_scalable_guard *guard = rt_container_of(op, struct broker_scalable_guard, op);
     if (step_has_failed(guard, err)) return;
-    if (err) return absence_report(guard, false);
+    if (err) return no_scalable_topics_report(guard, false);
     path_push(guard, root);
     path_visit_next(guard);
 }
@@ -120,11 +121,12 @@ static void search_begin(struct rt_timer *again) {
     guard->has_changed = false;
     guard->path = root;
     meta_record_follow(guard->records, &guard->op, rt_bytes_of(root), &guard->arena, &guard->watch,
-                       on_root);
+                       on_root_path_checked);
 }
 
 // Called when the root has changed, or the session has ended.
-static void on_change(struct meta_client_watch *watch, const struct proto_zk_event *event) {
+static void on_root_watch_event(struct meta_client_watch *watch,
+                                const struct proto_zk_event *event) {
     struct broker_scalable_guard *guard =
         rt_container_of(watch, struct broker_scalable_guard, watch);
     (void)event;
@@ -138,7 +140,7 @@ void broker_scalable_guard_open(struct broker_scalable_guard *guard, struct rt_l
                                 struct meta_records *records) {
     guard->loop = loop;
     guard->records = records;
-    guard->watch.fired = on_change;
+    guard->watch.fired = on_root_watch_event;
     rt_timer_init(&guard->again, loop, search_begin, "broker.scalable_guard");
     search_begin(&guard->again);
 }

@@ -93,7 +93,7 @@ static void offload_configure(struct broker_shard *shard, unsigned index) {
     if (index == 0) offload_custody_walk(shard->storage.offload);
 }
 
-static void on_dynamic(struct broker_dynamic *dynamic) {
+static void on_dynamic_config_changed(struct broker_dynamic *dynamic) {
     struct broker_shard *shard = rt_container_of(dynamic, struct broker_shard, dynamic);
     const struct broker_config_backup *backup = &shard->config.backup;
     shard->login = (struct backup_login){backup->url, backup->key_id, backup->key_secret, NULL};
@@ -101,7 +101,7 @@ static void on_dynamic(struct broker_dynamic *dynamic) {
     offload_storage_move(shard->storage.offload, broker_config_offload(&shard->config),
                          json_incref(dynamic->former_stores));
     topics_configure(shard);
-    broker_namespaces_rebase(&shard->topics.spaces);
+    broker_namespaces_recompute_settings(&shard->topics.spaces);
     broker_purges_trigger(&shard->topics);
     if (shard->reconfigured) shard->reconfigured(shard);
 }
@@ -116,7 +116,7 @@ static void config_copy(struct broker_shard *shard, const struct broker_config *
     shard->config.transacts |= broker_listeners_need_transactions(config);
 }
 
-static void securities_free(struct broker_shard *shard) {
+static void metadata_securities_free(struct broker_shard *shard) {
     for (unsigned store = 0; store < BROKER_STORES; store++) {
         meta_security_free(shard->securities[store]);
         shard->securities[store] = NULL;
@@ -156,7 +156,7 @@ static rt_err storage_open(struct broker_shard *shard, const struct broker_confi
     if (!err && shared.servers)
         shard->storage.shared =
             broker_shared_store_open(shard->loop, &shared, shard->storage.access.records);
-    if (err) securities_free(shard);
+    if (err) metadata_securities_free(shard);
     return err;
 }
 
@@ -169,12 +169,12 @@ void broker_shard_start_txns(struct broker_shard *shard, unsigned index) {
     if (!shard->config.transacts) {
         shard->config.transacts = true;
         topics_configure(shard);
-        broker_namespaces_rebase(&shard->topics.spaces);
+        broker_namespaces_recompute_settings(&shard->topics.spaces);
     }
     shard->topics.coordinators = txn_coordinators_new(&coordinators);
 }
 
-static void on_session(struct ledger_access *access) {
+static void on_metadata_session_changed(struct ledger_access *access) {
     broker_role_guard_check(
         &rt_container_of(access, struct broker_shard, storage.access)->role_guard);
 }
@@ -187,13 +187,13 @@ rt_err broker_shard_open(struct broker_shard *shard, struct rt_loop *loop,
     if (err) return rt_why_prefix(why, err, "broker");
     if (config->standby.key_file[0]) {
         broker_role_guard_open(&shard->role_guard, &shard->storage.access);
-        shard->storage.access.session = on_session;
+        shard->storage.access.session = on_metadata_session_changed;
     }
     config_copy(shard, config);
     // This is the first read of the records, so it also triggers the custody check of the cluster's
     // offload store (broker/storage/offload/custody.h).
-    shard->dynamic =
-        (struct broker_dynamic){.config = &shard->config, .files = config, .changed = on_dynamic};
+    shard->dynamic = (struct broker_dynamic){
+        .config = &shard->config, .files = config, .changed = on_dynamic_config_changed};
     broker_dynamic_open(&shard->dynamic, loop, &shard->storage.access);
     backup_source_set_login(shard->storage.access.ledgers, backup_login_of(shard));
     const struct ledger_spread spread = broker_config_spread(&shard->config);
@@ -211,7 +211,8 @@ rt_err broker_shard_open(struct broker_shard *shard, struct rt_loop *loop,
 // ORPHANS
 
 static bool shard_is_leader(const struct broker_shard *shard) {
-    return !shard->topics.owners || broker_peers_lead(broker_owners_peers(shard->topics.owners));
+    return !shard->topics.owners ||
+           broker_peers_is_self_leader(broker_owners_peers(shard->topics.owners));
 }
 
 static bool orphans_is_leader(struct broker_orphans *orphans) {
@@ -277,7 +278,7 @@ void broker_shard_leave(struct broker_shard *shard, struct rt_task *left) {
 
 static void on_storage_closed(struct rt_task *task) {
     struct broker_shard *shard = rt_container_of(task, struct broker_shard, step);
-    securities_free(shard);
+    metadata_securities_free(shard);
     rt_config_fini(&broker_options, &shard->config);
     rt_defer(shard->loop, shard->closed);
 }
@@ -292,17 +293,17 @@ void broker_shard_close(struct broker_shard *shard, struct rt_task *closed) {
 
 // COUNTING TOPICS from another loop
 
-static void on_counted(struct rt_task *task) {
+static void on_topics_counted(struct rt_task *task) {
     struct broker_shard_count *count = rt_container_of(task, struct broker_shard_count, back);
     count->known = count->found;
     count->is_away = false;
 }
 
-static void count_run(struct rt_task *task) {
+static void topics_count_on_shard(struct rt_task *task) {
     struct broker_shard_count *count = rt_container_of(task, struct broker_shard_count, there);
     const struct broker_shard *shard = rt_container_of(count, struct broker_shard, topic_count);
     count->found = HASH_COUNT(shard->topics.items);
-    rt_task_init(&count->back, on_counted, "broker.topics_counted");
+    rt_task_init(&count->back, on_topics_counted, "broker.topics_counted");
     rt_post(count->asker, &count->back);
 }
 
@@ -312,7 +313,7 @@ unsigned broker_shard_topics_left(struct broker_shard *shard, struct rt_loop *as
     if (!count->is_away) {
         count->is_away = true;
         count->asker = asker;
-        rt_task_init(&count->there, count_run, "broker.topics_count");
+        rt_task_init(&count->there, topics_count_on_shard, "broker.topics_count");
         rt_post(shard->loop, &count->there);
     }
     return count->known;

@@ -58,9 +58,9 @@ static void configuration_check(struct broker_store_guard *guard) {
 
 // THE LEDGERS
 
-static void instance_record_read(struct broker_store_guard *guard);
+static void recorded_instance_id_read(struct broker_store_guard *guard);
 
-static void instance_refuse(struct broker_store_guard *guard, const char *remedy) {
+static void other_bookkeeper_refuse(struct broker_store_guard *guard, const char *remedy) {
     guard_finish(
         guard,
         rt_why_set(
@@ -70,28 +70,28 @@ static void instance_refuse(struct broker_store_guard *guard, const char *remedy
             remedy));
 }
 
-static void on_instance_stored(struct meta_record_op *op, rt_err err) {
+static void on_instance_id_stored(struct meta_record_op *op, rt_err err) {
     struct broker_store_guard *guard = guard_of(op);
     if (has_failed(guard, err == RT_EEXIST ? RT_OK : err)) return;
-    if (err == RT_EEXIST) return instance_record_read(guard);
+    if (err == RT_EEXIST) return recorded_instance_id_read(guard);
     configuration_check(guard);
 }
 
 // Until now, the cluster may have kept its ledgers' metadata in its own metadata store.
-static void on_local_instance(struct meta_record_op *op, rt_err err) {
+static void on_local_instance_id_read(struct meta_record_op *op, rt_err err) {
     struct broker_store_guard *guard = guard_of(op);
     if (has_failed(guard, err)) return;
     if (!err && guard->has_topics && !rt_bytes_equal(op->data, guard->instance))
-        return instance_refuse(guard, "delete /ledgers/INSTANCEID on metadataStoreUrl");
+        return other_bookkeeper_refuse(guard, "delete /ledgers/INSTANCEID on metadataStoreUrl");
     meta_record_create(guard->records, op, RT_BYTES_LITERAL(INSTANCE_RECORD), guard->instance,
-                       on_instance_stored);
+                       on_instance_id_stored);
 }
 
-static void on_instance(struct meta_record_op *op, rt_err err) {
+static void on_bookkeeper_instance_id_read(struct meta_record_op *op, rt_err err) {
     struct broker_store_guard *guard = guard_of(op);
     if (has_failed(guard, err)) return;
     if (guard->has_record && (err || !rt_bytes_equal(op->data, guard->recorded)))
-        return instance_refuse(guard, "delete " INSTANCE_RECORD " on metadataStoreUrl");
+        return other_bookkeeper_refuse(guard, "delete " INSTANCE_RECORD " on metadataStoreUrl");
     if (guard->has_record) return configuration_check(guard);
     if (err)
         return guard_finish(
@@ -101,10 +101,10 @@ static void on_instance(struct meta_record_op *op, rt_err err) {
                               guard->config->ledgers));
     guard->instance = op->data;
     meta_record_read_here(guard->records, op, RT_BYTES_LITERAL("/ledgers/INSTANCEID"),
-                          &guard->arena, on_local_instance);
+                          &guard->arena, on_local_instance_id_read);
 }
 
-static void on_instance_record(struct meta_record_op *op, rt_err err) {
+static void on_recorded_instance_id_read(struct meta_record_op *op, rt_err err) {
     struct broker_store_guard *guard = guard_of(op);
     if (has_failed(guard, err)) return;
     guard->has_record = !err;
@@ -112,24 +112,24 @@ static void on_instance_record(struct meta_record_op *op, rt_err err) {
     if (err && !guard->config->locations.ledger_servers) return configuration_check(guard);
     record_read(
         guard, rt_arena_print(&guard->arena, "%s/INSTANCEID", broker_config_ledgers(guard->config)),
-        on_instance);
+        on_bookkeeper_instance_id_read);
 }
 
-static void instance_record_read(struct broker_store_guard *guard) {
-    record_read(guard, INSTANCE_RECORD, on_instance_record);
+static void recorded_instance_id_read(struct broker_store_guard *guard) {
+    record_read(guard, INSTANCE_RECORD, on_recorded_instance_id_read);
 }
 
 // THE TOPICS
 
-static void on_topics(struct meta_record_op *op, rt_err err) {
+static void on_topics_presence_checked(struct meta_record_op *op, rt_err err) {
     struct broker_store_guard *guard = guard_of(op);
     if (has_failed(guard, err)) return;
     guard->has_topics = !err && op->child_count > 0;
-    instance_record_read(guard);
+    recorded_instance_id_read(guard);
 }
 
 void broker_store_guard_begin(struct broker_store_guard *guard) {
-    record_read(guard, "/managed-ledgers", on_topics);
+    record_read(guard, "/managed-ledgers", on_topics_presence_checked);
 }
 
 void broker_store_guard_cancel(struct broker_store_guard *guard) {

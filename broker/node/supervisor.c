@@ -13,19 +13,19 @@ static void activity_set(struct broker_supervisor *self, enum standby_activity a
 
 // CLOSING THE BROKER
 
-static void on_pair_closed(struct rt_task *task) {
+static void on_standby_pair_closed(struct rt_task *task) {
     struct broker_supervisor *self = rt_container_of(task, struct broker_supervisor, step);
     rt_arena_fini(&self->arena);
     rt_defer(rt_machine_loop(self->machine, 0), self->closed);
 }
 
-static void pair_close(struct broker_supervisor *self) {
+static void supervised_pair_close(struct broker_supervisor *self) {
     struct standby_pair *pair = self->pair;
     self->pair = NULL;
     broker_admin_set_pair(self->options.admin, NULL, NULL);
-    rt_task_init(&self->step, on_pair_closed, "broker.pair_closed");
+    rt_task_init(&self->step, on_standby_pair_closed, "broker.pair_closed");
     if (pair) return standby_pair_close(pair, &self->step);
-    on_pair_closed(&self->step);
+    on_standby_pair_closed(&self->step);
 }
 
 static void on_node_closed(struct rt_task *task) {
@@ -33,7 +33,7 @@ static void on_node_closed(struct rt_task *task) {
     self->node = NULL;
     self->is_node_closing = false;
     activity_set(self, STANDBY_IDLE);
-    if (self->closed) pair_close(self);
+    if (self->closed) supervised_pair_close(self);
 }
 
 static void node_close(struct broker_supervisor *self) {
@@ -46,18 +46,18 @@ static void node_close(struct broker_supervisor *self) {
 
 void broker_supervisor_close(struct broker_supervisor *self, struct rt_task *closed) {
     self->closed = closed;
-    self->node ? node_close(self) : pair_close(self);
+    self->node ? node_close(self) : supervised_pair_close(self);
 }
 
 // OPENING THE BROKER
 
-static void on_serving(struct broker_node *node) {
+static void on_node_serving(struct broker_node *node) {
     struct broker_supervisor *self = supervisor_of(node);
     activity_set(self, STANDBY_SERVING);
     self->ready(self, NULL);
 }
 
-static void on_failed(struct broker_node *node, rt_err err, const char *what) {
+static void on_node_failed(struct broker_node *node, rt_err err, const char *what) {
     struct broker_supervisor *self = supervisor_of(node);
     self->has_failed = true;
     admin_roster_abandon(self->options.admin);
@@ -73,7 +73,7 @@ static rt_err node_open(struct broker_supervisor *self, struct rt_why *why) {
 
 // THE PAIR
 
-static void on_pair_changed(struct standby_pair_owner *owner) {
+static void on_standby_pair_changed(struct standby_pair_owner *owner) {
     struct broker_supervisor *self = rt_container_of(owner, struct broker_supervisor, pair_owner);
     const char *hindrance = standby_pair_block_reason(self->pair);
     const bool may_serve = standby_pair_may_serve(self->pair);
@@ -89,11 +89,13 @@ static void on_pair_changed(struct standby_pair_owner *owner) {
     if (err) self->failed(self, err, why.text);
 }
 
-static void pair_answer(struct broker_admin_guest *guest, struct rt_http_request *request) {
+static void standby_pair_request_answer(struct broker_admin_guest *guest,
+                                        struct rt_http_request *request) {
     standby_pair_answer(rt_container_of(guest, struct broker_supervisor, guest)->pair, request);
 }
 
-static void pair_report(struct broker_admin_guest *guest, struct rt_http_request *request) {
+static void standby_pair_report_answer(struct broker_admin_guest *guest,
+                                       struct rt_http_request *request) {
     standby_pair_report(rt_container_of(guest, struct broker_supervisor, guest)->pair, request);
 }
 
@@ -118,9 +120,10 @@ static rt_err pair_open(struct broker_supervisor *self, struct rt_why *why) {
     rt_err err = broker_start_check_now(self->machine, node->config, &auth, why);
     if (err) return err;
     broker_auth_close(auth);
-    self->pair_owner.changed = on_pair_changed;
-    self->guest = (struct broker_admin_guest){
-        .answer = pair_answer, .report = pair_report, .metrics_print = pair_metrics_print};
+    self->pair_owner.changed = on_standby_pair_changed;
+    self->guest = (struct broker_admin_guest){.answer = standby_pair_request_answer,
+                                              .report = standby_pair_report_answer,
+                                              .metrics_print = pair_metrics_print};
     err = standby_pair_open_now(rt_machine_loop(self->machine, 0), &options, &self->pair, why);
     if (!err) broker_admin_set_pair(node->admin, &self->guest, NULL);
     return err;
@@ -136,8 +139,8 @@ rt_err broker_supervisor_open(struct broker_supervisor *self, struct rt_machine 
     own->listen_tls = rt_arena_optional_text(&self->arena, options->listen_tls);
     own->host = rt_arena_optional_text(&self->arena, options->host);
     own->version = rt_arena_optional_text(&self->arena, options->version);
-    own->serving = on_serving;
-    own->failed = on_failed;
+    own->serving = on_node_serving;
+    own->failed = on_node_failed;
     own->owner = &self->node_owner;
     const rt_err err =
         own->config->standby.key_file[0] ? pair_open(self, why) : node_open(self, why);

@@ -28,7 +28,7 @@ static struct proxy_address_count *count_find(struct proxy_shard *shard, const s
     return found;
 }
 
-static void count_raise(struct proxy_broadcast *broadcast, struct proxy_shard *shard) {
+static void address_count_increment(struct proxy_broadcast *broadcast, struct proxy_shard *shard) {
     struct proxy_admission *admission = admission_of(broadcast);
     struct proxy_address_count *address = count_find(shard, &admission->ip);
     if (!address) {
@@ -40,7 +40,7 @@ static void count_raise(struct proxy_broadcast *broadcast, struct proxy_shard *s
     address->count += admission->is_counted;
 }
 
-static void count_lower(struct proxy_broadcast *broadcast, struct proxy_shard *shard) {
+static void address_count_decrement(struct proxy_broadcast *broadcast, struct proxy_shard *shard) {
     struct proxy_address_count *address = count_find(shard, &admission_of(broadcast)->ip);
     assert(address && address->count > 0);
     if (--address->count) return;
@@ -48,7 +48,7 @@ static void count_lower(struct proxy_broadcast *broadcast, struct proxy_shard *s
     rt_free(address);
 }
 
-static void on_counted(struct proxy_broadcast *broadcast) {
+static void on_address_count_checked(struct proxy_broadcast *broadcast) {
     struct proxy_admission *admission = admission_of(broadcast);
     struct proxy_client *client = admission->client;
     if (admission->is_counted) {
@@ -62,7 +62,7 @@ static void on_counted(struct proxy_broadcast *broadcast) {
     proxy_client_drop(client);
 }
 
-static void on_uncounted(struct proxy_broadcast *broadcast) {
+static void on_address_count_released(struct proxy_broadcast *broadcast) {
     rt_free(admission_of(broadcast));
 }
 
@@ -72,10 +72,10 @@ struct proxy_admission *proxy_admission_begin(struct proxy_client *client) {
     // Peers without an IP address, which only the simulator has, count as one.
     (void)rt_endpoint_parse(rt_bytes_of(rt_conn_peer(&client->conn)), &peer);
     struct proxy_admission *admission = RT_NEW(struct proxy_admission);
-    *admission =
-        (struct proxy_admission){.broadcast = {.visit = count_raise, .returned = on_counted},
-                                 .client = client,
-                                 .ip = peer.ip};
+    *admission = (struct proxy_admission){
+        .broadcast = {.visit = address_count_increment, .returned = on_address_count_checked},
+        .client = client,
+        .ip = peer.ip};
     proxy_client_hold(client);
     proxy_client_pause(client, PROXY_PAUSE_ADMISSION, true);
     proxy_broadcast_start(&admission->broadcast, client->shard, 1);
@@ -84,6 +84,7 @@ struct proxy_admission *proxy_admission_begin(struct proxy_client *client) {
 
 void proxy_admission_end(struct proxy_admission *admission, struct proxy_shard *shard) {
     if (!admission || !admission->is_counted) return rt_free(admission);
-    admission->broadcast = (struct proxy_broadcast){.visit = count_lower, .returned = on_uncounted};
+    admission->broadcast = (struct proxy_broadcast){.visit = address_count_decrement,
+                                                    .returned = on_address_count_released};
     proxy_broadcast_start(&admission->broadcast, shard, 1);
 }

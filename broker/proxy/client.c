@@ -7,14 +7,14 @@
 
 enum { VERSION_SIZE_MAX = 128, NAME_SIZE = 256 };
 
-static void on_expired(struct broker_expiry *expiry);
+static void on_credentials_expired(struct broker_expiry *expiry);
 
 // LIFE
 
 void proxy_client_init(struct proxy_client *client, struct proxy_shard *shard) {
     *client = (struct proxy_client){.shard = shard, .holds = 1};
     rt_list_init(&client->renewals);
-    broker_expiry_init(&client->expiry, shard->loop, shard->site->auth, on_expired);
+    broker_expiry_init(&client->expiry, shard->loop, shard->site->auth, on_credentials_expired);
 }
 
 void proxy_client_enter_tunnel(struct proxy_client *client) {
@@ -104,7 +104,7 @@ static bool challenge_send(struct proxy_client *client) {
     return true;
 }
 
-static void on_expired(struct broker_expiry *expiry) {
+static void on_credentials_expired(struct broker_expiry *expiry) {
     struct proxy_client *client = rt_container_of(expiry, struct proxy_client, expiry);
     if (client->is_in_tunnel) return rt_conn_close(&client->conn, RT_EACCESS);
     if (client->pauses & PROXY_PAUSE_SETUP) return;
@@ -142,8 +142,8 @@ static void identity_accept(struct proxy_client *client, const struct broker_ide
     }
 }
 
-static void on_checked(struct proxy_login *login, rt_err err,
-                       const struct broker_identity *identity, const char *why) {
+static void on_login_checked(struct proxy_login *login, rt_err err,
+                             const struct broker_identity *identity, const char *why) {
     struct proxy_client *client = rt_container_of(login, struct proxy_client, login);
     if (!err && client->is_logged_in && strcmp(identity->role, client->role) != 0) {
         err = RT_EACCESS;
@@ -170,7 +170,7 @@ static void credentials_check(struct proxy_client *client, struct rt_bytes metho
         .certificate = rt_conn_certified_name(&client->conn, name, sizeof(name)) ? name : NULL,
         .peer = rt_conn_peer(&client->conn),
         .protocol = "pulsar"};
-    client->login.done = on_checked;
+    client->login.done = on_login_checked;
     proxy_login_start(&client->login, client->shard, given);
 }
 

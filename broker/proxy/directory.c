@@ -40,14 +40,14 @@ static struct entry *entry_find(const struct proxy_directory *directory, const c
     return entry;
 }
 
-static void oldest_remove(struct proxy_directory *directory) {
+static void oldest_entry_remove(struct proxy_directory *directory) {
     struct entry *oldest = directory->entries;
     HASH_DEL(directory->entries, oldest);
     rt_free(oldest);
 }
 
-static struct entry *entry_renew(struct proxy_directory *directory,
-                                 const struct proxy_target *broker) {
+static struct entry *broker_entry_add_or_renew(struct proxy_directory *directory,
+                                               const struct proxy_target *broker) {
     char address[PROXY_TARGET_SIZE];
     proxy_target_print(broker, address);
     size_t size = strlen(address);
@@ -61,7 +61,7 @@ static struct entry *entry_renew(struct proxy_directory *directory,
     entry->named_ns = rt_loop_now(directory->shard->loop);
     while (directory->entries && (HASH_COUNT(directory->entries) >= ENTRIES_MAX ||
                                   directory->entries->named_ns + LIFE_NS < entry->named_ns))
-        oldest_remove(directory);
+        oldest_entry_remove(directory);
     HASH_ADD_KEYPTR(hh, directory->entries, entry->address, size, entry);
     return entry;
 }
@@ -85,9 +85,11 @@ struct news {
     struct proxy_target broker;
 };
 
-static void broker_news_apply(struct proxy_broadcast *broadcast, struct proxy_shard *shard) {
+static void learned_broker_add_on_shard(struct proxy_broadcast *broadcast,
+                                        struct proxy_shard *shard) {
     if (shard->directory)
-        entry_renew(shard->directory, &rt_container_of(broadcast, struct news, broadcast)->broker);
+        broker_entry_add_or_renew(shard->directory,
+                                  &rt_container_of(broadcast, struct news, broadcast)->broker);
 }
 
 static void on_broadcast_done(struct proxy_broadcast *broadcast) {
@@ -95,19 +97,20 @@ static void on_broadcast_done(struct proxy_broadcast *broadcast) {
 }
 
 void proxy_directory_learn(struct proxy_shard *shard, const struct proxy_target *broker) {
-    struct entry *entry = entry_renew(shard->directory, broker);
+    struct entry *entry = broker_entry_add_or_renew(shard->directory, broker);
     if (shard->site->shard_count == 1 || entry->named_ns < entry->share_ns) return;
     entry->share_ns = entry->named_ns + SHARING_NS;
     struct news *news = RT_NEW(struct news);
-    *news = (struct news){{.visit = broker_news_apply, .returned = on_broadcast_done}, *broker};
+    *news = (struct news){{.visit = learned_broker_add_on_shard, .returned = on_broadcast_done},
+                          *broker};
     proxy_broadcast_start(&news->broadcast, shard, shard->site->shard_count);
 }
 
 // QUERIES
 
 // A callback may cancel other queries, so the list is searched again after each.
-static struct proxy_query *known_query_find(const struct proxy_directory *directory,
-                                            const struct rt_list *queries) {
+static struct proxy_query *query_for_known_broker_find(const struct proxy_directory *directory,
+                                                       const struct rt_list *queries) {
     rt_list_each (node, queries) {
         struct proxy_query *query = rt_container_of(node, struct proxy_query, link);
         if (proxy_directory_has(directory->shard, query->target)) return query;
@@ -115,8 +118,8 @@ static struct proxy_query *known_query_find(const struct proxy_directory *direct
     return NULL;
 }
 
-static void known_queries_reply(struct proxy_directory *directory, struct rt_list *queries) {
-    for (struct proxy_query *query; (query = known_query_find(directory, queries));) {
+static void known_broker_queries_reply(struct proxy_directory *directory, struct rt_list *queries) {
+    for (struct proxy_query *query; (query = query_for_known_broker_find(directory, queries));) {
         rt_list_remove(&query->link);
         query->done(query, PROXY_IS_BROKER);
     }
@@ -131,12 +134,12 @@ static void all_queries_reply(struct proxy_directory *directory, struct rt_list 
     }
 }
 
-static void on_found(struct proxy_discovery *discovery, const struct proxy_target *broker) {
+static void on_broker_found(struct proxy_discovery *discovery, const struct proxy_target *broker) {
     struct proxy_directory *directory =
         rt_container_of(discovery, struct proxy_directory, discovery);
-    entry_renew(directory, broker);
-    known_queries_reply(directory, &directory->counted);
-    known_queries_reply(directory, &directory->waiting);
+    broker_entry_add_or_renew(directory, broker);
+    known_broker_queries_reply(directory, &directory->counted);
+    known_broker_queries_reply(directory, &directory->waiting);
 }
 
 static void discovery_schedule(struct proxy_directory *directory) {
@@ -157,12 +160,12 @@ static void on_discovery_done(struct proxy_discovery *discovery, rt_err err) {
     proxy_shard_drop(directory->shard);
 }
 
-static void discovery_fire(struct rt_timer *timer) {
+static void on_discovery_timer(struct rt_timer *timer) {
     struct proxy_directory *directory = rt_container_of(timer, struct proxy_directory, timer);
     struct proxy_shard *shard = directory->shard;
     if (shard->is_stopping || rt_loop_now(shard->loop) < directory->refused_until_ns)
         return all_queries_reply(directory, &directory->waiting, PROXY_IS_UNKNOWN);
-    known_queries_reply(directory, &directory->waiting);
+    known_broker_queries_reply(directory, &directory->waiting);
     if (rt_list_is_empty(&directory->waiting)) return;
     rt_list_splice(&directory->counted, &directory->waiting);
     directory->is_counting = true;
@@ -184,11 +187,11 @@ void proxy_query_cancel(struct proxy_query *query) {
 void proxy_directory_open(struct proxy_shard *shard) {
     struct proxy_directory *directory = RT_NEW(struct proxy_directory);
     directory->shard = shard;
-    directory->discovery.found = on_found;
+    directory->discovery.found = on_broker_found;
     directory->discovery.done = on_discovery_done;
     rt_list_init(&directory->waiting);
     rt_list_init(&directory->counted);
-    rt_timer_init(&directory->timer, shard->loop, discovery_fire, "proxy.discovery");
+    rt_timer_init(&directory->timer, shard->loop, on_discovery_timer, "proxy.discovery");
     shard->directory = directory;
 }
 
@@ -200,7 +203,7 @@ void proxy_directory_close(struct proxy_shard *shard) {
     struct proxy_directory *directory = shard->directory;
     assert(!directory->is_counting && rt_list_is_empty(&directory->waiting));
     rt_timer_cancel(&directory->timer);
-    while (directory->entries) oldest_remove(directory);
+    while (directory->entries) oldest_entry_remove(directory);
     rt_free(directory);
     shard->directory = NULL;
 }

@@ -42,8 +42,8 @@ static void on_reply(struct rt_http_client *http, rt_err err) {
     if (rt_list_is_empty(&discovery->requests)) discovery_end(discovery);
 }
 
-static void ask(struct proxy_discovery *discovery, const char *url, const char *path,
-                bool (*parse)(struct proxy_discovery *, json_t *)) {
+static void admin_api_get(struct proxy_discovery *discovery, const char *url, const char *path,
+                          bool (*parse)(struct proxy_discovery *, json_t *)) {
     struct proxy_shard *shard = discovery->shard;
     const struct rt_http_client_request request = {.method = "GET",
                                                    .url = url,
@@ -61,7 +61,7 @@ static void ask(struct proxy_discovery *discovery, const char *url, const char *
     rt_http_client_start(&query->http, shard->loop, &request);
 }
 
-static bool url_report(struct proxy_discovery *discovery, const json_t *url) {
+static bool broker_url_report_found(struct proxy_discovery *discovery, const json_t *url) {
     struct proxy_target broker;
     if (!json_is_string(url) || !proxy_target_parse(rt_bytes_of(json_string_value(url)), &broker))
         return false;
@@ -70,16 +70,16 @@ static bool url_report(struct proxy_discovery *discovery, const json_t *url) {
 }
 
 // Lookups name the addresses of the broker's internal listener, if it has listeners.
-static bool report_parse(struct proxy_discovery *discovery, json_t *report) {
+static bool load_report_parse(struct proxy_discovery *discovery, json_t *report) {
     bool is_tls = discovery->shard->site->config->shared.client_tls;
     const char *name = NULL;
     json_t *listener = NULL;
-    bool has_address = url_report(
+    bool has_address = broker_url_report_found(
         discovery, json_object_get(report, is_tls ? "pulsarServiceUrlTls" : "pulsarServiceUrl"));
     json_object_foreach(json_object_get(report, "advertisedListeners"), name, listener) {
-        has_address |=
-            url_report(discovery, json_object_get(listener, is_tls ? "brokerServiceUrlTls"
-                                                                   : "brokerServiceUrl"));
+        has_address |= broker_url_report_found(
+            discovery,
+            json_object_get(listener, is_tls ? "brokerServiceUrlTls" : "brokerServiceUrl"));
     }
     return has_address;
 }
@@ -100,32 +100,33 @@ static bool broker_url_print(const struct proxy_config *config, const char *id,
     return true;
 }
 
-static bool list_parse(struct proxy_discovery *discovery, json_t *ids) {
+static bool broker_list_parse(struct proxy_discovery *discovery, json_t *ids) {
     char url[URL_SIZE];
     size_t count = json_array_size(ids);
     for (size_t i = 0; i < count && i < BROKERS_MAX; i++) {
         const char *id = json_string_value(json_array_get(ids, i));
         if (!broker_url_print(discovery->shard->site->config, id, url)) return false;
-        ask(discovery, url, "/admin/v2/broker-stats/load-report", report_parse);
+        admin_api_get(discovery, url, "/admin/v2/broker-stats/load-report", load_report_parse);
     }
     return count > 0 && count <= BROKERS_MAX;
 }
 
-static void on_credentials(struct client_credentials_request *request, rt_err err) {
+static void on_credentials_fetched(struct client_credentials_request *request, rt_err err) {
     struct proxy_discovery *discovery =
         rt_container_of(request, struct proxy_discovery, credentials);
     if (!discovery->err) discovery->err = err;
     if (discovery->err) return discovery_end(discovery);
     client_credentials_print_header(request, &discovery->headers);
     rt_buf_append(&discovery->headers, RT_BYTES("", 1));
-    ask(discovery, discovery->shard->site->config->brokers_web, "/admin/v2/brokers", list_parse);
+    admin_api_get(discovery, discovery->shard->site->config->brokers_web, "/admin/v2/brokers",
+                  broker_list_parse);
 }
 
 void proxy_discovery_start(struct proxy_discovery *discovery, struct proxy_shard *shard) {
     discovery->shard = shard;
     discovery->err = RT_OK;
     rt_list_init(&discovery->requests);
-    client_credentials_get(shard->credentials, &discovery->credentials, on_credentials);
+    client_credentials_get(shard->credentials, &discovery->credentials, on_credentials_fetched);
 }
 
 void proxy_discovery_cancel(struct proxy_discovery *discovery) {

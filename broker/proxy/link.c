@@ -83,7 +83,7 @@ static void response_send(struct proxy_link *link, struct rt_bytes method, struc
 
 // If the proxy cannot get its own credentials, the client is not at fault, so the client gets a
 // retriable error.
-static void on_credentials(struct client_credentials_request *request, rt_err err) {
+static void on_credentials_fetched(struct client_credentials_request *request, rt_err err) {
     struct proxy_link *link = rt_container_of(request, struct proxy_link, credentials);
     link->awaits_credentials = false;
     if (err) {
@@ -98,10 +98,11 @@ static void on_credentials(struct client_credentials_request *request, rt_err er
 static void credentials_fetch(struct proxy_link *link) {
     if (link->awaits_credentials) return;
     link->awaits_credentials = true;
-    client_credentials_get(link->client->shard->credentials, &link->credentials, on_credentials);
+    client_credentials_get(link->client->shard->credentials, &link->credentials,
+                           on_credentials_fetched);
 }
 
-static void on_renewed(struct proxy_renewal *renewal) {
+static void on_client_credentials_renewed(struct proxy_renewal *renewal) {
     struct proxy_link *link = rt_container_of(renewal, struct proxy_link, renewal);
     const struct proxy_client *client = link->client;
     if (!link->is_connected) return credentials_fetch(link);
@@ -143,13 +144,13 @@ static void handshake_begin(struct rt_conn *conn) {
 
 // Starts TLS here so that all links share one TLS context; a dial of tls+tcp:// would create one
 // for each link.
-static void on_open(struct rt_conn *conn) {
+static void on_conn_opened(struct rt_conn *conn) {
     struct proxy_link *link = link_of(conn);
     if (!site_of(link)->client_tls) return handshake_begin(conn);
     rt_conn_start_tls(conn, site_of(link)->client_tls, link->host);
 }
 
-static void handshake_timeout_fire(struct rt_timer *timer) {
+static void on_handshake_timeout(struct rt_timer *timer) {
     rt_conn_close(&rt_container_of(timer, struct proxy_link, handshake)->conn, RT_ETIMEDOUT);
 }
 
@@ -190,19 +191,19 @@ static void command_handle(struct proxy_link *link, struct proto_pulsar_command 
         link->events->command(link, command);
 }
 
-static bool is_raw(const struct proxy_link *link) {
+static bool is_relaying_raw_bytes(const struct proxy_link *link) {
     return link->is_connected && link->events->is_tunnel;
 }
 
 static rt_err frame_measure(struct rt_conn *conn, struct rt_bytes have, size_t *size) {
-    *size = proxy_frame_measure(have, is_raw(link_of(conn)));
+    *size = proxy_frame_measure(have, is_relaying_raw_bytes(link_of(conn)));
     return RT_OK;
 }
 
 static void on_frame(struct rt_conn *conn, const struct rt_frame *frame) {
     struct proxy_link *link = link_of(conn);
     link->heard_ns = rt_loop_now(link->client->shard->loop);
-    if (is_raw(link)) return link->events->bytes(link, frame);
+    if (is_relaying_raw_bytes(link)) return link->events->bytes(link, frame);
     struct rt_bytes bytes = rt_frame_bytes(frame, 0, frame->size);
     struct proto_pulsar_command command;
     struct rt_arena arena = {0};
@@ -243,7 +244,7 @@ void proxy_link_open(struct proxy_link *link, struct proxy_client *client,
                      const struct proxy_target *broker, const char *ip,
                      const struct proxy_link_events *events) {
     static const struct rt_conn_events conn_events = {.name = "proxy.link",
-                                                      .on_open = on_open,
+                                                      .on_open = on_conn_opened,
                                                       .on_secure = handshake_begin,
                                                       .on_frame = on_frame,
                                                       .on_drained = on_drained,
@@ -262,11 +263,11 @@ void proxy_link_open(struct proxy_link *link, struct proxy_client *client,
                                 .events = events,
                                 .host = rt_strdup(broker->host),
                                 .port = broker->port,
-                                .renewal.renewed = on_renewed,
+                                .renewal.renewed = on_client_credentials_renewed,
                                 .error = PROTO_PULSAR_ERR_SERVICE_NOT_READY};
     proxy_client_hold(client);
     rt_list_init(&link->renewal.link);
-    rt_timer_init(&link->handshake, client->shard->loop, handshake_timeout_fire, "proxy.handshake");
+    rt_timer_init(&link->handshake, client->shard->loop, on_handshake_timeout, "proxy.handshake");
     if (config->connect_ms) rt_timer_after(&link->handshake, config->connect_ms * RT_NS_PER_MS);
     rt_address_print(address, sizeof(address), "tcp", ip ? ip : broker->host, broker->port);
     rt_conn_dial(&link->conn, client->shard->loop, address, &conn_events, &options);

@@ -3,7 +3,7 @@
 // Brokers act on the role that the proxy names, so it must reach them unchanged, also in an HTTP
 // header. They ignore an empty role and that of Pulsar's WebSocket service, and would then give the
 // client the rights of the proxy.
-static bool role_can_be_named(const char *role) {
+static bool role_is_safe_to_forward(const char *role) {
     struct rt_bytes text = rt_bytes_of(role);
     for (size_t i = 0; i < text.size; i++) {
         if (text.data[i] < ' ' || text.data[i] == 0x7f) return false;
@@ -12,11 +12,11 @@ static bool role_can_be_named(const char *role) {
            !broker_auth_is_websocket(text);
 }
 
-static void on_checked(void *owner, rt_err err, const struct broker_identity *identity,
-                       const char *why) {
+static void on_login_checked(void *owner, rt_err err, const struct broker_identity *identity,
+                             const char *why) {
     struct proxy_login *login = owner;
     login->check = NULL;
-    if (!err && identity->role && !role_can_be_named(identity->role)) {
+    if (!err && identity->role && !role_is_safe_to_forward(identity->role)) {
         err = RT_EACCESS;
         why = "this role cannot be used through a proxy";
     }
@@ -33,9 +33,9 @@ void proxy_login_start(struct proxy_login *login, struct proxy_shard *shard,
     given.allows_proxy = true;
     rt_err err = broker_login_try(shard->logins, &given, &arena, &identity, &why);
     if (err == RT_EAGAIN)
-        login->check = broker_login_check_start(shard->logins, &given, login, on_checked);
+        login->check = broker_login_check_start(shard->logins, &given, login, on_login_checked);
     else
-        on_checked(login, err, &identity, why.text);
+        on_login_checked(login, err, &identity, why.text);
     rt_arena_fini(&arena);
 }
 

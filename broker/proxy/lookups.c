@@ -70,7 +70,7 @@ struct proxy_lookups {
     bool is_closed;
 };
 
-static uint64_t *id_at(struct proto_pulsar_command *command, size_t offset) {
+static uint64_t *request_id_field_at(struct proto_pulsar_command *command, size_t offset) {
     return (void *)((char *)command + offset);
 }
 
@@ -149,7 +149,7 @@ static void probe_finish_if_done(struct proxy_lookups *lookups) {
 // SENDING
 
 static const struct proxy_link_events line_events;
-static void connection_fire(struct rt_timer *timer);
+static void on_connection_check_timer(struct rt_timer *timer);
 
 static struct line *connection_get(struct proxy_lookups *lookups,
                                    const struct proxy_target *broker) {
@@ -163,7 +163,8 @@ static struct line *connection_get(struct proxy_lookups *lookups,
     line->lookups = lookups;
     rt_list_init(&line->requests);
     rt_list_push_back(&lookups->lines, &line->node);
-    rt_timer_init(&line->check, lookups->client->shard->loop, connection_fire, "proxy.lookups");
+    rt_timer_init(&line->check, lookups->client->shard->loop, on_connection_check_timer,
+                  "proxy.lookups");
     proxy_link_open(&line->link, lookups->client, broker, NULL, &line_events);
     return line;
 }
@@ -178,12 +179,12 @@ static void request_send(struct proxy_lookups *lookups, struct request *request,
     if (line->link.is_connected) rt_conn_send(&line->link.conn, rt_buf_bytes(&request->frame));
 }
 
-static const struct proxy_target *service_of(const struct proxy_lookups *lookups) {
+static const struct proxy_target *current_service_target(const struct proxy_lookups *lookups) {
     const struct proxy_config *config = site_of(lookups)->config;
     return &config->services[lookups->service % config->service_count];
 }
 
-static void authority_set(struct request *request, bool is_authoritative) {
+static void lookup_set_authoritative(struct request *request, bool is_authoritative) {
     struct proto_pulsar_command command;
     struct rt_arena arena = {0};
     struct rt_buf frame = {0};
@@ -202,7 +203,7 @@ static void authority_set(struct request *request, bool is_authoritative) {
 
 // The plain and the TLS field get the same URL, since a client picks the field by whether it uses
 // TLS itself.
-static void owner_send(struct proxy_client *client, uint64_t id, struct rt_bytes url) {
+static void lookup_response_send(struct proxy_client *client, uint64_t id, struct rt_bytes url) {
     const struct proto_pulsar_command answer = {
         .type = PROTO_PULSAR_LOOKUP_RESPONSE,
         .lookup_response = {.request_id = id,
@@ -233,12 +234,12 @@ static void lookup_continue(struct proxy_lookups *lookups, struct request *reque
                                           : "the broker of the topic has no address without TLS");
     proxy_directory_learn(lookups->client->shard, &broker);
     if (response->response == PROTO_PULSAR_LOOKUP_CONNECT) {
-        if (!request->is_probe) owner_send(lookups->client, request->client_id, url);
+        if (!request->is_probe) lookup_response_send(lookups->client, request->client_id, url);
         return request_free(lookups, request);
     }
     if (++request->redirects > REDIRECTS_MAX)
         return request_fail_not_ready(lookups, request, "the lookup was redirected too often");
-    authority_set(request, response->authoritative);
+    lookup_set_authoritative(request, response->authoritative);
     request_send(lookups, request, &broker);
 }
 
@@ -248,7 +249,8 @@ static struct request *request_of_reply(struct line *line, struct proto_pulsar_c
     bool is_error = command->type == PROTO_PULSAR_ERROR;
     uint64_t id = is_error ? command->error.request_id : PROXY_NO_REQUEST;
     for (size_t i = 0; i < KINDS; i++) {
-        if (kinds[i].response == command->type) id = *id_at(command, kinds[i].response_id_at);
+        if (kinds[i].response == command->type)
+            id = *request_id_field_at(command, kinds[i].response_id_at);
     }
     HASH_FIND(hh, line->lookups->requests, &id, sizeof(id), request);
     if (!request || request->line != line) return NULL;
@@ -265,7 +267,7 @@ static void on_command(struct proxy_link *link, struct proto_pulsar_command *com
     } else if (command->type == PROTO_PULSAR_LOOKUP_RESPONSE) {
         lookup_continue(lookups, request, &command->lookup_response);
     } else {
-        *id_at(command, request->kind->response_id_at) = request->client_id;
+        *request_id_field_at(command, request->kind->response_id_at) = request->client_id;
         proxy_command_send(&lookups->client->conn, command);
         request_free(lookups, request);
     }
@@ -295,7 +297,7 @@ static void silence_check(struct line *line, uint64_t now_ns) {
     proxy_command_send(&line->link.conn, &ping);
 }
 
-static void connection_fire(struct rt_timer *timer) {
+static void on_connection_check_timer(struct rt_timer *timer) {
     struct line *line = rt_container_of(timer, struct line, check);
     struct proxy_lookups *lookups = line->lookups;
     uint64_t now_ns = rt_loop_now(timer->loop);
@@ -338,8 +340,8 @@ static void on_connection_closed(struct proxy_link *link, enum proto_pulsar_serv
             request_fail(lookups, request, error, rt_bytes_of(why));
             continue;
         }
-        authority_set(request, false);
-        request_send(lookups, request, service_of(lookups));
+        lookup_set_authoritative(request, false);
+        request_send(lookups, request, current_service_target(lookups));
     }
     rt_free(line);
     if (lookups->is_closed) return lookups_maybe_free(lookups);
@@ -370,10 +372,10 @@ static struct request *request_new(struct proxy_lookups *lookups, const struct k
                                    struct proto_pulsar_command *command) {
     struct request *request = RT_NEW(struct request);
     request->kind = kind;
-    request->client_id = *id_at(command, kind->request_id_at);
+    request->client_id = *request_id_field_at(command, kind->request_id_at);
     request->since_ns = rt_loop_now(lookups->client->shard->loop);
     original_auth_remove(command);
-    request->id = *id_at(command, kind->request_id_at) = lookups->next_id++;
+    request->id = *request_id_field_at(command, kind->request_id_at) = lookups->next_id++;
     proxy_frame_encode(command, &request->frame);
     rt_list_init(&request->node);
     HASH_ADD(hh, lookups->requests, id, sizeof(request->id), request);
@@ -403,7 +405,7 @@ bool proxy_lookups_serve(struct proxy_lookups *lookups, struct proto_pulsar_comm
             lookups, request, kind->overload,
             RT_BYTES_LITERAL("the proxy has too many lookups (maxConcurrentLookupRequests)"));
     } else {
-        request_send(lookups, request, service_of(lookups));
+        request_send(lookups, request, current_service_target(lookups));
     }
     return true;
 }
@@ -416,7 +418,7 @@ void proxy_lookups_probe(struct proxy_lookups *lookups, struct rt_bytes topic,
     struct request *request = request_new(lookups, &kinds[0], &command);
     request->is_probe = true;
     lookups->probe = probe;
-    request_send(lookups, request, service_of(lookups));
+    request_send(lookups, request, current_service_target(lookups));
 }
 
 // LIFE

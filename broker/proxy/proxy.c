@@ -48,7 +48,7 @@ static void on_auth_stopped(struct rt_task *task) {
     proxy_free(proxy);
 }
 
-static void component_closed(struct proxy *proxy) {
+static void open_components_count_down(struct proxy *proxy) {
     assert(proxy->open_parts > 0 && proxy->closed);
     if (--proxy->open_parts) return;
     assert(!proxy->site.shards[0].addresses);
@@ -57,11 +57,11 @@ static void component_closed(struct proxy *proxy) {
 }
 
 static void on_listener_closed(struct rt_listener *listener) {
-    component_closed(rt_container_of(listener, struct port, listener)->proxy);
+    open_components_count_down(rt_container_of(listener, struct port, listener)->proxy);
 }
 
 static void on_http_closed(struct rt_http_closing *closing) {
-    component_closed(rt_container_of(closing, struct port, closing)->proxy);
+    open_components_count_down(rt_container_of(closing, struct port, closing)->proxy);
 }
 
 // The ports are closed before the shards are stopped, so a stopped shard gets no new connection.
@@ -84,7 +84,7 @@ void proxy_close(struct proxy *proxy, struct rt_task *closed) {
 
 static void on_shard_closed(struct rt_task *task) {
     struct proxy_shard *shard = rt_container_of(task, struct proxy_shard, closed);
-    component_closed(rt_container_of(shard->site, struct proxy, site));
+    open_components_count_down(rt_container_of(shard->site, struct proxy, site));
 }
 
 static void shard_finish(struct rt_task *task) {
@@ -108,7 +108,7 @@ static void shard_release(struct rt_task *task) {
     client_credentials_close(shard->credentials, &shard->closed);
 }
 
-static void shard_abort_fire(struct rt_timer *timer) {
+static void on_shard_abort_deadline(struct rt_timer *timer) {
     struct proxy_shard *shard = rt_container_of(timer, struct proxy_shard, deadline);
     rt_log_warn("proxy", "connections were cut after geminga.shutdownTimeoutMs");
     proxy_sessions_abort(shard);
@@ -131,7 +131,7 @@ static void shard_start(struct rt_task *task) {
     rt_err err = client_credentials_open(shard->loop, config->client_auth_plugin,
                                          config->client_auth_params, &shard->credentials, NULL);
     assert(!err);  // The configuration was settled.
-    rt_timer_init(&shard->deadline, shard->loop, shard_abort_fire, "proxy.deadline");
+    rt_timer_init(&shard->deadline, shard->loop, on_shard_abort_deadline, "proxy.deadline");
     shard->logins = broker_logins_open(shard->loop, shard->site->auth);
     proxy_directory_open(shard);
 }
@@ -198,7 +198,7 @@ static rt_err port_open(struct proxy *proxy, enum proxy_port kind, struct rt_why
     return RT_OK;
 }
 
-static void rate_reset_fire(struct rt_timer *timer) {
+static void on_rate_reset_timer(struct rt_timer *timer) {
     struct rt_budget *rate = &rt_container_of(timer, struct proxy, rate_timer)->site.web_rate;
     rt_budget_release(rate, rt_budget_used(rate));
     rt_timer_after(timer, RT_NS_PER_S);
@@ -213,8 +213,8 @@ rt_err proxy_listen(struct proxy *proxy, struct rt_why *why) {
     broker_auth_start(proxy->site.auth);
     shards_start(proxy);
     proxy_users_start(&proxy->users, proxy->site.shards);
-    rt_timer_init(&proxy->rate_timer, proxy->machine->loops[0], rate_reset_fire, "proxy.rate");
-    if (config->limits_requests) rate_reset_fire(&proxy->rate_timer);
+    rt_timer_init(&proxy->rate_timer, proxy->machine->loops[0], on_rate_reset_timer, "proxy.rate");
+    if (config->limits_requests) on_rate_reset_timer(&proxy->rate_timer);
     for (enum proxy_port port = 0; port < PROXY_PORTS && !err; port++) {
         if (proxy_config_port(config, port) >= 0) err = port_open(proxy, port, why);
     }

@@ -17,7 +17,7 @@ static struct proxy_shard *shard_of(const struct proxy_relay *relay) {
 
 // Detects a silent broker; brokers send a PING every 30 s. Silence does not count while the proxy
 // does not read from the broker.
-static void timeout_fire(struct rt_timer *timer) {
+static void on_relay_timer(struct rt_timer *timer) {
     struct proxy_relay *relay = rt_container_of(timer, struct proxy_relay, timer);
     uint64_t limit_ns = shard_of(relay)->site->config->read_ms * RT_NS_PER_MS;
     uint64_t now_ns = rt_loop_now(timer->loop);
@@ -30,7 +30,7 @@ static void timeout_fire(struct rt_timer *timer) {
     rt_conn_close(&relay->link.conn, RT_ETIMEDOUT);
 }
 
-static void end_within(struct proxy_relay *relay, uint64_t delay_ns) {
+static void relay_end_within(struct proxy_relay *relay, uint64_t delay_ns) {
     if (relay->is_ending) return;
     relay->is_ending = true;
     rt_timer_after(&relay->timer, delay_ns);
@@ -109,14 +109,14 @@ void proxy_relay_start(struct proxy_relay *relay) {
     }
     rt_list_push_back(&shard->tunnels, &relay->node);
     rt_gauge_add(&shard->site->metrics.tunnels, 1);
-    rt_timer_init(&relay->timer, shard->loop, timeout_fire, "proxy.relay");
+    rt_timer_init(&relay->timer, shard->loop, on_relay_timer, "proxy.relay");
     if (limit_ms) rt_timer_after(&relay->timer, limit_ms * RT_NS_PER_MS);
 }
 
 void proxy_relay_on_client_closed(struct proxy_relay *relay) {
     if (!relay->is_running) return;
     rt_conn_finish(&relay->link.conn);
-    end_within(relay, LAST_BYTES_NS);
+    relay_end_within(relay, LAST_BYTES_NS);
 }
 
 void proxy_relay_on_broker_closed(struct proxy_relay *relay) {
@@ -131,7 +131,7 @@ void proxy_relay_stop(struct proxy_relay *relay) {
     if (!relay->is_running) return;
     proxy_client_pause(relay->link.client, PROXY_PAUSE_STOP, true);
     relay->is_ending = false;
-    end_within(relay, LAST_ANSWERS_NS);
+    relay_end_within(relay, LAST_ANSWERS_NS);
 }
 
 // STATISTICS

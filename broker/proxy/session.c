@@ -37,7 +37,7 @@ static void keep_alive_arm(struct session *session) {
 }
 
 // Silence does not count while the proxy does not read from the client.
-static void keep_alive_fire(struct rt_timer *timer) {
+static void on_keep_alive_timer(struct rt_timer *timer) {
     static const struct proto_pulsar_command ping = {.type = PROTO_PULSAR_PING};
     struct session *session = rt_container_of(timer, struct session, keep_alive);
     keep_alive_arm(session);
@@ -93,7 +93,7 @@ static void command_handle(struct session *session, struct proto_pulsar_command 
                            struct rt_bytes frame) {
     if (command && command_serve(session, command)) return;
     if (session->tunnel.state == PROXY_TUNNEL_UNCONFIRMED)
-        return proxy_tunnel_confirm(&session->tunnel, session->lookups, command, frame);
+        return proxy_tunnel_confirm_target(&session->tunnel, session->lookups, command, frame);
     proxy_client_refuse(&session->client, PROXY_NO_REQUEST, PROTO_PULSAR_ERR_NOT_ALLOWED_ERROR,
                         "the command %s needs a connection to a broker: this is a proxy, and "
                         "CONNECT had no proxy_to_broker_url",
@@ -161,7 +161,7 @@ static void on_frame(struct rt_conn *conn, const struct rt_frame *frame) {
     rt_arena_fini(&arena);
 }
 
-static void on_peer(struct rt_conn *conn) {
+static void on_peer_address_known(struct rt_conn *conn) {
     struct session *session = session_of(conn);
     session->admission = proxy_admission_begin(&session->client);
 }
@@ -186,7 +186,7 @@ static void on_closed(struct rt_conn *conn, rt_err why) {
     proxy_client_drop(&session->client);
 }
 
-static void on_released(struct proxy_client *client) {
+static void on_client_released(struct proxy_client *client) {
     struct session *session = rt_container_of(client, struct session, client);
     struct proxy_shard *shard = client->shard;
     proxy_admission_end(session->admission, shard);
@@ -203,9 +203,9 @@ static struct session *session_new(struct proxy_shard *shard) {
     struct session *session = RT_NEW(struct session);
     proxy_client_init(&session->client, shard);
     session->client.logged_in = on_logged_in;
-    session->client.released = on_released;
+    session->client.released = on_client_released;
     session->tunnel.changed = on_tunnel_changed;
-    rt_timer_init(&session->keep_alive, shard->loop, keep_alive_fire, "proxy.keep_alive");
+    rt_timer_init(&session->keep_alive, shard->loop, on_keep_alive_timer, "proxy.keep_alive");
     rt_list_push_back(&shard->sessions, &session->node);
     rt_gauge_add(&shard->site->metrics.connections, 1);
     proxy_shard_hold(shard);
@@ -215,7 +215,7 @@ static struct session *session_new(struct proxy_shard *shard) {
 void proxy_session_accept(struct proxy_shard *shard, struct rt_incoming *incoming,
                           const struct rt_tls *tls) {
     static const struct rt_conn_events events = {.name = "proxy.client",
-                                                 .on_peer = on_peer,
+                                                 .on_peer = on_peer_address_known,
                                                  .on_frame = on_frame,
                                                  .on_full = on_full,
                                                  .on_drained = on_drained,
@@ -236,7 +236,7 @@ void proxy_session_accept(struct proxy_shard *shard, struct rt_incoming *incomin
     struct rt_conn *conn = &session_new(shard)->client.conn;
     rt_conn_accept(conn, shard->loop, incoming, &events, &options);
     rt_conn_await_login(conn);
-    if (!rt_conn_awaits_peer(conn)) on_peer(conn);
+    if (!rt_conn_awaits_peer(conn)) on_peer_address_known(conn);
 }
 
 // STOPPING. Connections close in a later turn, so the list does not change meanwhile.

@@ -51,19 +51,20 @@ static void link_open(struct tunnel_setup *setup, const struct proxy_target *bro
     proxy_link_open(&setup->tunnel->relay.link, setup->client, broker, ip, &link_events);
 }
 
-static void target_open(struct tunnel_setup *setup) {
+static void target_link_open(struct tunnel_setup *setup) {
     setup->tunnel->state = PROXY_TUNNEL_OPENING;
     link_open(setup, &setup->target, setup->ip[0] ? setup->ip : NULL);
 }
 
-static void service_open(struct tunnel_setup *setup) {
+static void next_service_link_open(struct tunnel_setup *setup) {
     const struct proxy_config *config = config_of(setup);
     setup->services_tried++;
     link_open(setup, &config->services[setup->service++ % config->service_count], NULL);
 }
 
 // Whether two CONNECTED commands are equal apart from the server version.
-static bool greetings_are_equal(struct proto_pulsar_connected a, struct proto_pulsar_connected b) {
+static bool connected_commands_match(struct proto_pulsar_connected a,
+                                     struct proto_pulsar_connected b) {
     struct rt_buf frames[2] = {0};
     a.server_version = b.server_version = RT_BYTES_LITERAL("");
     proxy_frame_encode(&(struct proto_pulsar_command){PROTO_PULSAR_CONNECTED, .connected = a},
@@ -76,8 +77,8 @@ static bool greetings_are_equal(struct proto_pulsar_connected a, struct proto_pu
     return are_equal;
 }
 
-static void client_continue(struct proxy_tunnel *tunnel, struct proxy_client *client,
-                            enum proxy_tunnel_state state) {
+static void state_set_and_resume_client(struct proxy_tunnel *tunnel, struct proxy_client *client,
+                                        enum proxy_tunnel_state state) {
     tunnel->state = state;
     tunnel->changed(tunnel);
     proxy_client_pause(client, PROXY_PAUSE_SETUP, false);
@@ -101,7 +102,7 @@ static void on_connected(struct proxy_link *link, const struct proto_pulsar_conn
     }
     // The client has got a CONNECTED that differs from this broker's, so it must reconnect. The
     // directory now has the target, so its next connection gets the right one.
-    if (setup->is_greeted && !greetings_are_equal(setup->greeting, *connected)) {
+    if (setup->is_greeted && !connected_commands_match(setup->greeting, *connected)) {
         proxy_client_refuse(link->client, setup->request, PROTO_PULSAR_ERR_SERVICE_NOT_READY,
                             "the broker has other features than were announced; connect again");
         return rt_conn_close(&link->conn, RT_OK);
@@ -113,7 +114,7 @@ static void on_connected(struct proxy_link *link, const struct proto_pulsar_conn
     proxy_tunnel_fini(tunnel);
     proxy_client_enter_tunnel(link->client);
     proxy_relay_start(&tunnel->relay);
-    client_continue(tunnel, link->client, PROXY_TUNNEL_RELAYING);
+    state_set_and_resume_client(tunnel, link->client, PROXY_TUNNEL_RELAYING);
 }
 
 static void on_link_closed(struct proxy_link *link, enum proto_pulsar_server_error error,
@@ -125,14 +126,14 @@ static void on_link_closed(struct proxy_link *link, enum proto_pulsar_server_err
     setup->is_link_open = false;
     if (!rt_conn_is_open(&setup->client->conn)) return;
     if (is_greeting && setup->is_greeted)
-        return client_continue(tunnel, setup->client, PROXY_TUNNEL_UNCONFIRMED);
+        return state_set_and_resume_client(tunnel, setup->client, PROXY_TUNNEL_UNCONFIRMED);
     if ((is_greeting || setup->is_any) && error == PROTO_PULSAR_ERR_SERVICE_NOT_READY &&
         setup->services_tried < config_of(setup)->service_count)
-        return service_open(setup);
+        return next_service_link_open(setup);
     proxy_client_refuse(setup->client, setup->request, error, "%s", why);
 }
 
-static void on_bytes(struct proxy_link *link, const struct rt_frame *piece) {
+static void on_broker_bytes(struct proxy_link *link, const struct rt_frame *piece) {
     proxy_relay_from_broker(&tunnel_of(link)->relay, piece);
 }
 
@@ -142,7 +143,7 @@ static void on_drained(struct proxy_link *link) {
 
 static const struct proxy_link_events link_events = {.is_tunnel = true,
                                                      .connected = on_connected,
-                                                     .bytes = on_bytes,
+                                                     .bytes = on_broker_bytes,
                                                      .drained = on_drained,
                                                      .closed = on_link_closed};
 
@@ -176,18 +177,19 @@ static struct rt_bytes topic_of(const struct proto_pulsar_command *command, stru
     return RT_BYTES(NULL, 0);
 }
 
-static void on_probed(struct proxy_probe *probe, enum proto_pulsar_server_error error,
-                      const char *why) {
+static void on_owner_lookup_done(struct proxy_probe *probe, enum proto_pulsar_server_error error,
+                                 const char *why) {
     struct tunnel_setup *setup = rt_container_of(probe, struct tunnel_setup, probe);
-    if (proxy_directory_has(setup->client->shard, &setup->target)) return target_open(setup);
+    if (proxy_directory_has(setup->client->shard, &setup->target)) return target_link_open(setup);
     if (why) return proxy_client_refuse(setup->client, setup->request, error, "%s", why);
     target_refuse(setup, "no broker has named it as the owner of the topic");
 }
 
 // The probe also waits for the replies to earlier requests, which must not land between relayed
 // bytes.
-void proxy_tunnel_confirm(struct proxy_tunnel *tunnel, struct proxy_lookups *lookups,
-                          const struct proto_pulsar_command *command, struct rt_bytes frame) {
+void proxy_tunnel_confirm_target(struct proxy_tunnel *tunnel, struct proxy_lookups *lookups,
+                                 const struct proto_pulsar_command *command,
+                                 struct rt_bytes frame) {
     struct tunnel_setup *setup = tunnel->setup;
     struct rt_arena arena = {0};
     assert(tunnel->state == PROXY_TUNNEL_UNCONFIRMED);
@@ -196,7 +198,7 @@ void proxy_tunnel_confirm(struct proxy_tunnel *tunnel, struct proxy_lookups *loo
     rt_buf_append(&setup->first_frame, frame);
     struct rt_bytes topic =
         command ? topic_of(command, &arena, &setup->request) : RT_BYTES(NULL, 0);
-    setup->probe.done = on_probed;
+    setup->probe.done = on_owner_lookup_done;
     if (topic.size)
         proxy_lookups_probe(lookups, topic, &setup->probe);
     else
@@ -207,24 +209,24 @@ void proxy_tunnel_confirm(struct proxy_tunnel *tunnel, struct proxy_lookups *loo
 
 // CHECKING
 
-static void on_verdict(struct proxy_query *query, enum proxy_verdict verdict) {
+static void on_directory_verdict(struct proxy_query *query, enum proxy_verdict verdict) {
     struct tunnel_setup *setup = rt_container_of(query, struct tunnel_setup, query);
-    if (verdict == PROXY_IS_BROKER) return target_open(setup);
+    if (verdict == PROXY_IS_BROKER) return target_link_open(setup);
     if (verdict == PROXY_IS_NO_BROKER)
         return target_refuse(setup, "it is no broker of this cluster");
     setup->tunnel->state = PROXY_TUNNEL_GREETING;
-    service_open(setup);
+    next_service_link_open(setup);
 }
 
-static void membership_check(struct tunnel_setup *setup) {
+static void target_is_broker_check(struct tunnel_setup *setup) {
     const struct proxy_config *config = config_of(setup);
     bool has_list = !proxy_list_is_default(config->allowed_names) ||
                     !proxy_list_is_default(config->allowed_addresses);
     if ((has_list && !config->confirms_brokers) ||
         proxy_directory_has(setup->client->shard, &setup->target))
-        return target_open(setup);
+        return target_link_open(setup);
     setup->query.target = &setup->target;
-    setup->query.done = on_verdict;
+    setup->query.done = on_directory_verdict;
     proxy_directory_ask(setup->client->shard, &setup->query);
 }
 
@@ -235,12 +237,12 @@ static void address_check(struct tunnel_setup *setup, rt_err err) {
         const struct rt_ip *ip = &setup->resolution.ips[i];
         if (!rt_networks_contain(config_of(setup)->allowed_addresses, ip)) continue;
         rt_ip_print(ip, setup->ip);
-        return membership_check(setup);
+        return target_is_broker_check(setup);
     }
     target_refuse(setup, "its address is not in brokerProxyAllowedIPAddresses");
 }
 
-static void on_resolved(struct rt_resolution *resolution, rt_err err) {
+static void on_target_host_resolved(struct rt_resolution *resolution, rt_err err) {
     struct tunnel_setup *setup = rt_container_of(resolution, struct tunnel_setup, resolution);
     if (rt_conn_is_open(&setup->client->conn)) address_check(setup, err);
     proxy_client_drop(setup->client);
@@ -251,7 +253,7 @@ void proxy_tunnel_open(struct proxy_tunnel *tunnel) {
     const struct proxy_config *config = config_of(setup);
     if (setup->is_any) {
         tunnel->state = PROXY_TUNNEL_OPENING;
-        return service_open(setup);
+        return next_service_link_open(setup);
     }
     if (!setup->is_valid) return target_refuse(setup, "it is not HOST:PORT");
     if (!proxy_ports_allow(config->allowed_ports, setup->target.port))
@@ -259,9 +261,10 @@ void proxy_tunnel_open(struct proxy_tunnel *tunnel) {
     if (!proxy_list_is_default(config->allowed_names) &&
         !proxy_names_allow(config->allowed_names, setup->target.host))
         return target_refuse(setup, "its name is not in brokerProxyAllowedHostNames");
-    if (proxy_list_is_default(config->allowed_addresses)) return membership_check(setup);
+    if (proxy_list_is_default(config->allowed_addresses)) return target_is_broker_check(setup);
     proxy_client_hold(setup->client);
-    rt_resolve(&setup->resolution, setup->client->shard->loop, setup->target.host, on_resolved);
+    rt_resolve(&setup->resolution, setup->client->shard->loop, setup->target.host,
+               on_target_host_resolved);
 }
 
 // LIFE

@@ -39,8 +39,8 @@ void proxy_tunnel_prepare(struct proxy_tunnel *tunnel, struct proxy_client *clie
 void proxy_tunnel_open(struct proxy_tunnel *tunnel);
 // Takes the first command of an UNCONFIRMED tunnel that only a broker can answer. `command` is NULL
 // if its type is unknown.
-void proxy_tunnel_confirm(struct proxy_tunnel *tunnel, struct proxy_lookups *lookups,
-                          const struct proto_pulsar_command *command, struct rt_bytes frame);
+void proxy_tunnel_confirm_target(struct proxy_tunnel *tunnel, struct proxy_lookups *lookups,
+                                 const struct proto_pulsar_command *command, struct rt_bytes frame);
 void proxy_tunnel_on_client_closed(struct proxy_tunnel *tunnel);
 // Called when the client has no holds any more.
 void proxy_tunnel_fini(struct proxy_tunnel *tunnel);

@@ -24,7 +24,7 @@ static void on_reply(struct rt_http_client *http, rt_err err) {
     rt_http_response_fini(&response);
 }
 
-static void on_credentials(struct client_credentials_request *credentials, rt_err err) {
+static void on_credentials_fetched(struct client_credentials_request *credentials, rt_err err) {
     struct proxy_users *self = rt_container_of(credentials, struct proxy_users, credentials);
     const struct proxy_config *config = self->shard->site->config;
     struct rt_buf headers = {0};
@@ -48,7 +48,7 @@ static void query_send(struct broker_user_mirror *mirror, const char *query) {
     struct proxy_users *self = rt_container_of(mirror, struct proxy_users, mirror);
     rt_buf_clear(&self->target);
     rt_buf_print(&self->target, BROKER_USER_MIRROR_PATH "?buckets=%s%c", query, 0);
-    client_credentials_get(self->shard->credentials, &self->credentials, on_credentials);
+    client_credentials_get(self->shard->credentials, &self->credentials, on_credentials_fetched);
 }
 
 static void query_cancel(struct broker_user_mirror *mirror) {
@@ -68,7 +68,7 @@ void proxy_users_start(struct proxy_users *self, struct proxy_shard *first) {
     broker_user_mirror_start(&self->mirror, broker_auth_tables(auth));
 }
 
-static void on_stopped(struct rt_task *task) {
+static void on_user_mirror_stopped(struct rt_task *task) {
     struct proxy_users *self = rt_container_of(task, struct proxy_users, stopped);
     rt_buf_fini(&self->target);
     proxy_shard_drop(self->shard);
@@ -76,6 +76,6 @@ static void on_stopped(struct rt_task *task) {
 
 void proxy_users_stop(struct proxy_users *self) {
     if (!self->shard) return;
-    rt_task_init(&self->stopped, on_stopped, "proxy.users");
+    rt_task_init(&self->stopped, on_user_mirror_stopped, "proxy.users");
     broker_user_mirror_stop(&self->mirror, &self->stopped);
 }

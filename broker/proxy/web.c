@@ -61,7 +61,7 @@ static void get_metrics(struct rt_http_request *request) {
     struct proxy_call *call = proxy_call_new(shard_of(request), request, sizeof(struct proxy_call));
     if (broker_auth_guards_metrics(call->shard->site->auth))
         proxy_call_authenticate(call, metrics_reply);
-    else if (proxy_call_admit_page(call))
+    else if (proxy_call_check_web_origin(call))
         metrics_reply(call);
 }
 
@@ -114,26 +114,26 @@ static void get_connections(struct rt_http_request *request) {
                             tunnels_collect);
 }
 
-static void parsing_refuse(struct proxy_call *call) {
+static void tunnel_parsing_refuse(struct proxy_call *call) {
     proxy_call_refuse(call, 412, "This needs proxyLogLevel, but the proxy does not parse tunnels");
 }
 
-static void any_needing_parser(struct rt_http_request *request) {
+static void needs_parsing_request_refuse(struct rt_http_request *request) {
     proxy_call_authenticate(proxy_call_new(shard_of(request), request, sizeof(struct proxy_call)),
-                            parsing_refuse);
+                            tunnel_parsing_refuse);
 }
 
 // FORWARDED ROUTES
 
-static void any_admin(struct rt_http_request *request) {
+static void admin_request_forward(struct rt_http_request *request) {
     proxy_forward_admin(shard_of(request), request);
 }
 
-static void any_websocket(struct rt_http_request *request) {
+static void websocket_request_forward(struct rt_http_request *request) {
     proxy_forward_websocket(shard_of(request), request);
 }
 
-static void any_route(struct rt_http_request *request) {
+static void custom_route_request_forward(struct rt_http_request *request) {
     const struct proxy_web *web = web_of(request);
     proxy_forward_route(shard_of(request), request,
                         web->sources[rt_http_matched(request) - web->routes]);
@@ -141,25 +141,26 @@ static void any_route(struct rt_http_request *request) {
 
 static bool streams_body(const struct rt_http_request *request) {
     rt_http_handler_fn *run = rt_http_matched(request)->run;
-    return run == any_admin || run == any_route;
+    return run == admin_request_forward || run == custom_route_request_forward;
 }
 
 // THE TABLE
 
 static const struct rt_http_route always[] = {
     {"GET", "/status.html", get_status, "Answers OK while load balancers may use this proxy"},
-    {"*", "/admin/*", any_admin, "The admin API of brokers and function workers"},
-    {"*", "/lookup/*", any_admin, "Lookups over HTTP"},
+    {"*", "/admin/*", admin_request_forward, "The admin API of brokers and function workers"},
+    {"*", "/lookup/*", admin_request_forward, "Lookups over HTTP"},
 };
 static const struct rt_http_route statistics[] = {
     {"GET", "/metrics", get_metrics, "Metrics for Prometheus"},
     {"GET", "/metrics/", get_metrics, "Metrics for Prometheus"},
     {"GET", "/proxy-stats/connections", get_connections, "The open tunnels"},
-    {"GET", "/proxy-stats/topics", any_needing_parser, "Not supported"},
-    {"*", "/proxy-stats/logging", any_needing_parser, "Not supported"},
-    {"*", "/proxy-stats/logging/:level", any_needing_parser, "Not supported"},
+    {"GET", "/proxy-stats/topics", needs_parsing_request_refuse, "Not supported"},
+    {"*", "/proxy-stats/logging", needs_parsing_request_refuse, "Not supported"},
+    {"*", "/proxy-stats/logging/:level", needs_parsing_request_refuse, "Not supported"},
 };
-static const struct rt_http_route websockets = {"GET", "/ws/*", any_websocket, "WebSockets"};
+static const struct rt_http_route websockets = {"GET", "/ws/*", websocket_request_forward,
+                                                "WebSockets"};
 #define COUNT_OF(table) (sizeof(table) / sizeof((table)[0]))
 
 static void routes_add(struct proxy_web *web, const struct rt_http_route *routes, size_t count) {
@@ -169,7 +170,8 @@ static void routes_add(struct proxy_web *web, const struct rt_http_route *routes
 static void reverse_route_add(struct proxy_web *web, const struct proxy_route *source,
                               const char *pattern) {
     web->sources[web->route_count] = source;
-    routes_add(web, &(struct rt_http_route){"*", pattern, any_route, source->name}, 1);
+    routes_add(
+        web, &(struct rt_http_route){"*", pattern, custom_route_request_forward, source->name}, 1);
 }
 
 void proxy_web_init(struct proxy_web *web, struct proxy_site *site) {

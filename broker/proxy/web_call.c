@@ -29,7 +29,7 @@ void proxy_call_refuse(struct proxy_call *call, int status, const char *reason) 
 // A request with a token or password is exempt, since a web page can send those only if it knows
 // them. The proxy has to make this check: brokers see their own name as Host, not the name that the
 // page used.
-bool proxy_call_admit_page(struct proxy_call *call) {
+bool proxy_call_check_web_origin(struct proxy_call *call) {
     const struct broker_config *config = &call->shard->site->config->shared;
     const struct rt_http_sites sites = {.is_loopback = rt_host_is_loopback(config->bind_address),
                                         .own_name = config->advertised_address,
@@ -44,18 +44,18 @@ bool proxy_call_admit_page(struct proxy_call *call) {
     return false;
 }
 
-static void on_checked(struct proxy_login *login, rt_err err,
-                       const struct broker_identity *identity, const char *why) {
+static void on_login_checked(struct proxy_login *login, rt_err err,
+                             const struct broker_identity *identity, const char *why) {
     struct proxy_call *call = rt_container_of(login, struct proxy_call, login);
     if (err) return proxy_call_refuse(call, err == RT_EACCESS ? 401 : 503, why);
     call->role = rt_arena_optional_text(rt_http_arena(call->request), identity->role);
-    if (proxy_call_admit_page(call)) call->run(call);
+    if (proxy_call_check_web_origin(call)) call->run(call);
 }
 
 void proxy_call_authenticate(struct proxy_call *call, proxy_call_fn *run) {
     bool is_websocket = strncmp(rt_http_matched(call->request)->pattern, "/ws/", 4) == 0;
     call->run = run;
-    call->login.done = on_checked;
+    call->login.done = on_login_checked;
     const struct broker_login given = broker_login_of_http(call->request, is_websocket);
     call->has_credentials = given.method.size > 0;
     proxy_login_start(&call->login, call->shard, given);

@@ -25,7 +25,7 @@ struct proxy_call *proxy_call_new(struct proxy_shard *shard, struct rt_http_requ
 // Calls `run`, now or later, or ends the call with a refusal.
 void proxy_call_authenticate(struct proxy_call *call, proxy_call_fn *run);
 // Refuses a request that a web page of another site has sent, and returns false then.
-bool proxy_call_admit_page(struct proxy_call *call);
+bool proxy_call_check_web_origin(struct proxy_call *call);
 // Ends the call, and returns the request for its reply.
 struct rt_http_request *proxy_call_end(struct proxy_call *call);
 // Ends the call with a JSON reason.

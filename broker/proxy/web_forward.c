@@ -85,7 +85,7 @@ static struct forward_call *call_new(struct proxy_shard *shard, struct rt_http_r
 
 // THE ADMIN API
 
-static bool is_for_workers(const char *path) {
+static bool is_function_worker_path(const char *path) {
     static const char *const versions[] = {"/admin/v3/", "/admin/v2/", "/admin/"};
     static const char *const subjects[] = {"function", "source", "sink", "worker"};
     for (size_t i = 0; i < sizeof(versions) / sizeof(versions[0]); i++) {
@@ -98,7 +98,7 @@ static bool is_for_workers(const char *path) {
     return false;
 }
 
-static void on_credentials(struct client_credentials_request *request, rt_err err) {
+static void on_credentials_fetched(struct client_credentials_request *request, rt_err err) {
     struct forward_call *self = rt_container_of(request, struct forward_call, credentials);
     struct rt_buf headers = {0};
     if (err) {
@@ -121,12 +121,12 @@ static void admin_request_start(struct proxy_call *call) {
     self->options.headers =
         rt_arena_print(rt_http_arena(call->request), "X-Original-Principal: %s\r\n", call->role);
     if (call->has_credentials) return forward_start(call);
-    client_credentials_get(call->shard->credentials, &self->credentials, on_credentials);
+    client_credentials_get(call->shard->credentials, &self->credentials, on_credentials_fetched);
 }
 
 void proxy_forward_admin(struct proxy_shard *shard, struct rt_http_request *request) {
     const struct proxy_config *config = shard->site->config;
-    bool goes_to_workers = config->workers_web[0] && is_for_workers(rt_http_path(request));
+    bool goes_to_workers = config->workers_web[0] && is_function_worker_path(rt_http_path(request));
     struct forward_call *self =
         call_new(shard, request, goes_to_workers ? config->workers_web : config->brokers_web);
     self->options.follows_redirects = true;

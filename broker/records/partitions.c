@@ -23,7 +23,8 @@ struct broker_partitions broker_partitions_read(struct rt_bytes record) {
     return partitions;
 }
 
-void broker_partitions_source(struct rt_bytes record, int64_t partition, struct rt_buf *source) {
+void broker_partitions_shadow_source(struct rt_bytes record, int64_t partition,
+                                     struct rt_buf *source) {
     static const char key[] = BROKER_SHADOW_SOURCE;
     json_t *value = NULL;
     if (!record.size || !memmem(record.data, record.size, key, strlen(key)) ||

@@ -28,7 +28,8 @@ struct broker_partitions {
 struct broker_partitions broker_partitions_read(struct rt_bytes record);
 // Appends the name of the source topic, or of this partition of it (-1: none), if the record is
 // that of a shadow topic.
-void broker_partitions_source(struct rt_bytes record, int64_t partition, struct rt_buf *source);
+void broker_partitions_shadow_source(struct rt_bytes record, int64_t partition,
+                                     struct rt_buf *source);
 // Appends the path of the partitioned topic's record. `name` may be that of a partition.
 void broker_partitions_path(const struct broker_name *name, struct rt_buf *path);
 

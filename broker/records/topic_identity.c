@@ -23,8 +23,8 @@ bool broker_deletion_covers(const json_t *deletion, const json_t *identity) {
            (made_ms > 0 && deleted_ms > made_ms && deleted_ms - made_ms > CLOCK_MARGIN_MS);
 }
 
-json_t *broker_deletion_next(const json_t *former, const json_t *identity, json_t *others,
-                             int64_t now_ms) {
+json_t *broker_deletion_extend(const json_t *former, const json_t *identity, json_t *others,
+                               int64_t now_ms) {
     json_t *ids = json_array(), *id = json_object_get(identity, "id");
     json_array_extend(ids, json_object_get(former, "ids"));
     if (!rt_json_has_text(ids, json_string_value(id))) json_array_append(ids, id);

@@ -22,8 +22,8 @@ json_t *broker_topic_identity(const json_t *properties, int64_t made_ms, const c
 // have created it independently.
 bool broker_deletion_covers(const json_t *deletion, const json_t *identity);
 // Returns the deletion that follows `former`, which may be NULL. `others` are the other clusters.
-json_t *broker_deletion_next(const json_t *former, const json_t *identity, json_t *others,
-                             int64_t now_ms);
+json_t *broker_deletion_extend(const json_t *former, const json_t *identity, json_t *others,
+                               int64_t now_ms);
 // Returns the deletion in a stored definition (definition.h); NULL: there is none.
 json_t *broker_deletion_of_record(struct rt_bytes record);
 

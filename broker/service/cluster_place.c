@@ -27,8 +27,8 @@ static void search_end(struct place_search *self, rt_err err) {
     broker_service_unref(service);
 }
 
-static struct broker_cluster_place place_of(const struct broker_service *service,
-                                            const struct broker_namespace *space) {
+static struct broker_cluster_place place_among_clusters(const struct broker_service *service,
+                                                        const struct broker_namespace *space) {
     const struct offload_storage *storage = service->topics->storage->offload;
     const struct rt_bytes text =
         broker_namespace_record(&service->topics->spaces, rt_bytes_of(space->name));
@@ -49,31 +49,31 @@ static struct broker_cluster_place place_of(const struct broker_service *service
     return place;
 }
 
-static void on_read(struct broker_namespace_wait *wait, const struct broker_namespace *space,
-                    rt_err err) {
+static void on_namespace_read(struct broker_namespace_wait *wait,
+                              const struct broker_namespace *space, rt_err err) {
     struct place_search *self = rt_container_of(wait, struct place_search, wait);
     if (!err && space->is_deleted) err = RT_ENOTFOUND;
     if (!err && broker_service_is_stopping(self->service)) err = RT_ECANCELED;
-    if (!err && self->query) self->query->place = place_of(self->service, space);
+    if (!err && self->query) self->query->place = place_among_clusters(self->service, space);
     search_end(self, err);
 }
 
-static void custody_wait_end(struct place_search *self) {
+static void offload_custody_wait_end(struct place_search *self) {
     if (!rt_list_is_linked(&self->custody.link)) return;
     rt_list_remove(&self->custody.link);
     broker_service_hook_remove(&self->hook);
     rt_timer_after(&self->step, 0);
 }
 
-static void on_custody_changed(struct offload_custody_watch *watch) {
-    custody_wait_end(rt_container_of(watch, struct place_search, custody));
+static void on_offload_custody_changed(struct offload_custody_watch *watch) {
+    offload_custody_wait_end(rt_container_of(watch, struct place_search, custody));
 }
 
 static void on_service_close(struct broker_service_hook *hook) {
-    custody_wait_end(rt_container_of(hook, struct place_search, hook));
+    offload_custody_wait_end(rt_container_of(hook, struct place_search, hook));
 }
 
-static void search_fire(struct rt_timer *timer) {
+static void place_search_step_fire(struct rt_timer *timer) {
     struct place_search *self = rt_container_of(timer, struct place_search, step);
     if (!self->query || broker_service_is_stopping(self->service))
         return search_end(self, RT_ECANCELED);
@@ -97,19 +97,19 @@ void broker_place_query_start(struct broker_place_query *query, struct broker_se
     struct place_search *self = query->search = rt_alloc_zero(1, sizeof(*self) + size);
     self->query = query;
     self->service = service;
-    self->wait.done = on_read;
-    self->custody.changed = on_custody_changed;
+    self->wait.done = on_namespace_read;
+    self->custody.changed = on_offload_custody_changed;
     rt_list_init(&self->custody.link);
     self->hook.close = on_service_close;
     memcpy(self->space, space, size);
     broker_service_ref(service);
-    rt_timer_init(&self->step, service->loop, search_fire, "service.place");
+    rt_timer_init(&self->step, service->loop, place_search_step_fire, "service.place");
     rt_timer_after(&self->step, 0);
 }
 
 void broker_place_query_abandon(struct broker_place_query *query) {
     if (!query->search) return;
-    custody_wait_end(query->search);
+    offload_custody_wait_end(query->search);
     query->search->query = NULL;
     query->search = NULL;
 }

@@ -85,7 +85,7 @@ struct broker_gate_loop {
     bool is_aside;
 };
 
-static void gate_maybe_closed(struct broker_connection_gate *gate) {
+static void gate_finish_close_if_idle(struct broker_connection_gate *gate) {
     if (gate->tickets || !gate->closed) return;
     rt_free(gate->loops);
     gate->loops = NULL;
@@ -95,37 +95,36 @@ static void gate_maybe_closed(struct broker_connection_gate *gate) {
 
 void broker_connection_gate_close(struct broker_connection_gate *gate, struct rt_task *closed) {
     gate->closed = closed;
-    gate_maybe_closed(gate);
+    gate_finish_close_if_idle(gate);
 }
 
 // Runs on the gate's loop, as does the next function.
-static void ticket_enter(struct broker_connection_ticket *ticket) {
+static void ticket_count_against_limits(struct broker_connection_ticket *ticket) {
     ticket->gate->tickets++;
     ticket->refusal = broker_connection_enter(&ticket->gate->limits, ticket->peer);
 }
 
-static void ticket_leave(struct rt_task *task) {
+static void ticket_release_on_gate_loop(struct rt_task *task) {
     struct broker_connection_ticket *ticket =
         rt_container_of(task, struct broker_connection_ticket, task);
     struct broker_connection_gate *gate = ticket->gate;
     if (!ticket->refusal) broker_connection_leave(&gate->limits, ticket->peer);
     rt_free(ticket);
     gate->tickets--;
-    gate_maybe_closed(gate);
+    gate_finish_close_if_idle(gate);
 }
 
-static void ticket_return(struct broker_connection_ticket *ticket) {
-    if (ticket->loop == ticket->gate->loop) return ticket_leave(&ticket->task);
-    rt_task_init(&ticket->task, ticket_leave, "broker.client_left");
+static void ticket_return_to_gate(struct broker_connection_ticket *ticket) {
+    if (ticket->loop == ticket->gate->loop) return ticket_release_on_gate_loop(&ticket->task);
+    rt_task_init(&ticket->task, ticket_release_on_gate_loop, "broker.client_left");
     rt_post(ticket->gate->loop, &ticket->task);
 }
 
 const char broker_stepped_aside[] = "This broker is cut off from its cluster; use another broker";
 
-static enum broker_connection_verdict verdict_count(struct broker_connection *connection,
-                                                    const struct broker_listener *listener,
-                                                    const struct rt_loop *loop,
-                                                    const char *refusal) {
+static enum broker_connection_verdict admission_decide_and_count(
+    struct broker_connection *connection, const struct broker_listener *listener,
+    const struct rt_loop *loop, const char *refusal) {
     struct broker_gate_loop *loops = listener->gate->loops;
     struct broker_gate_loop *own = loops ? &loops[rt_loop_index(loop)] : NULL;
     connection->is_unavailable = own && own->is_aside && !listener->kind->connects_brokers;
@@ -140,21 +139,21 @@ static enum broker_connection_verdict verdict_count(struct broker_connection *co
     return BROKER_CONNECTION_ADMITTED;
 }
 
-static void on_verdict(struct rt_task *task) {
+static void on_limits_checked(struct rt_task *task) {
     struct broker_connection_ticket *ticket =
         rt_container_of(task, struct broker_connection_ticket, task);
     struct broker_connection *connection = ticket->connection;
-    if (!connection) return ticket_return(ticket);
+    if (!connection) return ticket_return_to_gate(ticket);
     connection->is_pending = false;
-    (void)verdict_count(connection, ticket->listener, ticket->loop, ticket->refusal);
+    (void)admission_decide_and_count(connection, ticket->listener, ticket->loop, ticket->refusal);
     connection->decided(connection);
 }
 
 static void on_ticket_arrived(struct rt_task *task) {
     struct broker_connection_ticket *ticket =
         rt_container_of(task, struct broker_connection_ticket, task);
-    ticket_enter(ticket);
-    rt_task_init(&ticket->task, on_verdict, "broker.client_counted");
+    ticket_count_against_limits(ticket);
+    rt_task_init(&ticket->task, on_limits_checked, "broker.client_counted");
     rt_post(ticket->loop, &ticket->task);
 }
 
@@ -165,7 +164,7 @@ enum broker_connection_verdict broker_connection_admit(struct broker_connection 
     size_t size = strlen(peer) + 1;
     assert(!connection->ticket && !connection->counted_by);
     if (!broker_connections_are_limited(&gate->limits))
-        return verdict_count(connection, listener, loop, NULL);
+        return admission_decide_and_count(connection, listener, loop, NULL);
     struct broker_connection_ticket *ticket = rt_alloc_zero(1, sizeof(*ticket) + size);
     memcpy(ticket->peer, peer, size);
     ticket->gate = gate;
@@ -174,8 +173,8 @@ enum broker_connection_verdict broker_connection_admit(struct broker_connection 
     ticket->connection = connection;
     connection->ticket = ticket;
     if (loop == gate->loop) {
-        ticket_enter(ticket);
-        return verdict_count(connection, listener, loop, ticket->refusal);
+        ticket_count_against_limits(ticket);
+        return admission_decide_and_count(connection, listener, loop, ticket->refusal);
     }
     connection->is_pending = true;
     rt_task_init(&ticket->task, on_ticket_arrived, "broker.client_came");
@@ -194,7 +193,7 @@ void broker_connection_end(struct broker_connection *connection) {
         rt_list_remove(&connection->link);
     }
     if (ticket) ticket->connection = NULL;
-    if (ticket && !connection->is_pending) ticket_return(ticket);
+    if (ticket && !connection->is_pending) ticket_return_to_gate(ticket);
     connection->ticket = NULL;
     connection->counted_by = NULL;
     connection->is_pending = false;
@@ -219,12 +218,12 @@ void broker_connection_gate_open(struct broker_connection_gate *gate) {
     for (unsigned i = 0; i < count; i++) rt_list_init(&gate->loops[i].connections);
 }
 
-static void on_order_returned(struct rt_task *task) {
+static void on_step_aside_order_returned(struct rt_task *task) {
     struct gate_order *order = rt_container_of(task, struct gate_order, task);
     struct broker_connection_gate *gate = order->gate;
     rt_free(order);
     gate->tickets--;
-    gate_maybe_closed(gate);
+    gate_finish_close_if_idle(gate);
 }
 
 static void dismissals_continue(struct rt_task *task) {
@@ -235,11 +234,12 @@ static void dismissals_continue(struct rt_task *task) {
         connection->dismissed(connection);
     }
     bool is_done = rt_list_is_empty(&order->dismissed);
-    rt_task_init(task, is_done ? on_order_returned : dismissals_continue, "broker.dismissals");
+    rt_task_init(task, is_done ? on_step_aside_order_returned : dismissals_continue,
+                 "broker.dismissals");
     rt_post(is_done ? order->gate->loop : order->loop, task);
 }
 
-static void on_order_arrived(struct rt_task *task) {
+static void on_step_aside_order_arrived(struct rt_task *task) {
     struct gate_order *order = rt_container_of(task, struct gate_order, task);
     struct broker_gate_loop *own = &order->gate->loops[rt_loop_index(order->loop)];
     own->is_aside = order->is_aside;
@@ -256,7 +256,7 @@ void broker_connection_gate_step_aside(struct broker_connection_gate *gate, bool
         *order = (struct gate_order){
             .gate = gate, .loop = rt_machine_loop(machine, i), .is_aside = is_aside};
         gate->tickets++;
-        rt_task_init(&order->task, on_order_arrived, "broker.gate_order");
+        rt_task_init(&order->task, on_step_aside_order_arrived, "broker.gate_order");
         rt_post(order->loop, &order->task);
     }
 }

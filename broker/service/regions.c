@@ -48,13 +48,14 @@ static void region_set(struct broker_region_watch *watch, const struct broker_na
     if (watch->changed) watch->changed(watch);
 }
 
-static void on_changed(struct broker_namespace_watch *inner, const struct broker_namespace *space) {
+static void on_namespace_changed(struct broker_namespace_watch *inner,
+                                 const struct broker_namespace *space) {
     struct broker_region_watch *watch = rt_container_of(inner, struct broker_region_watch, inner);
     if (rt_bytes_equal(watch->space, rt_bytes_of(space->name))) region_set(watch, space);
 }
 
-static void on_read(struct broker_namespace_wait *wait, const struct broker_namespace *space,
-                    rt_err err) {
+static void on_namespace_read(struct broker_namespace_wait *wait,
+                              const struct broker_namespace *space, rt_err err) {
     struct region_reading *reading = rt_container_of(wait, struct region_reading, wait);
     struct broker_region_watch *watch = reading->watch;
     struct broker_service *service = reading->service;
@@ -74,7 +75,7 @@ void broker_region_watch_refresh(struct broker_region_watch *watch) {
     if (watch->reading || !slash || broker_service_is_stopping(watch->service)) return;
     const size_t tenant_size = (size_t)(slash - watch->space.data);
     struct region_reading *reading = watch->reading = RT_NEW(struct region_reading);
-    *reading = (struct region_reading){{.done = on_read}, watch->service, watch};
+    *reading = (struct region_reading){{.done = on_namespace_read}, watch->service, watch};
     broker_service_ref(watch->service);
     broker_namespace_get(&watch->service->topics->spaces, RT_BYTES(watch->space.data, tenant_size),
                          rt_bytes_skip(watch->space, tenant_size + 1), &reading->wait);
@@ -88,7 +89,7 @@ void broker_region_watch_start(struct broker_region_watch *watch, struct broker_
                                struct rt_bytes space) {
     watch->service = service;
     watch->space = space;
-    watch->inner.changed = on_changed;
+    watch->inner.changed = on_namespace_changed;
     rt_timer_init(&watch->retry, service->loop, retry_fire, "service.region");
     watch_add(service, &watch->inner);
     broker_region_watch_refresh(watch);
@@ -141,7 +142,7 @@ static rt_err clusters_count(struct rt_bytes policies, const char *key, size_t *
     return err;
 }
 
-static void on_topic_policies(struct topic_policies_ask *policies, rt_err err) {
+static void on_topic_policies_read(struct topic_policies_ask *policies, rt_err err) {
     size_t count = 0;
     if (!err) err = clusters_count(rt_buf_bytes(&policies->record), "replicationClusters", &count);
     rt_buf_fini(&policies->record);
@@ -152,12 +153,12 @@ static void topic_policies_read(struct topic_reading *self) {
     struct topic_policies *policies = self->service->topics->policies;
     if (!self->ask || !policies) return topic_reading_end(self, RT_OK, false);
     self->policies =
-        (struct topic_policies_ask){.done = on_topic_policies, .scope = TOPIC_POLICIES_BOTH};
+        (struct topic_policies_ask){.done = on_topic_policies_read, .scope = TOPIC_POLICIES_BOTH};
     topic_policies_get(policies, self->service->loop, &self->ask->topic, &self->policies);
 }
 
-static void on_topic_namespace(struct broker_namespace_wait *wait,
-                               const struct broker_namespace *space, rt_err err) {
+static void on_topic_namespace_read(struct broker_namespace_wait *wait,
+                                    const struct broker_namespace *space, rt_err err) {
     struct topic_reading *self = rt_container_of(wait, struct topic_reading, space);
     if (err) return topic_reading_end(self, err == RT_ENOTFOUND ? RT_OK : err, false);
     if (space->settings.replicates) return topic_reading_end(self, RT_OK, true);
@@ -183,7 +184,7 @@ void broker_region_ask(struct broker_service *service, struct broker_region_ask 
     struct topic_reading *self = RT_NEW(struct topic_reading);
     self->service = service;
     self->ask = ask;
-    self->space.done = on_topic_namespace;
+    self->space.done = on_topic_namespace_read;
     broker_service_ref(service);
     rt_timer_init(&self->limit, service->loop, timeout_fire, "broker.region_ask");
     rt_timer_after(&self->limit, ASK_LIMIT_MS * RT_NS_PER_MS);

@@ -3,7 +3,7 @@
 #include "broker/service/manage/table_edits.h"
 
 // Reads {"ms":N} without a JSON parser, since this runs for each call of a group.
-uint64_t broker_space_end_ms(const struct broker_service *service, const char *space) {
+uint64_t broker_space_deleted_ms(const struct broker_service *service, const char *space) {
     const struct broker_entry *entry;
     uint64_t ms = 0;
     if (broker_tables_find(broker_service_tables(service), BROKER_TABLE_ENDS, RT_BYTES_LITERAL(""),

@@ -10,6 +10,6 @@
 
 // When a namespace of this name was last deleted, in milliseconds since 1970. 0: no deletion is
 // known.
-uint64_t broker_space_end_ms(const struct broker_service *service, const char *space);
+uint64_t broker_space_deleted_ms(const struct broker_service *service, const char *space);
 
 #endif

@@ -42,7 +42,7 @@ static void reservation_end(struct broker_unique_ids *self) {
     broker_service_unref(service);
 }
 
-static void on_written(struct meta_record_op *op, rt_err err) {
+static void on_reservation_written(struct meta_record_op *op, rt_err err) {
     struct broker_unique_ids *self = rt_container_of(op, struct broker_unique_ids, op);
     if ((err == RT_EAGAIN || err == RT_EEXIST) && !self->is_closed) return record_read(self);
     if (!err) {
@@ -61,7 +61,7 @@ static bool record_parse(struct broker_unique_ids *self, struct rt_bytes record)
     return false;
 }
 
-static void on_read(struct meta_record_op *op, rt_err err) {
+static void on_reservation_record_read(struct meta_record_op *op, rt_err err) {
     struct broker_unique_ids *self = rt_container_of(op, struct broker_unique_ids, op);
     bool is_new = err == RT_ENOTFOUND;
     uint64_t word;
@@ -78,15 +78,16 @@ static void on_read(struct meta_record_op *op, rt_err err) {
     struct rt_bytes record = rt_bytes_of(
         rt_arena_print(&self->arena, "%" PRId64 " %" PRIx64, self->wanted + BLOCK_SIZE, word));
     if (is_new)
-        meta_record_create(records, op, rt_bytes_of(self->path), record, on_written);
+        meta_record_create(records, op, rt_bytes_of(self->path), record, on_reservation_written);
     else
-        meta_record_write(records, op, rt_bytes_of(self->path), record, op->version, on_written);
+        meta_record_write(records, op, rt_bytes_of(self->path), record, op->version,
+                          on_reservation_written);
 }
 
 static void record_read(struct broker_unique_ids *self) {
     rt_arena_clear(&self->arena);
     meta_record_read(broker_service_records(self->service), &self->op, rt_bytes_of(self->path),
-                     &self->arena, NULL, on_read);
+                     &self->arena, NULL, on_reservation_record_read);
 }
 
 static void on_deadline(struct broker_deadline *deadline, rt_err err) {

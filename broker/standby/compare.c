@@ -17,7 +17,7 @@ const char *standby_ledger_path(const struct standby_follower *self, int64_t id,
 
 // THE SURVEY
 
-static void acl_remember(struct standby_follower *self) {
+static void topics_root_acl_remember(struct standby_follower *self) {
     static const struct proto_zk_acl anybody = {
         PROTO_ZK_PERM_ALL, {{(const uint8_t *)"world", 5}, {(const uint8_t *)"anyone", 6}}};
     const struct backup_node *root = backup_tree_find(&self->tree, BROKER_TOPICS_ROOT);
@@ -49,7 +49,7 @@ rt_err standby_local_ledgers_index(struct standby_follower *self) {
     struct rt_arena arena = {0};
     struct standby_copy *copy, *next;
     rt_err err = RT_OK;
-    acl_remember(self);
+    topics_root_acl_remember(self);
     for (copy = self->copies.table; copy; copy = copy->hh.next) copy->is_present = false;
     for (const struct backup_node *node = self->tree.nodes; node && !err; node = node->hh.next) {
         int64_t id;
@@ -166,8 +166,8 @@ static rt_err ledger_shorten(struct standby_follower *self, struct standby_copy 
     return RT_OK;
 }
 
-static rt_err settled_compare(struct standby_follower *self, struct standby_copy *copy,
-                              const struct standby_change *change, struct rt_arena *arena) {
+static rt_err settled_ledger_compare(struct standby_follower *self, struct standby_copy *copy,
+                                     const struct standby_change *change, struct rt_arena *arena) {
     const struct ledger_cut_end end = change->end;
     const bool is_seed = self->head.is_whole && !self->pair->stored.complete.number;
     if (!change->is_closed)
@@ -178,8 +178,9 @@ static rt_err settled_compare(struct standby_follower *self, struct standby_copy
     return conflict_error(self, end.id, "has another end than the primary's");
 }
 
-static rt_err original_record(struct standby_follower *self, const struct standby_change *change,
-                              struct rt_arena *arena, struct standby_copy **found) {
+static rt_err ledger_copy_get_or_add(struct standby_follower *self,
+                                     const struct standby_change *change, struct rt_arena *arena,
+                                     struct standby_copy **found) {
     const int64_t id = change->end.id;
     struct proto_ledger_metadata metadata;
     *found = standby_copy_find(&self->copies, id);
@@ -200,10 +201,10 @@ static rt_err original_record(struct standby_follower *self, const struct standb
 static rt_err ledger_compare(struct standby_follower *self, const struct standby_change *change,
                              struct rt_arena *arena) {
     struct standby_copy *copy;
-    const rt_err err = original_record(self, change, arena, &copy);
+    const rt_err err = ledger_copy_get_or_add(self, change, arena, &copy);
     if (err) return err;
     copy->is_present = true;
-    if (copy->is_closed || copy->is_own) return settled_compare(self, copy, change, arena);
+    if (copy->is_closed || copy->is_own) return settled_ledger_compare(self, copy, change, arena);
     if (change->end.last_entry < copy->written.last_entry)
         return conflict_error(self, change->end.id, "is longer than the primary's");
     copy->target = change->end;
@@ -226,7 +227,7 @@ static rt_err change_compare(struct standby_follower *self, const struct standby
 // Writes the ends of all open ledgers again. They come first, so the cut's own changes replace
 // them. Each open copy also gets a writer again, since a writer replaces a lost bookie even while
 // it is idle.
-static void ends_restate(struct standby_follower *self) {
+static void open_ledger_ends_rewrite(struct standby_follower *self) {
     for (struct standby_copy *copy = self->copies.table; copy; copy = copy->hh.next) {
         if (!copy->is_in_complete_cut || copy->is_closed) continue;
         standby_end_write(&self->changes, copy->complete, false);
@@ -242,7 +243,7 @@ rt_err standby_compare(struct standby_follower *self, struct rt_reader r) {
     rt_err err = RT_OK;
     self->restates_ends = self->head.is_whole || !self->has_committed ||
                           role->journal_next - role->journal_first >= JOURNAL_PARTS_MAX;
-    if (self->restates_ends && !self->head.is_whole) ends_restate(self);
+    if (self->restates_ends && !self->head.is_whole) open_ledger_ends_rewrite(self);
     for (struct standby_copy *copy = self->head.is_whole ? self->copies.table : NULL; copy;
          copy = copy->hh.next)
         copy->is_present = false;

@@ -69,7 +69,7 @@ uint64_t standby_identity_of(const struct proto_ledger_metadata *metadata) {
 
 static void copies_advance(struct standby_copies *self);
 
-static void fail(struct standby_copies *self, rt_err err, const struct rt_why *why) {
+static void first_error_record(struct standby_copies *self, rt_err err, const struct rt_why *why) {
     if (self->err) return;
     self->err = err;
     self->why = *why;
@@ -105,11 +105,11 @@ struct opening {
 };
 
 // An earlier attempt to close the copy may have succeeded.
-static void on_opened(struct ledger_open *open, rt_err err) {
+static void on_copy_writer_opened(struct ledger_open *open, rt_err err) {
     struct opening *opening = rt_container_of(open, struct opening, open);
     struct standby_copies *self = opening->copies;
     struct standby_copy *copy = opening->copy;
-    if (err) fail(self, err, &open->why);
+    if (err) first_error_record(self, err, &open->why);
     copy->writer = err ? NULL : open->ledger;
     if (!err && ledger_metadata(copy->writer)->state == PROTO_LEDGER_CLOSED) {
         copy->is_closed = true;
@@ -117,7 +117,8 @@ static void on_opened(struct ledger_open *open, rt_err err) {
         rt_buf_fini(&copy->metadata);
     }
     if (copy->is_closed && (lacks_entries(copy) || !copy->closes))
-        fail(self, RT_ELOCKED, &(struct rt_why){"a copy is closed, and its original has grown"});
+        first_error_record(self, RT_ELOCKED,
+                           &(struct rt_why){"a copy is closed, and its original has grown"});
     rt_free(opening);
     self->openings--;
     if (!err) copy_enqueue(self, copy);
@@ -133,7 +134,8 @@ static void copy_open(struct standby_copies *self, struct standby_copy *copy) {
     const rt_err err =
         proto_ledger_metadata_decode(rt_buf_bytes(&copy->metadata), &arena, &original, &why);
     if (err) {
-        fail(self, rt_why_prefix(&why, err, "ledger %" PRId64, copy->target.id), &why);
+        first_error_record(self, rt_why_prefix(&why, err, "ledger %" PRId64, copy->target.id),
+                           &why);
         return rt_arena_fini(&arena);
     }
     const struct ledger_copy wanted = {.original = &original,
@@ -147,7 +149,7 @@ static void copy_open(struct standby_copies *self, struct standby_copy *copy) {
     opening->copies = self;
     opening->copy = copy;
     self->openings++;
-    ledger_copy_open(self->pair->access.ledgers, &opening->open, &wanted, on_opened);
+    ledger_copy_open(self->pair->access.ledgers, &opening->open, &wanted, on_copy_writer_opened);
     rt_arena_fini(&arena);
 }
 
@@ -179,7 +181,7 @@ struct worker {
     size_t count, busy;
 };
 
-static void worker_drop(struct worker *worker) {
+static void worker_unref(struct worker *worker) {
     struct standby_copies *self = worker->copies;
     if (--worker->busy) return;
     rt_list_remove(&worker->link);
@@ -190,17 +192,17 @@ static void worker_drop(struct worker *worker) {
     copies_advance(self);
 }
 
-static void share_fail(struct share *share, rt_err err) {
+static void ledger_share_fail(struct share *share, rt_err err) {
     struct rt_why why;
     rt_why_write(&why, "writing the copy of ledger %" PRId64 ": %s", share->copy->target.id,
                  rt_err_text(err));
-    fail(share->worker->copies, err, &why);
+    first_error_record(share->worker->copies, err, &why);
     share->has_failed = true;
 }
 
-static void on_added(struct ledger_add *done, rt_err err);
+static void on_entry_added(struct ledger_add *done, rt_err err);
 
-static void share_append(struct share *share) {
+static void ledger_share_append_entries(struct share *share) {
     struct worker *worker = share->worker;
     struct standby_copy *copy = share->copy;
     struct rt_bytes payload;
@@ -212,44 +214,44 @@ static void share_append(struct share *share) {
         struct rt_slice slice = rt_slice_sub(worker->body, offset, payload.size);
         *add = (struct add){.share = share, .length = reader.length};
         const rt_err err =
-            ledger_copy_append(copy->writer, &add->add, reader.entry - 1, slice, on_added);
+            ledger_copy_append(copy->writer, &add->add, reader.entry - 1, slice, on_entry_added);
         rt_slice_drop(&slice);
         if (err == RT_EBUSY && share->pending) break;
-        if (err) share_fail(share, err);
+        if (err) ledger_share_fail(share, err);
         share->reader = reader;
         share->pending += !err;
     }
     if (share->pending) return;
     if (!lacks_entries(copy) && copy->written.length != copy->target.length)
-        share_fail(share, RT_ECORRUPT);
+        ledger_share_fail(share, RT_ECORRUPT);
     if (share->has_failed) writer_free(copy);
     if (!worker->copies->err) copy_enqueue(worker->copies, copy);
-    worker_drop(worker);
+    worker_unref(worker);
 }
 
-static void share_resume(struct rt_task *task);
+static void ledger_share_resume_appending(struct rt_task *task);
 
 // The writer must not be freed within its callback.
-static void on_added(struct ledger_add *done, rt_err err) {
+static void on_entry_added(struct ledger_add *done, rt_err err) {
     const struct add *add = rt_container_of(done, struct add, add);
     struct share *share = add->share;
     struct standby_copy *copy = share->copy;
-    if (err) share_fail(share, err);
+    if (err) ledger_share_fail(share, err);
     if (!share->has_failed) {
         share->worker->copies->pair->bytes_behind -= add->length - copy->written.length;
         copy->written.last_entry = done->entry;
         copy->written.length = add->length;
     }
     if (--share->pending) return;
-    rt_task_init(&share->resumed, share_resume, "standby.append");
+    rt_task_init(&share->resumed, ledger_share_resume_appending, "standby.append");
     rt_defer(share->worker->copies->pair->loop, &share->resumed);
 }
 
-static void share_resume(struct rt_task *task) {
-    share_append(rt_container_of(task, struct share, resumed));
+static void ledger_share_resume_appending(struct rt_task *task) {
+    ledger_share_append_entries(rt_container_of(task, struct share, resumed));
 }
 
-static rt_err share_parse(struct share *share, struct rt_reader *r) {
+static rt_err ledger_share_parse(struct share *share, struct rt_reader *r) {
     const struct standby_copy *copy = share->copy;
     const int64_t lacking = copy->target.last_entry - copy->written.last_entry;
     const struct backup_piece piece = {.entries = (uint32_t)backup_read_up_to(
@@ -265,22 +267,23 @@ static rt_err share_parse(struct share *share, struct rt_reader *r) {
     return RT_OK;
 }
 
-static void on_fetched(struct standby_call *call, rt_err err) {
+static void on_entries_fetched(struct standby_call *call, rt_err err) {
     struct worker *worker = rt_container_of(call, struct worker, call);
     struct standby_copies *self = worker->copies;
     if (err == RT_EAGAIN) rt_why_write(&call->why, "the primary has dropped the cut");
     if (!err) worker->body = rt_slice_copy(rt_loop_slabs(self->pair->loop), NULL, call->body);
     struct rt_reader r = rt_reader_over(rt_slice_bytes(worker->body));
     for (size_t i = 0; !err && i < worker->count; i++) {
-        if (share_parse(&worker->shares[i], &r))
+        if (ledger_share_parse(&worker->shares[i], &r))
             err =
                 rt_why_set(&call->why, RT_ECORRUPT, "entries of ledger %" PRId64 " arrived damaged",
                            worker->shares[i].copy->target.id);
     }
-    if (err) fail(self, err, &call->why);
+    if (err) first_error_record(self, err, &call->why);
     worker->busy += err ? 0 : worker->count;
-    for (size_t i = 0; !err && i < worker->count; i++) share_append(&worker->shares[i]);
-    worker_drop(worker);
+    for (size_t i = 0; !err && i < worker->count; i++)
+        ledger_share_append_entries(&worker->shares[i]);
+    worker_unref(worker);
 }
 
 static void worker_start(struct standby_copies *self) {
@@ -304,7 +307,7 @@ static void worker_start(struct standby_copies *self) {
     }
     worker->copies = self;
     worker->busy = 1;
-    worker->call.done = on_fetched;
+    worker->call.done = on_entries_fetched;
     rt_list_push_back(&self->workers, &worker->link);
     self->worker_count++;
     standby_call_start(self->pair, &worker->call, NULL, "entries", rt_buf_bytes(&request));
@@ -352,7 +355,7 @@ void standby_copies_run(struct standby_copies *self, int64_t cut) {
 
 void standby_copies_cancel(struct standby_copies *self) {
     if (!self->is_running) return;
-    fail(self, RT_ECANCELED, &(struct rt_why){"canceled"});
+    first_error_record(self, RT_ECANCELED, &(struct rt_why){"canceled"});
     rt_list_each (link, &self->workers)
         standby_call_cancel(&rt_container_of(link, struct worker, link)->call);
 }

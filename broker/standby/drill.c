@@ -39,7 +39,7 @@ static void on_run_closed(struct rt_task *task) {
     storage_close(self);
 }
 
-static void on_ended(struct backup_host *host, rt_err err, json_t *result) {
+static void on_backup_ended(struct backup_host *host, rt_err err, json_t *result) {
     struct standby_drill *self = rt_container_of(host, struct standby_drill, host);
     struct standby_pair *pair = self->pair;
     const char *to = rt_json_text_of(result, "to");
@@ -58,7 +58,7 @@ static void on_ended(struct backup_host *host, rt_err err, json_t *result) {
 
 // Cancels the backup after a promotion, since the brokers then take their own backups, and need the
 // pin.
-void standby_drill_review(struct standby_pair *pair) {
+void standby_drill_cancel_if_not_allowed(struct standby_pair *pair) {
     struct standby_drill *self = pair->drill;
     if (!self || self->has_ended) return;
     if (pair->role.state != STANDBY_FOLLOWING)
@@ -76,7 +76,7 @@ static rt_err storage_open(struct standby_drill *self, struct rt_why *why) {
     return broker_storage_open(&self->storage, pair->loop, &options, why);
 }
 
-static void on_cut(struct backup_host *host, const struct backup_cut *cut) {
+static void on_backup_cut_taken(struct backup_host *host, const struct backup_cut *cut) {
     struct standby_drill *self = rt_container_of(host, struct standby_drill, host);
     const struct backup_node *node = backup_tree_find(&cut->tree, BROKER_DYNAMIC_PATH);
     standby_offload_configure(self->pair, node ? rt_buf_bytes(&node->data) : (struct rt_bytes){0},
@@ -93,9 +93,9 @@ static rt_err drill_begin(struct standby_pair *pair, const struct backup_run_opt
                                       .cluster = pair->options.config->cluster,
                                       .release = pair->options.release,
                                       .alone_since_ms = pair->alone_since_ms,
-                                      .derive = standby_drill_derive,
-                                      .has_cut = on_cut,
-                                      .ended = on_ended};
+                                      .derive = standby_drill_derive_cut,
+                                      .has_cut = on_backup_cut_taken,
+                                      .ended = on_backup_ended};
     rt_err err = storage_open(self, why);
     if (err) {
         rt_free(self);

@@ -17,9 +17,9 @@
 // A POST begins a backup, and a GET shows it and the last results. `body` may be NULL.
 void standby_drill_answer(struct standby_pair *pair, struct rt_http_request *request, json_t *body);
 // Cancels the backup once this broker no longer leads a standby.
-void standby_drill_review(struct standby_pair *pair);
+void standby_drill_cancel_if_not_allowed(struct standby_pair *pair);
 
 // drill_cut.c: `derive` of struct backup_cut. No I/O.
-rt_err standby_drill_derive(struct backup_cut *cut);
+rt_err standby_drill_derive_cut(struct backup_cut *cut);
 
 #endif

@@ -73,7 +73,7 @@ static void ledgers_fit_to_cut(struct derivation *self) {
     }
 }
 
-rt_err standby_drill_derive(struct backup_cut *cut) {
+rt_err standby_drill_derive_cut(struct backup_cut *cut) {
     const struct backup_node *node = backup_tree_find(&cut->tree, STANDBY_ROLE_PATH);
     struct derivation self = {.cut = cut};
     const struct standby_role *role = &self.role;

@@ -56,7 +56,7 @@ static void reads_begin(struct batch *self) {
     if (!self->reads) batch_end(self);
 }
 
-static void on_read(struct ledger_read *read, rt_err err) {
+static void on_entries_read(struct ledger_read *read, rt_err err) {
     struct range *range = rt_container_of(read, struct range, read);
     struct batch *self = range->batch;
     if (err && !self->err)
@@ -86,7 +86,7 @@ static void range_read(struct range *range) {
         .count_max = range->left < READ_ENTRIES ? (unsigned)range->left : READ_ENTRIES,
         .size_max = STANDBY_BATCH_BYTES};
     range->batch->reads++;
-    ledger_read(range->ledger, &range->read, on_read);
+    ledger_read(range->ledger, &range->read, on_entries_read);
 }
 
 static rt_err range_add(struct batch *self, const struct standby_series *series,
@@ -102,8 +102,8 @@ static rt_err range_add(struct batch *self, const struct standby_series *series,
         return rt_why_set(&self->why, RT_EINVAL, "the cut lacks entries of ledger %" PRId64, id);
     struct range *range = &self->ranges[self->count];
     *range = (struct range){.batch = self, .next = first, .left = count};
-    err = ledger_open_known(self->pair->access.ledgers, &original.end, &original.metadata,
-                            original.node->stat.version, &range->ledger, &self->why);
+    err = ledger_open_with_known_end(self->pair->access.ledgers, &original.end, &original.metadata,
+                                     original.node->stat.version, &range->ledger, &self->why);
     self->count += !err;
     return err;
 }

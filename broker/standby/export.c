@@ -81,7 +81,7 @@ static const char *log_name(const struct proto_ledger_metadata *metadata, struct
 }
 
 // Returns the oldest ledger that each managed ledger has on the bookies.
-static json_t *fronts_find(const struct backup_tree *tree) {
+static json_t *oldest_ledgers_by_topic(const struct backup_tree *tree) {
     json_t *fronts = json_object();
     struct rt_arena arena = {0};
     for (const struct backup_node *node = tree->nodes; node; node = node->hh.next) {
@@ -116,7 +116,7 @@ static int64_t newest_ledger(const struct backup_node *node, struct rt_arena *ar
 // A topic's "front" is its oldest ledger on the bookies. An open transaction keeps its ledgers on
 // the bookies, so no open transaction began before the front.
 void standby_fork_fronts_write(const struct backup_tree *tree, struct rt_buf *out) {
-    json_t *fronts = fronts_find(tree);
+    json_t *fronts = oldest_ledgers_by_topic(tree);
     struct rt_arena arena = {0};
     for (const struct backup_node *node = tree->nodes; node; node = node->hh.next) {
         const struct rt_bytes path = rt_bytes_of(node->path);
@@ -141,14 +141,15 @@ struct front {
     int64_t ledger, newest;
 };
 
-static struct front front_find(const struct survey *self, const char *name) {
+static struct front topic_ledger_bounds_find(const struct survey *self, const char *name) {
     const json_t *pair = json_object_get(self->fronts, name);
     if (!pair) return (struct front){-1, -1};
     return (struct front){json_integer_value(json_array_get(pair, 0)),
                           json_integer_value(json_array_get(pair, 1))};
 }
 
-static void ledger_list(struct survey *self, const char *name, int64_t id, int64_t first) {
+static void ledger_add_to_log_list(struct survey *self, const char *name, int64_t id,
+                                   int64_t first) {
     if (!json_object_get(self->logs, name)) json_object_set_new(self->logs, name, json_array());
     json_array_append_new(json_object_get(self->logs, name),
                           json_pack("[I, I]", (json_int_t)id, (json_int_t)first));
@@ -170,8 +171,8 @@ static bool is_fork_at_takeover(const struct survey *self) {
 
 // After a takeover, compares ids, which continue from the cut: the nodes of copied ledgers have
 // this cluster's own zxids.
-static bool is_created_later(const struct survey *self, const struct backup_node *node,
-                             int64_t id) {
+static bool is_ledger_created_after_fork(const struct survey *self, const struct backup_node *node,
+                                         int64_t id) {
     if (is_fork_at_takeover(self)) return id >= self->promoted.complete.next_ledger;
     return node->stat.czxid > self->promoted.fork_zxid;
 }
@@ -180,7 +181,9 @@ static bool is_created_later(const struct survey *self, const struct backup_node
 // found, too.
 static void ledger_plan_add(struct survey *self, const struct backup_node *node, int64_t id) {
     const struct ledger_cut_end *end = end_find(self, id);
-    int64_t first = end ? end->last_entry + 1 : is_created_later(self, node, id) ? 0 : -1;
+    int64_t first = end                                            ? end->last_entry + 1
+                    : is_ledger_created_after_fork(self, node, id) ? 0
+                                                                   : -1;
     struct proto_ledger_metadata metadata;
     struct rt_why why = {{0}};
     if (proto_ledger_metadata_decode(rt_buf_bytes(&node->data), &self->scratch, &metadata, &why)) {
@@ -190,10 +193,10 @@ static void ledger_plan_add(struct survey *self, const struct backup_node *node,
     const char *name = log_name(&metadata, &self->scratch);
     if (!name) return;
     if (metadata.state == PROTO_LEDGER_CLOSED && first > metadata.last_entry) first = -1;
-    ledger_list(self, name, id, first);
+    ledger_add_to_log_list(self, name, id, first);
 }
 
-static bool has_tail(const json_t *ledgers) {
+static bool has_entries_beyond_fork(const json_t *ledgers) {
     for (size_t i = 0; i < json_array_size(ledgers); i++) {
         if (json_integer_value(json_array_get(json_array_get(ledgers, i), 1)) >= 0) return true;
     }
@@ -207,36 +210,36 @@ static void logs_finish(struct survey *self) {
     json_t *ledgers;
     void *next;
     json_object_foreach_safe(self->logs, next, name, ledgers) {
-        const int64_t front = front_find(self, name).ledger;
+        const int64_t front = topic_ledger_bounds_find(self, name).ledger;
         bool lacks_front = front >= 0;
         for (size_t i = 0; i < json_array_size(ledgers); i++)
             lacks_front &=
                 json_integer_value(json_array_get(json_array_get(ledgers, i), 0)) != front;
         for (size_t i = 0; i < json_array_size(ledgers); i++)
             json_array_append_new(json_array_get(ledgers, i), json_boolean(lacks_front));
-        if (!has_tail(ledgers)) json_object_del(self->logs, name);
+        if (!has_entries_beyond_fork(ledgers)) json_object_del(self->logs, name);
     }
 }
 
 // LEDGERS THAT THE BOOKIES LACK
 
 // Returns the first entry beyond the fork, or -1. A topic lists a ledger before it writes to it.
-static int64_t row_fork(const struct survey *self, struct front front,
-                        const struct proto_ml_ledger *row) {
+static int64_t first_entry_beyond_fork(const struct survey *self, struct front front,
+                                       const struct proto_ml_ledger *row) {
     const struct ledger_cut_end *end = end_find(self, row->ledger);
     const int64_t first = end ? end->last_entry + 1 : row->ledger > front.newest ? 0 : -1;
     return row->closed_ms && first >= row->entries ? -1 : first;
 }
 
 static void rows_plan_add(struct survey *self, const char *name, const struct proto_ml_info *rows) {
-    const struct front front = front_find(self, name);
+    const struct front front = topic_ledger_bounds_find(self, name);
     for (size_t i = 0; i < rows->ledger_count; i++) {
         const struct proto_ml_ledger *row = &rows->ledgers[i];
         if (row->ledger < 0 || row->ledger < front.ledger || is_on_bookies(self, row->ledger))
             continue;
-        const int64_t first = row_fork(self, front, row);
+        const int64_t first = first_entry_beyond_fork(self, front, row);
         if (row->offload.complete)
-            ledger_list(self, name, row->ledger, first);
+            ledger_add_to_log_list(self, name, row->ledger, first);
         else if (first >= 0)
             TEXT_ADD(self, lost, "ledger %" PRId64 " of %s: it does not exist", row->ledger, name);
     }
@@ -245,7 +248,7 @@ static void rows_plan_add(struct survey *self, const char *name, const struct pr
 static void page_plan_add(struct survey *self, const char *name, const struct broker_page *page) {
     struct rt_buf path = {0};
     struct proto_ml_info rows;
-    if (page->last_ledger < front_find(self, name).ledger) return;
+    if (page->last_ledger < topic_ledger_bounds_find(self, name).ledger) return;
     broker_page_path(rt_bytes_of(name), BROKER_PAGE_ROWS, page->id, &path);
     const char *text = rt_arena_text(&self->scratch, rt_buf_bytes(&path));
     const struct backup_node *node = backup_tree_find(&self->tree, text);
@@ -274,7 +277,8 @@ static void record_plan_add(struct survey *self, const struct backup_node *node,
 static void topic_plan_add(struct survey *self, const struct backup_node *node) {
     const char *name = rt_arena_text(&self->scratch, broker_record_name(rt_bytes_of(node->path)));
     const size_t lost = json_array_size(self->lost);
-    if (node->stat.mzxid > self->promoted.fork_zxid || has_tail(json_object_get(self->logs, name)))
+    if (node->stat.mzxid > self->promoted.fork_zxid ||
+        has_entries_beyond_fork(json_object_get(self->logs, name)))
         record_plan_add(self, node, name);
     if (json_array_size(self->lost) > lost) json_object_set_new(self->lacking, name, json_true());
 }
@@ -337,7 +341,7 @@ static void on_tree_closed(struct rt_task *task) {
     export_end(self, problem ? 503 : 200, problem, plan);
 }
 
-static void on_tree(struct backup_tree *tree, rt_err err) {
+static void on_metadata_tree_changed(struct backup_tree *tree, rt_err err) {
     struct survey *self = rt_container_of(tree, struct survey, tree);
     if (self->is_closing || (!err && !tree->is_listed)) return;
     self->is_closing = true;
@@ -350,7 +354,7 @@ static void on_tree(struct backup_tree *tree, rt_err err) {
 // The tree has a session of its own, which the close of the pair does not end.
 static void poll_fire(struct rt_timer *timer) {
     struct survey *self = rt_container_of(timer, struct survey, poll);
-    if (self->pair->closed) return on_tree(&self->tree, RT_ECANCELED);
+    if (self->pair->closed) return on_metadata_tree_changed(&self->tree, RT_ECANCELED);
     rt_timer_after(timer, CLOSING_POLL_MS * RT_NS_PER_MS);
 }
 
@@ -384,7 +388,7 @@ static const char *fork_refusal(const struct standby_role *own, const struct sta
 
 // A cut's zxids and ledger ends are meaningful only in the cluster that took the cut, or took over
 // at it.
-static void on_instance(struct meta_record_op *op, rt_err err) {
+static void on_instance_id_read(struct meta_record_op *op, rt_err err) {
     struct survey *self = rt_container_of(op, struct survey, instance);
     struct standby_pair *pair = self->pair;
     const struct standby_cut *cut = &self->promoted.complete;
@@ -395,14 +399,14 @@ static void on_instance(struct meta_record_op *op, rt_err err) {
         return export_end(self, 409,
                           "the partner was promoted at a cut that is not from this cluster's data",
                           NULL);
-    self->tree =
-        (struct backup_tree){.ledgers_root = pair->access.root, .syncs = true, .changed = on_tree};
+    self->tree = (struct backup_tree){
+        .ledgers_root = pair->access.root, .syncs = true, .changed = on_metadata_tree_changed};
     rt_timer_init(&self->poll, pair->loop, poll_fire, "standby.export_poll");
     rt_timer_after(&self->poll, 0);
     backup_tree_open(&self->tree, pair->loop, &pair->access.sessions.options);
 }
 
-static void on_fork(struct standby_call *call, rt_err err) {
+static void on_fork_reply(struct standby_call *call, rt_err err) {
     struct survey *self = rt_container_of(call, struct survey, call);
     struct standby_pair *pair = self->pair;
     if (err) {
@@ -419,7 +423,7 @@ static void on_fork(struct standby_call *call, rt_err err) {
     meta_record_read(
         pair->access.records, &self->instance,
         rt_bytes_of(rt_arena_print(&self->scratch, "%s/INSTANCEID", pair->access.root)),
-        rt_http_arena(self->request), NULL, on_instance);
+        rt_http_arena(self->request), NULL, on_instance_id_read);
 }
 
 bool standby_export_admit(struct standby_pair *pair, struct rt_http_request *request) {
@@ -435,7 +439,7 @@ void standby_export_answer(struct standby_pair *pair, struct rt_http_request *re
     struct survey *self = rt_arena_zero(rt_http_arena(request), 1, sizeof(*self));
     self->pair = pair;
     self->request = request;
-    self->call.done = on_fork;
+    self->call.done = on_fork_reply;
     pair->holds++;
     standby_call_start(pair, &self->call, NULL, "fork", (struct rt_bytes){0});
 }

@@ -39,7 +39,7 @@ static void cut_commit(struct standby_follower *self) {
     standby_follower_store(self, on_cut_committed);
 }
 
-static void on_copied(struct standby_copies *copies, rt_err err) {
+static void on_entries_copied(struct standby_copies *copies, rt_err err) {
     struct standby_follower *self = rt_container_of(copies, struct standby_follower, copies);
     if (!standby_follower_continue_or_end(self, RT_OK)) return;
     if (err) return cut_retry_later(self, copies->why.text);
@@ -47,7 +47,7 @@ static void on_copied(struct standby_copies *copies, rt_err err) {
 }
 
 static void entries_copy(struct standby_follower *self) {
-    self->copies.done = on_copied;
+    self->copies.done = on_entries_copied;
     standby_copies_run(&self->copies, self->head.cut.number);
 }
 
@@ -97,7 +97,7 @@ static void page_request(struct standby_follower *self) {
     rt_buf_fini(&request);
 }
 
-static void on_page(struct standby_call *call, rt_err err) {
+static void on_cut_page_received(struct standby_call *call, rt_err err) {
     struct standby_follower *self = rt_container_of(call, struct standby_follower, call);
     if (!standby_follower_continue_or_end(self, RT_OK)) return;
     if (err == RT_EAGAIN) {
@@ -118,7 +118,7 @@ static void on_page(struct standby_call *call, rt_err err) {
 static void cut_request(struct standby_follower *self) {
     rt_buf_fini(&self->fetched);
     rt_buf_fini(&self->changes);
-    self->call.done = on_page;
+    self->call.done = on_cut_page_received;
     standby_call_start(self->pair, &self->call, NULL, "cut", (struct rt_bytes){0});
 }
 

@@ -17,9 +17,10 @@ static int op_compare(const void *one, const void *other) {
     return a_deletes ? rt_bytes_compare(b->path, a->path) : rt_bytes_compare(a->path, b->path);
 }
 
-static void batch_put(struct standby_follower *self);
+static void next_node_batch_put(struct standby_follower *self);
 
-static void on_put(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {
+static void on_node_batch_written(struct meta_client_op *op, rt_err err,
+                                  const struct proto_zk_reply *reply) {
     struct standby_follower *self = rt_container_of(op, struct standby_follower, put);
     const struct proto_zk_op *batch = self->ops + self->ops_done;
     struct rt_bytes path = batch->path;
@@ -35,10 +36,10 @@ static void on_put(struct meta_client_op *op, rt_err err, const struct proto_zk_
                            "the super user"
                          : "");
     self->ops_done += self->batch_count;
-    if (standby_follower_continue_or_end(self, err)) batch_put(self);
+    if (standby_follower_continue_or_end(self, err)) next_node_batch_put(self);
 }
 
-static void batch_put(struct standby_follower *self) {
+static void next_node_batch_put(struct standby_follower *self) {
     size_t count = 0, bytes = 0;
     if (self->ops_done == self->op_count) {
         rt_arena_fini(&self->ops_arena);
@@ -51,7 +52,7 @@ static void batch_put(struct standby_follower *self) {
         if (count && bytes > BATCH_BYTES) break;
     }
     self->batch_count = count;
-    meta_client_put_nodes(self->pair->access.meta, &self->put, batch, count, on_put);
+    meta_client_put_nodes(self->pair->access.meta, &self->put, batch, count, on_node_batch_written);
 }
 
 // `changes` must stay valid until `next`.
@@ -76,7 +77,7 @@ static void nodes_put(struct standby_follower *self, struct rt_bytes changes, st
     rt_buf_fini(&ops);
     qsort(self->ops, self->op_count, sizeof(*self->ops), op_compare);
     self->next = next;
-    batch_put(self);
+    next_node_batch_put(self);
 }
 
 // WRITING
@@ -141,7 +142,7 @@ static void copy_end_update(struct standby_follower *self, const struct standby_
     copy->closes = change->is_closed;
 }
 
-static void on_closed(struct standby_copies *copies, rt_err err) {
+static void on_ledger_copies_closed(struct standby_copies *copies, rt_err err) {
     struct standby_follower *self = rt_container_of(copies, struct standby_follower, copies);
     if (err) self->why = copies->why;
     if (standby_follower_continue_or_end(self, err))
@@ -173,7 +174,7 @@ void standby_apply(struct standby_follower *self, standby_step *next) {
     stale_part_deletes_write(self, &arena);
     rt_arena_fini(&arena);
     self->next = next;
-    self->copies.done = on_closed;
+    self->copies.done = on_ledger_copies_closed;
     standby_copies_run(&self->copies, 0);
 }
 

@@ -140,7 +140,7 @@ static rt_err reply_parse(struct standby_call *call) {
     return response->status == 200 ? RT_OK : RT_EAGAIN;
 }
 
-static void on_reply(struct rt_http_client *http, rt_err err) {
+static void on_partner_reply(struct rt_http_client *http, rt_err err) {
     struct standby_call *call = rt_container_of(http, struct standby_call, http);
     struct standby_pair *pair = call->pair;
     rt_list_remove(&call->link);
@@ -166,7 +166,7 @@ void standby_call_start(struct standby_pair *pair, struct standby_call *call, co
     call->has_answer = call->has_greeting = false;
     call->status = 0;
     call->body = (struct rt_bytes){0};
-    call->http.done = on_reply;
+    call->http.done = on_partner_reply;
     rt_list_push_back(&pair->calls, &call->link);
     const struct rt_http_client_request request = {
         .method = "POST",
@@ -198,7 +198,7 @@ static const char *field_of(struct relay *relay, const char *name) {
                          rt_http_response_field(&relay->http.response, name));
 }
 
-static void on_relayed(struct rt_http_client *http, rt_err err) {
+static void on_relayed_request_reply(struct rt_http_client *http, rt_err err) {
     struct relay *relay = rt_container_of(http, struct relay, http);
     struct standby_pair *pair = relay->pair;
     struct rt_http_request *request = relay->request;
@@ -228,7 +228,7 @@ static void relay_start(struct standby_pair *pair, struct rt_http_request *reque
     struct relay *relay = RT_NEW(struct relay);
     relay->pair = pair;
     relay->request = request;
-    relay->http.done = on_relayed;
+    relay->http.done = on_relayed_request_reply;
     rt_list_push_back(&pair->relays, &relay->link);
     const struct rt_http_client_request relayed = {.method = rt_http_method(request),
                                                    .url = pair->leader_url,
@@ -239,7 +239,7 @@ static void relay_start(struct standby_pair *pair, struct rt_http_request *reque
                                 greeting ? greeting : "null"));
 }
 
-static void on_reported(struct rt_http_client *http, rt_err err) {
+static void on_leader_status_reply(struct rt_http_client *http, rt_err err) {
     struct relay *relay = rt_container_of(http, struct relay, http);
     struct standby_pair *pair = relay->pair;
     json_t *status = NULL;
@@ -261,7 +261,7 @@ void standby_report_relay(struct standby_pair *pair, struct rt_http_request *req
     struct relay *relay = RT_NEW(struct relay);
     relay->pair = pair;
     relay->request = request;
-    relay->http.done = on_reported;
+    relay->http.done = on_leader_status_reply;
     rt_list_push_back(&pair->relays, &relay->link);
     const struct rt_http_client_request asked = {
         .method = "GET", .url = pair->leader_url, .target = STANDBY_ROUTES "status"};

@@ -32,7 +32,7 @@ static rt_err result_of(const struct standby_pair *pair, rt_err err) {
 // CLAIMING an ephemeral record. A record with this broker's id but another session was left by an
 // earlier process or session.
 
-static bool claims_leader(const struct standby_membership *self) {
+static bool is_claiming_leadership(const struct standby_membership *self) {
     return self->claimed != self->marker_path;
 }
 
@@ -44,7 +44,7 @@ static void leader_url_set(struct standby_pair *pair, struct rt_bytes text) {
 static void on_claim_changed(struct meta_record_op *op, rt_err err) {
     struct standby_pair *pair = pair_of(op);
     struct standby_membership *self = &pair->membership;
-    self->needs_leader |= claims_leader(self);
+    self->needs_leader |= is_claiming_leadership(self);
     const bool has_lost_race = err == RT_EEXIST || err == RT_ENOTFOUND || err == RT_EAGAIN;
     step_end(pair, has_lost_race ? RT_OK : err, STANDBY_RECORDS);
 }
@@ -61,7 +61,7 @@ static void on_claim_read(struct meta_record_op *op, rt_err err) {
     if (err) return on_claim_changed(op, err);
     if (!op->is_own && rt_bytes_starts_with(op->data, id))
         return meta_record_delete_read(records, op, rt_bytes_of(self->claimed), on_claim_changed);
-    if (claims_leader(self)) {
+    if (is_claiming_leadership(self)) {
         self->has_leader_record = op->is_own;
         leader_url_set(pair, op->is_own ? (struct rt_bytes){0} : op->data);
         if (!op->is_own) standby_resign(pair);
@@ -100,7 +100,7 @@ static void standby_pair_create(struct standby_pair *pair) {
     standby_role_store(pair, NULL);
 }
 
-static void on_role(struct meta_record_op *op, rt_err err) {
+static void on_role_read(struct meta_record_op *op, rt_err err) {
     struct standby_pair *pair = pair_of(op);
     struct standby_membership *self = &pair->membership;
     struct standby_role role = {.state = STANDBY_UNPAIRED};
@@ -126,12 +126,12 @@ static void on_role(struct meta_record_op *op, rt_err err) {
 static void role_read(struct standby_pair *pair) {
     struct standby_membership *self = &pair->membership;
     meta_record_follow(pair->access.records, &self->op, RT_BYTES_LITERAL(STANDBY_ROLE_PATH),
-                       &self->arena, &self->role_watch, on_role);
+                       &self->arena, &self->role_watch, on_role_read);
 }
 
 // Reads the topics' root before the role, since the seed (first copy) writes that root after the
 // role is stored.
-static void on_cluster(struct meta_record_op *op, rt_err err) {
+static void on_topics_root_read(struct meta_record_op *op, rt_err err) {
     struct standby_pair *pair = pair_of(op);
     err = result_of(pair, err);
     pair->membership.is_founded |= !err;
@@ -140,10 +140,10 @@ static void on_cluster(struct meta_record_op *op, rt_err err) {
     step_end(pair, err, BROKER_TOPICS_ROOT);
 }
 
-static void cluster_read(struct standby_pair *pair) {
+static void topics_root_read(struct standby_pair *pair) {
     struct standby_membership *self = &pair->membership;
     meta_record_follow(pair->access.records, &self->op, RT_BYTES_LITERAL(BROKER_TOPICS_ROOT),
-                       &self->arena, NULL, on_cluster);
+                       &self->arena, NULL, on_topics_root_read);
 }
 
 // CHOOSING THE STEP
@@ -163,7 +163,7 @@ static bool step_begin(struct standby_pair *pair) {
                            on_marker_deleted);
     } else if (self->needs_role && !pair->leads && !pair->is_storing && !pair->worker) {
         self->needs_role = false;
-        awaits_role(pair) ? cluster_read(pair) : role_read(pair);
+        awaits_role(pair) ? topics_root_read(pair) : role_read(pair);
     } else {
         return false;
     }

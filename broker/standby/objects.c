@@ -35,18 +35,18 @@ struct guard {
 
 // MARKS
 
-static struct mark *mark_find(const struct guard *self, uint64_t id) {
+static struct mark *deletion_mark_find(const struct guard *self, uint64_t id) {
     struct mark *mark;
     HASH_FIND(hh, self->marks, &id, sizeof(id), mark);
     return mark;
 }
 
-static void mark_remove(struct guard *self, struct mark *mark) {
+static void deletion_mark_remove(struct guard *self, struct mark *mark) {
     HASH_DEL(self->marks, mark);
     rt_free(mark);
 }
 
-static void spent_trim(struct guard *self, unsigned count) {
+static void spent_deletion_marks_trim(struct guard *self, unsigned count) {
     while (self->spent && HASH_COUNT(self->spent) > count) {
         struct mark *oldest = self->spent;
         HASH_DEL(self->spent, oldest);
@@ -54,17 +54,17 @@ static void spent_trim(struct guard *self, unsigned count) {
     }
 }
 
-static void marks_clear(struct guard *self) {
-    spent_trim(self, 0);
+static void deletion_marks_clear(struct guard *self) {
+    spent_deletion_marks_trim(self, 0);
     struct mark *mark, *next;
-    HASH_ITER (hh, self->marks, mark, next) mark_remove(self, mark);
+    HASH_ITER (hh, self->marks, mark, next) deletion_mark_remove(self, mark);
 }
 
-static void mark_add(struct guard *self, uint64_t id, const struct standby_role *role) {
+static void deletion_mark_add(struct guard *self, uint64_t id, const struct standby_role *role) {
     const uint64_t now_ns = rt_loop_now(self->storage->loop);
     if (HASH_COUNT(self->marks) == MARKS_MAX) {
         if (now_ns - self->marks->noted_ns < MARK_STALE_S * RT_NS_PER_S) return;
-        mark_remove(self, self->marks);
+        deletion_mark_remove(self, self->marks);
     }
     struct mark *mark = RT_NEW(struct mark);
     *mark = (struct mark){.id = id,
@@ -81,18 +81,18 @@ static rt_err deletion_decide(struct guard *self, uint64_t id, const struct stan
     struct mark *mark;
     HASH_FIND(hh, self->spent, &id, sizeof(id), mark);
     if (mark) return RT_OK;
-    mark = mark_find(self, id);
+    mark = deletion_mark_find(self, id);
     if (mark && mark->pair == role->pair && mark->epoch == role->epoch)
         return role->complete.number >= mark->last_cut + 2 ? RT_OK : RT_EBUSY;
-    if (mark) mark_remove(self, mark);
-    mark_add(self, id, role);
+    if (mark) deletion_mark_remove(self, mark);
+    deletion_mark_add(self, id, role);
     return RT_EBUSY;
 }
 
 // READING THE ROLE. One read answers all requests that were made before it began. A pairing that
 // begins after the read has no cut from before those requests.
 
-static void on_role(struct meta_record_op *op, rt_err err) {
+static void on_role_read(struct meta_record_op *op, rt_err err) {
     struct guard *self = rt_container_of(op, struct guard, op);
     struct standby_role role = {.state = STANDBY_UNPAIRED};
     struct rt_list *link;
@@ -100,7 +100,7 @@ static void on_role(struct meta_record_op *op, rt_err err) {
     rt_timer_cancel(&self->timeout);
     if (!refusal) self->face.has_standby = !err;
     if (!err && standby_role_decode(op->data, &role)) refusal = RT_EBUSY;
-    if (err == RT_ENOTFOUND) marks_clear(self);
+    if (err == RT_ENOTFOUND) deletion_marks_clear(self);
     while ((link = rt_list_pop_front(&self->asks))) {
         struct offload_permit *permit = rt_container_of(link, struct offload_permit, link);
         permit->done(permit, refusal ? refusal : deletion_decide(self, permit->id, &role));
@@ -120,12 +120,12 @@ static void role_read(struct rt_task *task) {
     rt_list_splice(&self->asks, &self->later);
     rt_timer_after(&self->timeout, TIMEOUT_MS * RT_NS_PER_MS);
     meta_record_follow(self->storage->records, &self->op, RT_BYTES_LITERAL(STANDBY_ROLE_PATH),
-                       &self->arena, NULL, on_role);
+                       &self->arena, NULL, on_role_read);
 }
 
 // THE GUARD
 
-static void guard_ask(struct offload_guard *guard, struct offload_permit *permit) {
+static void deletion_permit_request(struct offload_guard *guard, struct offload_permit *permit) {
     struct guard *self = rt_container_of(guard, struct guard, face);
     rt_list_push_back(&self->later, &permit->link);
     if (self->is_reading) return;
@@ -134,27 +134,28 @@ static void guard_ask(struct offload_guard *guard, struct offload_permit *permit
     rt_defer(self->storage->loop, &self->begin);
 }
 
-static void guard_forget(struct offload_guard *guard, uint64_t id) {
+static void deletion_mark_retire(struct offload_guard *guard, uint64_t id) {
     struct guard *self = rt_container_of(guard, struct guard, face);
-    struct mark *mark = mark_find(self, id);
+    struct mark *mark = deletion_mark_find(self, id);
     if (!mark) return;
-    spent_trim(self, SPENT_MAX - 1);
+    spent_deletion_marks_trim(self, SPENT_MAX - 1);
     HASH_DEL(self->marks, mark);
     HASH_ADD(hh, self->spent, id, sizeof(mark->id), mark);
 }
 
 static void guard_destroy(struct offload_guard *guard) {
     struct guard *self = rt_container_of(guard, struct guard, face);
-    marks_clear(self);
+    deletion_marks_clear(self);
     rt_arena_fini(&self->arena);
     rt_free(self);
 }
 
 void standby_objects_guard(struct offload_storage *storage) {
     struct guard *self = RT_NEW(struct guard);
-    *self =
-        (struct guard){.face = {.ask = guard_ask, .forget = guard_forget, .destroy = guard_destroy},
-                       .storage = storage};
+    *self = (struct guard){.face = {.ask = deletion_permit_request,
+                                    .forget = deletion_mark_retire,
+                                    .destroy = guard_destroy},
+                           .storage = storage};
     rt_list_init(&self->asks);
     rt_list_init(&self->later);
     rt_task_init(&self->begin, role_read, "standby.objects");

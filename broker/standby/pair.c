@@ -33,7 +33,7 @@ static void worker_cancel(struct standby_pair *pair) {
     pair->worker->cancel(pair->worker);
 }
 
-static void worker_review(struct standby_pair *pair) {
+static void worker_match_to_role(struct standby_pair *pair) {
     const bool is_same = pair->worker_state == pair->role.state;
     if (!wants_worker(pair) || !is_same) worker_cancel(pair);
     if (pair->worker || !wants_worker(pair)) return;
@@ -48,7 +48,7 @@ static void worker_review(struct standby_pair *pair) {
 // GREETING the partner after a new epoch, and while it is silent. So a former primary hears of a
 // promotion as soon as it can be reached.
 
-static void on_greeted(struct standby_call *call, rt_err err) {
+static void on_greeting_reply(struct standby_call *call, rt_err err) {
     struct standby_pair *pair = rt_container_of(call, struct standby_pair, hello);
     pair->is_greeting = false;
     if (!err && !standby_is_partner(pair, &call->greeting.role))
@@ -62,7 +62,7 @@ static void on_greeted(struct standby_call *call, rt_err err) {
     if (err && pair->stored.is_partner_away) pair->is_cleared = true;
 }
 
-static void greeting_review(struct standby_pair *pair) {
+static void greeting_send_if_due(struct standby_pair *pair) {
     const uint64_t now_ns = rt_loop_now(pair->loop);
     const bool is_silent = now_ns - pair->heard_ns >= SILENCE_MS * RT_NS_PER_MS;
     const bool is_early =
@@ -74,7 +74,7 @@ static void greeting_review(struct standby_pair *pair) {
     pair->greeted_epoch = pair->stored.epoch;
     pair->is_greeting = true;
     pair->greeted_ns = now_ns;
-    pair->hello.done = on_greeted;
+    pair->hello.done = on_greeting_reply;
     standby_call_start(pair, &pair->hello, NULL, "hello", (struct rt_bytes){0});
 }
 
@@ -90,17 +90,17 @@ static void on_access_closed(struct rt_task *task) {
     rt_free(pair);
 }
 
-static void pair_review(struct rt_task *task) {
+static void pair_advance(struct rt_task *task) {
     struct standby_pair *pair = rt_container_of(task, struct standby_pair, review);
     pair->is_review_due = false;
     if (pair->leads) standby_silence_check(pair);
     standby_role_flush(pair);
-    worker_review(pair);
-    standby_drill_review(pair);
+    worker_match_to_role(pair);
+    standby_drill_cancel_if_not_allowed(pair);
     standby_probe_review(pair);
     if (!pair->closed) {
         standby_membership_advance(pair);
-        greeting_review(pair);
+        greeting_send_if_due(pair);
         return pair->options.owner->changed(pair->options.owner);
     }
     if (pair->holds || pair->is_review_due) return;
@@ -116,7 +116,7 @@ static void tick_fire(struct rt_timer *timer) {
 
 // OPENING AND CLOSING
 
-static void on_session(struct ledger_access *access) {
+static void on_metadata_session_changed(struct ledger_access *access) {
     struct standby_pair *pair = rt_container_of(access, struct standby_pair, access);
     standby_resign(pair);
     worker_cancel(pair);
@@ -154,7 +154,7 @@ static rt_err access_open_now(struct standby_pair *pair, struct rt_why *why) {
     rt_err err =
         broker_config_metadata_security_now(config, BROKER_STORE_LOCAL, &pair->security, why);
     const struct ledger_access_options options = standby_access_options(pair, &tls);
-    pair->access.session = on_session;
+    pair->access.session = on_metadata_session_changed;
     if (!err) err = ledger_access_open(&pair->access, pair->loop, &options, why);
     if (err) meta_security_free(pair->security);
     return err;
@@ -182,7 +182,7 @@ rt_err standby_pair_open_now(struct rt_loop *loop, const struct standby_pair_opt
     rt_list_init(&pair->being_stored);
     rt_list_init(&pair->calls);
     rt_list_init(&pair->relays);
-    rt_task_init(&pair->review, pair_review, "standby.review");
+    rt_task_init(&pair->review, pair_advance, "standby.review");
     standby_membership_open(pair);
     rt_timer_init(&pair->tick, loop, tick_fire, "standby.tick");
     tick_fire(&pair->tick);
@@ -195,7 +195,7 @@ rt_err standby_pair_open_now(struct rt_loop *loop, const struct standby_pair_opt
 void standby_pair_close(struct standby_pair *pair, struct rt_task *closed) {
     pair->closed = closed;
     rt_timer_cancel(&pair->tick);
-    on_session(&pair->access);
+    on_metadata_session_changed(&pair->access);
     ledger_store_suspend(pair->access.store, true);
     standby_link_cancel(pair);
     ledger_access_replace_session(&pair->access);

@@ -23,7 +23,7 @@ struct order {
     char reason[2 * RT_WHY_SIZE];
 };
 
-static void order_end(struct order *self, int status) {
+static void request_reply_and_end(struct order *self, int status) {
     struct standby_pair *pair = self->pair;
     struct rt_buf text = {0};
     json_t *value = standby_pair_status(pair);
@@ -38,17 +38,18 @@ static void order_end(struct order *self, int status) {
     standby_drop(pair);
 }
 
-#define REFUSE(self, status, ...) \
-    (snprintf((self)->reason, sizeof((self)->reason), __VA_ARGS__), order_end(self, status))
+#define REFUSE(self, status, ...)                                   \
+    (snprintf((self)->reason, sizeof((self)->reason), __VA_ARGS__), \
+     request_reply_and_end(self, status))
 
-static void on_stored(struct standby_store *store, rt_err err) {
+static void on_role_stored(struct standby_store *store, rt_err err) {
     struct order *self = rt_container_of(store, struct order, store);
     if (err) return REFUSE(self, 503, "the role may not have been stored; try again");
-    order_end(self, 200);
+    request_reply_and_end(self, 200);
 }
 
-static void order_store(struct order *self) {
-    self->store.done = on_stored;
+static void role_store_and_reply(struct order *self) {
+    self->store.done = on_role_stored;
     standby_role_store(self->pair, &self->store);
 }
 
@@ -56,11 +57,11 @@ static const char *role_name(const struct order *self) {
     return standby_state_name(self->pair->role.state);
 }
 
-static void state_refuse(struct order *self, const char *wanted) {
+static void refuse_for_wrong_role(struct order *self, const char *wanted) {
     REFUSE(self, 409, "the role of this cluster is %s, and this needs %s", role_name(self), wanted);
 }
 
-static bool is_set(const struct order *self, const char *key) {
+static bool is_body_flag_set(const struct order *self, const char *key) {
     return json_is_true(json_object_get(self->body, key));
 }
 
@@ -80,20 +81,20 @@ static const char *url_of(struct order *self, const char *key) {
 }
 
 static void status_get(struct order *self) {
-    order_end(self, 200);
+    request_reply_and_end(self, 200);
 }
 
 // PAIRING. The standby asks the primary, which stores the pair first.
 
 // Returns false after refusing the order.
-static bool join_admit(struct order *self) {
+static bool join_request_check(struct order *self) {
     const struct standby_role *role = &self->pair->role, *partner = &self->partner.role;
     const char *cluster = self->pair->options.config->cluster;
     if (strncmp(self->partner.cluster, cluster, STANDBY_NAME_SIZE - 1) != 0)
         REFUSE(self, 409, "both clusters need the same clusterName, not %s and %s", cluster,
                self->partner.cluster);
     else if (role->state != STANDBY_UNPAIRED && role->state != STANDBY_PRIMARY)
-        state_refuse(self, "a primary");
+        refuse_for_wrong_role(self, "a primary");
     else if (role->state == STANDBY_PRIMARY && role->pair != partner->pair)
         REFUSE(self, 409,
                "this cluster has the standby %s; end that pairing with "
@@ -110,7 +111,7 @@ static bool join_admit(struct order *self) {
     return false;
 }
 
-static void on_join_greeted(struct standby_call *call, rt_err err) {
+static void on_join_greeting_reply(struct standby_call *call, rt_err err) {
     struct order *self = rt_container_of(call, struct order, call);
     struct standby_role *role = &self->pair->role;
     const struct standby_role *partner = &self->partner.role, *greeted = &call->greeting.role;
@@ -118,19 +119,19 @@ static void on_join_greeted(struct standby_call *call, rt_err err) {
     if (greeted->pair != partner->pair || greeted->state != partner->state)
         return REFUSE(self, 409, "from the primary, %s leads to another cluster than the standby",
                       call->url);
-    if (!join_admit(self)) return;
+    if (!join_request_check(self)) return;
     if (role->state == STANDBY_UNPAIRED)
         *role = (struct standby_role){.state = STANDBY_PRIMARY, .pair = partner->pair, .epoch = 1};
     snprintf(role->partner_url, sizeof(role->partner_url), "%s", call->url);
-    order_store(self);
+    role_store_and_reply(self);
 }
 
 // Calls the standby before accepting it. Copying needs only calls from the standby, so a primary
 // that cannot call it would look healthy until its brokers restart or a switch is due.
 static void join_begin(struct order *self) {
     const char *url = url_of(self, "url");
-    if (!url || !join_admit(self)) return;
-    self->call.done = on_join_greeted;
+    if (!url || !join_request_check(self)) return;
+    self->call.done = on_join_greeting_reply;
     self->call.is_nested = true;
     standby_call_start(self->pair, &self->call, url, "hello", (struct rt_bytes){0});
 }
@@ -138,7 +139,7 @@ static void join_begin(struct order *self) {
 // The clusters must not have used the same ledger ids, since bookies may still have entries of
 // deleted ledgers. The seed keeps this cluster's ledgers, so they must have all entries up to the
 // promotion's cut.
-static void on_counter(struct ledger_store_op *op, rt_err err) {
+static void on_ledger_id_counter_read(struct ledger_store_op *op, rt_err err) {
     struct order *self = rt_container_of(op, struct order, counter);
     struct standby_role *role = &self->pair->role;
     const struct standby_role *primary = &self->partner.role;
@@ -159,22 +160,22 @@ static void on_counter(struct ledger_store_op *op, rt_err err) {
                                   .journal_last = role->journal_next,
                                   .journal_next = role->journal_next};
     snprintf(role->partner_url, sizeof(role->partner_url), "%s", self->call.url);
-    order_store(self);
+    role_store_and_reply(self);
 }
 
-static void on_joined(struct standby_call *call, rt_err err) {
+static void on_join_reply(struct standby_call *call, rt_err err) {
     struct order *self = rt_container_of(call, struct order, call);
     struct standby_pair *pair = self->pair;
     self->partner = call->greeting;
     if (err) return REFUSE(self, 409, "%s", call->why.text);
-    if (pair->role.state == STANDBY_FENCED && is_set(self, "discard"))
-        return ledger_store_next_id(pair->access.store, &self->counter, on_counter);
-    if (pair->role.state != STANDBY_FOLLOWING) return state_refuse(self, "a standby");
+    if (pair->role.state == STANDBY_FENCED && is_body_flag_set(self, "discard"))
+        return ledger_store_next_id(pair->access.store, &self->counter, on_ledger_id_counter_read);
+    if (pair->role.state != STANDBY_FOLLOWING) return refuse_for_wrong_role(self, "a standby");
     snprintf(pair->role.partner_url, sizeof(pair->role.partner_url), "%s", call->url);
-    order_store(self);
+    role_store_and_reply(self);
 }
 
-static void pair_begin(struct order *self) {
+static void pairing_begin(struct order *self) {
     const enum standby_state state = self->pair->role.state;
     const char *primary = url_of(self, "activeUrl");
     if (!primary || !url_of(self, "url")) return;
@@ -182,40 +183,40 @@ static void pair_begin(struct order *self) {
         return REFUSE(self, 409,
                       "this cluster has data of its own. A standby starts empty, with "
                       "geminga.startAsStandby=true");
-    if (state == STANDBY_FENCED && !is_set(self, "discard"))
+    if (state == STANDBY_FENCED && !is_body_flag_set(self, "discard"))
         return REFUSE(self, 409,
                       "this cluster may have messages that the promoted one lacks. Save them with "
                       "`geminga region export`, then add --discard");
     if (state != STANDBY_FOLLOWING && state != STANDBY_FENCED)
-        return state_refuse(self, "a standby");
-    self->call.done = on_joined;
+        return refuse_for_wrong_role(self, "a standby");
+    self->call.done = on_join_reply;
     standby_call_start(self->pair, &self->call, primary, "join", rt_http_body(self->request));
 }
 
-static void pair_end(struct order *self) {
+static void pairing_end(struct order *self) {
     struct standby_pair *pair = self->pair;
     if (pair->stored.state == STANDBY_UNPAIRED && pair->role.state == STANDBY_UNPAIRED)
-        return order_end(self, 200);
-    if (pair->role.state != STANDBY_PRIMARY) return state_refuse(self, "the primary");
+        return request_reply_and_end(self, 200);
+    if (pair->role.state != STANDBY_PRIMARY) return refuse_for_wrong_role(self, "the primary");
     if (!pair->is_cleared)
         return REFUSE(self, 409,
                       "this cluster does not know whether its standby was promoted. If it was not, "
                       "run `geminga region promote` on this cluster first");
     pair->role = (struct standby_role){.state = STANDBY_UNPAIRED};
-    order_store(self);
+    role_store_and_reply(self);
 }
 
 // SWITCHING
 
-static void on_switch_greeted(struct standby_call *call, rt_err err) {
+static void on_switch_greeting_reply(struct standby_call *call, rt_err err) {
     struct order *self = rt_container_of(call, struct order, call);
     struct standby_pair *pair = self->pair;
     const struct standby_role *partner = &call->greeting.role;
     const json_t *timeout = json_object_get(self->body, "timeoutMs");
     const int64_t now_ms = standby_wall_ms(pair), lag_ms = now_ms - partner->complete.wall_ms;
     if (err) return REFUSE(self, 409, "the standby cannot be reached: %s", call->why.text);
-    if (pair->role.state == STANDBY_STOPPING) return order_store(self);
-    if (pair->role.state != STANDBY_PRIMARY) return state_refuse(self, "the primary");
+    if (pair->role.state == STANDBY_STOPPING) return role_store_and_reply(self);
+    if (pair->role.state != STANDBY_PRIMARY) return refuse_for_wrong_role(self, "the primary");
     if (partner->pair != pair->role.pair || partner->state != STANDBY_FOLLOWING)
         return REFUSE(self, 409, "the cluster at %s is not the standby of this one", call->url);
     if (standby_release_compare(call->greeting.release, pair->options.release))
@@ -226,7 +227,7 @@ static void on_switch_greeted(struct standby_call *call, rt_err err) {
         return REFUSE(self, 503, "the standby is %lld s behind", (long long)lag_ms / 1000);
     pair->role.state = STANDBY_STOPPING;
     pair->role.deadline_ms = now_ms + (timeout ? json_integer_value(timeout) : SWITCH_TIMEOUT_MS);
-    order_store(self);
+    role_store_and_reply(self);
 }
 
 static void switch_begin(struct order *self) {
@@ -234,9 +235,10 @@ static void switch_begin(struct order *self) {
     const json_int_t timeout_ms = json_integer_value(timeout);
     if (timeout && (timeout_ms < 1 || timeout_ms > SWITCH_TIMEOUT_MAX_MS))
         return REFUSE(self, 400, "timeoutMs must be from 1 to %d", SWITCH_TIMEOUT_MAX_MS);
-    if (self->pair->role.state == STANDBY_STOPPING) return order_store(self);
-    if (self->pair->role.state != STANDBY_PRIMARY) return state_refuse(self, "the primary");
-    self->call.done = on_switch_greeted;
+    if (self->pair->role.state == STANDBY_STOPPING) return role_store_and_reply(self);
+    if (self->pair->role.state != STANDBY_PRIMARY)
+        return refuse_for_wrong_role(self, "the primary");
+    self->call.done = on_switch_greeting_reply;
     standby_call_start(self->pair, &self->call, NULL, "hello", (struct rt_bytes){0});
 }
 
@@ -244,8 +246,8 @@ static void switch_abort(struct order *self) {
     struct standby_role *role = &self->pair->role;
     if (role->state == STANDBY_STOPPING) role->state = STANDBY_PRIMARY;
     if (role->state != STANDBY_PRIMARY)
-        return state_refuse(self, "a primary that has not handed over");
-    order_store(self);
+        return refuse_for_wrong_role(self, "a primary that has not handed over");
+    role_store_and_reply(self);
 }
 
 // PROMOTING. Sent to a primary that waits for its standby, the order declares the standby
@@ -259,11 +261,11 @@ static void promotion_decide(struct order *self) {
         standby_promotion_begin(self->pair, role->epoch + 1, true);
     if (role->state == STANDBY_PRIMARY) role->is_partner_away = true;
     if (role->state != STANDBY_PRIMARY && role->state != STANDBY_PROMOTING)
-        return state_refuse(self, "a standby");
-    order_store(self);
+        return refuse_for_wrong_role(self, "a standby");
+    role_store_and_reply(self);
 }
 
-static void on_promotion_greeted(struct standby_call *call, rt_err err) {
+static void on_promotion_greeting_reply(struct standby_call *call, rt_err err) {
     struct order *self = rt_container_of(call, struct order, call);
     const struct standby_role *role = &self->pair->role;
     if (err == RT_ECANCELED) return REFUSE(self, 503, "the broker stops; try again");
@@ -284,9 +286,10 @@ static void on_promotion_greeted(struct standby_call *call, rt_err err) {
 // Greets the partner first, since its reply may report a handover; ids then need not be advanced.
 static void promotion_begin(struct order *self) {
     const struct standby_role *role = &self->pair->role;
-    if (role->state != STANDBY_FOLLOWING || !role->complete.number || is_set(self, "force"))
+    if (role->state != STANDBY_FOLLOWING || !role->complete.number ||
+        is_body_flag_set(self, "force"))
         return promotion_decide(self);
-    self->call.done = on_promotion_greeted;
+    self->call.done = on_promotion_greeting_reply;
     standby_call_start(self->pair, &self->call, NULL, "hello", (struct rt_bytes){0});
 }
 
@@ -307,8 +310,8 @@ static const struct route {
     void (*run)(struct order *self);  // NULL: the worker answers
     bool is_of_partner;
 } routes[] = {{"GET", "status", status_get, false},
-              {"POST", "pair", pair_begin, false},
-              {"POST", "off", pair_end, false},
+              {"POST", "pair", pairing_begin, false},
+              {"POST", "off", pairing_end, false},
               {"POST", "switch", switch_begin, false},
               {"POST", "abort", switch_abort, false},
               {"POST", "promote", promotion_begin, false},

@@ -92,8 +92,9 @@ static void ledger_ends_update(struct standby_series *series) {
 }
 
 // Ledgers made by Pulsar or Geminga 0.3 have no origin, but name their topic.
-static bool is_of_topic(const struct standby_series *series, int64_t id,
-                        const struct proto_ledger_metadata *metadata, struct rt_arena *arena) {
+static bool is_ledger_listed_by_topic(const struct standby_series *series, int64_t id,
+                                      const struct proto_ledger_metadata *metadata,
+                                      struct rt_arena *arena) {
     const struct rt_bytes name = managed_custom_value(metadata, "pulsar/managed-ledger");
     const char *path = rt_arena_print(arena, "/managed-ledgers/%s", rt_arena_text(arena, name));
     const struct backup_node *node = backup_tree_find(&series->cut.tree, path);
@@ -105,8 +106,9 @@ static bool is_of_topic(const struct standby_series *series, int64_t id,
     return false;
 }
 
-static bool has_own_origin(const struct standby_series *series,
-                           const struct proto_ledger_metadata *metadata, struct rt_arena *arena) {
+static bool is_ledger_of_this_cluster(const struct standby_series *series,
+                                      const struct proto_ledger_metadata *metadata,
+                                      struct rt_arena *arena) {
     const struct backup_node *root = backup_tree_find(&series->cut.tree, BROKER_TOPICS_ROOT);
     char store[MANAGED_STORE_ID_SIZE];
     struct managed_origin origin;
@@ -157,9 +159,9 @@ struct stray {
 };
 
 static void cut_take(struct standby_series *series);
-static void strays_recover(struct standby_series *series, bool has_any);
+static void writerless_ledgers_recover(struct standby_series *series, bool has_any);
 
-static void on_recovered(struct ledger_open *open, rt_err err) {
+static void on_ledger_recovered(struct ledger_open *open, rt_err err) {
     struct stray *stray = rt_container_of(open, struct stray, open);
     struct standby_series *series = stray->series;
     if (!err) ledger_free(open->ledger);
@@ -170,17 +172,17 @@ static void on_recovered(struct ledger_open *open, rt_err err) {
     rt_free(stray);
     series->recoveries--;
     series->recovered += !err;
-    strays_recover(series, true);
+    writerless_ledgers_recover(series, true);
 }
 
-static void unwritten_check(struct standby_series *series, struct standby_ledger *ledger,
-                            struct rt_arena *arena) {
+static void writerless_ledger_recover(struct standby_series *series, struct standby_ledger *ledger,
+                                      struct rt_arena *arena) {
     struct proto_ledger_metadata metadata;
     if (ledger->node->stat.czxid > series->cut.pause_zxid ||
         !metadata_decode(ledger->node, arena, &metadata))
         return;
-    ledger->is_foreign = !has_own_origin(series, &metadata, arena) &&
-                         !is_of_topic(series, ledger->end.id, &metadata, arena);
+    ledger->is_foreign = !is_ledger_of_this_cluster(series, &metadata, arena) &&
+                         !is_ledger_listed_by_topic(series, ledger->end.id, &metadata, arena);
     if (ledger->is_foreign) {
         series->foreign++;
         return;
@@ -190,14 +192,14 @@ static void unwritten_check(struct standby_series *series, struct standby_ledger
     stray->id = ledger->end.id;
     series->recoveries++;
     ledger_open(series->access->ledgers, &stray->open, stray->id, metadata.password, LEDGER_RECOVER,
-                on_recovered);
+                on_ledger_recovered);
 }
 
-static void strays_recover(struct standby_series *series, bool has_any) {
+static void writerless_ledgers_recover(struct standby_series *series, bool has_any) {
     struct rt_arena arena = {0};
     while (!series->err && series->recoveries < RECOVERIES_MAX &&
            series->next_stray != &series->unwritten) {
-        unwritten_check(
+        writerless_ledger_recover(
             series, rt_container_of(series->next_stray, struct standby_ledger, unwritten), &arena);
         series->next_stray = series->next_stray->next;
         rt_arena_clear(&arena);
@@ -213,7 +215,7 @@ static void strays_recover(struct standby_series *series, bool has_any) {
 
 // TAKING A CUT
 
-static void on_cut(struct backup_cut *cut, rt_err err) {
+static void on_cut_taken(struct backup_cut *cut, rt_err err) {
     struct standby_series *series = rt_container_of(cut, struct standby_series, cut);
     series->attempts += cut->failures + 1;
     if (err) {
@@ -224,7 +226,7 @@ static void on_cut(struct backup_cut *cut, rt_err err) {
     ledger_ends_update(series);
     series->foreign = 0;
     series->next_stray = series->unwritten.next;
-    strays_recover(series, false);
+    writerless_ledgers_recover(series, false);
 }
 
 static void cut_open(struct standby_series *series) {
@@ -234,14 +236,14 @@ static void cut_open(struct standby_series *series) {
                                       .broker = series->broker,
                                       .alone_since_ms = series->alone_since_ms,
                                       .is_series = true,
-                                      .done = on_cut};
+                                      .done = on_cut_taken};
     series->is_open = series->is_whole = true;
     rt_list_init(&series->unwritten);
     rt_list_init(&series->grown);
     backup_cut_open(&series->cut);
 }
 
-static void on_lost_closed(struct rt_task *task) {
+static void on_lost_cut_closed(struct rt_task *task) {
     struct standby_series *series = rt_container_of(task, struct standby_series, closed);
     standby_series_fini(series);
     if (series->err) return series_finish(series, series->err);
@@ -251,7 +253,7 @@ static void on_lost_closed(struct rt_task *task) {
 static void cut_take(struct standby_series *series) {
     if (!series->is_open) cut_open(series);
     if (series->cut.lost) {
-        rt_task_init(&series->closed, on_lost_closed, "standby.cut_closed");
+        rt_task_init(&series->closed, on_lost_cut_closed, "standby.cut_closed");
         return backup_cut_close(&series->cut, &series->closed);
     }
     series->cuts++;

@@ -20,8 +20,8 @@ struct ledger_access_options standby_access_options(const struct standby_pair *p
                                           .ledgers.spread = broker_config_spread(config)};
 }
 
-static void places_guard(const struct broker_config *files, const json_t *values,
-                         struct offload_storage *offload) {
+static void allowed_offload_places_set(const struct broker_config *files, const json_t *values,
+                                       struct offload_storage *offload) {
     struct offload_places places = broker_config_offload_places(files);
     const char *list =
         json_string_value(json_object_get(values, "managedLedgerOffloadOperatorPlaces"));
@@ -43,12 +43,12 @@ void standby_offload_configure(const struct standby_pair *pair, struct rt_bytes 
     json_t *values = NULL, *layer, *formers;
     if (rt_json_parse(dynamic, &values, NULL)) values = NULL;
     rt_loop_may_block(pair->loop);
-    if (broker_stores_layer_now(machine, files, values, &layer, &why))
+    if (broker_stores_build_offload_layer_now(machine, files, values, &layer, &why))
         rt_log_warn("standby", "a dynamic option is not usable: %s", why.text);
-    if (broker_stores_formers_now(machine, files, values, &formers, &former_why))
+    if (broker_stores_build_former_layers_now(machine, files, values, &formers, &former_why))
         rt_log_warn("standby", "a dynamic option is not usable: %s", former_why.text);
     offload_storage_configure(offload, &limits, json_object());
     offload_storage_move(offload, layer, formers);
-    places_guard(files, values, offload);
+    allowed_offload_places_set(files, values, offload);
     json_decref(values);
 }

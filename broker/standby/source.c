@@ -48,7 +48,7 @@ struct source {
     struct rt_buf stream;  // of `cut`, once it is offered
 };
 
-static void held_release(struct source *self) {
+static void held_request_reply_retry(struct source *self) {
     rt_timer_cancel(&self->hold);
     if (self->held)
         standby_request_reply(self->pair, self->held, 202, "application/octet-stream",
@@ -74,7 +74,7 @@ static void on_pin_closed(struct rt_task *task) {
     standby_series_close(&self->series, task);
 }
 
-static void parts_close(struct source *self) {
+static void pin_close(struct source *self) {
     rt_task_init(&self->closed, on_pin_closed, "standby.pin_closed");
     if (self->is_pinned) return backup_pin_close(&self->pin, &self->closed);
     rt_defer(self->pair->loop, &self->closed);
@@ -85,7 +85,7 @@ static void source_cancel(struct standby_worker *worker) {
     if (self->is_over) return;
     self->is_over = true;
     worker->answer = NULL;
-    held_release(self);
+    held_request_reply_retry(self);
     rt_timer_cancel(&self->pause);
     rt_timer_cancel(&self->silence);
     switch (self->waits) {
@@ -94,11 +94,11 @@ static void source_cancel(struct standby_worker *worker) {
     case AT_SERIES: return standby_series_cancel(&self->series);
     case AT_COUNTER: return ledger_store_cancel(&self->counter);
     case AT_STORE: return;
-    default: parts_close(self);
+    default: pin_close(self);
     }
 }
 
-static void fail(struct source *self, const char *problem) {
+static void source_fail(struct source *self, const char *problem) {
     standby_problem_set(self->pair, problem);
     self->has_failed = true;
     source_cancel(&self->worker);
@@ -110,11 +110,11 @@ static bool step_result_check(struct source *self, rt_err err, const char *what,
     struct rt_why why;
     self->waits = IDLE;
     if (self->is_over) {
-        parts_close(self);
+        pin_close(self);
         return false;
     }
     rt_why_write(&why, "%s: %.400s", what, reason);
-    if (err) fail(self, why.text);
+    if (err) source_fail(self, why.text);
     return !err;
 }
 
@@ -153,7 +153,7 @@ static rt_err node_write(struct source *self, const struct backup_node *node, st
     return RT_OK;
 }
 
-static rt_err whole_write(struct source *self, struct rt_why *why) {
+static rt_err all_nodes_write(struct source *self, struct rt_why *why) {
     rt_err err = RT_OK;
     for (const struct backup_node *node = self->series.cut.tree.nodes; node && !err;
          node = node->hh.next) {
@@ -196,8 +196,8 @@ static void cut_offer(struct source *self) {
     struct rt_why why = {{0}};
     if (!request) return;
     standby_head_write(&self->stream, &head);
-    if (head.is_whole ? whole_write(self, &why) : differences_write(self, &why))
-        return fail(self, why.text);
+    if (head.is_whole ? all_nodes_write(self, &why) : differences_write(self, &why))
+        return source_fail(self, why.text);
     standby_problem_set(self->pair, "");
     rt_timer_cancel(&self->hold);
     self->held = NULL;
@@ -223,7 +223,7 @@ static void number_store(struct source *self) {
     standby_role_store(self->pair, &self->store);
 }
 
-static void on_counter(struct ledger_store_op *op, rt_err err) {
+static void on_ledger_id_counter_read(struct ledger_store_op *op, rt_err err) {
     struct source *self = rt_container_of(op, struct source, counter);
     if (!step_result_check(self, err, "reading the counter of ledger ids", rt_err_text(err)))
         return;
@@ -245,7 +245,7 @@ static bool next_ledger_update(struct source *self) {
     return !before || self->cut.next_ledger > before;
 }
 
-static bool holds_custody(const struct source *self) {
+static bool holds_offload_custody(const struct source *self) {
     const struct backup_node *node = backup_tree_find(&self->series.cut.tree, OFFLOAD_CUSTODY_PATH);
     json_t *record = node ? offload_custody_decode(rt_buf_bytes(&node->data)) : NULL;
     const bool holds = offload_custody_judge(record, self->pair->home) == OFFLOAD_CUSTODY_HELD;
@@ -267,7 +267,7 @@ static const char *remaining_broker_find(const struct source *self) {
 
 static void cut_begin(struct source *self);
 
-static void on_cut(struct standby_series *series, rt_err err) {
+static void on_cut_taken(struct standby_series *series, rt_err err) {
     struct source *self = rt_container_of(series, struct source, series);
     struct rt_why why;
     if (!step_result_check(self, RT_OK, "", "")) return;
@@ -279,17 +279,17 @@ static void on_cut(struct standby_series *series, rt_err err) {
     const char *remaining = self->is_final ? remaining_broker_find(self) : NULL;
     rt_why_write(&why, "the broker %.300s has not closed for the switch",
                  remaining ? remaining : "");
-    if (remaining) return fail(self, why.text);
+    if (remaining) return source_fail(self, why.text);
     self->pair->foreign_ledgers = (int64_t)series->foreign;
     self->cut.wall_ms = (int64_t)series->cut.wall_ms;
     self->cut.zxid = series->cut.pause_zxid;
-    self->cut.holds_custody = holds_custody(self);
+    self->cut.holds_custody = holds_offload_custody(self);
     if (!next_ledger_update(self)) return number_store(self);
     self->waits = AT_COUNTER;
-    ledger_store_next_id(self->pair->access.store, &self->counter, on_counter);
+    ledger_store_next_id(self->pair->access.store, &self->counter, on_ledger_id_counter_read);
 }
 
-static void on_pinned(struct backup_pin *pin, rt_err err) {
+static void on_pin_acquired(struct backup_pin *pin, rt_err err) {
     struct source *self = rt_container_of(pin, struct source, pin);
     if (!step_result_check(self, err, "keeping deleted ledgers", pin->why.text)) return;
     self->waits = AT_SERIES;
@@ -298,7 +298,7 @@ static void on_pinned(struct backup_pin *pin, rt_err err) {
 
 static void on_pin_lost(struct backup_pin *pin) {
     struct source *self = rt_container_of(pin, struct source, pin);
-    if (!self->is_over) fail(self, "the session with the metadata service has expired");
+    if (!self->is_over) source_fail(self, "the session with the metadata service has expired");
 }
 
 // All sources use one name for the pin, since the leader's record already excludes a second source.
@@ -313,14 +313,14 @@ static void pin_acquire(struct source *self) {
         .broker = "standby",
         .is_for_standby = true,
         .alone_since_ms = pair->alone_since_ms,
-        .done = on_pinned,
+        .done = on_pin_acquired,
         .lost = on_pin_lost};
     json_t *progress = json_pack("{s:s}", "broker", self->pin.broker);
     backup_pin_open(&self->pin, &pair->access.sessions.options, progress);
     json_decref(progress);
 }
 
-static void on_instance(struct meta_record_op *op, rt_err err) {
+static void on_instance_id_read(struct meta_record_op *op, rt_err err) {
     struct source *self = rt_container_of(op, struct source, record);
     if (!err && (!op->data.size || op->data.size >= sizeof(self->cut.instance))) err = RT_ECORRUPT;
     if (!step_result_check(self, err, "reading the instance id", rt_err_text(err))) return;
@@ -334,10 +334,10 @@ static void instance_read(struct source *self) {
     self->waits = AT_RECORD;
     meta_record_read(access->records, &self->record,
                      rt_bytes_of(rt_arena_print(&self->arena, "%s/INSTANCEID", access->root)),
-                     &self->arena, NULL, on_instance);
+                     &self->arena, NULL, on_instance_id_read);
 }
 
-static void on_markers(struct meta_record_op *op, rt_err err) {
+static void on_serving_markers_listed(struct meta_record_op *op, rt_err err) {
     struct source *self = rt_container_of(op, struct source, record);
     if (!step_result_check(self, err == RT_ENOTFOUND ? RT_OK : err, STANDBY_SERVING_PATH,
                            rt_err_text(err)))
@@ -359,7 +359,8 @@ static void pause_fire(struct rt_timer *timer) {
     rt_arena_clear(&self->scratch);
     self->waits = AT_RECORD;
     meta_record_list(self->pair->access.records, &self->record,
-                     RT_BYTES_LITERAL(STANDBY_SERVING_PATH), &self->scratch, NULL, on_markers);
+                     RT_BYTES_LITERAL(STANDBY_SERVING_PATH), &self->scratch, NULL,
+                     on_serving_markers_listed);
 }
 
 static void cut_begin(struct source *self) {
@@ -375,7 +376,7 @@ static void cut_begin(struct source *self) {
 // REQUESTS
 
 // This cluster's state equals the last cut, so it can be promoted again at once.
-static void hand_over(struct source *self, const struct standby_cut *acknowledged) {
+static void primary_role_hand_over(struct source *self, const struct standby_cut *acknowledged) {
     struct standby_role *role = &self->pair->role;
     role->state = STANDBY_FOLLOWING;
     role->epoch++;
@@ -395,11 +396,11 @@ static bool is_handover_due(const struct source *self) {
 static void cut_serve(struct source *self, struct rt_http_request *request,
                       const struct standby_role *standby) {
     struct standby_role *role = &self->pair->role;
-    held_release(self);
+    held_request_reply_retry(self);
     self->held = request;
     self->acknowledged = standby->complete.number;
     rt_timer_after(&self->hold, HOLD_MS * RT_NS_PER_MS);
-    if (is_handover_due(self)) return hand_over(self, &standby->complete);
+    if (is_handover_due(self)) return primary_role_hand_over(self, &standby->complete);
     // A late request of an earlier epoch must not replace the cut of the promotion.
     if (role->state == self->pair->worker_state && standby->epoch == role->epoch &&
         role->complete.number != self->acknowledged) {
@@ -432,8 +433,8 @@ static void source_serve(struct standby_worker *worker, struct rt_http_request *
     standby_entries_answer(pair, &self->series, request, r);
 }
 
-static void hold_fire(struct rt_timer *timer) {
-    held_release(rt_container_of(timer, struct source, hold));
+static void held_request_timeout_fire(struct rt_timer *timer) {
+    held_request_reply_retry(rt_container_of(timer, struct source, hold));
 }
 
 static void silence_fire(struct rt_timer *timer) {
@@ -448,9 +449,9 @@ struct standby_worker *standby_source_open(struct standby_pair *pair) {
         (struct standby_series){.access = &pair->access,
                                 .broker = is_stopping(self) ? NULL : pair->options.broker,
                                 .alone_since_ms = pair->alone_since_ms,
-                                .done = on_cut};
+                                .done = on_cut_taken};
     rt_timer_init(&self->pause, pair->loop, pause_fire, "standby.interval");
-    rt_timer_init(&self->hold, pair->loop, hold_fire, "standby.hold");
+    rt_timer_init(&self->hold, pair->loop, held_request_timeout_fire, "standby.hold");
     rt_timer_init(&self->silence, pair->loop, silence_fire, "standby.silence");
     return &self->worker;
 }

@@ -66,7 +66,7 @@ void standby_pair_set_activity(struct standby_pair *pair, enum standby_activity 
 
 // THE ROLE
 
-static void stored_set(struct standby_pair *pair, const struct standby_role *role) {
+static void stored_role_set(struct standby_pair *pair, const struct standby_role *role) {
     if (role->state != pair->stored.state)
         rt_log_info("standby", "the role of the cluster is %s epoch=%" PRId64 " cut=%" PRId64,
                     standby_state_name(role->state), role->epoch, role->complete.number);
@@ -81,7 +81,7 @@ static void stored_set(struct standby_pair *pair, const struct standby_role *rol
 }
 
 void standby_role_adopt(struct standby_pair *pair, const struct standby_role *role) {
-    stored_set(pair, role);
+    stored_role_set(pair, role);
     pair->role = *role;
 }
 
@@ -101,12 +101,13 @@ void standby_resign(struct standby_pair *pair) {
     standby_review_soon(pair);
 }
 
-static void on_stored(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {
+static void on_role_stored(struct meta_client_op *op, rt_err err,
+                           const struct proto_zk_reply *reply) {
     struct standby_pair *pair = rt_container_of(op, struct standby_pair, store_op);
     (void)reply;
     pair->is_storing = false;
     if (err) standby_resign(pair);
-    if (!err) stored_set(pair, &pair->storing);
+    if (!err) stored_role_set(pair, &pair->storing);
     waiters_notify(&pair->being_stored, err);
     standby_drop(pair);
 }
@@ -126,12 +127,12 @@ static void role_write(struct standby_pair *pair) {
     pair->holds++;
     rt_list_splice(&pair->being_stored, &pair->unstored);
     if (pair->role.state == STANDBY_UNPAIRED)
-        meta_client_delete(client, &pair->store_op, path, -1, on_stored);
+        meta_client_delete(client, &pair->store_op, path, -1, on_role_stored);
     else if (pair->stored.state == STANDBY_UNPAIRED)
         meta_client_create(client, &pair->store_op, path, rt_buf_bytes(&text),
-                           PROTO_ZK_MODE_PERSISTENT, NULL, on_stored);
+                           PROTO_ZK_MODE_PERSISTENT, NULL, on_role_stored);
     else
-        meta_client_set(client, &pair->store_op, path, rt_buf_bytes(&text), -1, on_stored);
+        meta_client_set(client, &pair->store_op, path, rt_buf_bytes(&text), -1, on_role_stored);
     rt_buf_fini(&text);
 }
 

@@ -119,18 +119,18 @@ static void record_read(struct reading *self, const char *path, meta_record_done
 
 // THE FORK
 
-static void on_fork_record(struct meta_record_op *op, rt_err err) {
+static void on_fork_record_read(struct meta_record_op *op, rt_err err) {
     struct reading *self = rt_container_of(op, struct reading, op);
     if (err) return reading_end(self, err == RT_ENOTFOUND ? NULL : rt_err_text(err));
     rt_buf_append(&self->body, op->data);
     record_read(self, rt_arena_print(&self->arena, STANDBY_FORK_PATH "/%" PRId64, ++self->id),
-                on_fork_record);
+                on_fork_record_read);
 }
 
 void standby_fork_answer(struct standby_pair *pair, struct rt_http_request *request) {
     if (pair->stored.state == STANDBY_PROMOTING)
         return standby_request_refuse(pair, request, 503, "the promotion has not ended; try again");
-    record_read(reading_new(pair, request), STANDBY_FORK_PATH "/0", on_fork_record);
+    record_read(reading_new(pair, request), STANDBY_FORK_PATH "/0", on_fork_record_read);
 }
 
 // ENTRIES
@@ -160,7 +160,7 @@ static void entries_end(struct reading *self, rt_err err) {
     reading_end(self, NULL);
 }
 
-static void on_read(struct ledger_read *read, rt_err err);
+static void on_entries_read(struct ledger_read *read, rt_err err);
 
 static void entries_read(struct reading *self) {
     const int64_t left = self->entries - self->next;
@@ -170,10 +170,10 @@ static void entries_read(struct reading *self) {
         (struct ledger_read){.first = self->next,
                              .count_max = left < READ_ENTRIES ? (unsigned)left : READ_ENTRIES,
                              .size_max = STANDBY_BATCH_BYTES};
-    self->source->kind->read(self->source, &self->read, on_read);
+    self->source->kind->read(self->source, &self->read, on_entries_read);
 }
 
-static void on_read(struct ledger_read *read, rt_err err) {
+static void on_entries_read(struct ledger_read *read, rt_err err) {
     struct reading *self = rt_container_of(read, struct reading, read);
     if (!err && !read->count) err = RT_ECORRUPT;
     for (unsigned i = 0; !err && i < read->count; i++, self->next++) {
@@ -187,7 +187,7 @@ static void on_read(struct ledger_read *read, rt_err err) {
 // IN OBJECT STORAGE. The storage is opened read-only (without custody), so no object is written or
 // deleted.
 
-static void on_object(struct backup_reader *reader, rt_err err) {
+static void on_offloaded_ledger_opened(struct backup_reader *reader, rt_err err) {
     struct reading *self = rt_container_of(reader, struct reading, reader);
     if (err) return reading_fail(self, err);
     if (!self->request) return reading_end(self, NULL);
@@ -211,7 +211,7 @@ static void rows_visit(struct broker_ledger_walk *walk, const struct proto_ml_in
     }
 }
 
-static void on_walked(struct broker_ledger_walk *walk, rt_err err) {
+static void on_ledger_walk_done(struct broker_ledger_walk *walk, rt_err err) {
     struct reading *self = rt_container_of(walk, struct reading, walk);
     struct standby_pair *pair = self->pair;
     if (err || self->is_canceled || !self->job.offloaded)
@@ -221,13 +221,14 @@ static void on_walked(struct broker_ledger_walk *walk, rt_err err) {
                                              .sources = offload_sources,
                                              .offload = offload_storage_open(pair->loop)};
     standby_offload_configure(pair, self->dynamic, self->context.offload);
-    self->reader = (struct backup_reader){.context = &self->context, .opened = on_object};
+    self->reader =
+        (struct backup_reader){.context = &self->context, .opened = on_offloaded_ledger_opened};
     self->is_foreign = !offload_place_is_brokers(self->context.offload, &self->row.offload.driver);
     if (self->is_foreign && !self->request) return reading_end(self, NULL);
     backup_reader_open(&self->reader, &self->job);
 }
 
-static void on_dynamic_config(struct meta_record_op *op, rt_err err) {
+static void on_dynamic_config_read(struct meta_record_op *op, rt_err err) {
     struct reading *self = rt_container_of(op, struct reading, op);
     struct standby_pair *pair = self->pair;
     if (err && err != RT_ENOTFOUND) return reading_end(self, rt_err_text(err));
@@ -238,7 +239,7 @@ static void on_dynamic_config(struct meta_record_op *op, rt_err err) {
         .path = broker_record_path(rt_bytes_of(self->job.topic), &self->arena),
         .wants = page_is_wanted,
         .visit = rows_visit,
-        .done = on_walked};
+        .done = on_ledger_walk_done};
     broker_ledger_walk_start(&self->walk);
 }
 
@@ -247,12 +248,12 @@ void standby_tail_probe(struct standby_pair *pair, standby_probed_fn *done) {
     self->probed = done;
     self->id = pair->probe.ledger;
     self->job.topic = rt_arena_text(&self->arena, rt_buf_bytes(&pair->probe.topic));
-    record_read(self, BROKER_DYNAMIC_PATH, on_dynamic_config);
+    record_read(self, BROKER_DYNAMIC_PATH, on_dynamic_config_read);
 }
 
 // ON THE BOOKIES
 
-static void on_opened(struct ledger_open *open, rt_err err) {
+static void on_ledger_opened(struct ledger_open *open, rt_err err) {
     struct reading *self = rt_container_of(open, struct reading, open);
     if (err) return reading_end(self, open->why.text[0] ? open->why.text : rt_err_text(err));
     self->source = managed_bookies_source(open->ledger);
@@ -260,18 +261,18 @@ static void on_opened(struct ledger_open *open, rt_err err) {
     entries_read(self);
 }
 
-static void on_metadata(struct meta_record_op *op, rt_err err) {
+static void on_ledger_metadata_read(struct meta_record_op *op, rt_err err) {
     struct reading *self = rt_container_of(op, struct reading, op);
     struct proto_ledger_metadata metadata;
     struct rt_why why = {{0}};
-    if (err == RT_ENOTFOUND) return record_read(self, BROKER_DYNAMIC_PATH, on_dynamic_config);
+    if (err == RT_ENOTFOUND) return record_read(self, BROKER_DYNAMIC_PATH, on_dynamic_config_read);
     if (err) return reading_end(self, rt_err_text(err));
     if (proto_ledger_metadata_decode(op->data, &self->arena, &metadata, &why))
         return reading_end(self, why.text);
     if (self->pair->closed || self->pair->role.state != STANDBY_FENCED)
         return reading_end(self, "the broker stops, or the cluster is no longer fenced");
     ledger_open(self->pair->access.ledgers, &self->open, self->id, metadata.password,
-                LEDGER_RECOVER, on_opened);
+                LEDGER_RECOVER, on_ledger_opened);
 }
 
 void standby_tail_answer(struct standby_pair *pair, struct rt_http_request *request) {
@@ -288,5 +289,6 @@ void standby_tail_answer(struct standby_pair *pair, struct rt_http_request *requ
     self->next = first;
     self->job.topic = rt_arena_text(&self->arena, name);
     proto_ledger_path(id, path);
-    record_read(self, rt_arena_print(&self->arena, "%s%s", pair->access.root, path), on_metadata);
+    record_read(self, rt_arena_print(&self->arena, "%s%s", pair->access.root, path),
+                on_ledger_metadata_read);
 }

@@ -35,8 +35,8 @@ static void node_change_add(struct standby_follower *self, const char *path, str
 }
 
 // Closes the open copies at the cut's ends, and deletes copies from the next, incomplete cut.
-static void ledgers_end(struct standby_follower *self, struct rt_buf *ends,
-                        struct rt_arena *arena) {
+static void ledgers_close_at_cut(struct standby_follower *self, struct rt_buf *ends,
+                                 struct rt_arena *arena) {
     for (const struct standby_copy *copy = self->copies.table; copy; copy = copy->hh.next) {
         const int64_t id = copy->complete.id;
         if (copy->is_in_complete_cut && !copy->is_closed)
@@ -157,14 +157,14 @@ static void journal_delete(struct standby_follower *self) {
     standby_apply(self, serving_begin);
 }
 
-static void journal_end(struct standby_follower *self) {
+static void journal_mark_empty(struct standby_follower *self) {
     struct standby_role *role = &self->pair->role;
     role->journal_first = role->journal_last = role->journal_next;
     standby_follower_store(self, journal_delete);
 }
 
 static void changes_apply(struct standby_follower *self) {
-    standby_apply(self, journal_end);
+    standby_apply(self, journal_mark_empty);
 }
 
 static void changes_commit(struct standby_follower *self) {
@@ -184,7 +184,7 @@ static void changes_build(struct standby_follower *self) {
     struct rt_arena arena = {0};
     struct rt_buf ends = {0};
     rt_buf_clear(&self->changes);
-    ledgers_end(self, &ends, &arena);
+    ledgers_close_at_cut(self, &ends, &arena);
     self->next_ledger =
         role->is_forced ? counters_raise(self, &ends, &arena) : role->complete.next_ledger;
     counter_set(self, self->next_ledger, &arena);
@@ -197,5 +197,6 @@ static void changes_build(struct standby_follower *self) {
 }
 
 void standby_takeover_begin(struct standby_follower *self) {
-    self->pair->role.is_prepared ? journal_end(self) : standby_tree_list(self, changes_build);
+    self->pair->role.is_prepared ? journal_mark_empty(self)
+                                 : standby_tree_list(self, changes_build);
 }

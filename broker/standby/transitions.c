@@ -35,13 +35,13 @@ static bool higher_epoch_apply(struct standby_pair *pair, const struct standby_r
     return true;
 }
 
-static bool standby_return_record(struct standby_pair *pair, const struct standby_role *partner) {
+static bool partner_mark_returned(struct standby_pair *pair, const struct standby_role *partner) {
     if (!pair->role.is_partner_away || partner->state != STANDBY_FOLLOWING) return false;
     pair->role.is_partner_away = false;
     return true;
 }
 
-static bool is_shipping(const struct standby_role *role) {
+static bool is_shipping_cuts(const struct standby_role *role) {
     return role->state == STANDBY_PRIMARY || role->state == STANDBY_STOPPING;
 }
 
@@ -50,7 +50,7 @@ static bool is_shipping(const struct standby_role *role) {
 bool standby_is_partner(const struct standby_pair *pair, const struct standby_role *other) {
     const struct standby_role *own = &pair->stored;
     return own->state != STANDBY_UNPAIRED && other->pair == own->pair &&
-           !(is_shipping(own) && is_shipping(other) && other->epoch == own->epoch);
+           !(is_shipping_cuts(own) && is_shipping_cuts(other) && other->epoch == own->epoch);
 }
 
 void standby_greeting_apply(struct standby_pair *pair, const struct standby_greeting *greeting) {
@@ -65,7 +65,7 @@ void standby_greeting_apply(struct standby_pair *pair, const struct standby_gree
     standby_review_soon(pair);
     if (!pair->leads || pair->role.state == STANDBY_UNPAIRED) return;
     if (partner->epoch > pair->role.epoch ? higher_epoch_apply(pair, partner)
-                                          : standby_return_record(pair, partner))
+                                          : partner_mark_returned(pair, partner))
         standby_role_store(pair, NULL);
 }
 

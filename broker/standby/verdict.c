@@ -14,7 +14,7 @@ bool standby_status_has_role(const json_t *status, const char *role) {
 }
 
 // A promoted cluster still stores the cut at which it was promoted.
-static bool is_cut_spent(const json_t *status) {
+static bool is_cut_used_by_promotion(const json_t *status) {
     const json_int_t time_ms = rt_json_integer_of(json_object_get(status, "cut"), "timeMs");
     return standby_status_has_role(status, "fenced") ||
            (time_ms && time_ms == rt_json_integer_of(status, "forkMs"));
@@ -45,7 +45,7 @@ static const char *cut_problem(const json_t *status, bool is_spent) {
 
 void standby_verdict_add(json_t *status) {
     if (standby_status_has_role(status, "unpaired")) return;
-    const bool is_spent = is_cut_spent(status);
+    const bool is_spent = is_cut_used_by_promotion(status);
     const char *problem = role_problem(status);
     if (!problem && !*rt_json_text_of(status, "problem")) problem = cut_problem(status, is_spent);
     if (problem) json_object_set_new(status, "problem", json_string(problem));

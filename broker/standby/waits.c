@@ -50,7 +50,7 @@ void standby_follower_pause(struct standby_follower *self, uint64_t pause_ns, st
     rt_timer_after(&self->pause, pause_ns);
 }
 
-static void on_stored(struct standby_store *store, rt_err err) {
+static void on_role_stored(struct standby_store *store, rt_err err) {
     struct standby_follower *self = rt_container_of(store, struct standby_follower, store);
     if (err) rt_why_write(&self->why, "storing " STANDBY_ROLE_PATH ": %s", rt_err_text(err));
     if (standby_follower_continue_or_end(self, err)) self->next(self);
@@ -58,7 +58,7 @@ static void on_stored(struct standby_store *store, rt_err err) {
 
 void standby_follower_store(struct standby_follower *self, standby_step *next) {
     self->next = next;
-    self->store.done = on_stored;
+    self->store.done = on_role_stored;
     standby_role_store(self->pair, &self->store);
 }
 

@@ -48,7 +48,7 @@ static void record_create(struct creation *self);
 // THE FOLDER
 
 // RT_EAGAIN means that a record has changed since it was read, so the creation begins again.
-static void on_changed(struct meta_record_op *step, rt_err err) {
+static void on_parent_record_created(struct meta_record_op *step, rt_err err) {
     if (continue_or_end(creation_of(step), err == RT_EEXIST || err == RT_EAGAIN ? RT_OK : err))
         record_create(creation_of(step));
 }
@@ -58,11 +58,11 @@ static void folder_create(struct creation *self) {
                                                  .path = proto_zk_path_parent(self->path),
                                                  .version = self->root_version,
                                                  .guard_size = self->root.size};
-    meta_record_change(self->records, &self->step, &change, on_changed);
+    meta_record_change(self->records, &self->step, &change, on_parent_record_created);
 }
 
 static void on_namespace_checked(struct meta_record_op *step, rt_err err) {
-    if (err) return on_changed(step, err);
+    if (err) return on_parent_record_created(step, err);
     if (continue_or_end(creation_of(step), RT_OK)) folder_create(creation_of(step));
 }
 
@@ -77,7 +77,7 @@ static bool is_marked_deleted(struct rt_bytes record) {
 
 // Called with the namespace's record. The local copy of a shared store may lag, so the record's
 // version is checked at the store itself, unless that is unreachable.
-static void on_namespace(struct meta_record_op *step, rt_err err) {
+static void on_namespace_read(struct meta_record_op *step, rt_err err) {
     struct creation *self = creation_of(step);
     const bool is_unrecorded = err == RT_ENOTFOUND && self->needs_no_space;
     if (!err && is_marked_deleted(step->data)) err = RT_ENOTFOUND;
@@ -91,28 +91,30 @@ static void on_namespace(struct meta_record_op *step, rt_err err) {
     meta_record_change(self->records, step, &check, on_namespace_checked);
 }
 
-static void on_root(struct meta_record_op *step, rt_err err) {
+static void on_root_read(struct meta_record_op *step, rt_err err) {
     struct creation *self = creation_of(step);
     if (!continue_or_end(self, err == RT_ENOTFOUND ? RT_OK : err)) return;
     if (err)
-        return meta_record_create(self->records, step, self->root, RT_BYTES(NULL, 0), on_changed);
+        return meta_record_create(self->records, step, self->root, RT_BYTES(NULL, 0),
+                                  on_parent_record_created);
     self->root_version = step->version;
-    meta_record_follow(self->records, step, self->space_path, &self->arena, NULL, on_namespace);
+    meta_record_follow(self->records, step, self->space_path, &self->arena, NULL,
+                       on_namespace_read);
 }
 
 // THE RECORD
 
-static void on_created(struct meta_record_op *step, rt_err err) {
+static void on_topic_record_created(struct meta_record_op *step, rt_err err) {
     struct creation *self = creation_of(step);
     if (err != RT_ENOTFOUND) return creation_end(self, err);
     if (continue_or_end(self, RT_OK))
-        meta_record_follow(self->records, step, self->root, &self->arena, NULL, on_root);
+        meta_record_follow(self->records, step, self->root, &self->arena, NULL, on_root_read);
 }
 
 static void record_create(struct creation *self) {
     const struct meta_record_arguments change = {
         .verb = META_RECORD_CREATE, .path = self->path, .data = self->data, .needs_parent = true};
-    meta_record_change(self->records, &self->step, &change, on_created);
+    meta_record_change(self->records, &self->step, &change, on_topic_record_created);
 }
 
 static void creation_cancel(struct meta_record_op *op) {

@@ -245,7 +245,7 @@ enum broker_block broker_mirror_block(const struct broker_subscription *mirror) 
                                                              : BROKER_BLOCK_MIRROR;
 }
 
-static struct broker_blocked_reason lack_of_consumers(
+static struct broker_blocked_reason no_consumers_reason(
     const struct broker_subscription *subscription, uint64_t backlog) {
     struct broker_blocked_reason why = {.block = BROKER_BLOCK_NO_CONSUMERS, .count = backlog};
     if (subscription->is_mirror) why.block = broker_mirror_block(subscription);
@@ -254,7 +254,7 @@ static struct broker_blocked_reason lack_of_consumers(
 
 // Whether the broker's own consumer is stuck at an oversized entry. It may be reading a compacted
 // ledger, whose messages are in no backlog.
-static bool stops_in_compacted(const struct broker_subscription *subscription) {
+static bool is_stuck_at_oversized_entry(const struct broker_subscription *subscription) {
     rt_list_each (node, &subscription->consumers) {
         const struct broker_consumer *consumer =
             rt_container_of(node, struct broker_consumer, link);
@@ -269,7 +269,7 @@ size_t broker_subscription_blocked_reason(const struct broker_subscription *subs
     uint64_t backlog = broker_subscription_backlog(subscription);
     if (subscription->is_fenced)
         reason_add(&list, (struct broker_blocked_reason){.block = BROKER_BLOCK_MOVED});
-    if (stops_in_compacted(subscription))
+    if (is_stuck_at_oversized_entry(subscription))
         reason_add(&list, (struct broker_blocked_reason){.block = BROKER_BLOCK_TOO_LARGE});
     else if (!backlog)
         reason_add(&list, (struct broker_blocked_reason){.block = BROKER_BLOCK_CAUGHT_UP});
@@ -280,7 +280,7 @@ size_t broker_subscription_blocked_reason(const struct broker_subscription *subs
         feature_reasons_add(subscription, &list, BROKER_BLOCK_MOVE_STUCK);
     size_t stuck = list.count;
     if (backlog && !subscription->consumer_count)
-        reason_add(&list, lack_of_consumers(subscription, backlog));
+        reason_add(&list, no_consumers_reason(subscription, backlog));
     if (is_settled) return list.count;
     if (subscription->is_lost)
         reason_add(&list, (struct broker_blocked_reason){.block = BROKER_BLOCK_LOST});

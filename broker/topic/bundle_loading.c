@@ -58,7 +58,7 @@ static void load_end(struct bundle_load *load) {
 
 // LISTING
 
-static void on_listed(struct meta_record_op *op, rt_err err) {
+static void on_topics_listed(struct meta_record_op *op, rt_err err) {
     struct bundle_load *load = rt_container_of(op, struct bundle_load, op);
     struct broker_topics *topics = load->topics;
     load->is_listing = false;
@@ -75,13 +75,13 @@ static void topics_list(struct bundle_load *load) {
                  (const char *)load->space.data);
     load->is_listing = true;
     meta_record_list(load->topics->storage->context.records, &load->op, rt_buf_bytes(&path),
-                     &load->arena, NULL, on_listed);
+                     &load->arena, NULL, on_topics_listed);
     rt_buf_fini(&path);
 }
 
 // LOADING
 
-static void on_opened(struct broker_wait *wait, rt_err err) {
+static void on_topic_opened(struct broker_wait *wait, rt_err err) {
     struct opening *opening = rt_container_of(wait, struct opening, wait);
     struct bundle_load *load = opening->load;
     struct broker_topics *topics = load->topics;
@@ -95,7 +95,7 @@ static void on_opened(struct broker_wait *wait, rt_err err) {
     loads_schedule(topics);
 }
 
-static bool has_range(const struct bundle_load *load, struct rt_bytes full) {
+static bool is_in_loaded_ranges(const struct bundle_load *load, struct rt_bytes full) {
     for (size_t at = 0; at < load->ranges.size; at += sizeof(struct broker_range)) {
         struct broker_range range;
         memcpy(&range, load->ranges.data + at, sizeof(range));
@@ -105,7 +105,7 @@ static bool has_range(const struct bundle_load *load, struct rt_bytes full) {
 }
 
 // Logs of Pulsar's transaction coordinators are listed among the topics, but are not topics.
-static bool is_wanted(const struct bundle_load *load, const struct broker_name *name) {
+static bool should_load_topic(const struct bundle_load *load, const struct broker_name *name) {
     static const char pending[] = "__transaction_pending_ack";
     size_t size = sizeof(pending) - 1;
     struct rt_bytes local = name->local;
@@ -114,7 +114,7 @@ static bool is_wanted(const struct bundle_load *load, const struct broker_name *
         (local.size >= size &&
          rt_bytes_equal(RT_BYTES(local.data + local.size - size, size), rt_bytes_of(pending)));
     return !is_log && broker_topic_shard(name, load->shard_count) == load->shard &&
-           has_range(load, name->full);
+           is_in_loaded_ranges(load, name->full);
 }
 
 static void open_next(struct bundle_load *load) {
@@ -125,9 +125,10 @@ static void open_next(struct bundle_load *load) {
                  (const char *)load->space.data);
     rt_err err = broker_name_decode(load->op.names[load->next++], &full);
     if (!err) err = broker_name_parse(rt_buf_bytes(&full), &name);
-    if (!err && is_wanted(load, &name) && !broker_topic_find(topics, name.full)) {
+    if (!err && should_load_topic(load, &name) && !broker_topic_find(topics, name.full)) {
         struct opening *opening = RT_NEW(struct opening);
-        *opening = (struct opening){.load = load, .wait = {.done = on_opened, .only_held = true}};
+        *opening =
+            (struct opening){.load = load, .wait = {.done = on_topic_opened, .only_held = true}};
         load->opening++;
         topics->bundle_loads.opening++;
         broker_topic_get(topics, &name, &opening->wait, false);

@@ -97,8 +97,9 @@ static bool group_prune(struct broker_chunking *self, struct broker_loose_group 
     return kept > 0;
 }
 
-static struct broker_loose_group *loose_add(struct broker_chunking *self,
-                                            const struct broker_chunk *chunk, uint64_t ordinal) {
+static struct broker_loose_group *loose_chunk_add(struct broker_chunking *self,
+                                                  const struct broker_chunk *chunk,
+                                                  uint64_t ordinal) {
     while (self->groups && (self->loose.count >= BROKER_LOOSE_CHUNKS_MAX ||
                             HASH_COUNT(self->groups) > BROKER_INCOMPLETE_MAX))
         group_free(self, self->groups);
@@ -126,8 +127,8 @@ static struct broker_loose_group *loose_add(struct broker_chunking *self,
 
 // Returns whether the group has all chunks of a message, and writes their ordinals to `message`
 // unless that is NULL. A first chunk begins the message anew, as in Pulsar's client for Java.
-static bool chain_find(const struct broker_loose_group *group,
-                       struct broker_chunked_message *message) {
+static bool complete_message_find(const struct broker_loose_group *group,
+                                  struct broker_chunked_message *message) {
     uint32_t next = 0;
     uint64_t until = 0;
     for (uint32_t i = 0; i < group->count && next < group->key.count; i++) {
@@ -145,8 +146,8 @@ static bool chain_find(const struct broker_loose_group *group,
 
 // Once the message is acknowledged, acknowledges the duplicate chunks with its key that precede its
 // end.
-static void copies_discard(struct broker_chunking *self,
-                           const struct broker_chunked_message *message) {
+static void duplicate_chunks_discard(struct broker_chunking *self,
+                                     const struct broker_chunked_message *message) {
     struct broker_loose_group *group = group_find(self, &message->key);
     uint64_t last = broker_chunked_last(message);
     if (!group || !is_acked(self, last) || !group_prune(self, group)) return;
@@ -157,7 +158,7 @@ static void copies_discard(struct broker_chunking *self,
 
 // Returns the first ordinal that is neither acknowledged nor loose. No entry before it can add a
 // chunk to a group any more.
-static uint64_t first_unsettled(const struct broker_chunking *self) {
+static uint64_t first_unsettled_ordinal(const struct broker_chunking *self) {
     if (broker_place_is_before_log(self->subscription)) return 0;
     const struct broker_acks *acks = broker_subscription_acks(self->subscription);
     uint64_t ordinal = broker_acks_next_open(acks, acks->done + 1);
@@ -177,7 +178,8 @@ static void first_chunk_abandon(struct broker_chunking *self, struct broker_loos
     rt_flush_later(subscription->topic->loop, &subscription->dispatch);
 }
 
-static bool is_spent(const struct broker_chunking *self, const struct loose_chunk *item) {
+static bool is_obsolete_chunk_copy(const struct broker_chunking *self,
+                                   const struct loose_chunk *item) {
     return item->until && is_acked(self, item->until) && !is_acked(self, item->ordinal);
 }
 
@@ -194,13 +196,15 @@ bool broker_chunk_is_spent(const struct broker_subscription *subscription,
     const struct loose_chunk *item =
         group ? bsearch(&ordinal, group->items, group->count, sizeof(*item), ordinal_compare)
               : NULL;
-    return item && is_spent(self, item);
+    return item && is_obsolete_chunk_copy(self, item);
 }
 
-// Like copies_discard, for messages that were removed in another way, for example as dead letters.
-static void copies_review(struct broker_chunking *self, const struct broker_loose_group *group) {
+// Like duplicate_chunks_discard, for messages that were removed in another way, for example as dead
+// letters.
+static void obsolete_copies_discard(struct broker_chunking *self,
+                                    const struct broker_loose_group *group) {
     for (uint32_t i = 0; i < group->count; i++) {
-        if (is_spent(self, &group->items[i]))
+        if (is_obsolete_chunk_copy(self, &group->items[i]))
             self->discard(self->subscription, group->items[i].ordinal);
     }
 }
@@ -220,8 +224,8 @@ static bool is_kept_by_feature(struct broker_subscription *subscription,
 // Abandons or discards the chunks of a group that has stopped growing. Replicated messages are
 // never abandoned, since another cluster sends the rest after an outage of any length. Nor are
 // those of an ordered subscription, whose consumer has the first chunk already.
-static void group_review(struct broker_chunking *self, struct broker_loose_group *group,
-                         uint64_t unsettled) {
+static void stalled_group_clean_up(struct broker_chunking *self, struct broker_loose_group *group,
+                                   uint64_t unsettled) {
     const struct broker_topic *topic = self->subscription->topic;
     uint64_t age_s = (rt_loop_now(topic->loop) - group->grown_ns) / RT_NS_PER_S;
     if (age_s < HEADLESS_S) return;
@@ -241,10 +245,10 @@ static void group_review(struct broker_chunking *self, struct broker_loose_group
 static void review_fire(struct rt_timer *timer) {
     struct broker_chunking *self = rt_container_of(timer, struct broker_chunking, review);
     struct broker_loose_group *group, *next;
-    uint64_t unsettled = first_unsettled(self);
+    uint64_t unsettled = first_unsettled_ordinal(self);
     HASH_ITER (hh, self->groups, group, next) {
-        copies_review(self, group);
-        if (group_prune(self, group)) group_review(self, group, unsettled);
+        obsolete_copies_discard(self, group);
+        if (group_prune(self, group)) stalled_group_clean_up(self, group, unsettled);
     }
     if (self->groups) rt_timer_after(timer, REVIEW_S * RT_NS_PER_S);
 }
@@ -260,7 +264,7 @@ bool broker_chunk_is_given_up(const struct broker_subscription *subscription, ui
            (broker_pending_of(subscription, ordinal) && !broker_chunked_of(subscription, ordinal));
 }
 
-void broker_chunking_prolong(struct broker_subscription *subscription, uint64_t first) {
+void broker_chunking_restart_timeout(struct broker_subscription *subscription, uint64_t first) {
     const struct broker_chunking *self = broker_chunking_of(subscription);
     for (struct broker_loose_group *at = self ? self->groups : NULL; at; at = at->hh.next) {
         if (!bsearch(&first, at->items, at->count, sizeof(*at->items), ordinal_compare)) continue;
@@ -278,13 +282,14 @@ static struct broker_chunked_message *message_complete(struct broker_chunking *c
     uint32_t count = chunk->key.count;
     struct broker_loose_group *group = broker_ordinal_set_has(&chunks->loose, ordinal)
                                            ? group_find(chunks, &chunk->key)
-                                           : loose_add(chunks, chunk, ordinal);
-    if (!group || group->count < count || !group_prune(chunks, group) || !chain_find(group, NULL))
+                                           : loose_chunk_add(chunks, chunk, ordinal);
+    if (!group || group->count < count || !group_prune(chunks, group) ||
+        !complete_message_find(group, NULL))
         return NULL;
     struct broker_chunked_message *message =
         rt_alloc_zero(1, sizeof(*message) + count * sizeof(message->chunks[0]));
     message->key = chunk->key;
-    (void)chain_find(group, message);
+    (void)complete_message_find(group, message);
     for (uint32_t i = 0; i < count; i++)
         (void)broker_ordinal_set_remove(&chunks->loose, message->chunks[i].ordinal);
     uint64_t last = broker_chunked_last(message);
@@ -295,8 +300,8 @@ static struct broker_chunked_message *message_complete(struct broker_chunking *c
     return message;
 }
 
-void broker_chunking_follow(struct broker_chunking *chunks, const struct broker_chunk *chunk,
-                            uint64_t ordinal) {
+void broker_chunking_track_sent_chunk(struct broker_chunking *chunks,
+                                      const struct broker_chunk *chunk, uint64_t ordinal) {
     rt_free(message_complete(chunks, chunk, ordinal));
 }
 
@@ -329,7 +334,7 @@ struct broker_chunked_message *broker_chunked_of(const struct broker_subscriptio
     return entry ? entry->message : NULL;
 }
 
-static void sending_end(struct broker_chunked_message *message) {
+static void chunked_message_send_end(struct broker_chunked_message *message) {
     struct broker_subscription *subscription = message->consumer->subscription;
     rt_charge_end(&message->reserved);
     rt_list_remove(&message->link);
@@ -340,18 +345,18 @@ static void sending_end(struct broker_chunked_message *message) {
 
 void broker_chunked_advance(struct broker_chunked_message *message) {
     assert(message->sent < message->key.count);
-    if (++message->sent == message->key.count) sending_end(message);
+    if (++message->sent == message->key.count) chunked_message_send_end(message);
 }
 
 void broker_chunked_drop(struct broker_chunked_message *message) {
     if (--message->holds) return;
     struct broker_chunking *self = broker_chunking_of(message->consumer->subscription);
-    if (message->sent < message->key.count) sending_end(message);
+    if (message->sent < message->key.count) chunked_message_send_end(message);
     for (uint32_t i = 0; i < message->key.count; i++) {
         assert(self->entries);
         HASH_DEL(self->entries, &message->chunks[i]);
     }
-    copies_discard(self, message);
+    duplicate_chunks_discard(self, message);
     rt_free(message);
 }
 
@@ -410,7 +415,7 @@ static void chunks_free(struct broker_chunking *self) {
     rt_free(self);
 }
 
-void broker_chunking_depart(struct broker_consumer *consumer) {
+void broker_chunking_remove_consumer(struct broker_consumer *consumer) {
     struct broker_chunking *self = broker_chunking_of(consumer->subscription);
     if (!self) return;
     if (!consumer->subscription->consumer_count) return chunks_free(self);

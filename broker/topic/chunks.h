@@ -100,7 +100,7 @@ struct broker_chunking *broker_chunking_of(const struct broker_subscription *sub
 struct broker_chunking *broker_chunking_get(struct broker_subscription *subscription,
                                             broker_chunk_discard_fn *discard);
 // Called when the consumer has left, and has returned its entries.
-void broker_chunking_depart(struct broker_consumer *consumer);
+void broker_chunking_remove_consumer(struct broker_consumer *consumer);
 
 // Returns true, once, for a chunk that is to be sent without the rest of its message.
 bool broker_chunking_take_abandoned(struct broker_chunking *chunks, uint64_t ordinal);
@@ -109,7 +109,7 @@ bool broker_chunking_take_abandoned(struct broker_chunking *chunks, uint64_t ord
 bool broker_chunk_is_given_up(const struct broker_subscription *subscription, uint64_t ordinal);
 // Called when another chunk of the message that begins at `first` is about to be stored. The
 // subscription waits a further hour for the message, even if it reads that chunk late.
-void broker_chunking_prolong(struct broker_subscription *subscription, uint64_t first);
+void broker_chunking_restart_timeout(struct broker_subscription *subscription, uint64_t first);
 // Notes a chunk that `consumer` could get now. If that completes a message, returns it: the caller
 // makes all its chunks pending.
 struct broker_chunked_message *broker_chunking_add(struct broker_chunking *chunks,
@@ -123,8 +123,8 @@ bool broker_chunk_is_spent(const struct broker_subscription *subscription,
                            const struct broker_chunk *chunk, uint64_t ordinal);
 
 // Notes a chunk that Exclusive or Failover sends.
-void broker_chunking_follow(struct broker_chunking *chunks, const struct broker_chunk *chunk,
-                            uint64_t ordinal);
+void broker_chunking_track_sent_chunk(struct broker_chunking *chunks,
+                                      const struct broker_chunk *chunk, uint64_t ordinal);
 
 // Returns the message at a consumer that has this entry as a chunk, or NULL.
 struct broker_chunked_message *broker_chunked_of(const struct broker_subscription *subscription,

@@ -37,7 +37,7 @@ static void on_cursors_purged(struct managed_op *op, rt_err err) {
                           on_log_deleted);
 }
 
-static void on_kept(struct managed_op *op, rt_err err) {
+static void on_keeping_finished(struct managed_op *op, rt_err err) {
     if (err != RT_EUNSUPPORTED) return on_log_deleted(op, err);
     managed_cursors_purge(rt_container_of(op, struct broker_trimming, op)->topic->log, op,
                           on_cursors_purged);
@@ -49,7 +49,7 @@ static void log_delete(struct broker_topic *topic) {
     broker_topic_hold(topic);
     struct broker_trimming *trimming = RT_NEW(struct broker_trimming);
     trimming->topic = topic;
-    if (topic->keeping) return broker_keeping_finish(topic, &trimming->op, on_kept);
+    if (topic->keeping) return broker_keeping_finish(topic, &trimming->op, on_keeping_finished);
     if (topic->err) return managed_cursors_purge(topic->log, &trimming->op, on_cursors_purged);
     managed_ledger_delete(topic->log, &trimming->op, on_log_deleted);
 }
@@ -99,7 +99,7 @@ void broker_topic_free_if_idle(struct broker_topic *topic) {
     broker_topic_retry_end(topic);
     broker_admission_fini(topic);
     broker_limits_fini(topic);
-    broker_features_end(topic);
+    broker_features_destroy(topic);
     broker_whole_leave(topic);
     broker_walks_forget(topic);
     HASH_DEL(topics->items, topic);

@@ -17,7 +17,7 @@ struct common {
     struct deleted *items;  // uthash by name, the longest quiet first
 };
 
-static void items_drop(struct common *self, uint64_t before_ns) {
+static void expired_items_drop(struct common *self, uint64_t before_ns) {
     struct deleted *item, *next;
     HASH_ITER (hh, self->items, item, next) {
         if (item->asked_ns >= before_ns) break;
@@ -28,7 +28,7 @@ static void items_drop(struct common *self, uint64_t before_ns) {
 
 static void on_loop_stop(struct broker_common *common) {
     struct common *self = rt_container_of(common, struct common, common);
-    items_drop(self, UINT64_MAX);
+    expired_items_drop(self, UINT64_MAX);
     rt_free(self);
 }
 
@@ -36,12 +36,13 @@ static const struct broker_feature_kind kind = {.name = "deleted_partitions",
                                                 .on_loop_stop = on_loop_stop};
 
 // Returns whether the topic was in the table. If so, or if `adds`, it is the newest item now.
-static bool item_renew(struct broker_common *common, const struct broker_topic *topic, bool adds) {
+static bool deleted_partition_touch(struct broker_common *common, const struct broker_topic *topic,
+                                    bool adds) {
     struct common *self = rt_container_of(common, struct common, common);
     const uint64_t now_ns = rt_loop_now(topic->loop), quiet_ns = QUIET_S * RT_NS_PER_S;
     const size_t size = topic->name.full.size;
     struct deleted *item = NULL;
-    items_drop(self, now_ns > quiet_ns ? now_ns - quiet_ns : 0);
+    expired_items_drop(self, now_ns > quiet_ns ? now_ns - quiet_ns : 0);
     HASH_FIND(hh, self->items, topic->full, size, item);
     bool was_there = item != NULL;
     if (!item && !adds) return false;
@@ -58,14 +59,14 @@ void broker_deleted_partition_record(const struct broker_topic *topic) {
     if (!topic->has_whole || !broker_topic_is_used(topic) || topics->is_closing) return;
     if (!broker_common_of(topics, &kind))
         broker_common_add(topics, &RT_NEW(struct common)->common, &kind);
-    (void)item_renew(broker_common_of(topics, &kind), topic, true);
+    (void)deleted_partition_touch(broker_common_of(topics, &kind), topic, true);
 }
 
 bool broker_partition_may_stand_alone(const struct broker_topic *topic) {
     struct broker_common *common = broker_common_of(topic->topics, &kind);
     bool is_wanted = false;
-    if (!topic->is_explicit &&
-        (broker_topic_is_system(topic) || (common && item_renew(common, topic, false))))
+    if (!topic->is_explicit && (broker_topic_is_system(topic) ||
+                                (common && deleted_partition_touch(common, topic, false))))
         return false;
     rt_list_each (node, &topic->waiting) {
         const struct broker_wait *wait = rt_container_of(node, struct broker_wait, link);

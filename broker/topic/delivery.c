@@ -27,7 +27,7 @@ bool broker_topic_awaits_memory(const struct broker_topic *topic, uint64_t ordin
 }
 
 // The dispatch runs at once, so that its read is charged before the next waiter is considered.
-static void on_memory(struct rt_account_wait *wait) {
+static void on_memory_available(struct rt_account_wait *wait) {
     struct broker_subscription *subscription =
         rt_container_of(wait, struct broker_subscription, memory_wait);
     subscription->has_memory_turn = true;
@@ -36,7 +36,7 @@ static void on_memory(struct rt_account_wait *wait) {
 
 bool broker_subscription_awaits_memory(struct broker_subscription *subscription, uint64_t ordinal) {
     return broker_topic_awaits_memory(subscription->topic, ordinal, subscription->has_memory_turn,
-                                      &subscription->memory_wait, on_memory);
+                                      &subscription->memory_wait, on_memory_available);
 }
 
 void broker_subscription_discard(struct broker_subscription *subscription, uint64_t ordinal) {
@@ -50,7 +50,7 @@ void broker_subscription_discard(struct broker_subscription *subscription, uint6
 
 // RATE LIMITS of the topic and of each subscription
 
-static int64_t limit_raised(int64_t limit, double rate) {
+static int64_t limit_plus_rate(int64_t limit, double rate) {
     return limit > 0 && limit < INT64_MAX / 2 ? limit + (int64_t)rate : limit;
 }
 
@@ -60,8 +60,9 @@ void broker_dispatch_rate_charge(const struct broker_topic *topic, struct broker
     struct broker_rate_limit raised = *limit;
     uint64_t now_ns = rt_loop_now(topic->loop);
     if (limit->adds_publishes) {
-        raised.messages = limit_raised(limit->messages, BROKER_RATE(topic->in, messages, now_ns));
-        raised.bytes = limit_raised(limit->bytes, BROKER_RATE(topic->in, bytes, now_ns));
+        raised.messages =
+            limit_plus_rate(limit->messages, BROKER_RATE(topic->in, messages, now_ns));
+        raised.bytes = limit_plus_rate(limit->bytes, BROKER_RATE(topic->in, bytes, now_ns));
     }
     broker_rate_take(rate, &raised, now_ns, messages, bytes);
 }
@@ -151,19 +152,20 @@ static uint32_t delivery_prepare(struct broker_consumer *consumer,
 
 static void chunk_discard(struct broker_subscription *subscription, uint64_t ordinal) {
     broker_subscription_discard(subscription, ordinal);
-    broker_subscription_forget(subscription, ordinal);
+    broker_subscription_forget_entry(subscription, ordinal);
     broker_place_update(subscription);
 }
 
 // Tracks a chunk that is being sent. Skips `__compaction`, whose cursor moves only when its
 // compactor says so.
-static void chunk_follow(struct broker_subscription *subscription,
-                         const struct broker_delivery *delivery) {
+static void sent_chunk_track(struct broker_subscription *subscription,
+                             const struct broker_delivery *delivery) {
     struct broker_chunk chunk;
     uint64_t ordinal = delivery->entry->ordinal;
     if (subscription->cursor && !subscription->is_system && ordinal &&
         broker_chunk_read(delivery->facts, &chunk))
-        broker_chunking_follow(broker_chunking_get(subscription, chunk_discard), &chunk, ordinal);
+        broker_chunking_track_sent_chunk(broker_chunking_get(subscription, chunk_discard), &chunk,
+                                         ordinal);
 }
 
 // Returns false if the entry is to be sent on its own.
@@ -194,7 +196,8 @@ static bool chunk_collect(struct broker_consumer *consumer, const struct broker_
     return true;
 }
 
-static void converted_deliver(struct broker_consumer *consumer, struct broker_delivery delivery) {
+static void deliver_in_pulsar_form(struct broker_consumer *consumer,
+                                   struct broker_delivery delivery) {
     struct managed_entry entry = *delivery.entry;
     struct broker_entry_facts facts = *delivery.facts;
     entry.payload = broker_pulsar_form_hold(consumer->subscription->topic, delivery.entry,
@@ -210,7 +213,7 @@ void broker_consumer_hand_over(struct broker_consumer *consumer, struct broker_d
     struct broker_subscription *subscription = consumer->subscription;
     bool is_shared = broker_subscription_is_shared(subscription);
     if (delivery->facts->is_chunk && is_shared && chunk_collect(consumer, delivery, slot)) return;
-    if (delivery->facts->is_chunk && !is_shared) chunk_follow(subscription, delivery);
+    if (delivery->facts->is_chunk && !is_shared) sent_chunk_track(subscription, delivery);
     uint32_t messages = delivery_prepare(consumer, delivery);
     if (is_shared)
         pending_add(subscription, &(struct broker_pending){.ordinal = delivery->entry->ordinal,
@@ -218,7 +221,7 @@ void broker_consumer_hand_over(struct broker_consumer *consumer, struct broker_d
                                                            .messages = messages,
                                                            .slot = slot});
     if (delivery->facts->needs_conversion && !consumer->reads_any_form)
-        return converted_deliver(consumer, *delivery);
+        return deliver_in_pulsar_form(consumer, *delivery);
     consumer->events->deliver(consumer, delivery);
 }
 

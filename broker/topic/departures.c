@@ -62,7 +62,7 @@ static struct departure *departure_of(const struct broker_topic *topic) {
     struct rt_bytes space = broker_name_namespace(name);
     // The leader's topics never wait: they do not move, and the end of the move must be written to
     // one of them.
-    if (broker_name_is_of_leader(name)) return NULL;
+    if (broker_name_is_leader_topic(name)) return NULL;
     rt_list_each (node, &topic->topics->departures) {
         struct departure *departure = rt_container_of(node, struct departure, link);
         if (rt_bytes_equal(rt_buf_bytes(&departure->space), space) &&
@@ -96,7 +96,7 @@ struct end {
     bool has_urls;
 };
 
-static void on_departure_end(struct rt_task *task) {
+static void on_departure_end_posted(struct rt_task *task) {
     struct end *end = rt_container_of(task, struct end, task);
     rt_list_each_safe (node, &end->topics->departures) {
         struct departure *departure = rt_container_of(node, struct departure, link);
@@ -116,6 +116,6 @@ void broker_departure_end(struct broker_topics *topics, struct rt_bytes space,
     end->space = rt_arena_copy(&end->arena, space);
     end->has_urls = urls != NULL;
     if (urls) end->urls = broker_urls_copy(urls, &end->arena);
-    rt_task_init(&end->task, on_departure_end, "broker.departed");
+    rt_task_init(&end->task, on_departure_end_posted, "broker.departed");
     rt_post(topics->loop, &end->task);
 }

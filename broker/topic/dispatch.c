@@ -265,7 +265,7 @@ static void lost_skip(struct broker_subscription *subscription, uint64_t first, 
             (void)managed_cursor_ack(subscription->cursor, ordinal);
         else
             (void)broker_acks_add(subscription->own, ordinal);
-        broker_subscription_forget(subscription, ordinal);
+        broker_subscription_forget_entry(subscription, ordinal);
     }
 }
 
@@ -278,7 +278,7 @@ static bool lost_pass(struct broker_subscription *subscription, uint64_t first, 
     bool skips = topic->topics->skips_lost, is_news = !subscription->is_lost;
     struct proto_ml_position position = broker_position_of(spans, first);
     if (last <= broker_ledger_list_first(spans)) {  // trimmed while it was being read
-        broker_subscription_trimmed(subscription);
+        broker_subscription_skip_trimmed(subscription);
         return true;
     }
     if (managed_ledger_thinned_upto(topic->log, first)) {
@@ -545,7 +545,7 @@ static void read_more(struct broker_subscription *subscription, int64_t permits)
     if (has_keys(subscription)) {
         uint64_t max = broker_subscription_waiting_max(subscription),
                  waiting = subscription->keys.waiting;
-        if (waiting >= max || broker_mixed_keys_wait(subscription)) return;
+        if (waiting >= max || broker_mixed_keys_must_wait(subscription)) return;
         if (max - waiting < (uint64_t)permits) permits = (int64_t)(max - waiting);
     }
     subscription->next = next_open(subscription, subscription->next);
@@ -610,7 +610,7 @@ static void dispatch(struct rt_account_wait *turn) {
     if (subscription->notes) broker_subscription_send_chunks(subscription);
     if (subscription->is_reading || subscription->is_fenced) return;
     end_tell(subscription);
-    if (subscription->has_oversized) broker_oversized_review(subscription);
+    if (subscription->has_oversized) broker_oversized_consumers_recheck(subscription);
     for (const struct broker_feature *feature = subscription->topic->features; feature;
          feature = feature->next) {
         if (feature->kind->is_dispatch_paused &&

@@ -73,7 +73,8 @@ static void additions_write(const struct broker_entry_edit *edit, struct rt_writ
     }
 }
 
-static bool is_dropped(const struct broker_entry_edit *edit, const struct proto_pb_item *item) {
+static bool is_field_dropped_by_edit(const struct broker_entry_edit *edit,
+                                     const struct proto_pb_item *item) {
     if (item->number < 64 && edit->dropped_fields & BROKER_METADATA_BIT(item->number)) return true;
     if (item->number != PROTO_METADATA_PROPERTIES || item->wire != PROTO_PB_LENGTH) return false;
     struct rt_bytes name = broker_property_decode(item->bytes).key;
@@ -96,7 +97,8 @@ static bool metadata_write(struct rt_bytes metadata, const struct broker_entry_e
             additions_write(edit, w);
             has_added = true;
         }
-        if (!is_dropped(edit, &item)) rt_write_bytes(w, RT_BYTES(begin, (size_t)(r.at - begin)));
+        if (!is_field_dropped_by_edit(edit, &item))
+            rt_write_bytes(w, RT_BYTES(begin, (size_t)(r.at - begin)));
     }
     if (!has_added) additions_write(edit, w);
     rt_write_bytes(w, edit->fields);

@@ -36,13 +36,13 @@ struct broker_event {
     struct proto_ml_position position;  // MOVED: of the copy
 };
 
-void broker_topic_happened(struct broker_topic *topic, const struct broker_event *event);
+void broker_topic_report_entry_event(struct broker_topic *topic, const struct broker_event *event);
 
 // Reports an event of the entries `from` to `to`. The other arguments are members of the event.
 #define BROKER_HAPPENED(topic, what, from, to, ...)                                      \
     do {                                                                                 \
         if ((topic)->has_listener)                                                       \
-            broker_topic_happened(                                                       \
+            broker_topic_report_entry_event(                                             \
                 topic, &(struct broker_event){                                           \
                            .kind = (what), .first = (from), .last = (to), __VA_ARGS__}); \
     } while (0)

@@ -36,7 +36,7 @@ struct broker_feature *broker_feature_of(const struct broker_topic *topic,
     return feature;
 }
 
-void broker_features_end(struct broker_topic *topic) {
+void broker_features_destroy(struct broker_topic *topic) {
     while (topic->features) {
         struct broker_feature *feature = topic->features;
         topic->features = feature->next;
@@ -64,7 +64,7 @@ void broker_features_before_send(struct broker_consumer *consumer,
     }
 }
 
-void broker_append_replace(struct broker_append *append, struct rt_slice entry) {
+void broker_append_replace_entry(struct broker_append *append, struct rt_slice entry) {
     rt_slice_drop(&append->replacement);
     append->entry = append->replacement = entry;
 }

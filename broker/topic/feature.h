@@ -89,14 +89,14 @@ enum broker_publish_decision {
 
 // What is about to be appended to the topic's log (`before_append`).
 struct broker_append {
-    struct rt_slice entry;  // changed only by broker_append_replace
+    struct rt_slice entry;  // changed only by broker_append_replace_entry
     // Takes protobuf fields for the broker entry metadata that is stored in front of the entry. The
     // fields of all features must fit into BROKER_ENTRY_HEADROOM.
     struct rt_writer metadata;
     struct rt_slice replacement;  // private: the reference to `entry`, once it was replaced
 };
 // Stores `entry` instead of `append->entry`, and takes over the caller's reference.
-void broker_append_replace(struct broker_append *append, struct rt_slice entry);
+void broker_append_replace_entry(struct broker_append *append, struct rt_slice entry);
 
 // What happens to an entry that is about to be dispatched.
 enum broker_dispatch_decision {
@@ -125,7 +125,8 @@ struct broker_feature_kind {
     // 2. THE TOPIC LOADS
 
     // The managed ledger is open, and no feature or cursor is loaded yet. Returns true if the
-    // feature converts stored data of an earlier release; it calls broker_topic_converted later.
+    // feature converts stored data of an earlier release; it calls broker_topic_migration_continue
+    // later.
     bool (*migrate_stored_data)(struct broker_topic *topic);
     // The managed ledger is open, and cursors are being opened. The feature may delay loading
     // (broker_topic_hold) or fail it (broker_topic_fail). `has_cursor`: the cursor named in
@@ -309,7 +310,7 @@ struct broker_feature_kind {
 };
 
 // Resumes loading after `migrate_stored_data`. Required also after broker_topic_fail.
-void broker_topic_converted(struct broker_topic *topic);
+void broker_topic_migration_continue(struct broker_topic *topic);
 
 // Adds the state of a feature to a topic. The feature has allocated it; `destroy` frees it.
 void broker_feature_add(struct broker_topic *topic, struct broker_feature *feature,
@@ -355,7 +356,7 @@ enum broker_dispatch_decision broker_features_select_consumer(
     struct broker_consumer **consumer);
 void broker_features_before_send(struct broker_consumer *consumer,
                                  struct broker_delivery *delivery);
-void broker_features_end(struct broker_topic *topic);
+void broker_features_destroy(struct broker_topic *topic);
 void broker_commons_stop(struct broker_topics *topics);
 
 #endif

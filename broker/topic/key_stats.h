@@ -19,7 +19,7 @@ struct broker_draining_slot {
     uint64_t unacked, waiting;  // numbers of entries
 };
 // All slots that drain, sorted by the addresses of their holders.
-size_t broker_key_stats_draining(const struct broker_keys *keys,
-                                 struct broker_draining_slot **slots);
+size_t broker_key_stats_draining_slots(const struct broker_keys *keys,
+                                       struct broker_draining_slot **slots);
 
 #endif

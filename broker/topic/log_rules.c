@@ -14,11 +14,11 @@ static struct rt_bytes property_of(const void *topic, const char *key) {
 
 bool broker_topic_is_read_by_offset(const struct broker_topic *topic) {
     bool is_marked = managed_ledger_property(topic->log, BROKER_OFFSETS_MARK).size ||
-                     broker_log_is_marked(property_of, topic) || broker_topic_is_stream(topic);
+                     broker_log_has_kafka_mark(property_of, topic) || broker_topic_is_stream(topic);
     return is_marked && topic->name.is_persistent && !broker_topic_is_internal(&topic->name);
 }
 
-static int64_t limit_parse(struct rt_bytes *limits) {
+static int64_t next_limit_parse(struct rt_bytes *limits) {
     int64_t limit;
     return proto_decimal_read(proto_text_take(limits, ','), &limit) && limit >= 0 ? limit : -1;
 }
@@ -27,9 +27,9 @@ bool broker_stream_limits_read(broker_log_property_fn *property, const void *sou
                                struct broker_stream_limits *limits) {
     struct rt_bytes text = property(source, BROKER_QUEUE_STREAM_PROPERTY);
     if (!text.size || !property(source, BROKER_QUEUE_ID_PROPERTY).size) return false;
-    limits->age_ms = limit_parse(&text);
-    limits->bytes = limit_parse(&text);
-    limits->segment_bytes = limit_parse(&text);
+    limits->age_ms = next_limit_parse(&text);
+    limits->bytes = next_limit_parse(&text);
+    limits->segment_bytes = next_limit_parse(&text);
     return true;
 }
 
@@ -117,7 +117,7 @@ static void rollover_configure(struct broker_topic *topic, struct broker_retenti
     managed_ledger_set_roll_limits(topic->log, &limits);
 }
 
-static bool queue_has_identities(const struct broker_topic *topic) {
+static bool queue_has_identities_flag(const struct broker_topic *topic) {
     const struct broker_subscription *queue = topic->subscriptions;
     size_t count;
     if (!broker_topic_is_queue(topic)) return false;
@@ -139,7 +139,7 @@ static int64_t limit_at_least(int64_t limit, int64_t least) {
 
 void broker_topic_log_rules_apply(struct broker_topic *topic) {
     const struct broker_retention retention = broker_topic_retention(topic);
-    if (queue_has_identities(topic))
+    if (queue_has_identities_flag(topic))
         managed_ledger_set_retention(topic->log,
                                      limit_at_least(retention.ms, BROKER_QUEUE_IDENTITY_MS),
                                      limit_at_least(retention.bytes, BROKER_QUEUE_RECALL_BYTES));

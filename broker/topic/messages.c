@@ -14,8 +14,8 @@ struct outside {
     bool has_size, is_batch, is_null;
 };
 
-static void outer_field_record(struct broker_entry_messages *self, const struct proto_pb_item *item,
-                               struct outside *outside) {
+static void outer_metadata_field_apply(struct broker_entry_messages *self,
+                                       const struct proto_pb_item *item, struct outside *outside) {
     struct broker_entry_message *message = outside->message;
     switch (item->number) {
     case PROTO_METADATA_SEQUENCE_ID: message->sequence = item->value; break;
@@ -55,7 +55,8 @@ static bool outer_metadata_read(struct broker_entry_messages *self, struct outsi
     self->publish_ms = 0;
     self->is_encrypted = false;
     while (proto_pb_next_inline(&r, &item)) {
-        if (item.number != PROTO_METADATA_PROPERTIES) outer_field_record(self, &item, outside);
+        if (item.number != PROTO_METADATA_PROPERTIES)
+            outer_metadata_field_apply(self, &item, outside);
     }
     outside->message->properties = broker_entry_properties(&self->parts);
     return !rt_reader_failed(&r);
@@ -129,7 +130,7 @@ static bool batch_read(struct broker_entry_messages *self, const struct outside 
 }
 
 // If the records are damaged, the entry stays as it is, and is opaque.
-static void entry_convert(struct broker_entry_messages *self) {
+static void entry_convert_to_pulsar(struct broker_entry_messages *self) {
     const struct broker_pulsar_options options = {.is_exact = true};
     struct broker_form_scratch scratch = {0};
     rt_buf_clear(&self->converted);
@@ -144,7 +145,7 @@ rt_err broker_entry_messages_read(struct broker_entry_messages *self, struct rt_
     rt_err err = proto_pulsar_entry_decode(entry, &self->parts);
     bool needs_conversion = !err && broker_form_needs_conversion(&self->parts);
     self->is_converted = false;
-    if (needs_conversion) entry_convert(self);
+    if (needs_conversion) entry_convert_to_pulsar(self);
     rt_arena_clear(&self->arena);
     outside.message = rt_arena_alloc(&self->arena, sizeof(*outside.message));
     *outside.message = (struct broker_entry_message){0};

@@ -47,9 +47,9 @@ bool broker_mixed_keys_admit(struct broker_subscription *subscription,
                              struct broker_entry_messages *scratch);
 // Like broker_mixed_keys_admit, for an unsplit batch of a non-persistent topic. No acknowledgement
 // tells when the slots could be separated, so they stay merged. Sticky ranges are left as they are.
-void broker_mixed_keys_pass(struct broker_subscription *subscription,
-                            const struct broker_entry_facts *facts);
+void broker_mixed_keys_merge_if_encrypted(struct broker_subscription *subscription,
+                                          const struct broker_entry_facts *facts);
 // Whether broker_mixed_keys_admit has stopped dispatch at an entry, and it still has to wait.
-bool broker_mixed_keys_wait(struct broker_subscription *subscription);
+bool broker_mixed_keys_must_wait(struct broker_subscription *subscription);
 
 #endif

@@ -26,7 +26,8 @@ static struct broker_consumer *recipient_choose(struct broker_subscription *subs
     return broker_ready_consumers_first(subscription);
 }
 
-static void deliver(struct broker_consumer *consumer, const struct broker_delivery *delivery) {
+static void entry_send_to_consumer(struct broker_consumer *consumer,
+                                   const struct broker_delivery *delivery) {
     const struct broker_entry_facts *facts = delivery->facts;
     const struct broker_stored sent = {delivery->entry->payload.size,
                                        broker_batch_acks_left(delivery->batch, facts->messages),
@@ -43,7 +44,8 @@ static void later_chunk_deliver(struct broker_subscription *subscription,
                                 const struct broker_delivery *delivery,
                                 const struct broker_chunk *chunk) {
     struct broker_consumer *consumer = broker_chunking_route_find(subscription, chunk);
-    if (consumer && !consumer->events->is_full(consumer)) deliver(consumer, delivery);
+    if (consumer && !consumer->events->is_full(consumer))
+        entry_send_to_consumer(consumer, delivery);
 }
 
 // Delivers an entry; filters may divide the messages of a batch among several consumers. `chosen`
@@ -66,14 +68,14 @@ static void entry_deliver(struct broker_subscription *subscription,
             rest = delivery.rest;
         }
         if (is_chunk) broker_chunking_route_add(consumer, &chunk);
-        deliver(consumer, &delivery);
+        entry_send_to_consumer(consumer, &delivery);
     } while (rest);
 }
 
 // Key_Shared gets the pieces of a batch with several keys. As for a whole batch, a consumer needs
 // only one permit for all of its pieces.
-static void pieces_deliver(struct broker_subscription *subscription,
-                           const struct broker_pieces *pieces) {
+static void batch_pieces_deliver(struct broker_subscription *subscription,
+                                 const struct broker_pieces *pieces) {
     struct {
         struct broker_entry_facts facts;
         struct broker_consumer *consumer;
@@ -89,8 +91,9 @@ static void pieces_deliver(struct broker_subscription *subscription,
     rt_free(all);
 }
 
-void broker_topic_pass_through(struct broker_topic *topic, const struct broker_entry_facts *facts,
-                               struct rt_slice payload) {
+void broker_topic_deliver_non_persistent(struct broker_topic *topic,
+                                         const struct broker_entry_facts *facts,
+                                         struct rt_slice payload) {
     const struct managed_entry entry = {.payload = payload};  // every entry has the position 0:0
     struct broker_subscription *subscription = topic->subscriptions;
     struct broker_pieces *pieces = NULL;
@@ -102,9 +105,9 @@ void broker_topic_pass_through(struct broker_topic *topic, const struct broker_e
     }
     for (; subscription; subscription = subscription->hh.next) {
         const bool has_keys = subscription->type == BROKER_SUB_KEY_SHARED;
-        if (has_keys && !pieces) broker_mixed_keys_pass(subscription, facts);
+        if (has_keys && !pieces) broker_mixed_keys_merge_if_encrypted(subscription, facts);
         if (has_keys && pieces)
-            pieces_deliver(subscription, pieces);
+            batch_pieces_deliver(subscription, pieces);
         else
             entry_deliver(subscription, &entry, facts, NULL);
     }

@@ -26,7 +26,7 @@ static struct broker_ordinal_block *block_at(const struct broker_ordinal_set *se
 }
 
 // Extends `blocks` to include the block `number`, at the front or at the end.
-static void span_extend(struct broker_ordinal_set *set, uint64_t number) {
+static void block_array_extend(struct broker_ordinal_set *set, uint64_t number) {
     if (!set->span) set->first = number;
     size_t before = number < set->first ? (size_t)(set->first - number) : 0;
     size_t last = number < set->first ? 0 : (size_t)(number - set->first);
@@ -48,7 +48,7 @@ bool broker_ordinal_set_add(struct broker_ordinal_set *set, uint64_t ordinal) {
     uint64_t number = ordinal / BLOCK_ORDINALS, bit = UINT64_C(1) << ordinal % 64;
     struct broker_ordinal_block *block = block_at(set, number);
     if (!block) {
-        span_extend(set, number);
+        block_array_extend(set, number);
         block = set->blocks[number - set->first] = RT_NEW(struct broker_ordinal_block);
     }
     uint64_t *word = &block->words[ordinal / 64 % WORDS];
@@ -60,7 +60,7 @@ bool broker_ordinal_set_add(struct broker_ordinal_set *set, uint64_t ordinal) {
 }
 
 // Removes empty blocks at the front, so that the array does not grow with the age of the topic.
-static void span_shrink(struct broker_ordinal_set *set) {
+static void block_array_shrink(struct broker_ordinal_set *set) {
     size_t gone = 0;
     if (!set->count) return broker_ordinal_set_clear(set);
     while (!set->blocks[gone]) gone++;
@@ -79,7 +79,7 @@ bool broker_ordinal_set_remove(struct broker_ordinal_set *set, uint64_t ordinal)
     if (--block->count) return true;
     rt_free(block);
     set->blocks[number - set->first] = NULL;
-    span_shrink(set);
+    block_array_shrink(set);
     return true;
 }
 

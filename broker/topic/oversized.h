@@ -18,6 +18,6 @@ static inline bool broker_consumer_stops_at(struct broker_consumer *consumer,
            broker_consumer_stop_if_oversized(consumer, delivery);
 }
 // Unblocks each consumer whose oversized entry was acknowledged. Call it if `has_oversized` is set.
-void broker_oversized_review(struct broker_subscription *subscription);
+void broker_oversized_consumers_recheck(struct broker_subscription *subscription);
 
 #endif

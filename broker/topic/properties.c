@@ -77,13 +77,13 @@ void broker_topic_properties_changed(struct broker_topic *topic) {
 
 // THE RECORD OF THE PARTITIONED TOPIC
 
-static void partition_notify(struct broker_topic *topic, void *whole) {
+static void partition_notify_properties(struct broker_topic *topic, void *whole) {
     if (topic->whole == whole) broker_topic_properties_changed(topic);
 }
 
 // Applies the properties of the record. Ignores a record that cannot be parsed, which does not
 // prove that they were removed.
-static void whole_apply(struct broker_whole *whole, struct rt_bytes data) {
+static void partitioned_record_apply(struct broker_whole *whole, struct rt_bytes data) {
     json_t *record = NULL, *old = whole->properties;
     if (rt_json_parse(data, &record, NULL)) return;
     json_t *given = json_object_get(record, "properties");
@@ -97,36 +97,36 @@ static void whole_apply(struct broker_whole *whole, struct rt_bytes data) {
     json_decref(old);
     json_decref(record);
     if (has_changed)
-        broker_topics_visit_partitions(whole->topics, rt_buf_bytes(&whole->name), partition_notify,
-                                       whole);
+        broker_topics_visit_partitions(whole->topics, rt_buf_bytes(&whole->name),
+                                       partition_notify_properties, whole);
 }
 
-static void whole_free(struct broker_whole *whole) {
+static void partitioned_state_free(struct broker_whole *whole) {
     json_decref(whole->properties);
     rt_buf_fini(&whole->name);
     rt_buf_fini(&whole->path);
     rt_free(whole);
 }
 
-static void whole_read(struct broker_whole *whole);
+static void partitioned_record_read(struct broker_whole *whole);
 
 // Called when the record was read, or written after a read. The write fires the watch.
-static void on_ended(struct meta_record_op *op, rt_err err) {
+static void on_record_op_done(struct meta_record_op *op, rt_err err) {
     struct broker_whole *whole = rt_container_of(op, struct broker_whole, op);
     struct broker_topics *topics = whole->topics;
     rt_arena_fini(&whole->arena);
     whole->is_reading = false;
     if (!whole->partitions)
-        whole_free(whole);
+        partitioned_state_free(whole);
     else if (whole->reads_again)
-        whole_read(whole);
+        partitioned_record_read(whole);
     else if (err && err != RT_ENOTFOUND)
         rt_timer_retry(&whole->retry, RT_RETRY_NORMAL);
     broker_topics_drop(topics);
 }
 
 // Adds BROKER_OFFSETS_MARK to the record just read. Returns false if it starts no write.
-static bool mark_write(struct broker_whole *whole) {
+static bool offsets_mark_write(struct broker_whole *whole) {
     const struct broker_partitions stored = broker_partitions_read(whole->op.data);
     json_t *record = NULL;
     struct rt_buf text = {0};
@@ -140,37 +140,40 @@ static bool mark_write(struct broker_whole *whole) {
     const struct meta_record_arguments write = {META_RECORD_WRITE, rt_buf_bytes(&whole->path),
                                                 rt_buf_bytes(&text), whole->op.version,
                                                 .made_zxid = whole->op.made_zxid};
-    meta_record_change(whole->topics->storage->context.records, &whole->op, &write, on_ended);
+    meta_record_change(whole->topics->storage->context.records, &whole->op, &write,
+                       on_record_op_done);
     rt_buf_fini(&text);
     json_decref(record);
     return true;
 }
 
-static void on_read(struct meta_record_op *op, rt_err err) {
+static void on_partitioned_record_read(struct meta_record_op *op, rt_err err) {
     struct broker_whole *whole = rt_container_of(op, struct broker_whole, op);
-    if (err || !whole->partitions) return on_ended(op, err);
-    whole_apply(whole, op->data);
-    whole->needs_mark = whole->needs_mark && whole->partitions && mark_write(whole);
-    if (!whole->needs_mark) on_ended(op, RT_OK);
+    if (err || !whole->partitions) return on_record_op_done(op, err);
+    partitioned_record_apply(whole, op->data);
+    whole->needs_mark = whole->needs_mark && whole->partitions && offsets_mark_write(whole);
+    if (!whole->needs_mark) on_record_op_done(op, RT_OK);
 }
 
-static void whole_read(struct broker_whole *whole) {
+static void partitioned_record_read(struct broker_whole *whole) {
     whole->reads_again = whole->is_reading;
     if (whole->is_reading || whole->topics->is_closing) return;
     whole->is_reading = true;
     rt_timer_cancel(&whole->retry);
     broker_topics_hold(whole->topics);
     meta_record_read(whole->topics->storage->context.records, &whole->op,
-                     rt_buf_bytes(&whole->path), &whole->arena, &whole->watch, on_read);
+                     rt_buf_bytes(&whole->path), &whole->arena, &whole->watch,
+                     on_partitioned_record_read);
 }
 
 static void retry_fire(struct rt_timer *timer) {
-    whole_read(rt_container_of(timer, struct broker_whole, retry));
+    partitioned_record_read(rt_container_of(timer, struct broker_whole, retry));
 }
 
-static void on_changed(struct meta_client_watch *watch, const struct proto_zk_event *event) {
+static void on_partitioned_record_changed(struct meta_client_watch *watch,
+                                          const struct proto_zk_event *event) {
     (void)event;  // also the end of the session
-    whole_read(rt_container_of(watch, struct broker_whole, watch));
+    partitioned_record_read(rt_container_of(watch, struct broker_whole, watch));
 }
 
 struct meta_client_watch *broker_whole_join(struct broker_topic *topic) {
@@ -182,7 +185,7 @@ struct meta_client_watch *broker_whole_join(struct broker_topic *topic) {
     if (!whole) {
         whole = RT_NEW(struct broker_whole);
         whole->topics = topics;
-        whole->watch.fired = on_changed;
+        whole->watch.fired = on_partitioned_record_changed;
         rt_buf_append(&whole->name, RT_BYTES(name->full.data, size));
         broker_partitions_path(name, &whole->path);
         rt_timer_init(&whole->retry, topics->loop, retry_fire, "broker.whole");
@@ -194,16 +197,16 @@ struct meta_client_watch *broker_whole_join(struct broker_topic *topic) {
 }
 
 void broker_whole_apply(struct broker_topic *topic, struct rt_bytes record) {
-    whole_apply(topic->whole, record);
+    partitioned_record_apply(topic->whole, record);
 }
 
-void broker_topic_mark_partitions(struct broker_topic *topic) {
+void broker_topic_set_offsets_mark(struct broker_topic *topic) {
     struct broker_whole *whole = topic->whole;
     if (!whole || whole->needs_mark || json_object_get(whole->properties, BROKER_OFFSETS_MARK) ||
         json_object_get(whole->properties, BROKER_LOG_NONCE))
         return;
     whole->needs_mark = true;
-    whole_read(whole);
+    partitioned_record_read(whole);
 }
 
 bool broker_topic_is_added_partition(const struct broker_topic *topic) {
@@ -225,5 +228,5 @@ void broker_whole_leave(struct broker_topic *topic) {
     if (whole->is_reading)
         meta_record_cancel(&whole->op);
     else
-        whole_free(whole);
+        partitioned_state_free(whole);
 }

@@ -31,7 +31,7 @@ struct rt_bytes broker_subscription_property(const struct broker_subscription *s
 void broker_topic_properties_changed(struct broker_topic *topic);
 // Records in the partitioned topic's metadata, if any, that the topic is read by offset. All other
 // partitions, including future ones, then keep their messages (log_rules.h).
-void broker_topic_mark_partitions(struct broker_topic *topic);
+void broker_topic_set_offsets_mark(struct broker_topic *topic);
 // Whether it is a partition that was added after the creation of its partitioned topic.
 bool broker_topic_is_added_partition(const struct broker_topic *topic);
 // Returns the partitioned topic's partition count, including unused ones; 0: not a partition.

@@ -201,7 +201,8 @@ static rt_err append(struct broker_publish *publish, struct rt_slice entry) {
     struct rt_bytes label = label_finish(memory, self.metadata.written);
     if (label.size) {
         bool has_headroom = is_as_sent && publish->producer->has_headroom && !publish->pieces;
-        broker_append_replace(&self, label_prepend(topic->loop, label, self.entry, has_headroom));
+        broker_append_replace_entry(&self,
+                                    label_prepend(topic->loop, label, self.entry, has_headroom));
     }
     rt_err err = managed_ledger_append(topic->log, &publish->add, self.entry, on_added);
     publish->is_appended = !err;
@@ -401,7 +402,7 @@ void broker_producer_publish(struct broker_producer *producer, struct broker_pub
     throttle(publish);
     if (!topic->name.is_persistent) {
         broker_stats_published(topic, producer, &publish->stored);
-        broker_topic_pass_through(topic, facts, entry);
+        broker_topic_deliver_non_persistent(topic, facts, entry);
         return over_later(publish, RT_OK);
     }
     if (facts->has_txn) enlist(topic);

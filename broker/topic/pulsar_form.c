@@ -30,14 +30,14 @@ struct converter {
 
 // THE CONVERTER
 
-static void slots_clear(struct converter *self) {
+static void conversion_cache_clear(struct converter *self) {
     for (size_t i = 0; self->kept_bytes && i < SLOTS; i++) rt_slice_drop(&self->slots[i].result);
     self->kept_bytes = 0;
 }
 
-static void memory_release(struct rt_timer *timer) {
+static void on_cache_expired(struct rt_timer *timer) {
     struct converter *self = rt_container_of(timer, struct converter, expiry);
-    slots_clear(self);
+    conversion_cache_clear(self);
     broker_form_scratch_fini(&self->scratch);
     rt_buf_fini(&self->output);
 }
@@ -45,7 +45,7 @@ static void memory_release(struct rt_timer *timer) {
 static void on_loop_stop(struct broker_common *common) {
     struct converter *self = rt_container_of(common, struct converter, common);
     rt_timer_cancel(&self->expiry);
-    memory_release(&self->expiry);
+    on_cache_expired(&self->expiry);
     rt_free(self);
 }
 
@@ -58,7 +58,7 @@ static struct converter *converter_get(struct broker_topics *topics) {
     struct broker_common *common = broker_common_of(topics, &converter_kind);
     if (common) return rt_container_of(common, struct converter, common);
     struct converter *self = RT_NEW(struct converter);
-    rt_timer_init(&self->expiry, topics->loop, memory_release, "broker.pulsar_form");
+    rt_timer_init(&self->expiry, topics->loop, on_cache_expired, "broker.pulsar_form");
     if (!topics->is_closing) broker_common_add(topics, &self->common, &converter_kind);
     return self;
 }
@@ -89,9 +89,10 @@ static struct rt_slice entry_convert(struct converter *self, const struct broker
     return rt_slice_hold(entry->payload);
 }
 
-static struct rt_slice entry_convert_once(struct converter *self, const struct broker_topic *topic,
-                                          const struct managed_entry *entry,
-                                          const struct proto_pulsar_entry *parts) {
+static struct rt_slice entry_convert_cached(struct converter *self,
+                                            const struct broker_topic *topic,
+                                            const struct managed_entry *entry,
+                                            const struct proto_pulsar_entry *parts) {
     enum { LEDGER_STRIDE = 101 };  // more than the entries of one read
     struct proto_ml_position at = entry->position;
     struct conversion *slot =
@@ -101,7 +102,7 @@ static struct rt_slice entry_convert_once(struct converter *self, const struct b
         return rt_slice_hold(slot->result);
     struct rt_slice result = entry_convert(self, topic, entry, BROKER_FOR_CONSUMER, parts);
     size_t share = rt_loop_machine(topic->loop)->budget.limit_bytes / BUDGET_SHARE;
-    if (self->kept_bytes > KEPT_BYTES_MAX || self->kept_bytes > share) slots_clear(self);
+    if (self->kept_bytes > KEPT_BYTES_MAX || self->kept_bytes > share) conversion_cache_clear(self);
     if (slot->result.size) self->kept_bytes -= rt_slab_charge_size(slot->result.size);
     rt_slice_drop(&slot->result);
     *slot = (struct conversion){at, parts->checksum, rt_slice_hold(result)};
@@ -115,7 +116,7 @@ struct rt_slice broker_pulsar_form_hold(const struct broker_topic *topic,
     if (!facts->needs_conversion) return rt_slice_hold(entry->payload);
     struct converter *self = converter_get(topic->topics);
     bool is_shared = use == BROKER_FOR_CONSUMER && HASH_COUNT(topic->subscriptions) > 1;
-    struct rt_slice result = is_shared ? entry_convert_once(self, topic, entry, &facts->parts)
+    struct rt_slice result = is_shared ? entry_convert_cached(self, topic, entry, &facts->parts)
                                        : entry_convert(self, topic, entry, use, &facts->parts);
     if (topic->topics->is_closing) on_loop_stop(&self->common);
     rt_err err = broker_entry_facts(rt_slice_bytes(result), facts);

@@ -12,13 +12,13 @@ static bool precedes(const void *left, const void *right, const void *) {
     return a->priority != b->priority ? a->priority < b->priority : a->turn < b->turn;
 }
 
-static void heap_index_record(const void *item, size_t at, const void *) {
+static void heap_index_store(const void *item, size_t at, const void *) {
     consumer_of(item)->ready_place = (uint32_t)at + 1;
 }
 
 static const struct rt_pqueue_order order = {.item_size = sizeof(struct broker_consumer *),
                                              .precedes = precedes,
-                                             .placed = heap_index_record};
+                                             .placed = heap_index_store};
 
 static void heap_sift(struct broker_ready_consumers *ready_consumers, size_t at,
                       struct broker_consumer *consumer) {

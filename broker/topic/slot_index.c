@@ -8,33 +8,35 @@
 // PER_HEAD_MAX buckets.
 enum { NUMBER_BITS = 16, BITS_MIN = 2, PER_HEAD_MAX = 2 };
 
-static size_t feature_of(const struct broker_slot_index *places, uint32_t number) {
+static size_t bucket_of(const struct broker_slot_index *places, uint32_t number) {
     return number >> (NUMBER_BITS - places->bits);
 }
 
 // Returns the link to the first item with this number, or with the next higher one in its bucket.
-static struct broker_slot_item **find(const struct broker_slot_index *places, uint32_t number) {
-    struct broker_slot_item **at = &places->heads[feature_of(places, number)];
+static struct broker_slot_item **item_link_find(const struct broker_slot_index *places,
+                                                uint32_t number) {
+    struct broker_slot_item **at = &places->heads[bucket_of(places, number)];
     while (*at && (*at)->number < number) at = &(*at)->last->next;
     return at;
 }
 
-static struct broker_slot_item *first_from(const struct broker_slot_index *places, size_t part) {
+static struct broker_slot_item *first_item_from_bucket(const struct broker_slot_index *places,
+                                                       size_t part) {
     size_t end = places->heads ? (size_t)1 << places->bits : 0;
     while (part < end && !places->heads[part]) part++;
     return part < end ? places->heads[part] : NULL;
 }
 
-static void resize(struct broker_slot_index *places, unsigned bits) {
+static void buckets_resize(struct broker_slot_index *places, unsigned bits) {
     const struct broker_slot_index old = *places;
-    struct broker_slot_item *place = first_from(&old, 0), *next, **end = NULL;
+    struct broker_slot_item *place = first_item_from_bucket(&old, 0), *next, **end = NULL;
     size_t part = SIZE_MAX;
     places->heads = rt_alloc_zero((size_t)1 << bits, sizeof(*places->heads));
     places->bits = bits;
     for (; place; place = next) {
         next = broker_slot_index_next(&old, place);
-        if (feature_of(places, place->number) != part) {
-            part = feature_of(places, place->number);
+        if (bucket_of(places, place->number) != part) {
+            part = bucket_of(places, place->number);
             end = &places->heads[part];
         }
         *end = place;
@@ -47,10 +49,10 @@ static void resize(struct broker_slot_index *places, unsigned bits) {
 void broker_slot_index_add(struct broker_slot_index *places, struct broker_slot_item *place) {
     assert(place->number < BROKER_PLACES_END);
     if (!places->heads)
-        resize(places, BITS_MIN);
+        buckets_resize(places, BITS_MIN);
     else if (places->count >> places->bits >= PER_HEAD_MAX && places->bits < NUMBER_BITS)
-        resize(places, places->bits + 1);
-    struct broker_slot_item **at = find(places, place->number), *first = *at;
+        buckets_resize(places, places->bits + 1);
+    struct broker_slot_item **at = item_link_find(places, place->number), *first = *at;
     if (first && first->number == place->number) {
         at = &first->last->next;
         first->last = place;
@@ -62,7 +64,8 @@ void broker_slot_index_add(struct broker_slot_index *places, struct broker_slot_
 }
 
 void broker_slot_index_remove(struct broker_slot_index *places, struct broker_slot_item *place) {
-    struct broker_slot_item **at = find(places, place->number), *first = *at, *before = first;
+    struct broker_slot_item **at = item_link_find(places, place->number), *first = *at,
+                            *before = first;
     if (first == place) {
         *at = place->next;
         if (place->last != place) place->next->last = place->last;
@@ -75,7 +78,7 @@ void broker_slot_index_remove(struct broker_slot_index *places, struct broker_sl
     if (!places->count)
         broker_slot_index_fini(places);
     else if (places->bits > BITS_MIN && places->count * PER_HEAD_MAX < (size_t)1 << places->bits)
-        resize(places, places->bits - 1);
+        buckets_resize(places, places->bits - 1);
 }
 
 void broker_slot_index_fini(struct broker_slot_index *places) {
@@ -86,13 +89,14 @@ void broker_slot_index_fini(struct broker_slot_index *places) {
 struct broker_slot_item *broker_slot_index_from(const struct broker_slot_index *places,
                                                 uint32_t number) {
     if (!places->heads || number >= BROKER_PLACES_END) return NULL;
-    struct broker_slot_item *place = *find(places, number);
-    return place ? place : first_from(places, feature_of(places, number) + 1);
+    struct broker_slot_item *place = *item_link_find(places, number);
+    return place ? place : first_item_from_bucket(places, bucket_of(places, number) + 1);
 }
 
 struct broker_slot_item *broker_slot_index_next(const struct broker_slot_index *places,
                                                 const struct broker_slot_item *place) {
-    return place->next ? place->next : first_from(places, feature_of(places, place->number) + 1);
+    return place->next ? place->next
+                       : first_item_from_bucket(places, bucket_of(places, place->number) + 1);
 }
 
 struct broker_slot_item *broker_slot_index_before(const struct broker_slot_index *places,
@@ -100,7 +104,7 @@ struct broker_slot_item *broker_slot_index_before(const struct broker_slot_index
     struct broker_slot_item *found = NULL;
     if (!places->heads) return NULL;
     size_t part =
-        number < BROKER_PLACES_END ? feature_of(places, number) + 1 : (size_t)1 << places->bits;
+        number < BROKER_PLACES_END ? bucket_of(places, number) + 1 : (size_t)1 << places->bits;
     while (part-- && !found) {
         struct broker_slot_item *place = places->heads[part];
         for (; place && place->number < number; place = found->next) found = place->last;

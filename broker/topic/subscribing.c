@@ -26,7 +26,8 @@ struct broker_cursor_change {
     struct rt_buf name;
 };
 
-static struct broker_cursor_change *change_new(struct broker_topic *topic, struct rt_bytes name) {
+static struct broker_cursor_change *cursor_change_new(struct broker_topic *topic,
+                                                      struct rt_bytes name) {
     struct broker_cursor_change *change = RT_NEW(struct broker_cursor_change);
     change->topic = topic;
     rt_list_init(&change->waits);
@@ -36,12 +37,12 @@ static struct broker_cursor_change *change_new(struct broker_topic *topic, struc
     return change;
 }
 
-static void change_free(struct broker_cursor_change *change) {
+static void cursor_change_free(struct broker_cursor_change *change) {
     rt_buf_fini(&change->name);
     rt_free(change);
 }
 
-static struct broker_wait *next_wait(struct broker_cursor_change *change) {
+static struct broker_wait *next_waiter_pop(struct broker_cursor_change *change) {
     return rt_container_of(rt_list_pop_front(&change->waits), struct broker_wait, link);
 }
 
@@ -62,14 +63,15 @@ bool broker_subscription_is_reserved(const struct broker_topics *topics, struct 
            feature_of_cursor(topics, name);
 }
 
-static struct broker_subscription **table_of(struct broker_topic *topic, struct rt_bytes name) {
+static struct broker_subscription **subscription_table_for(struct broker_topic *topic,
+                                                           struct rt_bytes name) {
     return broker_subscription_is_reserved(topic->topics, name) ? &topic->cursors
                                                                 : &topic->subscriptions;
 }
 
-static void table_add(struct broker_topic *topic, struct broker_subscription *made) {
+static void subscription_table_add(struct broker_topic *topic, struct broker_subscription *made) {
     struct rt_bytes name = rt_bytes_of(made->name);
-    struct broker_subscription **table = table_of(topic, name);
+    struct broker_subscription **table = subscription_table_for(topic, name);
     HASH_ADD_KEYPTR(hh, *table, made->name, name.size, made);
 }
 
@@ -89,7 +91,7 @@ static void features_notify_opened(struct broker_subscription *made) {
     }
 }
 
-static void on_cursor(struct managed_cursor_open *open, rt_err err) {
+static void on_cursor_opened(struct managed_cursor_open *open, rt_err err) {
     struct broker_cursor_change *change = rt_container_of(open, struct broker_cursor_change, open);
     struct broker_topic *topic = change->topic;
     struct broker_subscription *made = NULL;
@@ -98,21 +100,21 @@ static void on_cursor(struct managed_cursor_open *open, rt_err err) {
         made = broker_subscription_new(topic, rt_buf_bytes(&change->name), open->cursor, 0);
         broker_mirror_recognize(made);
         broker_dispatch_init(made);
-        table_add(topic, made);
-        broker_subscription_trimmed(made);  // entries may have been trimmed during the opening
+        subscription_table_add(topic, made);
+        broker_subscription_skip_trimmed(made);  // entries may have been trimmed during the opening
         features_notify_opened(made);
     }
     // Checked before the callbacks: if one of them closes the topic, that also ends this
     // subscription.
     bool is_late = topic->state == BROKER_TOPIC_CLOSING;
     while (!rt_list_is_empty(&change->waits)) {
-        struct broker_wait *wait = next_wait(change);
+        struct broker_wait *wait = next_waiter_pop(change);
         wait->topic = topic;
         wait->subscription = made;
         wait->why = open->why.text;
         wait->done(wait, err);
     }
-    change_free(change);
+    cursor_change_free(change);
     if (made && is_late) broker_subscription_end(made, topic->is_deleting, NULL);
     broker_topic_drop(topic);
 }
@@ -121,11 +123,11 @@ void broker_cursor_creation_delay(struct broker_cursor_change *change) {
     change->holds++;
 }
 
-uint64_t broker_cursor_creation_start(const struct broker_cursor_change *change) {
+uint64_t broker_cursor_creation_start_ordinal(const struct broker_cursor_change *change) {
     return change->start;
 }
 
-void broker_cursor_creation_lower(struct broker_cursor_change *change, uint64_t start) {
+void broker_cursor_creation_lower_start(struct broker_cursor_change *change, uint64_t start) {
     if (start < change->start) change->start = start;
 }
 
@@ -137,7 +139,7 @@ void broker_cursor_creation_resume(struct broker_cursor_change *change, rt_err e
     if (--change->holds) return;
     if (change->err) {
         rt_why_write(&change->open.why, "preparing the topic for a new subscription");
-        return on_cursor(&change->open, change->err);
+        return on_cursor_opened(&change->open, change->err);
     }
     broker_name_encode(rt_buf_bytes(&change->name), &path);
     rt_buf_append(&path, RT_BYTES("", 1));
@@ -148,7 +150,8 @@ void broker_cursor_creation_resume(struct broker_cursor_change *change, rt_err e
     options.events = &topic->events;
     if (rt_planted(topic->topics->planted_bugs & (unsigned)BROKER_BUG_UNWRITTEN_ACKS))
         options.write_delay_ms = INT32_MAX;
-    managed_cursor_open(topic->log, &change->open, (const char *)path.data, &options, on_cursor);
+    managed_cursor_open(topic->log, &change->open, (const char *)path.data, &options,
+                        on_cursor_opened);
     rt_buf_fini(&path);
 }
 
@@ -159,7 +162,7 @@ void broker_topic_cursor_open(struct broker_topic *topic, struct rt_bytes name, 
     HASH_FIND(hh, topic->changes, name.data, name.size, change);
     wait->start = start;
     if (change) return rt_list_push_back(&change->waits, &wait->link);
-    change = change_new(topic, name);
+    change = cursor_change_new(topic, name);
     change->is_opening = true;
     change->start = start;
     change->mark = wait->mark;
@@ -171,7 +174,7 @@ void broker_topic_cursor_open(struct broker_topic *topic, struct rt_bytes name, 
     broker_cursor_creation_resume(change, RT_OK);
 }
 
-static void on_reserved(struct rt_task *task) {
+static void reserved_name_reject(struct rt_task *task) {
     struct broker_wait *wait = rt_container_of(task, struct broker_wait, task);
     struct broker_topic *topic = wait->topic;
     wait->done(wait, RT_EINVAL);
@@ -185,7 +188,7 @@ void broker_topic_subscribe(struct broker_topic *topic, struct rt_bytes name, ui
     wait->topic = topic;
     wait->why = "Subscription with reserved subscription name attempted";
     broker_topic_hold(topic);
-    rt_task_init(&wait->task, on_reserved, "broker.reserved_name");
+    rt_task_init(&wait->task, reserved_name_reject, "broker.reserved_name");
     rt_defer(topic->loop, &wait->task);
 }
 
@@ -199,13 +202,13 @@ struct broker_subscription *broker_topic_subscribe_reader(struct broker_topic *t
 
 // CLOSING AND DELETING
 
-static void on_closed(struct rt_task *task) {
+static void on_cursor_closed(struct rt_task *task) {
     struct broker_cursor_change *change =
         rt_container_of(task, struct broker_cursor_change, closed);
     struct broker_topic *topic = change->topic;
     HASH_DEL(topic->changes, change);
     while (!rt_list_is_empty(&change->waits)) {
-        struct broker_wait *wait = next_wait(change);
+        struct broker_wait *wait = next_waiter_pop(change);
         if (topic->state == BROKER_TOPIC_READY) {
             broker_topic_cursor_open(topic, rt_buf_bytes(&change->name), wait->start, wait);
             continue;
@@ -215,7 +218,7 @@ static void on_closed(struct rt_task *task) {
         wait->done(wait, RT_EAGAIN);
     }
     if (change->ending) change->ending->done(change->ending, change->err);
-    change_free(change);
+    cursor_change_free(change);
     broker_topic_drop(topic);
 }
 
@@ -229,17 +232,18 @@ struct broker_cursor_change *broker_cursor_hold(const struct broker_subscription
 
 void broker_cursor_drop(struct broker_cursor_change *change) {
     if (--change->holds) return;
-    rt_task_init(&change->closed, on_closed, "broker.cursor_closed");
+    rt_task_init(&change->closed, on_cursor_closed, "broker.cursor_closed");
     if (change->deletes)
         managed_cursor_delete(change->cursor, &change->err, &change->closed);
     else
         managed_cursor_close(change->cursor, &change->closed);
 }
 
-static struct broker_cursor_change *cursor_end_begin(struct broker_subscription *subscription,
-                                                     bool deletes, struct broker_ending *ending) {
+static struct broker_cursor_change *cursor_close_prepare(struct broker_subscription *subscription,
+                                                         bool deletes,
+                                                         struct broker_ending *ending) {
     struct broker_cursor_change *change =
-        change_new(subscription->topic, rt_bytes_of(subscription->name));
+        cursor_change_new(subscription->topic, rt_bytes_of(subscription->name));
     change->cursor = subscription->cursor;
     change->holds = 1;
     change->deletes = deletes && !subscription->topic->keeping;
@@ -247,7 +251,7 @@ static struct broker_cursor_change *cursor_end_begin(struct broker_subscription 
     return change;
 }
 
-static void on_idle(struct broker_subscription *subscription) {
+static void on_ended_subscription_idle(struct broker_subscription *subscription) {
     struct broker_topic *topic = subscription->topic;
     broker_subscription_free(subscription);
     broker_topic_drop(topic);
@@ -256,9 +260,10 @@ static void on_idle(struct broker_subscription *subscription) {
 void broker_subscription_end(struct broker_subscription *subscription, bool deletes,
                              struct broker_ending *ending) {
     struct broker_topic *topic = subscription->topic;
-    struct broker_subscription **table = table_of(topic, rt_bytes_of(subscription->name));
+    struct broker_subscription **table =
+        subscription_table_for(topic, rt_bytes_of(subscription->name));
     struct broker_cursor_change *change =
-        subscription->cursor ? cursor_end_begin(subscription, deletes, ending) : NULL;
+        subscription->cursor ? cursor_close_prepare(subscription, deletes, ending) : NULL;
     for (const struct broker_feature_kind *const *kind = topic->topics->features; *kind; kind++) {
         if ((*kind)->before_subscription_close)
             (*kind)->before_subscription_close(subscription, deletes);
@@ -268,12 +273,13 @@ void broker_subscription_end(struct broker_subscription *subscription, bool dele
     subscription->is_fenced = true;
     broker_topic_hold(topic);
     if (subscription->is_reading)
-        subscription->idle = on_idle;  // called when the read under way has ended
+        subscription->idle =
+            on_ended_subscription_idle;  // called when the read under way has ended
     else
-        on_idle(subscription);
+        on_ended_subscription_idle(subscription);
 }
 
-static void on_ending_due(struct rt_task *task) {
+static void on_nondurable_unsubscribed(struct rt_task *task) {
     struct broker_ending *ending = rt_container_of(task, struct broker_ending, task);
     ending->done(ending, ending->err);
 }
@@ -285,7 +291,7 @@ void broker_topic_unsubscribe(struct broker_subscription *subscription,
     broker_subscription_end(subscription, true, ending);
     if (is_durable || !ending) return;
     ending->err = RT_OK;
-    rt_task_init(&ending->task, on_ending_due, "broker.unsubscribed");
+    rt_task_init(&ending->task, on_nondurable_unsubscribed, "broker.unsubscribed");
     rt_defer(loop, &ending->task);
 }
 
@@ -301,7 +307,7 @@ struct loading {
 
 static void cursors_open_next(struct broker_topic *topic);
 
-static void on_loaded(struct broker_wait *wait, rt_err err) {
+static void on_stored_cursor_opened(struct broker_wait *wait, rt_err err) {
     struct loading *loading = rt_container_of(wait, struct loading, wait);
     struct broker_topic *topic = loading->topic;
     if (err)
@@ -322,7 +328,7 @@ static void cursors_open_next(struct broker_topic *topic) {
         if (!err && !feature_of_cursor(topic->topics, rt_buf_bytes(&name))) {
             struct loading *loading = RT_NEW(struct loading);
             loading->topic = topic;
-            loading->wait.done = on_loaded;
+            loading->wait.done = on_stored_cursor_opened;
             self->cursors_opening++;
             broker_topic_cursor_open(topic, rt_buf_bytes(&name), 0, &loading->wait);
         }

@@ -308,7 +308,8 @@ bool broker_subscription_ack(struct broker_subscription *subscription, uint64_t 
 void broker_subscription_ack_upto(struct broker_subscription *subscription, uint64_t ordinal,
                                   const uint64_t *words, size_t count);
 // Delivers an entry again that a feature has held (`is_entry_withheld` in feature.h).
-void broker_subscription_return(struct broker_subscription *subscription, uint64_t ordinal);
+void broker_subscription_return_withheld(struct broker_subscription *subscription,
+                                         uint64_t ordinal);
 // Acknowledges all entries up to an ordinal, including those pending at consumers. Returns the
 // number of entries that were not acknowledged before.
 uint64_t broker_subscription_pass(struct broker_subscription *subscription, uint64_t ordinal);
@@ -316,12 +317,12 @@ uint64_t broker_subscription_pass(struct broker_subscription *subscription, uint
 // ledger, which may keep them after the log was trimmed.
 uint64_t broker_subscription_skip(struct broker_subscription *subscription, uint64_t ordinal);
 // The entry was acknowledged: no consumer holds it any more, and its redeliveries are forgotten.
-void broker_subscription_forget(struct broker_subscription *subscription, uint64_t ordinal);
+void broker_subscription_forget_entry(struct broker_subscription *subscription, uint64_t ordinal);
 // Takes a pending entry away from its consumer, because a feature withholds it from now on
 // (`is_entry_withheld` in feature.h).
-void broker_subscription_release(struct broker_subscription *subscription, uint64_t ordinal);
+void broker_subscription_drop_pending(struct broker_subscription *subscription, uint64_t ordinal);
 // Acknowledges entries that were trimmed.
-void broker_subscription_trimmed(struct broker_subscription *subscription);
+void broker_subscription_skip_trimmed(struct broker_subscription *subscription);
 // A delayed entry is due. Delivers it if the subscription has skipped it.
 void broker_subscription_mark_due(struct broker_subscription *subscription, uint64_t ordinal);
 // Runs the dispatch at the end of this turn.

@@ -171,7 +171,7 @@ struct broker_subscription *broker_topic_subscription(struct broker_topic *topic
 void broker_topic_trimmed(struct broker_topic *topic) {
     struct broker_subscription *subscription, *next;
     HASH_ITER (hh, topic->subscriptions, subscription, next)
-        broker_subscription_trimmed(subscription);
+        broker_subscription_skip_trimmed(subscription);
 }
 
 void broker_topic_features_configure(struct broker_topic *topic) {

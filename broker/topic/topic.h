@@ -206,7 +206,7 @@ struct broker_topics {
     struct broker_bundle_loads bundle_loads;
     struct rt_list gap_sources;                    // broker/types/unreplicated_state.h
     struct rt_list departures;                     // departures.h
-    void (*released)(struct broker_topic *topic);  // broker_topic_released
+    void (*released)(struct broker_topic *topic);  // broker_topic_on_last_hold_dropped
     // Number of topics that are being loaded, including loads of a whole bundle. A topic does not
     // count while it waits for its policies.
     unsigned loading_count;
@@ -358,10 +358,12 @@ void broker_topic_policies_read(struct broker_topic *topic,
                                 void (*done)(struct broker_topic *topic, rt_err err));
 void broker_topic_policies_drop(struct broker_topic *topic);
 // Applies the topic's own policies, as last read, to `settings`.
-void broker_topic_override(const struct broker_topic *topic, struct broker_settings *settings);
+void broker_topic_override_settings(const struct broker_topic *topic,
+                                    struct broker_settings *settings);
 // Delivers an entry of a non-persistent topic to consumers that have permits now.
-void broker_topic_pass_through(struct broker_topic *topic, const struct broker_entry_facts *facts,
-                               struct rt_slice payload);
+void broker_topic_deliver_non_persistent(struct broker_topic *topic,
+                                         const struct broker_entry_facts *facts,
+                                         struct rt_slice payload);
 void broker_dispatch_init(struct broker_subscription *subscription);
 // Continues to close the topic, and frees it at the end, if it is being closed and no operation is
 // under way.
@@ -369,7 +371,7 @@ void broker_topic_free_if_idle(struct broker_topic *topic);
 // Advances iterators past a topic that is about to be freed.
 void broker_walks_forget(struct broker_topic *topic);
 // Continues to load or to close a topic, because its last hold was dropped.
-void broker_topic_released(struct broker_topic *topic);
+void broker_topic_on_last_hold_dropped(struct broker_topic *topic);
 void broker_topics_close_if_idle(struct broker_topics *topics);
 
 #endif

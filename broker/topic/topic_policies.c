@@ -30,8 +30,8 @@ struct reading {
 // Forces the settings of topics for half messages. Half messages stay in one cluster, and only
 // their commit or rollback may remove them or hold them back. They are deduplicated by their ids,
 // and their delivery times apply in the target topic.
-static void half_settings_force(const struct broker_topic *topic,
-                                struct broker_settings *settings) {
+static void half_message_settings_force(const struct broker_topic *topic,
+                                        struct broker_settings *settings) {
     enum broker_half_role role = broker_half_role_of(&topic->name, NULL);
     if (role == BROKER_HALF_STAGING || role == BROKER_HALF_LETTERS) settings->replicates = false;
     if (role != BROKER_HALF_STAGING) return;
@@ -43,7 +43,7 @@ static void half_settings_force(const struct broker_topic *topic,
 
 // Forces the settings of a staging topic for delayed messages. It is not replicated; the copies in
 // the target topic are. Only the move to the target topic removes a message.
-static void delays_settings_force(struct broker_settings *settings) {
+static void delay_topic_settings_force(struct broker_settings *settings) {
     settings->replicates = false;
     settings->delays = settings->transacts = settings->has_shadows = settings->deletes_idle = false;
     settings->ignores_quotas = settings->has_own_retention = true;
@@ -52,7 +52,7 @@ static void delays_settings_force(struct broker_settings *settings) {
     settings->compaction_bytes = settings->delay_max_ms = 0;
 }
 
-static void backlog_keep(struct broker_settings *settings) {
+static void backlog_eviction_disable(struct broker_settings *settings) {
     settings->ttl_s = 0;
     if (settings->quota_bytes_policy == BROKER_QUOTA_EVICT)
         settings->quota_bytes_policy = BROKER_QUOTA_REFUSE;
@@ -68,7 +68,7 @@ static void queue_settings_force(const struct broker_topic *topic,
     settings->delays = true;
     settings->compaction_bytes = 0;
     settings->consumer_unacked_max = settings->subscription_unacked_max = 0;
-    backlog_keep(settings);
+    backlog_eviction_disable(settings);
 }
 
 static void overrides_apply(const struct broker_topic *topic, struct broker_settings *settings) {
@@ -84,15 +84,16 @@ static void overrides_apply(const struct broker_topic *topic, struct broker_sett
     json_decref(record);
 }
 
-void broker_topic_override(const struct broker_topic *topic, struct broker_settings *settings) {
+void broker_topic_override_settings(const struct broker_topic *topic,
+                                    struct broker_settings *settings) {
     const bool space_replicates = settings->replicates;
     // Neither a time to live nor a quota removes parked messages, unless the topic's own policies
     // say so.
-    if (broker_name_holds_parked(&topic->name)) backlog_keep(settings);
+    if (broker_name_holds_parked(&topic->name)) backlog_eviction_disable(settings);
     overrides_apply(topic, settings);
     if (broker_topic_is_queue(topic)) settings->replicates = space_replicates;
-    half_settings_force(topic, settings);
-    if (broker_name_holds_delays(&topic->name)) delays_settings_force(settings);
+    half_message_settings_force(topic, settings);
+    if (broker_name_holds_delays(&topic->name)) delay_topic_settings_force(settings);
     if (broker_topic_is_queue(topic)) queue_settings_force(topic, settings);
 }
 
@@ -142,41 +143,41 @@ void broker_topic_policies_drop(struct broker_topic *topic) {
     topic->overrides = NULL;
 }
 
-static void on_namespace(struct broker_namespace_wait *wait, const struct broker_namespace *space,
-                         rt_err err) {
+static void on_namespace_read(struct broker_namespace_wait *wait,
+                              const struct broker_namespace *space, rt_err err) {
     struct reading *reading = rt_container_of(wait, struct reading, space);
     struct broker_topic *topic = reading->topic;
     if (!err && topic->state == BROKER_TOPIC_READY) {
         struct broker_settings settings = space->settings;
-        broker_topic_override(topic, &settings);
+        broker_topic_override_settings(topic, &settings);
         broker_topic_configure(topic, &settings);
     }
     rt_free(reading);
     broker_topic_drop(topic);
 }
 
-static void on_read(struct meta_record_op *op, rt_err err);
+static void on_legacy_policies_read(struct meta_record_op *op, rt_err err);
 
-static void read_start(struct reading *reading) {
+static void policies_read_start(struct reading *reading) {
     struct broker_topic *topic = reading->topic;
     struct rt_buf path = {0};
     broker_topic_policies_path(&topic->name, &path);
     meta_record_read(topic->topics->storage->context.records, &reading->op, rt_buf_bytes(&path),
-                     &reading->arena, NULL, on_read);
+                     &reading->arena, NULL, on_legacy_policies_read);
     rt_buf_fini(&path);
 }
 
 static void retry_fire(struct rt_timer *timer) {
     struct reading *reading = rt_container_of(timer, struct reading, retry);
     struct broker_topic *topic = reading->topic;
-    if (topic->state == BROKER_TOPIC_READY) return read_start(reading);
+    if (topic->state == BROKER_TOPIC_READY) return policies_read_start(reading);
     rt_free(reading);
     broker_topic_drop(topic);
 }
 
 // An error does not mean that the topic has no policies. A loaded topic keeps the policies that it
 // has, and they are read again later. A topic that is being loaded has none yet, and loading fails.
-static void read_failed(struct reading *reading, rt_err err) {
+static void policies_read_fail(struct reading *reading, rt_err err) {
     struct broker_topic *topic = reading->topic;
     void (*done)(struct broker_topic * topic, rt_err err) = reading->done;
     if (!done) return rt_timer_retry(&reading->retry, RT_RETRY_NORMAL);
@@ -192,12 +193,12 @@ static void overrides_set(struct broker_topic *topic, struct rt_buf *record) {
     *record = (struct rt_buf){0};
 }
 
-static void read_done(struct reading *reading) {
+static void policies_read_complete(struct reading *reading) {
     struct broker_topic *topic = reading->topic;
     void (*done)(struct broker_topic * topic, rt_err err) = reading->done;
     overrides_set(topic, &reading->record);
     if (!done) {
-        reading->space.done = on_namespace;
+        reading->space.done = on_namespace_read;
         broker_namespace_get(&topic->topics->spaces, topic->name.tenant, topic->name.space,
                              &reading->space);
         return;
@@ -228,7 +229,7 @@ static bool topic_reattach(struct reading *reading) {
     return is_ready;
 }
 
-static void on_events(struct topic_policies_ask *ask, rt_err err) {
+static void on_change_events_read(struct topic_policies_ask *ask, rt_err err) {
     struct reading *reading = rt_container_of(ask, struct reading, ask);
     json_t *local = NULL, *global = NULL;
     if (!reading->done && !topic_reattach(reading)) {
@@ -238,7 +239,7 @@ static void on_events(struct topic_policies_ask *ask, rt_err err) {
     }
     if (!err && !reading->record.size) {
         reading->record = ask->record;
-        return read_done(reading);
+        return policies_read_complete(reading);
     }
     if (!err && ask->record.size) {
         err = rt_json_parse(rt_buf_bytes(&reading->record), &local, NULL);
@@ -251,24 +252,24 @@ static void on_events(struct topic_policies_ask *ask, rt_err err) {
         json_decref(global);
     }
     rt_buf_fini(&ask->record);
-    if (!err) return read_done(reading);
+    if (!err) return policies_read_complete(reading);
     rt_buf_fini(&reading->record);
-    read_failed(reading, err);
+    policies_read_fail(reading, err);
 }
 
-static void on_read(struct meta_record_op *op, rt_err err) {
+static void on_legacy_policies_read(struct meta_record_op *op, rt_err err) {
     struct reading *reading = rt_container_of(op, struct reading, op);
     struct broker_topic *topic = reading->topic;
     struct topic_policies *events = topic->topics->policies;
     if (err && err != RT_ENOTFOUND) {
         rt_arena_fini(&reading->arena);
-        return read_failed(reading, err);
+        return policies_read_fail(reading, err);
     }
     bool was_moved = !err && events && topic_policies_were_moved(op->data, op->version);
     if (!err && !was_moved) rt_buf_append(&reading->record, op->data);
     rt_arena_fini(&reading->arena);
-    if (!events) return read_done(reading);
-    reading->ask = (struct topic_policies_ask){.done = on_events,
+    if (!events) return policies_read_complete(reading);
+    reading->ask = (struct topic_policies_ask){.done = on_change_events_read,
                                                .scope = reading->record.size ? TOPIC_POLICIES_GLOBAL
                                                                              : TOPIC_POLICIES_BOTH,
                                                .is_exact = was_moved};
@@ -286,11 +287,11 @@ void broker_topic_policies_read(struct broker_topic *topic,
     reading->topic = topic;
     reading->done = done;
     rt_timer_init(&reading->retry, topic->loop, retry_fire, "broker.policies_retry");
-    if (is_internal) return read_done(reading);
-    read_start(reading);
+    if (is_internal) return policies_read_complete(reading);
+    policies_read_start(reading);
 }
 
-static void policies_renew(struct broker_topic *topic, void *context) {
+static void policies_reload(struct broker_topic *topic, void *context) {
     (void)context;
     if (topic->state == BROKER_TOPIC_LOADING && topic->loading) topic->loading->is_outdated = true;
     if (topic->state != BROKER_TOPIC_READY) return;
@@ -308,7 +309,7 @@ void broker_topics_reload_overrides(struct broker_topics *topics, const struct b
                      (const char *)name->tenant.data, (int)name->space.size,
                      (const char *)name->space.data);
         rt_buf_append(&whole, broker_name_base_local(name));
-        broker_topics_visit_partitions(topics, rt_buf_bytes(&whole), policies_renew, NULL);
+        broker_topics_visit_partitions(topics, rt_buf_bytes(&whole), policies_reload, NULL);
     }
     rt_buf_fini(&whole);
 }

@@ -4,7 +4,7 @@
 
 static void reconfigure(struct broker_topic *topic, const struct broker_namespace *space) {
     struct broker_settings settings = space->settings;
-    broker_topic_override(topic, &settings);
+    broker_topic_override_settings(topic, &settings);
     broker_topic_configure(topic, &settings);
 }
 
@@ -19,7 +19,7 @@ static void on_space_changed(struct broker_namespaces *spaces,
         if (topic->state == BROKER_TOPIC_LOADING && topic->loading)
             topic->loading->is_outdated = true;
         if (topic->state != BROKER_TOPIC_READY) continue;
-        if (broker_namespace_is_elsewhere(spaces, &topic->name))
+        if (broker_namespace_is_of_other_clusters(spaces, &topic->name))
             broker_topic_close(topic);
         else
             reconfigure(topic, space);
@@ -45,7 +45,7 @@ void broker_topics_init(struct broker_topics *topics, struct broker_storage *sto
     *topics = (struct broker_topics){.loop = storage->context.loop,
                                      .storage = storage,
                                      .features = features,
-                                     .released = broker_topic_released,
+                                     .released = broker_topic_on_last_hold_dropped,
                                      .size_log_limit.burst = 1};
     managed_options_init(&topics->options);
     broker_namespaces_init(&topics->spaces, topics->loop, &storage->access);

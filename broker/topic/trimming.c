@@ -35,22 +35,22 @@ static void trimming_end(struct trimming *trimming, rt_err err) {
     broker_topic_free_if_idle(topic);
 }
 
-static void on_thinned(struct managed_op *op, rt_err err) {
+static void on_middle_ledgers_dropped(struct managed_op *op, rt_err err) {
     trimming_end(rt_container_of(op, struct trimming, thinning.op), err);
 }
 
-static void on_trimmed(struct managed_op *op, rt_err err) {
+static void on_log_front_trimmed(struct managed_op *op, rt_err err) {
     struct trimming *trimming = rt_container_of(op, struct trimming, front.op);
     struct broker_topic *topic = trimming->front.topic;
     if (err || !trimming->thinning.last || topic->state != BROKER_TOPIC_READY)
         return trimming_end(trimming, err);
     broker_topic_trimmed(topic);
-    managed_ledger_thin(topic->log, &trimming->thinning, on_thinned);
+    managed_ledger_thin(topic->log, &trimming->thinning, on_middle_ledgers_dropped);
 }
 
 // Whether ledgers in the middle of the log may be deleted. Offsets, replicated subscriptions and
 // readers of system topics need a log without gaps.
-static bool may_thin(const struct broker_topic *topic) {
+static bool can_drop_middle_ledgers(const struct broker_topic *topic) {
     for (const struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
         if (topic->cursors && broker_subscription_is_replicated(at)) return false;
     }
@@ -60,8 +60,8 @@ static bool may_thin(const struct broker_topic *topic) {
 
 // Returns the lowest mark-delete position of these durable subscriptions, or `done` if that is
 // lower.
-static uint64_t slowest_of(const struct broker_subscription *subscription, bool is_system,
-                           uint64_t done) {
+static uint64_t lowest_mark_delete(const struct broker_subscription *subscription, bool is_system,
+                                   uint64_t done) {
     for (; subscription; subscription = subscription->hh.next) {
         if (!subscription->cursor || (subscription->is_system && !is_system)) continue;
         uint64_t own = broker_subscription_acks(subscription)->done;
@@ -70,47 +70,50 @@ static uint64_t slowest_of(const struct broker_subscription *subscription, bool 
     return done;
 }
 
-static bool is_acknowledged(const struct broker_topic *topic,
-                            const struct broker_ledger_span *span) {
+static bool is_ledger_acknowledged(const struct broker_topic *topic,
+                                   const struct broker_ledger_span *span) {
     for (const struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
         if (at->cursor && !broker_subscription_is_display_only(at) &&
             broker_acks_next_open(broker_subscription_acks(at), span->before + 1) <=
                 span->before + span->entries)
             return false;
     }
-    return slowest_of(topic->cursors, true, UINT64_MAX) >= span->before + span->entries &&
+    return lowest_mark_delete(topic->cursors, true, UINT64_MAX) >= span->before + span->entries &&
            broker_topic_next_unclaimed(topic, span->before) > span->before + span->entries;
 }
 
-static bool is_consumed(struct managed_thinning *thinning, const struct broker_ledger_span *span) {
+static bool is_middle_ledger_droppable(struct managed_thinning *thinning,
+                                       const struct broker_ledger_span *span) {
     const struct broker_topic *topic =
         rt_container_of(thinning, struct trimming, thinning)->front.topic;
-    return may_thin(topic) && is_acknowledged(topic, span);
+    return can_drop_middle_ledgers(topic) && is_ledger_acknowledged(topic, span);
 }
 
 // Returns the end of the last ledger after `consumed` that thinning could drop; 0: there is none.
-static uint64_t last_thinnable(const struct broker_topic *topic, uint64_t consumed) {
+static uint64_t last_droppable_ledger_end(const struct broker_topic *topic, uint64_t consumed) {
     const struct proto_ml_info *info = managed_ledger_info(topic->log);
-    if (!may_thin(topic)) return 0;
+    if (!can_drop_middle_ledgers(topic)) return 0;
     for (size_t count = info->ledger_count; count > MANAGED_UNTHINNED_LEDGERS; count--) {
         const struct broker_ledger_span *span =
             broker_ledger_list_find(managed_ledger_spans(topic->log),
                                     info->ledgers[count - MANAGED_UNTHINNED_LEDGERS - 1].ledger);
         if (!span || span->before <= consumed) break;
-        if (is_acknowledged(topic, span)) return span->before + span->entries;
+        if (is_ledger_acknowledged(topic, span)) return span->before + span->entries;
     }
     return 0;
 }
 
 uint64_t broker_topic_slowest_durable(const struct broker_topic *topic) {
     uint64_t last = broker_ledger_list_last(managed_ledger_spans(topic->log));
-    return slowest_of(topic->cursors, true, slowest_of(topic->subscriptions, false, last));
+    return lowest_mark_delete(topic->cursors, true,
+                              lowest_mark_delete(topic->subscriptions, false, last));
 }
 
 uint64_t broker_topic_trimmable(const struct broker_topic *topic) {
-    uint64_t done = slowest_of(topic->subscriptions, true, broker_topic_slowest_durable(topic));
+    uint64_t done =
+        lowest_mark_delete(topic->subscriptions, true, broker_topic_slowest_durable(topic));
     const uint64_t claimed = broker_topic_next_unclaimed(topic, 0) - 1;
-    return slowest_of(topic->cursors, true, claimed < done ? claimed : done);
+    return lowest_mark_delete(topic->cursors, true, claimed < done ? claimed : done);
 }
 
 uint64_t broker_topic_last_discarded(const struct broker_topic *topic) {
@@ -129,20 +132,21 @@ void broker_topic_trim(struct broker_topic *topic) {
     if (!managed_ledger_info(topic->log)->ledger_count &&
         (managed_ledger_is_shadow(topic->log) || !managed_ledger_directory(topic->log)->count))
         return;
-    uint64_t consumed = broker_topic_trimmable(topic), thinnable = last_thinnable(topic, consumed);
+    uint64_t consumed = broker_topic_trimmable(topic),
+             thinnable = last_droppable_ledger_end(topic, consumed);
     uint64_t last = thinnable ? thinnable : consumed;
     for (struct broker_feature *feature = topic->features; feature; feature = feature->next) {
         if (feature->kind->limit_trim && !feature->kind->limit_trim(feature, &last)) return;
     }
     struct trimming *trimming = RT_NEW(struct trimming);
-    *trimming = (struct trimming){
-        .front.topic = topic,
-        .thinning = {.last = last > consumed ? last : 0, .is_consumed = is_consumed}};
+    *trimming = (struct trimming){.front.topic = topic,
+                                  .thinning = {.last = last > consumed ? last : 0,
+                                               .is_consumed = is_middle_ledger_droppable}};
     topic->trimming = &trimming->front;
     topic->topics->upkeep_count++;
     broker_topic_log_rules_apply(topic);
     managed_ledger_discard(topic->log, &topic->trimming->op, last < consumed ? last : consumed,
-                           broker_topic_last_discarded(topic), on_trimmed);
+                           broker_topic_last_discarded(topic), on_log_front_trimmed);
 }
 
 // TRUNCATION removes the entries that exist when it begins. First the topic's features save any
@@ -167,20 +171,21 @@ static void on_truncated(struct managed_op *op, rt_err err) {
 }
 
 // Asks one feature after the other to store what it needs, then truncates.
-static void on_saved(struct managed_op *op, rt_err err) {
+static void on_feature_state_saved(struct managed_op *op, rt_err err) {
     struct truncation *truncation = rt_container_of(op, struct truncation, op);
     struct broker_topic *topic = truncation->topic;
     while (!err && topic->state == BROKER_TOPIC_READY && truncation->next) {
         struct broker_feature *feature = truncation->next;
         truncation->next = feature->next;
         if (feature->kind->save_before_truncate &&
-            feature->kind->save_before_truncate(feature, op, on_saved))
+            feature->kind->save_before_truncate(feature, op, on_feature_state_saved))
             return;
     }
     if (!err && topic->state != BROKER_TOPIC_READY) err = RT_EAGAIN;
     if (err) return on_truncated(op, err);
     managed_ledger_truncate(topic->log, op,
-                            slowest_of(topic->subscriptions, true, truncation->last), on_truncated);
+                            lowest_mark_delete(topic->subscriptions, true, truncation->last),
+                            on_truncated);
 }
 
 void broker_topic_truncate(struct broker_topic *topic, struct broker_ending *ending) {
@@ -196,7 +201,7 @@ void broker_topic_truncate(struct broker_topic *topic, struct broker_ending *end
     for (subscription = topic->cursors; subscription; subscription = subscription->hh.next)
         (void)broker_subscription_pass(subscription, UINT64_MAX);
     truncation->next = topic->features;
-    on_saved(&truncation->op, RT_OK);
+    on_feature_state_saved(&truncation->op, RT_OK);
 }
 
 uint64_t broker_topic_slowest(const struct broker_topic *topic) {
@@ -219,15 +224,16 @@ struct bound {
 static const struct bound lower = {"geminga.taken.before.ledger", "geminga.taken.before.entry"};
 static const struct bound upper = {"geminga.taken.last.ledger", "geminga.taken.last.entry"};
 
-static uint64_t bound_load(const struct broker_subscription *cursor, const struct bound *bound) {
+static uint64_t taken_range_bound_load(const struct broker_subscription *cursor,
+                                       const struct bound *bound) {
     struct proto_ml_position position = {-1, -1};
     (void)managed_cursor_number(cursor->cursor, bound->ledger, &position.ledger);
     (void)managed_cursor_number(cursor->cursor, bound->entry, &position.entry);
     return broker_ordinal_upto(managed_ledger_spans(cursor->topic->log), position);
 }
 
-static void bound_store(const struct broker_subscription *cursor, const struct bound *bound,
-                        uint64_t ordinal) {
+static void taken_range_bound_store(const struct broker_subscription *cursor,
+                                    const struct bound *bound, uint64_t ordinal) {
     const struct proto_ml_position position =
         broker_position_of(managed_ledger_spans(cursor->topic->log), ordinal);
     managed_cursor_set_number(cursor->cursor, bound->ledger, &position.ledger);
@@ -235,20 +241,22 @@ static void bound_store(const struct broker_subscription *cursor, const struct b
 }
 
 struct broker_taken broker_taken_load(const struct broker_subscription *cursor) {
-    return (struct broker_taken){bound_load(cursor, &lower), bound_load(cursor, &upper)};
+    return (struct broker_taken){taken_range_bound_load(cursor, &lower),
+                                 taken_range_bound_load(cursor, &upper)};
 }
 
-static bool is_of_replicator(const struct broker_subscription *cursor) {
+static bool is_replicator_cursor(const struct broker_subscription *cursor) {
     return cursor->cursor &&
            broker_topic_subscription(cursor->topic, rt_bytes_of(cursor->name)) != cursor;
 }
 
 void broker_taken_widen(const struct broker_subscription *cursor, struct broker_taken added) {
-    if (added.last <= added.before || !is_of_replicator(cursor)) return;
+    if (added.last <= added.before || !is_replicator_cursor(cursor)) return;
     const struct broker_taken range = broker_taken_load(cursor);
     const bool is_empty = range.last <= range.before;
-    if (is_empty || added.before < range.before) bound_store(cursor, &lower, added.before);
-    if (is_empty || added.last > range.last) bound_store(cursor, &upper, added.last);
+    if (is_empty || added.before < range.before)
+        taken_range_bound_store(cursor, &lower, added.before);
+    if (is_empty || added.last > range.last) taken_range_bound_store(cursor, &upper, added.last);
 }
 
 void broker_taken_add(const struct broker_subscription *cursor, uint64_t before) {
@@ -257,7 +265,8 @@ void broker_taken_add(const struct broker_subscription *cursor, uint64_t before)
 }
 
 void broker_taken_cut(const struct broker_subscription *cursor, uint64_t ordinal) {
-    if (ordinal < bound_load(cursor, &upper)) bound_store(cursor, &upper, ordinal);
+    if (ordinal < taken_range_bound_load(cursor, &upper))
+        taken_range_bound_store(cursor, &upper, ordinal);
 }
 
 // EXPIRY
@@ -286,8 +295,8 @@ static bool ignores_ttl(const struct broker_subscription *subscription) {
                           RT_BYTES_LITERAL(BROKER_UNSENT_SUBSCRIPTION));
 }
 
-static void all_expire(struct broker_topic *topic, uint64_t from, uint64_t ordinal,
-                       bool is_by_ttl) {
+static void all_subscriptions_expire(struct broker_topic *topic, uint64_t from, uint64_t ordinal,
+                                     bool is_by_ttl) {
     struct broker_subscription *subscription = topic->subscriptions;
     for (; subscription; subscription = subscription->hh.next) {
         if (is_by_ttl && ignores_ttl(subscription)) continue;
@@ -299,11 +308,11 @@ static void all_expire(struct broker_topic *topic, uint64_t from, uint64_t ordin
 }
 
 void broker_topic_expire(struct broker_topic *topic, uint64_t from, uint64_t ordinal) {
-    all_expire(topic, from, ordinal, false);
+    all_subscriptions_expire(topic, from, ordinal, false);
 }
 
 void broker_topic_expire_by_ttl(struct broker_topic *topic, uint64_t from, uint64_t ordinal) {
-    all_expire(topic, from, ordinal, true);
+    all_subscriptions_expire(topic, from, ordinal, true);
 }
 
 uint64_t broker_topic_slowest_with_ttl(const struct broker_topic *topic) {
@@ -313,5 +322,5 @@ uint64_t broker_topic_slowest_with_ttl(const struct broker_topic *topic) {
         uint64_t own = broker_subscription_acks(at)->done;
         if (own < done && !broker_subscription_is_display_only(at)) done = own;
     }
-    return slowest_of(topic->cursors, true, done);
+    return lowest_mark_delete(topic->cursors, true, done);
 }

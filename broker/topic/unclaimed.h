@@ -24,8 +24,9 @@ bool broker_topic_keeps_unclaimed(const struct broker_topic *topic);
 uint64_t broker_topic_next_unclaimed(const struct broker_topic *topic, uint64_t after);
 
 // INTERNAL. Returns the ordinal up to which the new cursor counts entries as acknowledged.
-uint64_t broker_cursor_creation_start(const struct broker_cursor_change *change);
-// Lowers the result of broker_cursor_creation_start to `start`, while the creation is delayed.
-void broker_cursor_creation_lower(struct broker_cursor_change *change, uint64_t start);
+uint64_t broker_cursor_creation_start_ordinal(const struct broker_cursor_change *change);
+// Lowers the result of broker_cursor_creation_start_ordinal to `start`, while the creation is
+// delayed.
+void broker_cursor_creation_lower_start(struct broker_cursor_change *change, uint64_t start);
 
 #endif

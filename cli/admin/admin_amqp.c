@@ -104,7 +104,7 @@ int admin_amqp_list(struct admin_session *session, struct admin_words *words) {
     return CLI_OK;
 }
 
-static void items_print(const json_t *items, struct rt_buf *text) {
+static void import_results_print(const json_t *items, struct rt_buf *text) {
     for (size_t i = 0; i < json_array_size(items); i++) {
         const json_t *item = json_array_get(items, i);
         const char *result = cell_text(json_object_get(item, "result"), text);
@@ -125,7 +125,7 @@ void admin_amqp_report_print(const json_t *report, bool is_dry) {
     enum { ALWAYS_SHOWN = 4 };
     const json_t *notes = json_object_get(report, "notes");
     struct rt_buf text = {0};
-    items_print(json_object_get(report, "items"), &text);
+    import_results_print(json_object_get(report, "items"), &text);
     printf("%s: vhosts %zu", is_dry ? "Checked" : "Imported",
            json_array_size(json_object_get(report, "namespaces")));
     for (const char *const *kind = kinds; *kind; kind++) {

@@ -32,7 +32,7 @@ bool admin_group_exists(const char *group) {
 }
 
 // Returns the nearest command of a group, or the nearest group if `group` is NULL.
-static const char *nearest_name(const char *group, const char *word) {
+static const char *closest_command_or_group(const char *group, const char *word) {
     const char *names[NAMES_MAX];
     const struct admin_verb *verb;
     size_t count = 0;
@@ -58,7 +58,7 @@ static const char *group_with_command(const char *name) {
 }
 
 static rt_err unknown_group_error(const char *word, struct rt_why *why) {
-    const char *nearest = nearest_name(NULL, word), *home = group_with_command(word);
+    const char *nearest = closest_command_or_group(NULL, word), *home = group_with_command(word);
     if (nearest)
         return rt_why_set(why, RT_ENOTFOUND, "there is no command '%s'; did you mean '%s'?", word,
                           nearest);
@@ -77,7 +77,7 @@ rt_err admin_command_check(const char *group, const char *name, struct rt_why *w
     if (forms.count) return RT_OK;
     // Prefers the exact name in another group to a similar name: set-retention is no typo of
     // get-retention.
-    const char *home = group_with_command(name), *nearest = nearest_name(group, name);
+    const char *home = group_with_command(name), *nearest = closest_command_or_group(group, name);
     if (home || nearest)
         return rt_why_set(why, RT_ENOTFOUND, "there is no command '%s %s'; did you mean '%s %s'?",
                           group, name, home ? home : group, home ? name : nearest);
@@ -167,7 +167,8 @@ static rt_err flags_collect(const struct admin_forms *forms, const char *const *
 // THE FORM THAT FITS BEST
 
 // Returns the first given flag that the form does not have, or NULL.
-static const char *foreign_flag(const struct admin_verb *verb, const struct given_flags *flags) {
+static const char *first_unsupported_flag(const struct admin_verb *verb,
+                                          const struct given_flags *flags) {
     struct admin_parameter parameter;
     for (size_t i = 0; i < flags->count; i++) {
         if (!flag_find(verb, flags->items[i], &parameter)) return flags->items[i];
@@ -207,8 +208,8 @@ static rt_err flags_conflict_error(const struct admin_forms *forms, const struct
     return rt_why_set(why, RT_EINVAL, "these flags cannot be used together");
 }
 
-static rt_err fault_explain(const struct admin_forms *forms, const char *const *arguments,
-                            int count, struct rt_why *why) {
+static rt_err usage_error_explain(const struct admin_forms *forms, const char *const *arguments,
+                                  int count, struct rt_why *why) {
     struct given_flags flags;
     struct admin_words words;
     struct rt_bytes first = {0}, alternative = {0};
@@ -219,7 +220,7 @@ static rt_err fault_explain(const struct admin_forms *forms, const char *const *
     for (size_t i = 0; i < forms->count; i++) {
         struct rt_bytes name = {0};
         unsigned missing = count_missing_flags(forms->items[i], &flags, &name);
-        if (foreign_flag(forms->items[i], &flags) || missing > fewest) continue;
+        if (first_unsupported_flag(forms->items[i], &flags) || missing > fewest) continue;
         alternative = missing == fewest ? first : (struct rt_bytes){0};
         first = name;
         fewest = missing;
@@ -246,5 +247,5 @@ rt_err admin_forms_choose(const struct admin_forms *forms, const char *const *ar
         if (!admin_words_take(*verb, arguments, count, words, why)) return RT_OK;
         admin_words_fini(words);
     }
-    return fault_explain(forms, arguments, count, why);
+    return usage_error_explain(forms, arguments, count, why);
 }

@@ -27,7 +27,7 @@ static bool needs_escapes(const char *name) {
 
 // Prints the names listed at `path` that begin with the word. Prints "persistent://" only if the
 // word has it.
-static void names_print(const struct completion *self, const char *path, const char *end) {
+static void matching_names_print(const struct completion *self, const char *path, const char *end) {
     const json_t *item;
     size_t i = 0, size = strlen(self->word);
     struct rt_bytes domain = self->domain.size ? self->domain : RT_BYTES_LITERAL("persistent://");
@@ -51,12 +51,12 @@ static void path_complete(const struct completion *self, bool has_topic) {
     if (second && has_topic) {
         rt_buf_print(&path, "namespaces/%.*s/topics%s%c", (int)(second - start), start,
                      is_volatile ? "?mode=NON_PERSISTENT" : "", 0);
-        names_print(self, (const char *)path.data, "");
+        matching_names_print(self, (const char *)path.data, "");
     } else if (first && !second) {
         rt_buf_print(&path, "namespaces/%.*s%c", (int)(first - start), start, 0);
-        names_print(self, (const char *)path.data, has_topic ? "/" : "");
+        matching_names_print(self, (const char *)path.data, has_topic ? "/" : "");
     } else if (!first) {
-        names_print(self, "tenants", "/");
+        matching_names_print(self, "tenants", "/");
     }
     rt_buf_fini(&path);
 }
@@ -84,6 +84,8 @@ void admin_complete(struct admin_session *session, const char *group, const char
     if (word[0] == '-') return;
     if (size == 5 && strncmp(argument, "topic", size) == 0) path_complete(&self, true);
     if (size == 9 && strncmp(argument, "namespace", size) == 0) path_complete(&self, false);
-    if (size == 6 && strncmp(argument, "tenant", size) == 0) names_print(&self, "tenants", "");
-    if (size == 7 && strncmp(argument, "cluster", size) == 0) names_print(&self, "clusters", "");
+    if (size == 6 && strncmp(argument, "tenant", size) == 0)
+        matching_names_print(&self, "tenants", "");
+    if (size == 7 && strncmp(argument, "cluster", size) == 0)
+        matching_names_print(&self, "clusters", "");
 }

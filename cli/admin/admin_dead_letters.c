@@ -20,8 +20,9 @@ static struct rt_bytes text_of(const json_t *object, const char *key) {
 
 // Appends the path of `route` on the dead-letter topic. The query names the source topic and
 // subscription.
-static bool holder_path_print(struct admin_session *session, struct admin_words *words,
-                              const json_t *location, const char *route, struct rt_buf *path) {
+static bool dead_letter_path_append(struct admin_session *session, struct admin_words *words,
+                                    const json_t *location, const char *route,
+                                    struct rt_buf *path) {
     struct admin_word *topic = admin_words_find(words, "topic");
     struct admin_word *subscription = admin_words_find(words, "subscription");
     const struct rt_bytes origin = topic->value, origin_subscription = subscription->value;
@@ -40,14 +41,15 @@ static bool holder_path_print(struct admin_session *session, struct admin_words 
 }
 
 // Returns false after printing an error.
-static bool path_find(struct admin_session *session, struct admin_words *words, const char *route,
-                      struct rt_buf *path, bool *is_subscription_missing) {
+static bool dead_letter_path_resolve(struct admin_session *session, struct admin_words *words,
+                                     const char *route, struct rt_buf *path,
+                                     bool *is_subscription_missing) {
     struct rt_buf own = {0};
     json_t *location = NULL;
     if (admin_text_fill(session, "{topic}/subscription/{subscription}/deadLetterTopic", words,
                         &own))
         location = admin_get(session, (const char *)own.data, true);
-    bool is_found = location && holder_path_print(session, words, location, route, path);
+    bool is_found = location && dead_letter_path_append(session, words, location, route, path);
     *is_subscription_missing = json_is_true(json_object_get(location, "subscriptionMissing"));
     json_decref(location);
     rt_buf_fini(&own);
@@ -61,7 +63,7 @@ static int missing_subscription_report(const struct admin_session *session) {
     return CLI_FAILED;
 }
 
-static void flag_append(struct admin_words *words, const char *name, struct rt_buf *path) {
+static void flag_append_to_query(struct admin_words *words, const char *name, struct rt_buf *path) {
     const struct admin_word *word = admin_words_find(words, name);
     if (!word->is_given) return;
     rt_buf_print(path, "&%s=", name);
@@ -95,7 +97,7 @@ static void column_print(struct rt_bytes text, size_t width) {
     printf("%*s", (int)(text.size < width ? width - text.size : 1), "");
 }
 
-static void letters_print(const json_t *answer) {
+static void dead_letters_print(const json_t *answer) {
     static const struct {
         const char *heading, *key;
         size_t width;
@@ -127,8 +129,8 @@ int admin_dead_letters_list(struct admin_session *session, struct admin_words *w
     struct rt_buf path = {0};
     json_t *answer = NULL;
     bool is_missing = false;
-    if (path_find(session, words, "deadLetters", &path, &is_missing)) {
-        flag_append(words, "count", &path);
+    if (dead_letter_path_resolve(session, words, "deadLetters", &path, &is_missing)) {
+        flag_append_to_query(words, "count", &path);
         answer = json_request_send(session, "GET", &path);
     }
     int status = answer ? CLI_OK : CLI_FAILED;
@@ -137,7 +139,7 @@ int admin_dead_letters_list(struct admin_session *session, struct admin_words *w
     else if (answer && admin_words_has(words, "json"))
         admin_value_print(answer);
     else if (answer)
-        letters_print(answer);
+        dead_letters_print(answer);
     json_decref(answer);
     rt_buf_fini(&path);
     return status;
@@ -147,7 +149,8 @@ int admin_dead_letters_list(struct admin_session *session, struct admin_words *w
 
 // Repeats the request until the broker reports completion, since each request has a time limit.
 // Returns false after printing an error.
-static bool all_send_back(struct admin_session *session, struct rt_buf *path, json_int_t *sent) {
+static bool dead_letters_send_back_all(struct admin_session *session, struct rt_buf *path,
+                                       json_int_t *sent) {
     size_t size = path->size;
     for (bool is_complete = false; !is_complete;) {
         json_t *answer = json_request_send(session, "POST", path);
@@ -166,9 +169,9 @@ int admin_dead_letters_send_back(struct admin_session *session, struct admin_wor
     struct rt_buf path = {0};
     json_int_t sent = 0;
     bool is_missing = false;
-    bool is_done = path_find(session, words, "sendBack", &path, &is_missing);
-    flag_append(words, "id", &path);
-    is_done = is_done && all_send_back(session, &path, &sent);
+    bool is_done = dead_letter_path_resolve(session, words, "sendBack", &path, &is_missing);
+    flag_append_to_query(words, "id", &path);
+    is_done = is_done && dead_letters_send_back_all(session, &path, &sent);
     rt_buf_fini(&path);
     if (!is_done) return CLI_FAILED;
     if (!sent && is_missing) return missing_subscription_report(session);

@@ -38,14 +38,14 @@ static const struct {
 
 // LAYOUT
 
-static size_t column_of(const struct rt_buf *out) {
+static size_t current_column(const struct rt_buf *out) {
     const uint8_t *end = out->size ? memrchr(out->data, '\n', out->size) : NULL;
     return end ? out->size - (size_t)(end - out->data) - 1 : out->size;
 }
 
 // Appends an unbreakable piece of text, after a space or on a new line that starts at `indent`.
 static void wrapped_print(struct rt_bytes piece, size_t indent, struct rt_buf *out) {
-    size_t column = column_of(out);
+    size_t column = current_column(out);
     if (column > indent && column + 1 + piece.size > WIDTH) {
         rt_buf_print(out, "\n");
         column = 0;
@@ -56,7 +56,7 @@ static void wrapped_print(struct rt_bytes piece, size_t indent, struct rt_buf *o
 
 // Appends a text that starts at the column `indent`, on the next line if this one is too full.
 static void paragraph_print(struct rt_bytes text, size_t indent, struct rt_buf *out) {
-    if (column_of(out) + 2 > indent) rt_buf_print(out, "\n");
+    if (current_column(out) + 2 > indent) rt_buf_print(out, "\n");
     while (text.size) {
         const uint8_t *space = memchr(text.data, ' ', text.size);
         size_t size = space ? (size_t)(space - text.data) : text.size;
@@ -68,8 +68,8 @@ static void paragraph_print(struct rt_bytes text, size_t indent, struct rt_buf *
 
 // FORMS. A command has one row in the tables for each set of flags that it accepts.
 
-static const struct admin_parameter_text *text_of(const struct admin_verb *verb,
-                                                  const struct admin_parameter *parameter) {
+static const struct admin_parameter_text *parameter_help_of(
+    const struct admin_verb *verb, const struct admin_parameter *parameter) {
     const struct admin_parameter_text *text = admin_parameter_text(verb, parameter);
     assert(text);
     return text;
@@ -106,7 +106,7 @@ void admin_help_print_groups(struct rt_buf *out) {
 }
 
 // Returns the command of the group that follows `after` in the alphabet, or NULL.
-static const char *name_after(const char *group, const char *after) {
+static const char *next_command_name(const char *group, const char *after) {
     const struct admin_verb *verb;
     const char *next = NULL;
     for (size_t i = 0; (verb = admin_verb_at(i)) != NULL; i++) {
@@ -118,7 +118,8 @@ static const char *name_after(const char *group, const char *after) {
 
 void admin_help_print_group(const char *group, struct rt_buf *out) {
     rt_buf_print(out, "usage: geminga admin %s COMMAND [ARGUMENTS]\n\ncommands:\n", group);
-    for (const char *name = name_after(group, ""); name; name = name_after(group, name)) {
+    for (const char *name = next_command_name(group, ""); name;
+         name = next_command_name(group, name)) {
         struct admin_forms forms;
         forms_find_simplest_first(group, name, &forms);
         const char *help = forms.items[0]->help, *stop = strstr(help, ". ");
@@ -138,7 +139,7 @@ static void usage_print(const struct admin_verb *verb, const char *lead, struct 
     bool shows_optional = count_parameters(verb, false) <= OPTIONAL_SHOWN_MAX;
     rt_buf_print(out, "%s geminga admin %s %s", lead, verb->group, verb->name);
     for (const char *at = verb->takes; admin_parameter_next(&at, &parameter);) {
-        const struct admin_parameter_text *text = text_of(verb, &parameter);
+        const struct admin_parameter_text *text = parameter_help_of(verb, &parameter);
         if (!parameter.is_needed && !shows_optional) continue;
         rt_buf_clear(&piece);
         if (!parameter.is_needed) rt_buf_print(&piece, "[");
@@ -174,12 +175,13 @@ static void parameter_print(const struct admin_parameter *parameter,
 }
 
 // Whether one of the first `count` forms has a parameter that reads the same.
-static bool is_shown_before(const struct admin_forms *forms, size_t count,
-                            const struct admin_parameter_text *text) {
+static bool is_in_earlier_form(const struct admin_forms *forms, size_t count,
+                               const struct admin_parameter_text *text) {
     struct admin_parameter parameter;
     for (size_t i = 0; i < count; i++) {
         for (const char *at = forms->items[i]->takes; admin_parameter_next(&at, &parameter);) {
-            const struct admin_parameter_text *other = text_of(forms->items[i], &parameter);
+            const struct admin_parameter_text *other =
+                parameter_help_of(forms->items[i], &parameter);
             if (other == text || (text->name[0] == '-' && strcmp(other->name, text->name) == 0))
                 return true;
         }
@@ -192,8 +194,9 @@ static void parameters_print(const struct admin_forms *forms, bool are_flags, st
     size_t shown = 0;
     for (size_t i = 0; i < forms->count; i++) {
         for (const char *at = forms->items[i]->takes; admin_parameter_next(&at, &parameter);) {
-            const struct admin_parameter_text *text = text_of(forms->items[i], &parameter);
-            if ((parameter.names.size > 0) != are_flags || is_shown_before(forms, i, text))
+            const struct admin_parameter_text *text =
+                parameter_help_of(forms->items[i], &parameter);
+            if ((parameter.names.size > 0) != are_flags || is_in_earlier_form(forms, i, text))
                 continue;
             if (!shown++) rt_buf_print(out, are_flags ? "\nflags:\n" : "\narguments:\n");
             parameter_print(&parameter, text, out);
@@ -206,7 +209,7 @@ static void example_print(const struct admin_verb *verb, struct rt_buf *out) {
     struct admin_parameter parameter;
     rt_buf_print(out, "  geminga admin %s %s", verb->group, verb->name);
     for (const char *at = verb->takes; admin_parameter_next(&at, &parameter);) {
-        const struct admin_parameter_text *text = text_of(verb, &parameter);
+        const struct admin_parameter_text *text = parameter_help_of(verb, &parameter);
         if (!parameter.is_needed && !text->sample) continue;
         if (parameter.names.size) rt_buf_print(out, " %s", text->name);
         if (parameter.is_bare) continue;

@@ -48,7 +48,7 @@ static void page_print(const char *command, json_t *answer) {
 
 // Reports partitions whose end is unknown. Returns CLI_FAILED if there are any, so that an
 // incomplete lag is not mistaken for a small one.
-static int gaps_report(const struct admin_session *session, const json_t *answer) {
+static int incomplete_answer_report(const struct admin_session *session, const json_t *answer) {
     const json_t *rows = json_object_get(answer, "partitions");
     size_t failed = 0;
     for (size_t i = 0; i < json_array_size(rows); i++)
@@ -72,7 +72,7 @@ static int answer_print(struct admin_session *session, struct admin_words *words
     else
         page_print(words->verb->name, answer);
     fflush(stdout);
-    status = gaps_report(session, answer);
+    status = incomplete_answer_report(session, answer);
     json_decref(answer);
     return status;
 }

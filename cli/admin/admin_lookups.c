@@ -11,7 +11,7 @@
 #include "cli/shared/pulsar_run.h"
 
 // Returns the number of partitions, 0 if the topic has none, or -1 after printing an error.
-static int64_t partitions_of(struct admin_session *session, const char *path) {
+static int64_t partition_count_fetch(struct admin_session *session, const char *path) {
     struct rt_buf whole = {0};
     rt_buf_print(&whole, "%s/partitions%c", path, 0);
     json_t *answer = admin_get(session, (const char *)whole.data, true);
@@ -59,8 +59,8 @@ static int broker_compare(const void *a, const void *b) {
 }
 
 // `path` is DOMAIN/TENANT/NAMESPACE/TOPIC, encoded.
-static bool place_find(struct admin_session *session, const char *path, int64_t partition,
-                       struct place *place) {
+static bool partition_owner_lookup(struct admin_session *session, const char *path,
+                                   int64_t partition, struct place *place) {
     struct rt_buf target = {0}, name = {0};
     rt_buf_print(&target, "/lookup/v2/topic/%s-partition-%" PRId64 "%c", path, partition, 0);
     json_t *answer = admin_get(session, (const char *)target.data, true);
@@ -75,7 +75,7 @@ static bool place_find(struct admin_session *session, const char *path, int64_t 
     return url != NULL;
 }
 
-static void places_print(struct place *places, size_t count, bool by_brokers) {
+static void partition_owners_print(struct place *places, size_t count, bool by_brokers) {
     json_t *map = json_object();
     if (by_brokers) qsort(places, count, sizeof(places[0]), broker_compare);
     for (size_t i = 0; i < count; i++) {
@@ -103,13 +103,14 @@ static void places_print(struct place *places, size_t count, bool by_brokers) {
 int admin_partitioned_lookup(struct admin_session *session, struct admin_words *words) {
     struct rt_buf path = {0};
     if (!admin_text_fill(session, "{topic}", words, &path)) return CLI_USAGE;
-    int64_t count = partitions_of(session, (const char *)path.data), found = 0;
+    int64_t count = partition_count_fetch(session, (const char *)path.data), found = 0;
     struct place *places = rt_alloc_zero(count > 0 ? (size_t)count : 1, sizeof(*places));
-    while (found < count && place_find(session, (const char *)path.data, found, &places[found]))
+    while (found < count &&
+           partition_owner_lookup(session, (const char *)path.data, found, &places[found]))
         found++;
     if (count == 0) pulsar_complain(session->command, "the topic has no partitions");
     if (count > 0 && found == count)
-        places_print(places, (size_t)count, admin_words_has(words, "sort-by-broker"));
+        partition_owners_print(places, (size_t)count, admin_words_has(words, "sort-by-broker"));
     for (int64_t i = 0; i < found; i++) {
         rt_free(places[i].topic);
         rt_free(places[i].broker);
@@ -152,7 +153,7 @@ int admin_create_shadow_topic(struct admin_session *session, struct admin_words 
     struct rt_buf source = {0}, path = {0}, body = {0};
     int status = CLI_FAILED;
     bool is_valid = admin_text_fill(session, "{source|topic}", words, &source);
-    int64_t count = is_valid ? partitions_of(session, (const char *)source.data) : -1;
+    int64_t count = is_valid ? partition_count_fetch(session, (const char *)source.data) : -1;
     json_t *given = count >= 0 ? shadow_properties(session, words) : NULL;
     if (given && count)
         given = json_pack("{s:I, s:o}", "partitions", (json_int_t)count, "properties", given);

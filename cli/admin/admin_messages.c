@@ -14,7 +14,7 @@ enum { HEADER_SIZE = 1024, PROPERTIES_SIZE = 64 << 10, ROW = 16 };
 
 // HEX DUMP, in the layout of Netty
 
-static void rows_print(struct rt_bytes data) {
+static void hex_rows_print(struct rt_bytes data) {
     for (size_t at = 0; at < data.size; at += ROW) {
         printf("|%08zx|", at);
         for (size_t i = at; i < at + ROW; i++) {
@@ -32,7 +32,7 @@ static void rows_print(struct rt_bytes data) {
     }
 }
 
-static void dump_print(struct rt_bytes data) {
+static void hex_dump_print(struct rt_bytes data) {
     static const char line[] =
         "+--------+-------------------------------------------------+----------------+\n";
     if (!data.size) return (void)puts("");
@@ -40,7 +40,7 @@ static void dump_print(struct rt_bytes data) {
         "         +-------------------------------------------------+\n"
         "         |  0  1  2  3  4  5  6  7  8  9  a  b  c  d  e  f |\n%s",
         line);
-    rows_print(data);
+    hex_rows_print(data);
     fputs(line, stdout);
 }
 
@@ -55,7 +55,7 @@ static void time_print(const struct admin_session *session, const char *label, c
     if (ms || always) printf("%s: %" PRIu64 "\n", label, ms);
 }
 
-static void head_print(const struct admin_session *session, int64_t index) {
+static void id_and_times_print(const struct admin_session *session, int64_t index) {
     char id[HEADER_SIZE];
     admin_answer_header(session, "X-Pulsar-Message-ID", id, sizeof(id));
     if (index < 0)
@@ -110,9 +110,9 @@ static int64_t batch_print(const struct admin_session *session, uint64_t shown, 
             rt_read_bytes(&r, rt_reader_failed(&r) ? 0 : (size_t)single.payload_size);
         if (rt_reader_failed(&r)) break;
         separator_print(shown + i);
-        head_print(session, (int64_t)i);
+        id_and_times_print(session, (int64_t)i);
         properties_print(session, &single);
-        dump_print(data);
+        hex_dump_print(data);
     }
     rt_arena_fini(&arena);
     return rt_reader_failed(&r) ? -1 : (int64_t)i;
@@ -126,9 +126,9 @@ static int64_t entry_print(struct admin_session *session, uint64_t shown, uint64
     if (count[0] && strcmp(encrypted, "true") != 0)
         return batch_print(session, shown, most, strtoull(count, NULL, 10));
     separator_print(shown);
-    head_print(session, -1);
+    id_and_times_print(session, -1);
     properties_print(session, NULL);
-    dump_print(RT_BYTES(session->body, session->body_size));
+    hex_dump_print(RT_BYTES(session->body, session->body_size));
     return 1;
 }
 

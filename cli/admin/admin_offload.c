@@ -9,7 +9,7 @@
 
 // Finds the first message that stays on the bookies, as pulsar-admin does: the newest ledgers that
 // together have at most `size` bytes stay. Returns false if that is the whole topic.
-static bool threshold_apply(const json_t *stats, int64_t size, struct rt_buf *before) {
+static bool offload_boundary_find(const json_t *stats, int64_t size, struct rt_buf *before) {
     const json_t *ledgers = json_object_get(stats, "ledgers");
     int64_t first = -1, sum = 0;
     for (size_t i = json_array_size(ledgers); i-- > 0;) {
@@ -43,14 +43,14 @@ static bool stats_read(struct admin_session *session, struct admin_words *words,
     return *stats != NULL;
 }
 
-bool admin_offload_fill(struct admin_session *session, struct admin_words *words,
-                        struct rt_buf *before, int *status) {
+bool admin_offload_boundary_resolve(struct admin_session *session, struct admin_words *words,
+                                    struct rt_buf *before, int *status) {
     struct admin_word *word = admin_words_find(words, "before");
     json_t *stats = NULL;
     int64_t size = 0;
     if (!word || !rt_bytes_equal(word->value, RT_BYTES_LITERAL("latest"))) return true;
     if (!stats_read(session, words, &size, &stats)) return false;
-    bool is_found = threshold_apply(stats, size, before);
+    bool is_found = offload_boundary_find(stats, size, before);
     json_decref(stats);
     *status = CLI_OK;
     if (!is_found) puts("Nothing to offload");
@@ -58,7 +58,8 @@ bool admin_offload_fill(struct admin_session *session, struct admin_words *words
     return is_found;
 }
 
-bool admin_end_await(struct admin_session *session, struct admin_words *words, const char *path) {
+bool admin_completion_await(struct admin_session *session, struct admin_words *words,
+                            const char *path) {
     bool waits = admin_words_has(words, "wait-complete");
     while (waits && strstr(session->body, "\"RUNNING\"")) {
         cli_pause_now(session->machine, 1000);

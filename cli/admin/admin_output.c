@@ -74,7 +74,7 @@ static void nothing_show(const json_t *value) {
     (void)value;
 }
 
-static void lag_show(const json_t *value) {
+static void lag_minutes_show(const json_t *value) {
     if (!json_is_integer(value)) return (void)puts("Unset");
     printf("%" JSON_INTEGER_FORMAT " minute(s)\n", json_integer_value(value) / 60000);
 }
@@ -84,7 +84,7 @@ static void text_show(const json_t *value) {
     printf("\n");
 }
 
-static void id_show(const json_t *value) {
+static void termination_id_show(const json_t *value) {
     printf("Topic successfully terminated at %" JSON_INTEGER_FORMAT ":%" JSON_INTEGER_FORMAT
            ":%" JSON_INTEGER_FORMAT "\n",
            json_integer_value(json_object_get(value, "ledgerId")),
@@ -92,7 +92,7 @@ static void id_show(const json_t *value) {
            json_integer_value(json_object_get(value, "partitionIndex")));
 }
 
-static void strategy_show(const json_t *value) {
+static void compatibility_strategy_show(const json_t *value) {
     const char *text = json_string_value(value);
     if (!text) return admin_value_print(value);
     if (strcmp(text, "AlwaysCompatible") == 0) text = "NONE";
@@ -100,7 +100,7 @@ static void strategy_show(const json_t *value) {
     printf("\n");
 }
 
-static void broker_show(const json_t *value) {
+static void broker_url_show(const json_t *value) {
     puts(json_string_value(json_object_get(value, "brokerUrl")));
 }
 
@@ -125,8 +125,8 @@ static const struct {
     {"namespaces", "subscription-permission", map_show},
     {"topics", "get-replicated-subscription-status", map_show},
     {"topics", "get-replication-clusters", json_show},
-    {"topics", "terminate", id_show},
-    {"namespaces", "get-schema-autoupdate-strategy", strategy_show},
+    {"topics", "terminate", termination_id_show},
+    {"namespaces", "get-schema-autoupdate-strategy", compatibility_strategy_show},
     {"schemas", "delete", nothing_show},
     {"topics", "get-properties", map_show},
     {"brokers", "get-all-dynamic-config", map_show},
@@ -137,9 +137,9 @@ static const struct {
     {"namespaces", "get-subscription-auth-mode", json_show},
     {"topicPolicies", "get-subscription-types-enabled", json_show},
     {"namespaces", "get-subscription-types-enabled", json_show},
-    {"namespaces", "get-offload-deletion-lag", lag_show},
+    {"namespaces", "get-offload-deletion-lag", lag_minutes_show},
     {"topics", "get-subscription-properties", text_show},
-    {"topics", "lookup", broker_show},
+    {"topics", "lookup", broker_url_show},
     {"schemas", "get", schema_show},
     {"schemas", "upload", nothing_show},
 };
@@ -155,7 +155,7 @@ static void topic_print(const char *before, struct rt_bytes topic, const char *a
     rt_buf_fini(&full);
 }
 
-static void terminations_print(const json_t *ids, struct rt_bytes topic) {
+static void partition_terminations_print(const json_t *ids, struct rt_bytes topic) {
     const char *partition;
     const json_t *id;
     json_object_foreach((json_t *)ids, partition, id) {
@@ -170,13 +170,13 @@ static void terminations_print(const json_t *ids, struct rt_bytes topic) {
 
 // The status of the last compaction or offload.
 
-static void not_run_print(const char *what, struct rt_bytes topic) {
+static void not_run_notice_print(const char *what, struct rt_bytes topic) {
     printf("%s has not been run for ", what);
     topic_print("", topic, " since broker startup\n");
 }
 
-static bool process_show(const struct admin_session *session, const char *what,
-                         struct admin_words *words, int *status) {
+static bool job_status_show(const struct admin_session *session, const char *what,
+                            struct admin_words *words, int *status) {
     struct rt_why why;
     json_t *value = NULL;
     if (session->status >= 300 || rt_json_parse(rt_bytes_of(session->body), &value, &why))
@@ -185,7 +185,7 @@ static bool process_show(const struct admin_session *session, const char *what,
     const char *error = json_string_value(json_object_get(value, "lastError"));
     bool is_known = state != NULL, has_failed = is_known && strcmp(state, "ERROR") == 0;
     if (is_known && strcmp(state, "NOT_RUN") == 0)
-        not_run_print(what, admin_words_find(words, "topic")->value);
+        not_run_notice_print(what, admin_words_find(words, "topic")->value);
     else if (is_known && strcmp(state, "RUNNING") == 0)
         printf("%s is currently running\n", what);
     else if (is_known && !has_failed)
@@ -198,8 +198,8 @@ static bool process_show(const struct admin_session *session, const char *what,
 }
 
 // Prints the result of `compact` or `partitioned-terminate`. Returns false for any other response.
-static bool topic_show(const struct admin_session *session, const char *name,
-                       struct admin_words *words, int *status) {
+static bool compact_or_terminate_show(const struct admin_session *session, const char *name,
+                                      struct admin_words *words, int *status) {
     struct rt_why why;
     json_t *value = NULL;
     bool is_end = strcmp(name, "partitioned-terminate") == 0;
@@ -207,18 +207,19 @@ static bool topic_show(const struct admin_session *session, const char *name,
     struct rt_bytes topic = admin_words_find(words, "topic")->value;
     if (!is_end) topic_print("Topic compaction requested for ", topic, "\n");
     if (is_end && !rt_json_parse(rt_bytes_of(session->body), &value, &why))
-        terminations_print(value, topic);
+        partition_terminations_print(value, topic);
     json_decref(value);
     *status = CLI_OK;
     return true;
 }
 
-bool admin_process_show(const struct admin_session *session, const char *name,
-                        struct admin_words *words, int *status) {
-    if (topic_show(session, name, words, status)) return true;
+bool admin_job_answer_show(const struct admin_session *session, const char *name,
+                           struct admin_words *words, int *status) {
+    if (compact_or_terminate_show(session, name, words, status)) return true;
     if (strcmp(name, "compaction-status") == 0)
-        return process_show(session, "Compaction", words, status);
-    return strcmp(name, "offload-status") == 0 && process_show(session, "Offload", words, status);
+        return job_status_show(session, "Compaction", words, status);
+    return strcmp(name, "offload-status") == 0 &&
+           job_status_show(session, "Offload", words, status);
 }
 
 // Commands whose answer has no body.
@@ -227,7 +228,8 @@ static const struct {
 } empty_forms[] = {{"brokers", "backlog-quota-check", "ok"},
                    {"namespaces", "get-resource-group", ""}};
 
-static bool empty_show(const struct admin_session *session, const char *group, const char *name) {
+static bool empty_answer_show(const struct admin_session *session, const char *group,
+                              const char *name) {
     for (size_t i = 0; i < sizeof(empty_forms) / sizeof(empty_forms[0]); i++) {
         if (session->status >= 300 || *session->body || strcmp(empty_forms[i].group, group) != 0 ||
             strcmp(empty_forms[i].name, name) != 0)
@@ -240,7 +242,7 @@ static bool empty_show(const struct admin_session *session, const char *group, c
 
 bool admin_answer_show_as(const struct admin_session *session, const char *group,
                           const char *name) {
-    if (empty_show(session, group, name)) return true;
+    if (empty_answer_show(session, group, name)) return true;
     struct rt_why why;
     json_t *value = NULL;
     size_t i = 0, count = sizeof(forms) / sizeof(forms[0]);

@@ -27,7 +27,7 @@ struct place {
 };
 
 // Derives the outer levels from the topic's path, which is DOMAIN/TENANT/NAMESPACE/NAME.
-static void outer_paths_derive(struct place *place, struct rt_bytes given) {
+static void parent_level_paths_derive(struct place *place, struct rt_bytes given) {
     const char *path = (const char *)place->paths[TOPIC].data;
     const char *space = strchr(path, '/') + 1, *local = strrchr(path, '/');
     struct rt_buf full = {0};
@@ -42,22 +42,22 @@ static void outer_paths_derive(struct place *place, struct rt_bytes given) {
 }
 
 // Prints an error and returns false if a name is wrong. The place must be closed in any case.
-static bool place_open(struct place *place, struct admin_session *session,
-                       struct admin_words *words) {
+static bool level_paths_init(struct place *place, struct admin_session *session,
+                             struct admin_words *words) {
     const struct admin_word *topic = admin_words_find(words, "topic");
     const struct admin_word *subscription = admin_words_find(words, "subscription");
     *place = (struct place){.session = session, .own = topic ? TOPIC : NAMESPACE};
     if (!topic)
         return admin_text_fill(session, "namespaces/{namespace}", words, &place->paths[NAMESPACE]);
     if (!admin_text_fill(session, "{topic}", words, &place->paths[TOPIC])) return false;
-    outer_paths_derive(place, topic->value);
+    parent_level_paths_derive(place, topic->value);
     if (!subscription || !subscription->is_given) return true;
     place->own = SUBSCRIPTION;
     return admin_text_fill(session, "{topic}/subscription/{subscription}", words,
                            &place->paths[SUBSCRIPTION]);
 }
 
-static void place_close(struct place *place) {
+static void level_paths_fini(struct place *place) {
     for (unsigned level = 0; level < LEVELS; level++) rt_buf_fini(&place->paths[level]);
 }
 
@@ -137,7 +137,7 @@ static const struct broker_queue_setting *setting_find(const struct admin_sessio
 }
 
 // Returns the filled body of the command's row, or NULL after printing an error.
-static json_t *body_fill(struct admin_session *session, struct admin_words *words) {
+static json_t *request_body_build(struct admin_session *session, struct admin_words *words) {
     struct rt_buf text = {0};
     struct rt_why why = {{0}};
     json_t *body = NULL;
@@ -165,7 +165,7 @@ static bool values_are_texts(const struct admin_session *session, const struct a
 
 // Returns the properties to set, or NULL after printing an error.
 static json_t *changes_collect(struct admin_session *session, struct admin_words *words) {
-    json_t *body = values_are_texts(session, words) ? body_fill(session, words) : NULL;
+    json_t *body = values_are_texts(session, words) ? request_body_build(session, words) : NULL;
     json_t *changes = body ? json_object() : NULL, *value = NULL;
     const char *key = json_string_value(json_object_get(body, "key"));
     if (key) {
@@ -190,7 +190,8 @@ static json_t *changes_collect(struct admin_session *session, struct admin_words
 // for some other property.
 int admin_queue_set(struct admin_session *session, struct admin_words *words) {
     struct place place;
-    json_t *changes = place_open(&place, session, words) ? changes_collect(session, words) : NULL;
+    json_t *changes =
+        level_paths_init(&place, session, words) ? changes_collect(session, words) : NULL;
     const json_t *value = NULL;
     const char *key = NULL;
     bool is_done = changes != NULL;
@@ -200,13 +201,14 @@ int admin_queue_set(struct admin_session *session, struct admin_words *words) {
                       ? subscription_change(&place, changes)
                       : change_send(&place, "PUT", "/properties", "", changes);
     json_decref(changes);
-    place_close(&place);
+    level_paths_fini(&place);
     return is_done ? CLI_OK : CLI_FAILED;
 }
 
 int admin_queue_remove(struct admin_session *session, struct admin_words *words) {
     struct place place;
-    json_t *keys = place_open(&place, session, words) ? body_fill(session, words) : NULL;
+    json_t *keys =
+        level_paths_init(&place, session, words) ? request_body_build(session, words) : NULL;
     json_t *changes = json_object();
     const json_t *item = NULL;
     size_t i = 0;
@@ -224,14 +226,14 @@ int admin_queue_remove(struct admin_session *session, struct admin_words *words)
     if (is_done && place.own == SUBSCRIPTION) is_done = subscription_change(&place, changes);
     json_decref(keys);
     json_decref(changes);
-    place_close(&place);
+    level_paths_fini(&place);
     return is_done ? CLI_OK : CLI_FAILED;
 }
 
 // SHOWING
 
-static struct rt_bytes value_at(json_t *const found[LEVELS], enum level level,
-                                const struct broker_queue_setting *setting) {
+static struct rt_bytes setting_value_at_level(json_t *const found[LEVELS], enum level level,
+                                              const struct broker_queue_setting *setting) {
     const json_t *value = json_object_get(found[level], setting->property);
     if (!(setting->level & queue_level_of(level))) value = NULL;
     return RT_BYTES(json_string_value(value), json_string_length(value));
@@ -241,7 +243,7 @@ static struct rt_bytes value_at(json_t *const found[LEVELS], enum level level,
 static bool setting_show(json_t *const found[LEVELS], const struct broker_queue_setting *setting,
                          bool needs_heading) {
     for (unsigned level = 0; level < LEVELS; level++) {
-        struct rt_bytes value = value_at(found, (enum level)level, setting);
+        struct rt_bytes value = setting_value_at_level(found, (enum level)level, setting);
         struct rt_why why = {{0}};
         if (!value.size) continue;
         if (needs_heading) printf("%-*s%-*sVALUE\n", KEY_COLUMN, "SETTING", SOURCE_COLUMN, "FROM");
@@ -257,7 +259,7 @@ static bool setting_show(json_t *const found[LEVELS], const struct broker_queue_
 int admin_queue_show(struct admin_session *session, struct admin_words *words) {
     struct place place;
     json_t *found[LEVELS] = {NULL};
-    bool is_read = place_open(&place, session, words), has_any = false;
+    bool is_read = level_paths_init(&place, session, words), has_any = false;
     for (unsigned level = 0; is_read && level < LEVELS; level++) {
         if (!place.paths[level].size) continue;
         found[level] = properties_get(&place, (enum level)level);
@@ -267,7 +269,7 @@ int admin_queue_show(struct admin_session *session, struct admin_words *words) {
         has_any |= setting_show(found, &broker_queue_settings[i], !has_any);
     if (is_read && !has_any) printf("No setting of queues is in effect.\n");
     for (unsigned level = 0; level < LEVELS; level++) json_decref(found[level]);
-    place_close(&place);
+    level_paths_fini(&place);
     return is_read ? CLI_OK : CLI_FAILED;
 }
 

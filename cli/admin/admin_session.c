@@ -47,7 +47,7 @@ static const char *host_at(const struct admin_session *session, unsigned index,
 
 // Remembers the host that has answered. Later requests try it first, so that a dead host delays
 // only the first request.
-static void host_remember(struct admin_session *session) {
+static void answering_host_remember(struct admin_session *session) {
     char address[RT_HTTP_ADDRESS_SIZE];
     for (unsigned i = 0; i < session->host_count; i++) {
         if (strcmp(host_at(session, i, address), session->answer.server) == 0)
@@ -188,7 +188,7 @@ static struct rt_http_client_request request_of(const struct admin_session *sess
 }
 
 // Makes the exchange's response the session's last one. NULL: the request was not sent.
-static bool answer_adopt(struct admin_session *session, const struct http_exchange *exchange) {
+static bool last_response_set(struct admin_session *session, const struct http_exchange *exchange) {
     struct http_answer *answer = &session->answer;
     session->status = 0;
     session->body = "";
@@ -202,7 +202,7 @@ static bool answer_adopt(struct admin_session *session, const struct http_exchan
     if (exchange->err)
         failure_explain(session, exchange->err);
     else
-        host_remember(session);
+        answering_host_remember(session);
     if (answer->redirect_problem) {
         struct rt_bytes url = rt_http_response_field(&answer->response, "Location");
         pulsar_complain(session->command, "the redirect to %.*s is not followed: %s", (int)url.size,
@@ -213,13 +213,13 @@ static bool answer_adopt(struct admin_session *session, const struct http_exchan
 
 bool admin_ask(struct admin_session *session, const char *method, const char *path,
                struct rt_bytes body) {
-    if (!headers_build(session)) return answer_adopt(session, NULL);
+    if (!headers_build(session)) return last_response_set(session, NULL);
     struct rt_arena arena = {0};
     struct http_exchange exchange = {.request = request_of(session, method, path, &arena)};
     exchange.request.body = body;
     http_ask_all(session->machine, &exchange, 1);
     rt_arena_fini(&arena);
-    return answer_adopt(session, &exchange);
+    return last_response_set(session, &exchange);
 }
 
 void admin_ask_each(struct admin_session *session, const char *method, const char *const *paths,
@@ -234,7 +234,7 @@ void admin_ask_each(struct admin_session *session, const char *method, const cha
             exchanges[i].request = request_of(session, method, paths[first + i], &arena);
         if (is_sent) http_ask_all(session->machine, exchanges, size);
         for (size_t i = 0; i < size; i++)
-            take(owner, first + i, answer_adopt(session, is_sent ? &exchanges[i] : NULL));
+            take(owner, first + i, last_response_set(session, is_sent ? &exchanges[i] : NULL));
         rt_arena_fini(&arena);
     }
 }
@@ -279,7 +279,7 @@ json_t *admin_get(struct admin_session *session, const char *path, bool complain
     return is_good && !value ? json_null() : value;
 }
 
-static void query_complete(struct admin_request *query, struct http_exchange *exchange) {
+static void request_result_store(struct admin_request *query, struct http_exchange *exchange) {
     struct rt_http_response *response = &exchange->answer.response;
     struct rt_why why;
     query->status = exchange->err ? 0 : response->status;
@@ -309,11 +309,11 @@ void admin_get_all(struct admin_session *session, struct admin_request *requests
             .timeout_ms = timeout_ms};
     }
     http_ask_all(session->machine, exchanges, count);
-    for (size_t i = 0; i < count; i++) query_complete(&requests[i], &exchanges[i]);
+    for (size_t i = 0; i < count; i++) request_result_store(&requests[i], &exchanges[i]);
     rt_arena_fini(&arena);
 }
 
-void admin_session_move(struct admin_session *session, const char *url) {
+void admin_session_set_url(struct admin_session *session, const char *url) {
     rt_buf_clear(&session->url);
     rt_buf_print(&session->url, "%s%c", url, 0);
     session->host_count = 1;

@@ -122,7 +122,7 @@ struct admin_request {
 void admin_get_all(struct admin_session *session, struct admin_request *requests, size_t count,
                    uint64_t timeout_ms);
 // Further requests go to this broker, "http://host:port".
-void admin_session_move(struct admin_session *session, const char *url);
+void admin_session_set_url(struct admin_session *session, const char *url);
 
 // Returns the values of an object or array in a new array: the largest `number` first unless that
 // is NULL, then by the texts `first` and `second`.

@@ -65,8 +65,8 @@ void admin_complete(struct admin_session *session, const char *group, const char
 bool admin_answer_show_as(const struct admin_session *session, const char *group, const char *name);
 // Like admin_answer_show_as, for `topics compaction-status` and `offload-status`. Sets the exit
 // status.
-bool admin_process_show(const struct admin_session *session, const char *name,
-                        struct admin_words *words, int *status);
+bool admin_job_answer_show(const struct admin_session *session, const char *name,
+                           struct admin_words *words, int *status);
 
 // admin_offload_scan.c
 int admin_scan_offloaded(struct admin_session *session, struct admin_words *words);
@@ -74,9 +74,10 @@ int admin_scan_offloaded(struct admin_session *session, struct admin_words *word
 // admin_offload.c
 // Fills in `before` from --size-threshold. Returns whether there is anything to offload; otherwise
 // `status` is that of the command.
-bool admin_offload_fill(struct admin_session *session, struct admin_words *words,
-                        struct rt_buf *before, int *status);
+bool admin_offload_boundary_resolve(struct admin_session *session, struct admin_words *words,
+                                    struct rt_buf *before, int *status);
 // With --wait-complete: asks again while the answer says that the process is running.
-bool admin_end_await(struct admin_session *session, struct admin_words *words, const char *path);
+bool admin_completion_await(struct admin_session *session, struct admin_words *words,
+                            const char *path);
 
 #endif

@@ -84,7 +84,7 @@ static void message_print(const json_t *message) {
 // FOLLOWING
 
 // Returns the answer about the copy that an event names, or NULL.
-static json_t *copy_trace_fetch(struct admin_session *session, const json_t *copy) {
+static json_t *message_copy_trace_fetch(struct admin_session *session, const json_t *copy) {
     struct admin_words words = {
         .items = {{RT_BYTES_LITERAL("topic"), rt_bytes_of(rt_json_text_of(copy, "topic")), true},
                   {RT_BYTES_LITERAL("id"), rt_bytes_of(rt_json_text_of(copy, "id")), true}},
@@ -106,7 +106,7 @@ static void messages_print(struct admin_session *session, const json_t *answer, 
         json_array_foreach(json_object_get(json_object_get(message, "history"), "events"), j,
                            event) {
             const json_t *copy = json_object_get(event, "movedTo");
-            json_t *other = copy ? copy_trace_fetch(session, copy) : NULL;
+            json_t *other = copy ? message_copy_trace_fetch(session, copy) : NULL;
             messages_print(session, other, moves + 1);
             json_decref(other);
         }
@@ -162,15 +162,15 @@ static void summary_print(const struct trace *trace, bool has_failed) {
     if (trace->from.data[0]) line_print("To go on, add --from ", "", (char *)trace->from.data);
 }
 
-static uint64_t clock_s(const struct trace *trace) {
+static uint64_t wall_clock_s(const struct trace *trace) {
     return rt_machine_wall_ns(trace->session->machine) / RT_NS_PER_S;
 }
 
 static int trace_search(struct trace *trace) {
-    uint64_t end_s = clock_s(trace) + trace->time_max_s;
+    uint64_t end_s = wall_clock_s(trace) + trace->time_max_s;
     bool is_answered = next_page_show(trace);
     while (is_answered && trace->from.data[0] && trace->found < trace->limit &&
-           clock_s(trace) < end_s)
+           wall_clock_s(trace) < end_s)
         is_answered = next_page_show(trace);
     if (!trace->prints_json && (is_answered || trace->found || trace->from.data[0]))
         summary_print(trace, !is_answered);
@@ -185,8 +185,8 @@ static bool is_given(struct admin_words *words, const char *name) {
 }
 
 // Reads a flag that has to be a number above 0. Returns false after printing an error.
-static bool positive_read(struct admin_session *session, struct admin_words *words,
-                          const char *form, uint64_t *number) {
+static bool positive_flag_read(struct admin_session *session, struct admin_words *words,
+                               const char *form, uint64_t *number) {
     struct rt_buf text = {0};
     bool is_filled = admin_text_fill(session, form, words, &text);
     int64_t value = is_filled ? strtoll((const char *)text.data, NULL, 10) : 0;
@@ -209,8 +209,9 @@ static bool request_build(struct trace *trace, struct admin_words *words) {
         rt_buf_append(&trace->from, admin_words_find(words, "from")->value);
     rt_buf_append(&trace->from, RT_BYTES("", 1));
     if (!admin_text_fill(session, form, words, &trace->path)) return false;
-    return !has_key || (positive_read(session, words, "{limit|number}", &trace->limit) &&
-                        positive_read(session, words, "{max-time|seconds}", &trace->time_max_s));
+    return !has_key ||
+           (positive_flag_read(session, words, "{limit|number}", &trace->limit) &&
+            positive_flag_read(session, words, "{max-time|seconds}", &trace->time_max_s));
 }
 
 int admin_trace(struct admin_session *session, struct admin_words *words) {

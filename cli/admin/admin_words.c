@@ -66,8 +66,8 @@ struct taking {
 
 // Finds a flag and its value, and marks both arguments as used. If the flag is repeated, the last
 // value counts. A flag with `is_repeated` (at most one per command) joins its values instead.
-static rt_err flag_take(struct taking *taking, const struct admin_parameter *parameter,
-                        struct admin_word *word, struct rt_why *why) {
+static rt_err flag_parse(struct taking *taking, const struct admin_parameter *parameter,
+                         struct admin_word *word, struct rt_why *why) {
     struct rt_buf *joined = parameter->is_repeated ? taking->joined : NULL;
     for (int i = 0; i < taking->count; i++) {
         const char *argument = taking->arguments[i], *equals = strchr(argument, '=');
@@ -92,7 +92,7 @@ static rt_err flag_take(struct taking *taking, const struct admin_parameter *par
     return RT_OK;
 }
 
-static void argument_take(struct taking *taking, struct admin_word *word) {
+static void positional_parse(struct taking *taking, struct admin_word *word) {
     for (int i = 0; i < taking->count && !word->is_given; i++) {
         if (taking->used[i] || taking->arguments[i][0] == '-') continue;
         taking->used[i] = word->is_given = true;
@@ -100,15 +100,15 @@ static void argument_take(struct taking *taking, struct admin_word *word) {
     }
 }
 
-static rt_err word_take(struct taking *taking, const struct admin_parameter *parameter,
-                        struct admin_word *word, struct rt_why *why) {
+static rt_err parameter_parse(struct taking *taking, const struct admin_parameter *parameter,
+                              struct admin_word *word, struct rt_why *why) {
     bool is_flag = parameter->names.size > 0;
     rt_err err = RT_OK;
     *word = (struct admin_word){.name = parameter->name};
     if (is_flag)
-        err = flag_take(taking, parameter, word, why);
+        err = flag_parse(taking, parameter, word, why);
     else
-        argument_take(taking, word);
+        positional_parse(taking, word);
     if (err || word->is_given) return err;
     if (parameter->is_needed)
         return rt_why_set(why, RT_EINVAL, "%s%.*s is missing", is_flag ? "--" : "",
@@ -130,7 +130,7 @@ rt_err admin_words_take(const struct admin_verb *verb, const char *const *argume
         while (admin_parameter_next(&takes, &parameter)) {
             if ((parameter.names.size > 0) != flags) continue;
             assert(words->count < ADMIN_WORDS_MAX);
-            rt_err err = word_take(&taking, &parameter, &words->items[words->count++], why);
+            rt_err err = parameter_parse(&taking, &parameter, &words->items[words->count++], why);
             if (err) return err;
         }
     }
@@ -145,7 +145,7 @@ void admin_words_fini(struct admin_words *words) {
     rt_buf_fini(&words->joined);
 }
 
-static struct admin_word *find(struct admin_words *words, struct rt_bytes name) {
+static struct admin_word *word_find(struct admin_words *words, struct rt_bytes name) {
     for (size_t i = 0; i < words->count; i++) {
         if (rt_bytes_equal(words->items[i].name, name)) return &words->items[i];
     }
@@ -153,7 +153,7 @@ static struct admin_word *find(struct admin_words *words, struct rt_bytes name) 
 }
 
 struct admin_word *admin_words_find(struct admin_words *words, const char *name) {
-    return find(words, rt_bytes_of(name));
+    return word_find(words, rt_bytes_of(name));
 }
 
 bool admin_words_has(struct admin_words *words, const char *name) {
@@ -170,20 +170,20 @@ struct value {
     bool *has_cluster;
 };
 
-static rt_err wrong(const struct value *value, const char *what) {
+static rt_err invalid_value_error(const struct value *value, const char *what) {
     return rt_why_set(value->why, RT_EINVAL, "%.*s '%.*s' is not %s", (int)value->name.size,
                       (const char *)value->name.data, (int)value->text.size,
                       (const char *)value->text.data, what);
 }
 
-static void json_text(struct rt_bytes text, struct rt_buf *out) {
+static void json_string_append(struct rt_bytes text, struct rt_buf *out) {
     json_t *value = json_stringn((const char *)text.data, text.size);
     rt_json_print(value, out);  // prints null if the text is not UTF-8
     json_decref(value);
 }
 
 static rt_err fill_text(const struct value *value, struct rt_buf *out) {
-    json_text(value->text, out);
+    json_string_append(value->text, out);
     return RT_OK;
 }
 
@@ -193,7 +193,7 @@ static rt_err fill_list(const struct value *value, struct rt_buf *out) {
     while (left.size) {
         const uint8_t *comma = memchr(left.data, ',', left.size);
         size_t size = comma ? (size_t)(comma - left.data) : left.size;
-        json_text(RT_BYTES(left.data, size), out);
+        json_string_append(RT_BYTES(left.data, size), out);
         if (!comma) break;
         rt_buf_print(out, ",");
         left = RT_BYTES(comma + 1, left.size - size - 1);
@@ -209,11 +209,11 @@ static rt_err fill_map(const struct value *value, struct rt_buf *out) {
         const uint8_t *comma = memchr(left.data, ',', left.size);
         size_t size = comma ? (size_t)(comma - left.data) : left.size;
         const uint8_t *equals = memchr(left.data, '=', size);
-        if (!equals) return wrong(value, "a list of NAME=VALUE with commas");
+        if (!equals) return invalid_value_error(value, "a list of NAME=VALUE with commas");
         size_t name_size = (size_t)(equals - left.data);
-        json_text(RT_BYTES(left.data, name_size), out);
+        json_string_append(RT_BYTES(left.data, name_size), out);
         rt_buf_print(out, ":");
-        json_text(RT_BYTES(equals + 1, size - name_size - 1), out);
+        json_string_append(RT_BYTES(equals + 1, size - name_size - 1), out);
         if (comma) rt_buf_print(out, ",");
         left = rt_bytes_skip(left, size + (comma != NULL));
     }
@@ -230,7 +230,7 @@ static bool is_number(struct rt_bytes text) {
 }
 
 static rt_err fill_number(const struct value *value, struct rt_buf *out) {
-    if (!is_number(value->text)) return wrong(value, "a whole number");
+    if (!is_number(value->text)) return invalid_value_error(value, "a whole number");
     rt_buf_append(out, value->text);
     return RT_OK;
 }
@@ -244,7 +244,8 @@ static rt_err fill_numbers(const struct value *value, struct rt_buf *out) {
         size_t size = comma ? (size_t)(comma - left.data) : left.size;
         snprintf(text, sizeof(text), "%.*s", (int)size, (const char *)left.data);
         unsigned long long number = strtoull(text, &end, 0);
-        if (!size || *end || size >= sizeof(text)) return wrong(value, "a list of numbers");
+        if (!size || *end || size >= sizeof(text))
+            return invalid_value_error(value, "a list of numbers");
         rt_buf_print(out, "%s%llu", left.data == value->text.data ? "" : ",", number);
         left = rt_bytes_skip(left, size + (comma != NULL));
     }
@@ -258,12 +259,12 @@ static rt_err fill_decimal(const struct value *value, struct rt_buf *out) {
     struct rt_bytes fraction = point ? rt_bytes_skip(value->text, size + 1) : RT_BYTES("0", 1);
     if (!is_number(RT_BYTES(value->text.data, size)) || !is_number(fraction) ||
         fraction.data[0] == '-')
-        return wrong(value, "a number");
+        return invalid_value_error(value, "a number");
     rt_buf_append(out, value->text);
     return RT_OK;
 }
 
-static rt_err fill_optional(const struct value *value, struct rt_buf *out) {
+static rt_err fill_number_or_null(const struct value *value, struct rt_buf *out) {
     if (value->text.size) return fill_number(value, out);
     rt_buf_print(out, "null");
     return RT_OK;
@@ -272,7 +273,7 @@ static rt_err fill_optional(const struct value *value, struct rt_buf *out) {
 static rt_err fill_flag(const struct value *value, struct rt_buf *out) {
     if (!rt_bytes_equal(value->text, RT_BYTES_LITERAL("true")) &&
         !rt_bytes_equal(value->text, RT_BYTES_LITERAL("false")))
-        return wrong(value, "true or false");
+        return invalid_value_error(value, "true or false");
     rt_buf_append(out, value->text);
     return RT_OK;
 }
@@ -289,7 +290,7 @@ static rt_err fill_auto_update(const struct value *value, struct rt_buf *out) {
             strncasecmp((const char *)text.data, names[i][0], text.size) == 0)
             text = rt_bytes_of(names[i][1]);
     }
-    json_text(text, out);
+    json_string_append(text, out);
     return RT_OK;
 }
 
@@ -298,7 +299,7 @@ static rt_err fill_raw(const struct value *value, struct rt_buf *out) {
     return RT_OK;
 }
 
-static rt_err fill_id_members(const struct value *value, struct rt_buf *out) {
+static rt_err fill_message_id_fields(const struct value *value, struct rt_buf *out) {
     static const char form[] = "\"ledgerId\":%.*s,\"entryId\":%.*s,\"partitionIndex\":-1";
     struct rt_bytes ledger = value->text, entry = {0};
     const uint8_t *colon = memchr(ledger.data, ':', ledger.size);
@@ -311,15 +312,15 @@ static rt_err fill_id_members(const struct value *value, struct rt_buf *out) {
         ledger = entry = RT_BYTES_LITERAL("9223372036854775807");
     }
     if (!is_number(ledger) || !is_number(entry))
-        return wrong(value, "LEDGER:ENTRY, earliest or latest");
+        return invalid_value_error(value, "LEDGER:ENTRY, earliest or latest");
     rt_buf_print(out, form, (int)ledger.size, (const char *)ledger.data, (int)entry.size,
                  (const char *)entry.data);
     return RT_OK;
 }
 
-static rt_err fill_id(const struct value *value, struct rt_buf *out) {
+static rt_err fill_message_id(const struct value *value, struct rt_buf *out) {
     rt_buf_print(out, "{");
-    rt_err err = fill_id_members(value, out);
+    rt_err err = fill_message_id_fields(value, out);
     rt_buf_print(out, "}");
     return err;
 }
@@ -332,7 +333,7 @@ static bool is_unlimited(const struct value *value, struct rt_buf *out) {
 
 static rt_err seconds_of(const struct value *value, uint64_t *seconds) {
     if (!rt_parse_duration(value->text, RT_NS_PER_S, seconds)) return RT_OK;
-    return wrong(value, "a time such as 90, 30m, 2h or 7d");
+    return invalid_value_error(value, "a time such as 90, 30m, 2h or 7d");
 }
 
 static rt_err fill_seconds(const struct value *value, struct rt_buf *out) {
@@ -347,7 +348,7 @@ static rt_err fill_milliseconds(const struct value *value, struct rt_buf *out) {
     uint64_t milliseconds = 0;
     if (is_unlimited(value, out)) return RT_OK;
     if (rt_parse_duration(value->text, RT_NS_PER_MS, &milliseconds))
-        return wrong(value, "a time such as 500 (milliseconds), 30s or 2h");
+        return invalid_value_error(value, "a time such as 500 (milliseconds), 30s or 2h");
     rt_buf_print(out, "%" PRIu64, milliseconds);
     return RT_OK;
 }
@@ -360,7 +361,7 @@ static rt_err fill_minutes(const struct value *value, struct rt_buf *out) {
     return err;
 }
 
-static rt_err fill_ago(const struct value *value, struct rt_buf *out) {
+static rt_err fill_timestamp_ago(const struct value *value, struct rt_buf *out) {
     uint64_t seconds = 0;
     rt_err err = seconds_of(value, &seconds);
     if (!err && seconds > value->now_ms / 1000) seconds = value->now_ms / 1000;
@@ -371,31 +372,32 @@ static rt_err fill_ago(const struct value *value, struct rt_buf *out) {
 static rt_err fill_time(const struct value *value, struct rt_buf *out) {
     uint64_t ms = 0;
     if (is_number(value->text)) return fill_number(value, out);
-    if (rt_time_parse(value->text, &ms)) return wrong(value, "a time as 2026-12-24T11:00:00Z");
+    if (rt_time_parse(value->text, &ms))
+        return invalid_value_error(value, "a time as 2026-12-24T11:00:00Z");
     rt_buf_print(out, "%" PRIu64, ms);
     return RT_OK;
 }
 
-static rt_err size_fill(const struct value *value, uint64_t unit, struct rt_buf *out) {
+static rt_err size_append_in_units(const struct value *value, uint64_t unit, struct rt_buf *out) {
     uint64_t bytes = 0;
     if (is_unlimited(value, out)) return RT_OK;
     if (rt_parse_size(value->text, &bytes) || bytes > INT64_MAX)
-        return wrong(value, "a size such as 4096, 10M or 16G");
+        return invalid_value_error(value, "a size such as 4096, 10M or 16G");
     rt_buf_print(out, "%" PRIu64, bytes / unit + (bytes % unit > 0));
     return RT_OK;
 }
 
 static rt_err fill_bytes(const struct value *value, struct rt_buf *out) {
-    return size_fill(value, 1, out);
+    return size_append_in_units(value, 1, out);
 }
 
 static rt_err fill_mib(const struct value *value, struct rt_buf *out) {
-    return size_fill(value, 1 << 20, out);
+    return size_append_in_units(value, 1 << 20, out);
 }
 
 // Prints tenant/namespace/local, optionally after the domain. Short topic names are completed
 // first.
-static rt_err topic_fill(const struct value *value, bool has_domain, struct rt_buf *out) {
+static rt_err topic_path_append(const struct value *value, bool has_domain, struct rt_buf *out) {
     struct rt_buf full = {0};
     struct broker_name name;
     broker_name_complete(value->text, &full);
@@ -408,18 +410,18 @@ static rt_err topic_fill(const struct value *value, bool has_domain, struct rt_b
         broker_name_encode(name.local, out);
     }
     rt_buf_fini(&full);
-    return err ? wrong(value, "the name of a topic") : RT_OK;
+    return err ? invalid_value_error(value, "the name of a topic") : RT_OK;
 }
 
 static rt_err fill_topic(const struct value *value, struct rt_buf *out) {
-    return topic_fill(value, true, out);
+    return topic_path_append(value, true, out);
 }
 
 static rt_err fill_schema(const struct value *value, struct rt_buf *out) {
-    return topic_fill(value, false, out);
+    return topic_path_append(value, false, out);
 }
 
-static rt_err fill_space(const struct value *value, struct rt_buf *out) {
+static rt_err fill_namespace(const struct value *value, struct rt_buf *out) {
     struct rt_bytes rest = value->text;
     unsigned parts = 0;
     bool is_last = false, is_wrong = false;
@@ -432,14 +434,14 @@ static rt_err fill_space(const struct value *value, struct rt_buf *out) {
         is_last = !slash;
         rest = rt_bytes_skip(rest, size + !is_last);
     }
-    if (is_wrong || parts < 2 || parts > 3) return wrong(value, "TENANT/NAMESPACE");
+    if (is_wrong || parts < 2 || parts > 3) return invalid_value_error(value, "TENANT/NAMESPACE");
     *value->has_cluster |= parts == 3;
     return RT_OK;
 }
 
 static rt_err fill_path(const struct value *value, struct rt_buf *out) {
     struct rt_buf encoded = {0};
-    if (!value->text.size) return wrong(value, "a name");
+    if (!value->text.size) return invalid_value_error(value, "a name");
     broker_name_encode(value->text, &encoded);
     // Replaces '+' by %20: in a path, '+' means a space only in topic and subscription names.
     for (size_t i = 0; i < encoded.size; i++)
@@ -457,7 +459,7 @@ static rt_err fill_query(const struct value *value, struct rt_buf *out) {
 // twice.
 static rt_err fill_subscription(const struct value *value, struct rt_buf *out) {
     struct rt_buf once = {0};
-    if (!value->text.size) return wrong(value, "a name");
+    if (!value->text.size) return invalid_value_error(value, "a name");
     broker_name_encode(value->text, &once);
     broker_name_encode(rt_buf_bytes(&once), out);
     rt_buf_fini(&once);
@@ -476,28 +478,28 @@ static const struct form {
     {"number", fill_number},
     {"numbers", fill_numbers},
     {"decimal", fill_decimal},
-    {"optional", fill_optional},
+    {"optional", fill_number_or_null},
     {"flag", fill_flag},
     {"auto-update", fill_auto_update},
     {"raw", fill_raw},
     {"path", fill_path},
     {"query", fill_query},
     {"milliseconds", fill_milliseconds},
-    {"id", fill_id},
-    {"id-members", fill_id_members},
+    {"id", fill_message_id},
+    {"id-members", fill_message_id_fields},
     {"seconds", fill_seconds},
     {"minutes", fill_minutes},
     {"bytes", fill_bytes},
     {"mib", fill_mib},
-    {"ago", fill_ago},
+    {"ago", fill_timestamp_ago},
     {"time", fill_time},
     {"topic", fill_topic},
-    {"namespace", fill_space},
+    {"namespace", fill_namespace},
     {"schema", fill_schema},
     {"subscription", fill_subscription},
 };
 
-static const struct form *form_find(struct rt_bytes name) {
+static const struct form *value_format_find(struct rt_bytes name) {
     for (size_t i = 0; i < sizeof(forms) / sizeof(forms[0]); i++) {
         if (rt_bytes_equal(rt_bytes_of(forms[i].name), name)) return &forms[i];
     }
@@ -506,8 +508,8 @@ static const struct form *form_find(struct rt_bytes name) {
 
 // FILLING TEMPLATES
 
-static rt_err part_fill(struct rt_bytes part, struct admin_words *words, struct value *value,
-                        struct rt_buf *out) {
+static rt_err placeholder_fill(struct rt_bytes part, struct admin_words *words, struct value *value,
+                               struct rt_buf *out) {
     const uint8_t *bar = memchr(part.data, '|', part.size);
     value->name = part;
     if (bar) value->name.size = (size_t)(bar - part.data);
@@ -515,8 +517,8 @@ static rt_err part_fill(struct rt_bytes part, struct admin_words *words, struct 
         bar ? RT_BYTES(bar + 1, part.size - value->name.size - 1) : value->name;
     bool may_miss = form_name.size && form_name.data[form_name.size - 1] == '?';
     form_name.size -= may_miss;
-    const struct form *form = form_find(form_name);
-    const struct admin_word *word = find(words, value->name);
+    const struct form *form = value_format_find(form_name);
+    const struct admin_word *word = word_find(words, value->name);
     assert(word && (form || !bar));  // the templates are our own, so an unknown name is a bug
     value->text = word->value;
     if (may_miss && !word->value.size) {
@@ -538,7 +540,7 @@ rt_err admin_words_fill(const char *form, struct admin_words *words, uint64_t no
         form += plain;
         if (*form != '{') continue;
         size_t size = strcspn(form, "}");
-        err = part_fill(RT_BYTES(form + 1, size - 1), words, &value, out);
+        err = placeholder_fill(RT_BYTES(form + 1, size - 1), words, &value, out);
         form += size + 1;
     }
     return err;

@@ -28,8 +28,8 @@ static void names_join(const json_t *list, struct rt_buf *names) {
 // Fills in a list that the user did not give, from a GET of `path`. For a new tenant, the answer is
 // the list of all clusters. For an update, the answer is the tenant, and its list `member` keeps
 // the current values.
-static bool list_fill(struct admin_session *session, const char *path, const char *member,
-                      struct admin_word *word, struct rt_buf *names) {
+static bool omitted_list_fetch(struct admin_session *session, const char *path, const char *member,
+                               struct admin_word *word, struct rt_buf *names) {
     if (!word || word->is_given) return true;
     json_t *answer = admin_fetch(session, "GET", path, RT_BYTES("", 0));
     if (!answer) return false;
@@ -40,8 +40,8 @@ static bool list_fill(struct admin_session *session, const char *path, const cha
 }
 
 // Replaces the name of a file by its content.
-static bool file_fill(struct admin_session *session, struct admin_words *words,
-                      struct rt_buf *content) {
+static bool file_argument_load(struct admin_session *session, struct admin_words *words,
+                               struct rt_buf *content) {
     struct admin_word *word = admin_words_find(words, "filename");
     if (!word) word = admin_words_find(words, "cluster-config-file");
     struct rt_buf path = {0};
@@ -54,7 +54,7 @@ static bool file_fill(struct admin_session *session, struct admin_words *words,
 }
 
 // A quota for the size of a backlog has no age, whatever --limitTime says.
-static void quota_age_clear(struct admin_words *words) {
+static void size_quota_clear_limit_time(struct admin_words *words) {
     const struct admin_word *type = admin_words_find(words, "type");
     struct admin_word *time = admin_words_find(words, "limitTime");
     if (type && time && rt_bytes_equal(type->value, RT_BYTES_LITERAL("destination_storage")))
@@ -68,8 +68,8 @@ static const char *const counterparts[][2] = {{"stats", "partitioned-stats"},
                                               {"terminate", "partitioned-terminate"}};
 
 // After a refusal, says which command to use if the topic is of the other kind.
-static void counterpart_suggest(struct admin_session *session, const struct admin_verb *verb,
-                                struct admin_words *words) {
+static void counterpart_command_suggest(struct admin_session *session,
+                                        const struct admin_verb *verb, struct admin_words *words) {
     const char *other = NULL;
     bool needs_partitions = false;
     struct rt_buf path = {0};
@@ -99,7 +99,7 @@ static int verb_run(struct admin_session *session, const struct admin_verb *verb
     struct rt_buf path = {0}, body = {0}, clusters = {0}, roles = {0}, before = {0}, file = {0};
     struct rt_why why = {{0}};
     int status = CLI_FAILED;
-    quota_age_clear(words);
+    size_quota_clear_limit_time(words);
     uint64_t now_ms = rt_machine_wall_ns(session->machine) / RT_NS_PER_MS;
     rt_err err = admin_words_fill(verb->path, words, now_ms, &path, &why);
     rt_buf_append(&path, RT_BYTES("", 1));
@@ -107,10 +107,10 @@ static int verb_run(struct admin_session *session, const struct admin_verb *verb
     const char *known = strcmp(verb->name, "create") == 0 ? "clusters" : (const char *)path.data;
     struct admin_word *allowed = admin_words_find(words, "allowed-clusters");
     struct admin_word *admins = admin_words_find(words, "admin-roles");
-    if (!err && (!list_fill(session, known, "allowedClusters", allowed, &clusters) ||
-                 !list_fill(session, known, "adminRoles", admins, &roles) ||
-                 !file_fill(session, words, &file) ||
-                 !admin_offload_fill(session, words, &before, &status)))
+    if (!err && (!omitted_list_fetch(session, known, "allowedClusters", allowed, &clusters) ||
+                 !omitted_list_fetch(session, known, "adminRoles", admins, &roles) ||
+                 !file_argument_load(session, words, &file) ||
+                 !admin_offload_boundary_resolve(session, words, &before, &status)))
         goto end;
     status = CLI_FAILED;
     if (!err && verb->body) err = admin_words_fill(verb->body, words, now_ms, &body, &why);
@@ -118,11 +118,11 @@ static int verb_run(struct admin_session *session, const struct admin_verb *verb
         pulsar_complain(command_name, "%s", why.text);
         status = CLI_USAGE;
     } else if (admin_ask(session, verb->method, (const char *)path.data, rt_buf_bytes(&body)) &&
-               admin_end_await(session, words, (const char *)path.data)) {
-        if (admin_process_show(session, verb->name, words, &status)) goto end;
+               admin_completion_await(session, words, (const char *)path.data)) {
+        if (admin_job_answer_show(session, verb->name, words, &status)) goto end;
         bool is_shown = admin_answer_show_as(session, verb->group, verb->name);
         status = is_shown ? CLI_OK : admin_answer_show(session, verb->method);
-        if (status) counterpart_suggest(session, verb, words);
+        if (status) counterpart_command_suggest(session, verb, words);
     }
 
 end:
@@ -171,7 +171,8 @@ static const struct {
     {"amqp-import", admin_amqp_import},
 };
 
-static int special_run(struct admin_session *session, const char *name, struct admin_words *words) {
+static int special_command_run(struct admin_session *session, const char *name,
+                               struct admin_words *words) {
     size_t i = 0;
     while (strcmp(specials[i].name, name) != 0) i++;
     return specials[i].run(session, words);
@@ -188,7 +189,7 @@ static int session_run(const struct admin_access *access, const struct admin_ver
     else if (verb->method)
         status = verb_run(&session, verb, words);
     else
-        status = special_run(&session, verb->path, words);
+        status = special_command_run(&session, verb->path, words);
     rt_buf_fini(&space);
     admin_session_close(&session);
     return status;
@@ -204,7 +205,7 @@ struct line {
 };
 
 // Returns how many arguments a flag of the option table takes up, or 0 if it is none.
-static int own_flag_width(const char *argument, const char *next) {
+static int global_flag_word_count(const char *argument, const char *next) {
     char name[64];
     if (strncmp(argument, "--url", 5) == 0 && strchr("=", argument[5]))
         return argument[5] || !next ? 1 : 2;
@@ -225,7 +226,7 @@ static void arguments_split(const struct cli_call *call, struct line *line) {
         const char *next = at + 1 < call->argc ? call->argv[at + 1] : NULL;
         bool completes = line->word_count && strcmp(line->words[0], "complete") == 0;
         int of_command = admin_forms_flag_width(&line->forms, argument);
-        int own = of_command || completes ? 0 : own_flag_width(argument, next);
+        int own = of_command || completes ? 0 : global_flag_word_count(argument, next);
         // An unknown flag before the command is passed to the option table, which reports the
         // error.
         if (!own && !completes && line->word_count < 2 && argument[0] == '-') own = 1;
@@ -240,14 +241,14 @@ static void arguments_split(const struct cli_call *call, struct line *line) {
     }
 }
 
-static void line_fini(struct line *line) {
+static void command_line_fini(struct line *line) {
     rt_free(line->flags);
     rt_free(line->words);
 }
 
 // Prints the groups, the commands of a group or the page of a command, depending on how much the
 // line names.
-static int line_explain(const struct line *line) {
+static int command_line_help_print(const struct line *line) {
     const char *group = line->words[0], *name = line->word_count > 1 ? line->words[1] : NULL;
     struct rt_buf out = {0};
     struct rt_why why = {{0}};
@@ -271,12 +272,12 @@ static int line_explain(const struct line *line) {
     return CLI_OK;
 }
 
-static bool explain_admin(const struct cli_call *call, int *status) {
+static bool help_print_if_words_given(const struct cli_call *call, int *status) {
     struct line line;
     arguments_split(call, &line);
     bool has_words = line.word_count > 0;
-    if (has_words) *status = line_explain(&line);
-    line_fini(&line);
+    if (has_words) *status = command_line_help_print(&line);
+    command_line_fini(&line);
     return has_words;
 }
 
@@ -284,7 +285,7 @@ static int command_run(const struct admin_access *access, const struct line *lin
     const struct admin_verb *verb = NULL;
     struct admin_words words;
     struct rt_why why = {{0}};
-    if (!line->forms.count) return line_explain(line);
+    if (!line->forms.count) return command_line_help_print(line);
     if (admin_forms_choose(&line->forms, line->words + 2, line->word_count - 2, &verb, &words,
                            &why)) {
         pulsar_complain(command_name, "%s %s: %s%s", line->words[0], line->words[1], why.text,
@@ -323,7 +324,7 @@ static int run_admin(const struct cli_call *call) {
         rt_config_fini(&table, &access);
         if (status) status = CLI_FAILED;  // as pulsar-admin, also for wrong usage
     }
-    line_fini(&line);
+    command_line_fini(&line);
     return status;
 }
 
@@ -335,7 +336,7 @@ const struct cli_command cli_command_admin = {
         "Takes the commands and flags of pulsar-admin. 'geminga admin' lists the groups,\n"
         "'geminga admin GROUP' their commands, and 'geminga admin GROUP COMMAND --help' shows the\n"
         "arguments of one with an example. The flags below may stand before or behind the command.",
-    .explain = explain_admin,
+    .explain = help_print_if_words_given,
     .options = &table,
     .run = run_admin,
 };

@@ -81,7 +81,8 @@ static void queue_normalize(struct apply *run, struct apply_item *item) {
 }
 
 static void binding_normalize(struct apply *run, struct apply_item *item) {
-    item->name = apply_value_text(run, apply_keep(run, apply_item_brief(run, item)));
+    item->name =
+        apply_value_text(run, apply_json_keep(run, apply_item_without_defaults(run, item)));
 }
 
 static bool is_reserved(const char *name) {
@@ -89,8 +90,8 @@ static bool is_reserved(const char *name) {
 }
 
 // Whether both ends of the binding are built in, or durable and not removed by this run.
-static bool has_ends(struct apply *run, const struct apply_item *space, const json_t *binding,
-                     bool counts_file) {
+static bool binding_ends_exist(struct apply *run, const struct apply_item *space,
+                               const json_t *binding, bool counts_file) {
     const bool is_to_queue = strcmp(rt_json_text_of(binding, "destination_type"), "queue") == 0;
     for (size_t i = 0; i < 2; i++) {
         const struct apply_kind *kind = i && is_to_queue ? &apply_queue : &apply_exchange;
@@ -112,9 +113,11 @@ void apply_amqp_parse(struct apply *run, const struct apply_item *space,
             const json_t *value = json_array_get(all, i);
             const char *name = rt_json_text_of(value, "name");
             json_t *durable = json_object_get(value, "durable");
-            if (section->kind == &apply_binding && !has_ends(run, space, value, false)) continue;
+            if (section->kind == &apply_binding && !binding_ends_exist(run, space, value, false))
+                continue;
             if (section->kind == &apply_operator_policy) value = json_object_get(value, "value");
-            struct apply_item *item = apply_cluster_add(run, section->kind, space, name, value);
+            struct apply_item *item =
+                apply_cluster_item_add(run, section->kind, space, name, value);
             item->is_hidden = json_is_false(durable) || (durable && is_reserved(name));
             if (item->is_hidden) json_object_set(item->value, "durable", durable);
         }
@@ -145,7 +148,7 @@ static rt_err definition_read(struct apply *run, const struct apply_item *item,
     struct rt_arena arena = {0};
     struct amqp_definitions read = {
         .settings = &settings, .arena = &arena, .only_space = item->parent->name};
-    json_t *file = apply_keep(run, json_object());
+    json_t *file = apply_json_keep(run, json_object());
     definition_append(file, item);
     rt_err err = amqp_definitions_read(&read, rt_bytes_of(apply_value_text(run, file)), why);
     const json_t *remarks = json_array_size(read.faults) ? read.faults : read.notes;
@@ -165,13 +168,15 @@ static rt_err definition_check(struct apply *run, const struct apply_item *item,
         return rt_why_set(why, RT_EINVAL, "it exists as %s, and AMQP cannot change that",
                           apply_value_text(run, item->twin->value));
     const rt_err err = definition_read(run, item, why);
-    if (err || item->kind != &apply_binding || has_ends(run, item->parent, item->value, true))
+    if (err || item->kind != &apply_binding ||
+        binding_ends_exist(run, item->parent, item->value, true))
         return err;
     return rt_why_set(why, RT_EINVAL, "its source or destination is missing, or would be pruned");
 }
 
 bool apply_binding_loses_end(struct apply *run, const struct apply_item *item) {
-    return item->kind == &apply_binding && !has_ends(run, item->parent, item->value, true);
+    return item->kind == &apply_binding &&
+           !binding_ends_exist(run, item->parent, item->value, true);
 }
 
 static void definition_set(struct apply *run, const struct apply_item *item) {

@@ -132,7 +132,7 @@ struct apply {
 };
 
 // items.c
-json_t *apply_keep(struct apply *run, json_t *value);  // until the end of the run
+json_t *apply_json_keep(struct apply *run, json_t *value);  // until the end of the run
 // `parent` may be of either set. Returns NULL if there is no such item.
 struct apply_item *apply_item_find(struct apply *run, const struct apply_items *items,
                                    const struct apply_kind *kind, const struct apply_item *parent,
@@ -145,11 +145,11 @@ struct apply_item *apply_item_add(struct apply *run, struct apply_items *items,
 rt_err apply_item_complete(struct apply *run, struct apply_item *item,
                            const struct broker_value_shape *shape, struct rt_why *why);
 // Adds an item of the cluster. Copies `value` (NULL: an empty object) and fills in its defaults.
-struct apply_item *apply_cluster_add(struct apply *run, const struct apply_kind *kind,
-                                     const struct apply_item *parent, const char *name,
-                                     const json_t *value);
+struct apply_item *apply_cluster_item_add(struct apply *run, const struct apply_kind *kind,
+                                          const struct apply_item *parent, const char *name,
+                                          const json_t *value);
 // Returns a new copy of the item's value without its defaults.
-json_t *apply_item_brief(struct apply *run, const struct apply_item *item);
+json_t *apply_item_without_defaults(struct apply *run, const struct apply_item *item);
 void apply_section_record(struct apply *run, const struct apply_kind *kind,
                           const struct apply_item *parent);
 // Whether the file has a section of this kind: below `parent`, or anywhere (apply_has_kind).

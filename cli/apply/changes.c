@@ -70,18 +70,18 @@ static bool needs_removal(const struct apply_item *item) {
 
 // Fills in omitted members from the cluster's value, unless the run prunes. A topic always keeps
 // what it was created with.
-static rt_err members_complete(struct apply *run, struct apply_item *item, struct rt_why *why) {
+static rt_err omitted_members_fill(struct apply *run, struct apply_item *item, struct rt_why *why) {
     if (item->twin && (!run->flags.prunes || item->kind == &apply_topic))
         json_object_update_missing_new(item->value, json_deep_copy(item->twin->value));
     return apply_item_complete(run, item, item->kind->shape, why);
 }
 
-static bool item_compare(struct apply *run, struct apply_item *item) {
+static bool item_compare_with_cluster(struct apply *run, struct apply_item *item) {
     const struct apply_item *twin = item->twin;
     struct rt_why why = {{0}};
     rt_err err = RT_OK;
     if (item->kind->keeps_members)
-        err = members_complete(run, item, &why);
+        err = omitted_members_fill(run, item, &why);
     else if (item->kind->normalize)
         item->kind->normalize(run, item);  // again, with the facts about the cluster
     item->has_new_password = item->password && !(twin && twin->password &&
@@ -98,7 +98,7 @@ static bool item_compare(struct apply *run, struct apply_item *item) {
 bool apply_compare(struct apply *run) {
     if (run->flags.prunes && !removals_find(run)) return false;
     for (size_t i = 0; i < run->file.count; i++) {
-        if (!item_compare(run, run->file.all[i])) return false;
+        if (!item_compare_with_cluster(run, run->file.all[i])) return false;
     }
     for (size_t i = 0; i < run->file.count; i++) {
         if (run->file.all[i]->is_changed) run->file.all[i]->kind->set(run, run->file.all[i]);
@@ -112,17 +112,17 @@ bool apply_compare(struct apply *run) {
 
 // PRINTING
 
-static const char *brief_text(struct apply *run, const struct apply_item *item) {
-    return apply_value_text(run, apply_keep(run, apply_item_brief(run, item)));
+static const char *text_without_defaults(struct apply *run, const struct apply_item *item) {
+    return apply_value_text(run, apply_json_keep(run, apply_item_without_defaults(run, item)));
 }
 
 static void change_print(struct apply *run, const struct apply_item *item) {
     struct rt_buf line = {0};
-    const char *value = item->kind->is_list ? "{}" : brief_text(run, item);
+    const char *value = item->kind->is_list ? "{}" : text_without_defaults(run, item);
     const char *sign = item->twin ? "~" : item->line ? "+" : "-";
     rt_buf_print(&line, "%s %s", sign, apply_item_title(run, item));
     if (item->twin && !json_equal(item->value, item->twin->value))
-        rt_buf_print(&line, ": %s -> %s", brief_text(run, item->twin), value);
+        rt_buf_print(&line, ": %s -> %s", text_without_defaults(run, item->twin), value);
     else if (!item->twin && strcmp(value, "{}") != 0)
         rt_buf_print(&line, ": %s", value);
     if (item->has_new_password) rt_buf_print(&line, " (new password)");

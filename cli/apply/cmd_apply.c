@@ -62,7 +62,7 @@ static int file_apply(struct apply *run) {
     return CLI_OK;
 }
 
-static const char *usage_fault(const struct apply_flags *flags, size_t word_count) {
+static const char *usage_error_text(const struct apply_flags *flags, size_t word_count) {
     if (flags->exports && (word_count || flags->prunes || flags->is_dry_run))
         return "--export prints to standard output, and takes no FILE, --prune or --dry-run";
     if (!flags->exports && word_count != 1) return "expected one FILE, or --export";
@@ -78,10 +78,10 @@ static int session_run(struct apply *run) {
     run->kept = json_array();
     run->file.numbers = json_object();
     run->cluster.numbers = json_object();
-    run->file.sections = apply_keep(run, json_object());
-    run->tenants = apply_keep(run, json_object());
-    run->records = apply_keep(run, json_object());
-    run->staging_topics = apply_keep(run, json_object());
+    run->file.sections = apply_json_keep(run, json_object());
+    run->tenants = apply_json_keep(run, json_object());
+    run->records = apply_json_keep(run, json_object());
+    run->staging_topics = apply_json_keep(run, json_object());
     const int status = run->flags.exports ? cluster_export(run) : file_apply(run);
     for (size_t i = 0; i < APPLY_STAGES; i++) apply_requests_fini(&run->stages[i]);
     items_fini(&run->file);
@@ -99,7 +99,7 @@ static int run_apply(const struct cli_call *call) {
     size_t word_count = 0;
     int status = pulsar_config_load(call, "apply", &run.flags, words, &word_count);
     if (status == CLI_OK) {
-        const char *fault = usage_fault(&run.flags, word_count);
+        const char *fault = usage_error_text(&run.flags, word_count);
         run.path = words[0];
         if (fault) pulsar_complain("apply", "%s", fault);
         status = fault ? CLI_USAGE : admin_session_open(&run.session, "apply", &run.flags.access);

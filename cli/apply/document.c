@@ -60,7 +60,7 @@ static bool event_next(struct reader *self) {
                                 parser->context, parser->context_mark.line + 1);
 }
 
-static bool total_add(struct reader *self, size_t line, struct extent extent) {
+static bool size_totals_add_and_check(struct reader *self, size_t line, struct extent extent) {
     self->total.nodes += extent.nodes;
     self->total.bytes += extent.bytes;
     if (extent.depth > self->total.depth) self->total.depth = extent.depth;
@@ -88,7 +88,7 @@ static bool alias_read(struct reader *self, struct apply_node *node, size_t dept
     *node = (struct apply_node){anchor.node->type, line, .text = anchor.node->text,
                                 .is_plain = anchor.node->is_plain, .first = anchor.node->first};
     anchor.extent.depth += depth;
-    return total_add(self, line, anchor.extent);
+    return size_totals_add_and_check(self, line, anchor.extent);
 }
 
 static bool scalar_read(struct reader *self, struct apply_node *node) {
@@ -98,13 +98,13 @@ static bool scalar_read(struct reader *self, struct apply_node *node) {
     node->is_plain = self->event.data.scalar.style == YAML_PLAIN_SCALAR_STYLE;
     if (strlen(node->text) < text.size)
         return apply_mistake_record(self->mistake, node->line, "a text cannot have a NUL");
-    return total_add(self, node->line, (struct extent){.bytes = text.size});
+    return size_totals_add_and_check(self, node->line, (struct extent){.bytes = text.size});
 }
 
 static struct apply_node *node_read(struct reader *self, size_t depth);
 
 // Reads a key and its value. `lines` maps the earlier keys to their line numbers.
-static struct apply_node *pair_read(struct reader *self, size_t depth, json_t *lines) {
+static struct apply_node *key_value_read(struct reader *self, size_t depth, json_t *lines) {
     const struct apply_node *key = node_read(self, depth);
     if (!key) return NULL;
     const json_t *former = key->text ? json_object_get(lines, key->text) : NULL;
@@ -129,7 +129,8 @@ static bool children_read(struct reader *self, struct apply_node *node, size_t d
     struct apply_node **end = &node->first;
     while (event_next(self) && self->event.type != YAML_MAPPING_END_EVENT &&
            self->event.type != YAML_SEQUENCE_END_EVENT) {
-        *end = node->type == APPLY_MAP ? pair_read(self, depth, lines) : node_read(self, depth);
+        *end =
+            node->type == APPLY_MAP ? key_value_read(self, depth, lines) : node_read(self, depth);
         if (!*end) break;
         end = &(*end)->next;
     }
@@ -158,7 +159,8 @@ static struct apply_node *node_read(struct reader *self, size_t depth) {
     self->total.depth = 0;
     if (tag)
         apply_mistake_record(self->mistake, node->line, "tags such as !!str are not supported");
-    if (tag || !total_add(self, node->line, (struct extent){.nodes = 1, .depth = depth}) ||
+    if (tag ||
+        !size_totals_add_and_check(self, node->line, (struct extent){.nodes = 1, .depth = depth}) ||
         !(node->type == APPLY_SCALAR ? scalar_read(self, node)
                                      : children_read(self, node, depth + 1)))
         return NULL;
@@ -220,7 +222,7 @@ bool apply_node_is_null(const struct apply_node *node) {
 }
 
 // Converts a scalar. Numbers and booleans must be spelled as in JSON, so 010 and `no` stay strings.
-static json_t *scalar_value(const struct apply_node *node) {
+static json_t *scalar_to_json(const struct apply_node *node) {
     if (apply_node_is_null(node)) return json_null();
     json_t *value = node->is_plain ? json_loads(node->text, JSON_DECODE_ANY, NULL) : NULL;
     if (json_is_number(value) || json_is_boolean(value)) return value;
@@ -228,14 +230,14 @@ static json_t *scalar_value(const struct apply_node *node) {
     return json_string(node->text);
 }
 
-static json_t *any_value(const struct apply_node *node) {
-    if (node->type == APPLY_SCALAR) return scalar_value(node);
+static json_t *node_to_json_unchecked(const struct apply_node *node) {
+    if (node->type == APPLY_SCALAR) return scalar_to_json(node);
     json_t *value = node->type == APPLY_MAP ? json_object() : json_array();
     for (const struct apply_node *child = node->first; child; child = child->next) {
         if (child->key)
-            json_object_set_new(value, child->key, any_value(child));
+            json_object_set_new(value, child->key, node_to_json_unchecked(child));
         else
-            json_array_append_new(value, any_value(child));
+            json_array_append_new(value, node_to_json_unchecked(child));
     }
     return value;
 }
@@ -264,8 +266,8 @@ bool apply_key_refuse(const struct apply_node *node, const char *const *known, s
                                 node->key, all);
 }
 
-static json_t *type_refuse(const struct apply_node *node, const char *wanted,
-                           struct apply_mistake *mistake) {
+static json_t *wrong_type_error(const struct apply_node *node, const char *wanted,
+                                struct apply_mistake *mistake) {
     if (node->key)
         apply_mistake_record(mistake, node->line, "'%.100s' must be %s", node->key, wanted);
     else
@@ -273,19 +275,19 @@ static json_t *type_refuse(const struct apply_node *node, const char *wanted,
     return NULL;
 }
 
-static json_t *text_value(const struct apply_node *node, const char *const *choices,
-                          struct apply_mistake *mistake) {
+static json_t *text_to_json(const struct apply_node *node, const char *const *choices,
+                            struct apply_mistake *mistake) {
     char wanted[300] = "one of ";
-    if (!node->text || apply_node_is_null(node)) return type_refuse(node, "a text", mistake);
+    if (!node->text || apply_node_is_null(node)) return wrong_type_error(node, "a text", mistake);
     if (!choices || is_one_of(node->text, choices)) return json_string(node->text);
     const size_t used = strlen(wanted);
     words_join(choices, SIZE_MAX, wanted + used, sizeof(wanted) - used);
-    return type_refuse(node, wanted, mistake);
+    return wrong_type_error(node, wanted, mistake);
 }
 
-static json_t *member_value(const struct apply_node *node,
-                            const struct broker_value_member *members,
-                            struct apply_mistake *mistake) {
+static json_t *member_to_json(const struct apply_node *node,
+                              const struct broker_value_member *members,
+                              struct apply_mistake *mistake) {
     enum { MEMBERS_MAX = 16 };
     const char *names[MEMBERS_MAX];
     size_t count = 0;
@@ -301,18 +303,19 @@ static json_t *member_value(const struct apply_node *node,
 
 // Converts a list or a map. If a list's shape has `members`, each item is an object with these
 // members.
-static json_t *children_value(const struct apply_node *node, const struct broker_value_shape *shape,
-                              struct apply_mistake *mistake) {
+static json_t *list_or_map_to_json(const struct apply_node *node,
+                                   const struct broker_value_shape *shape,
+                                   struct apply_mistake *mistake) {
     const struct broker_value_shape item = {BROKER_VALUE_OBJECT, .members = shape->members};
     const bool is_list = shape->kind == BROKER_VALUE_LIST;
     if (node->type != (is_list ? APPLY_LIST : APPLY_MAP))
-        return type_refuse(node, is_list ? "a list" : "a map of keys and values", mistake);
-    if (shape->kind == BROKER_VALUE_OBJECT && !shape->members) return any_value(node);
+        return wrong_type_error(node, is_list ? "a list" : "a map of keys and values", mistake);
+    if (shape->kind == BROKER_VALUE_OBJECT && !shape->members) return node_to_json_unchecked(node);
     json_t *all = is_list ? json_array() : json_object();
     for (const struct apply_node *child = node->first; child; child = child->next) {
-        json_t *value = !shape->members ? text_value(child, shape->choices, mistake)
+        json_t *value = !shape->members ? text_to_json(child, shape->choices, mistake)
                         : is_list       ? apply_node_value(child, &item, mistake)
-                                        : member_value(child, shape->members, mistake);
+                                        : member_to_json(child, shape->members, mistake);
         if (is_list ? json_array_append_new(all, value)
                     : json_object_set_new(all, child->key, value)) {
             json_decref(all);
@@ -324,9 +327,9 @@ static json_t *children_value(const struct apply_node *node, const struct broker
 
 json_t *apply_node_value(const struct apply_node *node, const struct broker_value_shape *shape,
                          struct apply_mistake *mistake) {
-    if (shape->kind == BROKER_VALUE_TEXT) return text_value(node, shape->choices, mistake);
-    if (shape->kind > BROKER_VALUE_TEXT) return children_value(node, shape, mistake);
-    json_t *value = node->text ? scalar_value(node) : NULL;
+    if (shape->kind == BROKER_VALUE_TEXT) return text_to_json(node, shape->choices, mistake);
+    if (shape->kind > BROKER_VALUE_TEXT) return list_or_map_to_json(node, shape, mistake);
+    json_t *value = node->text ? scalar_to_json(node) : NULL;
     char bounded[64];
     snprintf(bounded, sizeof(bounded), "a whole number from %lld on", (long long)shape->min);
     const char *wanted = NULL;
@@ -339,7 +342,7 @@ json_t *apply_node_value(const struct apply_node *node, const struct broker_valu
         wanted = shape->is_bounded ? bounded : "a whole number";
     if (!wanted) return value;
     json_decref(value);
-    return type_refuse(node, wanted, mistake);
+    return wrong_type_error(node, wanted, mistake);
 }
 
 // PRINTING
@@ -349,18 +352,18 @@ static int output_append(void *out, unsigned char *data, size_t size) {
     return 1;
 }
 
-static void event_print(yaml_emitter_t *emitter, int is_made, yaml_event_t *event) {
+static void yaml_event_emit(yaml_emitter_t *emitter, int is_made, yaml_event_t *event) {
     const bool is_printed = is_made && yaml_emitter_emit(emitter, event);
     assert(is_printed);
 }
 
 static void scalar_print(yaml_emitter_t *emitter, const char *text, bool is_quoted) {
     yaml_event_t event;
-    event_print(emitter,
-                yaml_scalar_event_initialize(
-                    &event, NULL, NULL, (const yaml_char_t *)text, (int)strlen(text), 1, 1,
-                    is_quoted ? YAML_DOUBLE_QUOTED_SCALAR_STYLE : YAML_PLAIN_SCALAR_STYLE),
-                &event);
+    yaml_event_emit(emitter,
+                    yaml_scalar_event_initialize(
+                        &event, NULL, NULL, (const yaml_char_t *)text, (int)strlen(text), 1, 1,
+                        is_quoted ? YAML_DOUBLE_QUOTED_SCALAR_STYLE : YAML_PLAIN_SCALAR_STYLE),
+                    &event);
 }
 
 // Prints a string, quoted if a reader of YAML 1.1 or 1.2 might take it for another type.
@@ -388,14 +391,14 @@ static void map_print(yaml_emitter_t *emitter, const json_t *map) {
     yaml_event_t event;
     json_object_foreach((json_t *)map, key, value) keys[count++] = key;
     qsort((void *)keys, count, sizeof(*keys), text_compare);
-    event_print(emitter,
-                yaml_mapping_start_event_initialize(&event, NULL, NULL, 1, YAML_ANY_MAPPING_STYLE),
-                &event);
+    yaml_event_emit(
+        emitter, yaml_mapping_start_event_initialize(&event, NULL, NULL, 1, YAML_ANY_MAPPING_STYLE),
+        &event);
     for (size_t i = 0; i < count; i++) {
         text_print(emitter, keys[i]);
         value_print(emitter, json_object_get(map, keys[i]));
     }
-    event_print(emitter, yaml_mapping_end_event_initialize(&event), &event);
+    yaml_event_emit(emitter, yaml_mapping_end_event_initialize(&event), &event);
     rt_free((void *)keys);
 }
 
@@ -409,14 +412,14 @@ static void value_print(yaml_emitter_t *emitter, const json_t *value) {
         return scalar_print(emitter, literal, false);
     }
     const bool has_maps = json_is_object(json_array_get(value, 0));
-    event_print(
+    yaml_event_emit(
         emitter,
         yaml_sequence_start_event_initialize(
             &event, NULL, NULL, 1, has_maps ? YAML_BLOCK_SEQUENCE_STYLE : YAML_FLOW_SEQUENCE_STYLE),
         &event);
     for (size_t i = 0; i < json_array_size(value); i++)
         value_print(emitter, json_array_get(value, i));
-    event_print(emitter, yaml_sequence_end_event_initialize(&event), &event);
+    yaml_event_emit(emitter, yaml_sequence_end_event_initialize(&event), &event);
 }
 
 void apply_document_print(const json_t *value, struct rt_buf *out) {
@@ -427,11 +430,12 @@ void apply_document_print(const json_t *value, struct rt_buf *out) {
     yaml_emitter_set_output(&emitter, output_append, out);
     yaml_emitter_set_unicode(&emitter, 1);
     yaml_emitter_set_width(&emitter, -1);
-    event_print(&emitter, yaml_stream_start_event_initialize(&event, YAML_UTF8_ENCODING), &event);
-    event_print(&emitter, yaml_document_start_event_initialize(&event, NULL, NULL, NULL, 1),
-                &event);
+    yaml_event_emit(&emitter, yaml_stream_start_event_initialize(&event, YAML_UTF8_ENCODING),
+                    &event);
+    yaml_event_emit(&emitter, yaml_document_start_event_initialize(&event, NULL, NULL, NULL, 1),
+                    &event);
     value_print(&emitter, value);
-    event_print(&emitter, yaml_document_end_event_initialize(&event, 1), &event);
-    event_print(&emitter, yaml_stream_end_event_initialize(&event), &event);
+    yaml_event_emit(&emitter, yaml_document_end_event_initialize(&event, 1), &event);
+    yaml_event_emit(&emitter, yaml_stream_end_event_initialize(&event), &event);
     yaml_emitter_delete(&emitter);
 }

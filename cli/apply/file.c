@@ -44,8 +44,9 @@ static bool keys_check(struct apply *run, const struct apply_node *node,
 }
 
 // Returns the node without its sections of child items. `name:` alone is the same as `name: {}`.
-static const struct apply_node *members_of(struct apply *run, const struct apply_node *node,
-                                           const struct apply_kind *kind) {
+static const struct apply_node *node_without_sections(struct apply *run,
+                                                      const struct apply_node *node,
+                                                      const struct apply_kind *kind) {
     struct apply_node *own = rt_arena_alloc(&run->arena, sizeof(*own)), **end = &own->first;
     *own = (struct apply_node){APPLY_MAP, node->line, .key = node->key};
     if (apply_node_is_null(node)) return own;
@@ -73,7 +74,7 @@ static bool password_load(struct apply *run, struct apply_item *user) {
         wrong = "has both passwordFile and passwordEnv";
     } else if (variable) {
         user->password = cli_variable(run->environment, variable);
-        if (!user->password[0] || !apply_keep(run, json_string(user->password)))
+        if (!user->password[0] || !apply_json_keep(run, json_string(user->password)))
             wrong = "has a passwordEnv whose variable is not set, empty or not UTF-8";
     } else if (file) {
         if (file[0] != '/')
@@ -97,9 +98,10 @@ static bool item_read(struct apply *run, const struct apply_node *node,
                       const struct apply_kind *kind, const struct apply_item *parent) {
     const struct broker_value_shape *shape =
         kind->shape_of ? kind->shape_of(node, &run->mistake) : kind->shape;
-    const struct apply_node *own = kind->keeps_members ? members_of(run, node, kind) : node;
+    const struct apply_node *own =
+        kind->keeps_members ? node_without_sections(run, node, kind) : node;
     json_t *value = shape && own ? apply_node_value(own, shape, &run->mistake) : NULL;
-    struct apply_item read = {kind, parent, node->key, .value = apply_keep(run, value)};
+    struct apply_item read = {kind, parent, node->key, .value = apply_json_keep(run, value)};
     struct rt_why why = {{0}};
     if (!value) return false;
     if (!kind->keeps_members && apply_item_complete(run, &read, shape, &why))
@@ -150,7 +152,7 @@ bool apply_file_read(struct apply *run, struct rt_bytes text) {
 // PRINTING
 
 void apply_file_print(struct apply *run, struct rt_buf *out) {
-    json_t *root = apply_keep(run, json_object()), *lists = apply_keep(run, json_array());
+    json_t *root = apply_json_keep(run, json_object()), *lists = apply_json_keep(run, json_array());
     for (size_t i = 0; i < run->cluster.count; i++) {
         struct apply_item *item = run->cluster.all[i];
         const struct apply_kind *kind = item->kind;
@@ -162,7 +164,7 @@ void apply_file_print(struct apply *run, struct rt_buf *out) {
             json_object_set_new(owner, kind->section, section);
             if (kind->is_list) json_array_append(lists, section);
         }
-        item->exported = apply_item_brief(run, item);
+        item->exported = apply_item_without_defaults(run, item);
         if (kind->is_list)
             json_array_append_new(section, item->exported);
         else

@@ -34,7 +34,8 @@ static bool superuser_remains_check(struct apply *run) {
                                 after ? " with a password" : "", lost->name);
 }
 
-static bool right_check(struct apply *run, const struct apply_item *item, const char *role) {
+static bool grantee_not_pruned_check(struct apply *run, const struct apply_item *item,
+                                     const char *role) {
     const struct apply_item *user = apply_item_find(run, &run->cluster, &apply_user, NULL, role);
     if (!user || !user->is_removed) return true;
     return apply_mistake_record(&run->mistake, item->line,
@@ -48,11 +49,11 @@ static bool rights_remain_check(struct apply *run) {
         const struct apply_item *item = run->file.all[i];
         const json_t *roles = json_object_get(item->value, "adminRoles");
         if (item->kind == &apply_space_grant || item->kind == &apply_topic_grant)
-            right_check(run, item, item->name);
+            grantee_not_pruned_check(run, item, item->name);
         if (item->kind == &apply_rules && strncmp(item->name, BROKER_PRINCIPAL_PREFIX, prefix) == 0)
-            right_check(run, item, item->name + prefix);
+            grantee_not_pruned_check(run, item, item->name + prefix);
         for (size_t at = 0; at < json_array_size(roles); at++)
-            right_check(run, item, json_string_value(json_array_get(roles, at)));
+            grantee_not_pruned_check(run, item, json_string_value(json_array_get(roles, at)));
     }
     return !run->mistake.text[0];
 }
@@ -60,7 +61,7 @@ static bool rights_remain_check(struct apply *run) {
 // Tries the edits of users and rules in a dry run. Rules of a namespace that does not exist yet are
 // tried on public/default, since their validity does not depend on the namespace. If that request
 // fails, the real request decides.
-static bool edits_are_admitted(struct apply *run) {
+static bool user_and_rule_edits_dry_run(struct apply *run) {
     struct apply_requests trials = {0};
     bool are_admitted = true;
     for (size_t i = 0; i < run->file.count; i++) {
@@ -117,14 +118,14 @@ static bool is_zero(const json_t *count) {
 }
 
 // Whether the response proves that there are no messages. An absent count proves nothing.
-static bool shows_empty(const struct apply_request *look) {
+static bool response_shows_no_messages(const struct apply_request *look) {
     const json_t *compacted = json_object_get(look->answer, "compactedLedger");
     if (look->item->kind == &apply_queue) return is_zero(json_object_get(look->answer, "messages"));
     return is_zero(json_object_get(look->answer, "numberOfEntries")) &&
            json_integer_value(json_object_get(compacted, "entries")) <= 0;
 }
 
-static bool removals_are_empty(struct apply *run, const struct apply_kind *kind) {
+static bool pruned_items_are_empty(struct apply *run, const struct apply_kind *kind) {
     struct apply_requests looks = {0};
     const struct apply_item *refused = NULL;
     for (size_t i = 0; !run->flags.deletes_messages && i < run->cluster.count; i++) {
@@ -142,7 +143,7 @@ static bool removals_are_empty(struct apply *run, const struct apply_kind *kind)
     for (size_t i = 0; i < looks.count; i++) {
         const struct apply_request *look = looks.all[i];
         if (look->item == refused || apply_request_finds_nothing(look) ||
-            (!look->failure && shows_empty(look)))
+            (!look->failure && response_shows_no_messages(look)))
             continue;
         refused = look->item;
         if (look->failure) {
@@ -157,8 +158,9 @@ static bool removals_are_empty(struct apply *run, const struct apply_kind *kind)
 }
 
 bool apply_guards_pass(struct apply *run) {
-    if (!superuser_remains_check(run) || !rights_remain_check(run) || !edits_are_admitted(run))
+    if (!superuser_remains_check(run) || !rights_remain_check(run) ||
+        !user_and_rule_edits_dry_run(run))
         return false;
-    const bool are_queues_empty = removals_are_empty(run, &apply_queue);
-    return removals_are_empty(run, &apply_topic) && are_queues_empty;
+    const bool are_queues_empty = pruned_items_are_empty(run, &apply_queue);
+    return pruned_items_are_empty(run, &apply_topic) && are_queues_empty;
 }

@@ -5,7 +5,7 @@
 #include "cli/users/users.h"
 #include "runtime/mem.h"
 
-json_t *apply_keep(struct apply *run, json_t *value) {
+json_t *apply_json_keep(struct apply *run, json_t *value) {
     json_array_append_new(run->kept, value);
     return value;
 }
@@ -32,7 +32,7 @@ struct apply_item *apply_item_add(struct apply *run, struct apply_items *items,
     const struct apply_items *others = items == &run->file ? &run->cluster : &run->file;
     const char *key = key_of(run, kind, parent, name);
     const json_t *number = json_object_get(items->numbers, key);
-    apply_keep(run, value);
+    apply_json_keep(run, value);
     if (number) return items->all[json_integer_value(number)];
     struct apply_item *item = rt_arena_alloc(&run->arena, sizeof(*item));
     *item = (struct apply_item){kind, parent, rt_arena_optional_text(&run->arena, name), key,
@@ -60,7 +60,7 @@ rt_err apply_item_complete(struct apply *run, struct apply_item *item,
     if (!item->kind->has_own_parser) {
         json_t *value = broker_value_shape_parse(shape, item->value, why);
         if (!value) return RT_EINVAL;
-        item->value = apply_keep(run, value);
+        item->value = apply_json_keep(run, value);
     }
     if (is_text_list(item->value)) apply_list_sort(run, item->value);
     json_object_foreach(item->value, name, member) {
@@ -78,10 +78,10 @@ static const struct broker_value_shape *shape_of(const struct apply_item *item) 
 
 // A value that fails validation is kept unchanged, so it differs from any value that a file can
 // have.
-struct apply_item *apply_cluster_add(struct apply *run, const struct apply_kind *kind,
-                                     const struct apply_item *parent, const char *name,
-                                     const json_t *value) {
-    json_t *copy = apply_keep(run, value ? json_deep_copy(value) : json_object());
+struct apply_item *apply_cluster_item_add(struct apply *run, const struct apply_kind *kind,
+                                          const struct apply_item *parent, const char *name,
+                                          const json_t *value) {
+    json_t *copy = apply_json_keep(run, value ? json_deep_copy(value) : json_object());
     struct apply_item read = {kind, parent, name, .value = copy};
     struct rt_why why = {{0}};
     RT_IGNORE(apply_item_complete(run, &read, shape_of(&read), &why));
@@ -91,7 +91,7 @@ struct apply_item *apply_cluster_add(struct apply *run, const struct apply_kind 
     return item;
 }
 
-json_t *apply_item_brief(struct apply *run, const struct apply_item *item) {
+json_t *apply_item_without_defaults(struct apply *run, const struct apply_item *item) {
     const struct broker_value_shape *shape = shape_of(item);
     json_t *brief = json_deep_copy(item->value);
     for (const struct broker_value_member *at = shape->members; at && at->name; at++) {

@@ -34,8 +34,9 @@ static const char *path_below(struct apply *run, const struct apply_item *item,
 
 // Returns the body of the stage's request for this method and path. Adds the request if it is
 // missing.
-static json_t *shared_body(struct apply *run, enum apply_stage stage, const struct apply_item *item,
-                           const char *method, const char *path) {
+static json_t *stage_request_body_ensure(struct apply *run, enum apply_stage stage,
+                                         const struct apply_item *item, const char *method,
+                                         const char *path) {
     struct apply_requests *requests = &run->stages[stage];
     const struct apply_request *request = apply_request_find(run, requests, method, path);
     if (!request) request = apply_request_add(run, requests, item, method, path, json_object());
@@ -185,8 +186,8 @@ static void limit_normalize(struct apply *run, struct apply_item *item) {
 
 static void limit_put(struct apply *run, const struct apply_item *item) {
     const char *path = rt_arena_print(&run->arena, "%s/limits", apply_item_path(run, item->parent));
-    json_object_set_new(shared_body(run, APPLY_SPACES, item, "POST", path), item->name,
-                        item->line ? json_incref(item->value) : json_integer(-1));
+    json_object_set_new(stage_request_body_ensure(run, APPLY_SPACES, item, "POST", path),
+                        item->name, item->line ? json_incref(item->value) : json_integer(-1));
 }
 
 const struct apply_kind apply_limit = {"limit",
@@ -273,7 +274,7 @@ static rt_err topic_check(struct apply *run, const struct apply_item *item, stru
 
 // Returns a new topic's first properties. The nonce's prefix selects the protocol's defaults, such
 // as Kafka's retention.
-static json_t *first_properties(struct apply *run, const struct apply_item *topic) {
+static json_t *topic_initial_properties(struct apply *run, const struct apply_item *topic) {
     const char *protocol = rt_json_text_of(topic->value, "protocol");
     const bool is_of_kafka = strcmp(protocol, "kafka") == 0;
     uint64_t nonce = 0;
@@ -293,7 +294,7 @@ static const char *topic_path(struct apply *run, const struct apply_item *topic)
 
 static void topic_set(struct apply *run, const struct apply_item *item) {
     const json_int_t count = partitions_of(item);
-    json_t *body = item->twin ? json_integer(count) : first_properties(run, item);
+    json_t *body = item->twin ? json_integer(count) : topic_initial_properties(run, item);
     if (count && !item->twin)
         body = json_pack("{s:I, s:o}", "partitions", count, "properties", body);
     apply_request_add(run, &run->stages[APPLY_TOPICS], item, item->twin ? "POST" : "PUT",
@@ -346,7 +347,7 @@ static rt_err property_check(struct apply *run, const struct apply_item *item, s
         (strncmp(item->name, "geminga.", 8) == 0 || strcmp(item->name, "pulsar.topic.epoch") == 0 ||
          strcmp(item->name, BROKER_SHADOW_SOURCE) == 0))
         return rt_why_set(why, RT_EINVAL, "only the broker sets it");
-    json_t *pair = apply_keep(run, json_pack("{s:O}", item->name, item->value));
+    json_t *pair = apply_json_keep(run, json_pack("{s:O}", item->name, item->value));
     rt_err err = is_of_topic ? topic_name(run, item->parent, &owner) : RT_OK;
     if (!err) err = broker_queue_properties_check(&owner, pair, BROKER_QUEUE_OF_TOPICS, why);
     return err ? err : config_check(item, why);
@@ -357,7 +358,8 @@ static const char *properties_path(struct apply *run, const struct apply_item *i
 }
 
 static void namespace_property_set(struct apply *run, const struct apply_item *item) {
-    json_object_set(shared_body(run, APPLY_SPACE_SETTINGS, item, "PUT", properties_path(run, item)),
+    json_object_set(stage_request_body_ensure(run, APPLY_SPACE_SETTINGS, item, "PUT",
+                                              properties_path(run, item)),
                     item->name, item->value);
 }
 
@@ -378,10 +380,10 @@ const struct apply_kind apply_space_property = {"property",
 // For a new topic, the property goes into the request that creates the topic.
 static void topic_property_set(struct apply *run, const struct apply_item *item) {
     const struct apply_item *topic = item->parent;
-    json_t *body =
-        topic->twin
-            ? shared_body(run, APPLY_OLD_TOPIC_SETTINGS, item, "PUT", properties_path(run, item))
-            : shared_body(run, APPLY_TOPICS, topic, "PUT", topic_path(run, topic));
+    json_t *body = topic->twin ? stage_request_body_ensure(run, APPLY_OLD_TOPIC_SETTINGS, item,
+                                                           "PUT", properties_path(run, item))
+                               : stage_request_body_ensure(run, APPLY_TOPICS, topic, "PUT",
+                                                           topic_path(run, topic));
     if (!topic->twin && partitions_of(topic)) body = json_object_get(body, "properties");
     json_object_set(body, item->name, item->value);
 }
@@ -395,7 +397,8 @@ static void topic_property_remove(struct apply *run, const struct apply_item *it
     const enum apply_stage stage = has_sets ? APPLY_OLD_TOPIC_SETTINGS : APPLY_TOPIC_SETTINGS;
     if (rt_bytes_starts_with(rt_bytes_of(item->name), RT_BYTES_LITERAL(BROKER_LOG_CONFIG_PREFIX)) ||
         rt_bytes_starts_with(rt_bytes_of(item->name), RT_BYTES_LITERAL("queue.")))
-        json_object_set_new(shared_body(run, stage, item, "PUT", path), item->name, json_null());
+        json_object_set_new(stage_request_body_ensure(run, stage, item, "PUT", path), item->name,
+                            json_null());
     else
         apply_request_add(run, &run->stages[APPLY_TOPIC_SETTINGS], item, "DELETE",
                           path_below(run, item, "properties?key="), NULL);
@@ -469,7 +472,7 @@ static rt_err rules_parse(struct apply *run, const struct apply_item *item, json
 }
 
 static void rules_normalize(struct apply *run, struct apply_item *item) {
-    json_t *stored = apply_keep(run, json_object());
+    json_t *stored = apply_json_keep(run, json_object());
     struct rt_why why = {{0}};
     if (rules_parse(run, item, stored, &why)) return;  // The check reports it.
     item->value = stored;

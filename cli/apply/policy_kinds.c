@@ -22,13 +22,13 @@ struct row {
 
 // THE ROWS
 
-static const char *refusal_of(const struct broker_policy *policy, const char *path) {
+static const char *unsupported_policy_reason(const struct broker_policy *policy, const char *path) {
     if (policy->concerns == BROKER_POLICY_OFFLOAD_PLACE) return "it may hold credentials";
     if (policy->concerns == BROKER_POLICY_GROUP) return "files have no resource groups";
     return strcmp(path, "shadowTopics") == 0 ? "files have no shadow topics" : NULL;
 }
 
-static size_t rows_fill(const struct apply_kind *kind, struct row rows[ROWS_MAX]) {
+static size_t policy_table_build(const struct apply_kind *kind, struct row rows[ROWS_MAX]) {
     const struct broker_policy *policy;
     size_t count = 0;
     for (size_t i = 0; (policy = broker_policy_at(i)) && count + 2 <= ROWS_MAX; i++) {
@@ -37,7 +37,7 @@ static size_t rows_fill(const struct apply_kind *kind, struct row rows[ROWS_MAX]
         // A namespace's quotas and replication have separate routes, named like those of a topic.
         const bool is_apart = !form->path && form->member;
         const struct broker_policy_form *route = is_apart ? &policy->topic : form;
-        const char *refusal = route->path ? refusal_of(policy, route->path) : NULL;
+        const char *refusal = route->path ? unsupported_policy_reason(policy, route->path) : NULL;
         if (!route->path || (!(route->methods & (POST | PUT)) && !refusal) ||
             policy->value == &broker_value_text_map)
             continue;
@@ -56,9 +56,9 @@ static size_t rows_fill(const struct apply_kind *kind, struct row rows[ROWS_MAX]
 }
 
 // Returns a zeroed row if there is none.
-static struct row row_find(const struct apply_kind *kind, const char *name) {
+static struct row policy_find(const struct apply_kind *kind, const char *name) {
     struct row rows[ROWS_MAX];
-    const size_t count = rows_fill(kind, rows);
+    const size_t count = policy_table_build(kind, rows);
     for (size_t i = 0; i < count; i++) {
         if (strcmp(rows[i].name, name) == 0) return rows[i];
     }
@@ -68,7 +68,7 @@ static struct row row_find(const struct apply_kind *kind, const char *name) {
 static const struct broker_value_shape *shape_find(const struct apply_kind *kind,
                                                    const struct apply_node *node,
                                                    struct apply_mistake *mistake) {
-    const struct row found = row_find(kind, node->key);
+    const struct row found = policy_find(kind, node->key);
     if (found.policy && !found.refusal) return found.policy->value;
     if (found.refusal) {
         apply_mistake_record(mistake, node->line, "set '%s' with 'geminga admin', since %s",
@@ -77,7 +77,7 @@ static const struct broker_value_shape *shape_find(const struct apply_kind *kind
     }
     struct row rows[ROWS_MAX];
     const char *names[ROWS_MAX];
-    const size_t count = rows_fill(kind, rows);
+    const size_t count = policy_table_build(kind, rows);
     for (size_t i = 0; i < count; i++) names[i] = rows[i].name;
     apply_key_refuse(node, names, count, mistake);
     return NULL;
@@ -96,29 +96,29 @@ static const struct broker_value_shape *topic_shape(const struct apply_node *nod
 // VALUES
 
 // Returns the value that means "policy not set", or NULL.
-static json_t *unset_value(struct apply *run, const struct apply_item *item) {
-    const struct row row = row_find(item->kind, item->name);
+static json_t *unset_policy_value(struct apply *run, const struct apply_item *item) {
+    const struct row row = policy_find(item->kind, item->name);
     const char *text = row.policy->unset;
     if (item->kind == &apply_space_policy && row.policy->concerns == BROKER_POLICY_CLUSTERS)
-        return apply_keep(run, json_pack("[s]", run->cluster_name));
+        return apply_json_keep(run, json_pack("[s]", run->cluster_name));
     // On a topic, `false` is an override and not "unset", unless the route can only switch the
     // policy on.
     if (item->kind == &apply_topic_policy && strcmp(row.name, pause_policy) != 0 &&
         row.policy->value->kind != BROKER_VALUE_LIST)
         text = NULL;
-    return text ? apply_keep(run, json_loads(text, JSON_DECODE_ANY, NULL)) : NULL;
+    return text ? apply_json_keep(run, json_loads(text, JSON_DECODE_ANY, NULL)) : NULL;
 }
 
 // `limit` is the old name of `limitSize`.
 static void policy_normalize(struct apply *run, struct apply_item *item) {
-    if (row_find(item->kind, item->name).quota_kind) {
+    if (policy_find(item->kind, item->name).quota_kind) {
         json_t *size = json_object_get(item->value, "limitSize");
         if (!size) size = json_object_get(item->value, "limit");
         if (size) json_object_set(item->value, "limitSize", size);
         if (json_integer_value(size) == -1) json_object_del(item->value, "limitSize");
         json_object_del(item->value, "limit");
     }
-    item->is_hidden = json_equal(item->value, unset_value(run, item));
+    item->is_hidden = json_equal(item->value, unset_policy_value(run, item));
 }
 
 static const json_t *stored_value(struct apply *run, const struct row *row, bool is_of_space,
@@ -129,7 +129,7 @@ static const json_t *stored_value(struct apply *run, const struct row *row, bool
         return is_of_space && row->policy->is_by_cluster ? json_object_get(value, run->cluster_name)
                                                          : value;
     }
-    json_t *all = apply_keep(run, json_object());
+    json_t *all = apply_json_keep(run, json_object());
     for (const struct broker_policy_part *part = broker_delay_parts; part->name; part++) {
         json_t *value = json_object_get(record, part->member);
         if (value && !json_is_null(value)) json_object_set(all, part->name, value);
@@ -141,12 +141,12 @@ void apply_policies_parse(struct apply *run, const struct apply_item *owner, con
     const bool is_of_space = owner->kind == &apply_space;
     const struct apply_kind *kind = is_of_space ? &apply_space_policy : &apply_topic_policy;
     struct row rows[ROWS_MAX];
-    const size_t count = record ? rows_fill(kind, rows) : 0;
+    const size_t count = record ? policy_table_build(kind, rows) : 0;
     for (const struct row *row = rows; row < rows + count; row++) {
         const json_t *value = stored_value(run, row, is_of_space, record);
         if (!value || json_is_null(value)) continue;
         if (!row->refusal)
-            apply_cluster_add(run, kind, owner, row->name, value);
+            apply_cluster_item_add(run, kind, owner, row->name, value);
         else if (run->flags.exports && (json_object_size(value) || json_string_length(value)))
             pulsar_complain("apply", "note: %s of %s is left out, since %s", row->name,
                             apply_item_title(run, owner), row->refusal);
@@ -156,8 +156,8 @@ void apply_policies_parse(struct apply *run, const struct apply_item *owner, con
 // CHECKS AND REQUESTS
 
 // Returns the value that policy `name` of the item's namespace or topic has after the run, or NULL.
-static const json_t *final_value(struct apply *run, const struct apply_item *item,
-                                 const char *name) {
+static const json_t *policy_value_after_run(struct apply *run, const struct apply_item *item,
+                                            const char *name) {
     const struct apply_item *found =
         apply_item_find(run, &run->file, item->kind, item->parent, name);
     if (!found && !run->flags.prunes)
@@ -166,7 +166,7 @@ static const json_t *final_value(struct apply *run, const struct apply_item *ite
 }
 
 static rt_err policy_check(struct apply *run, const struct apply_item *item, struct rt_why *why) {
-    const struct broker_policy *policy = row_find(item->kind, item->name).policy;
+    const struct broker_policy *policy = policy_find(item->kind, item->name).policy;
     if (policy->number == BROKER_POLICY_32_BITS && json_integer_value(item->value) > INT32_MAX)
         return rt_why_set(why, RT_EINVAL, "it may be at most %d", INT32_MAX);
     if (policy->concerns == BROKER_POLICY_CLUSTERS ||
@@ -174,14 +174,15 @@ static rt_err policy_check(struct apply *run, const struct apply_item *item, str
         return apply_clusters_check(run, item->value, why);
     if (policy->value != &broker_value_retention && policy->value != &broker_value_quota)
         return RT_OK;
-    json_t *quotas = apply_keep(
-        run, json_pack("{s:O*}", "destination_storage", final_value(run, item, "backlogQuota")));
-    if (broker_retention_fits(final_value(run, item, "retention"), quotas)) return RT_OK;
+    json_t *quotas =
+        apply_json_keep(run, json_pack("{s:O*}", "destination_storage",
+                                       policy_value_after_run(run, item, "backlogQuota")));
+    if (broker_retention_fits(policy_value_after_run(run, item, "retention"), quotas)) return RT_OK;
     return rt_why_set(why, RT_EINVAL, "the size of retention must exceed that of backlogQuota");
 }
 
 static void policy_request_add(struct apply *run, const struct apply_item *item, json_t *value) {
-    const struct row row = row_find(item->kind, item->name);
+    const struct row row = policy_find(item->kind, item->name);
     const bool is_of_space = item->kind == &apply_space_policy;
     const char *path =
         rt_arena_print(&run->arena, "%s/%s", apply_item_path(run, item->parent), row.path);
@@ -197,8 +198,8 @@ static void policy_request_add(struct apply *run, const struct apply_item *item,
 }
 
 static void policy_remove(struct apply *run, const struct apply_item *item) {
-    const bool has_route = row_find(item->kind, item->name).methods & DELETE;
-    policy_request_add(run, item, has_route ? NULL : unset_value(run, item));
+    const bool has_route = policy_find(item->kind, item->name).methods & DELETE;
+    policy_request_add(run, item, has_route ? NULL : unset_policy_value(run, item));
 }
 
 static void policy_set(struct apply *run, const struct apply_item *item) {

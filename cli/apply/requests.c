@@ -11,7 +11,7 @@ struct apply_request *apply_request_add(struct apply *run, struct apply_requests
                                         const struct apply_item *item, const char *method,
                                         const char *path, json_t *body) {
     struct apply_request *request = rt_arena_alloc(&run->arena, sizeof(*request));
-    *request = (struct apply_request){method, path, apply_keep(run, body), item,
+    *request = (struct apply_request){method, path, apply_json_keep(run, body), item,
                                       .failure = "it was not sent"};
     if (!requests->numbers) requests->numbers = json_object();
     if (!(requests->count & (requests->count - 1)))
@@ -40,7 +40,7 @@ void apply_requests_fini(struct apply_requests *requests) {
 
 // Returns the failure hidden in a response with status 200. Edits of users and rules get a result
 // for each edit, and an AMQP import gets a note on each object that it has left unchanged.
-static const char *edit_failure(struct apply *run, const struct apply_request *request) {
+static const char *failure_in_ok_response(struct apply *run, const struct apply_request *request) {
     for (size_t i = 0; i < json_array_size(request->body); i++) {
         const char *reason = rt_json_text_of(json_array_get(request->answer, i), "reason");
         const char *user = rt_json_text_of(json_array_get(request->body, i), "name");
@@ -60,7 +60,7 @@ static void reply_record(struct apply *run, struct apply_request *request,
     request->status = exchange->err ? 0 : response->status;
     if (!exchange->err && rt_json_parse(rt_buf_bytes(&response->body), &answer, &why))
         answer = NULL;
-    request->answer = apply_keep(run, answer);
+    request->answer = apply_json_keep(run, answer);
     const char *reason = rt_json_text_of(answer, "reason");
     if (exchange->err)
         request->failure = rt_arena_print(&run->arena, "%s: %s", exchange->answer.server,
@@ -72,7 +72,7 @@ static void reply_record(struct apply *run, struct apply_request *request,
              !json_is_array(answer))
         request->failure = "the answer is not the expected JSON";
     else
-        request->failure = edit_failure(run, request);
+        request->failure = failure_in_ok_response(run, request);
     rt_http_response_fini(response);
 }
 
@@ -103,7 +103,7 @@ static struct rt_bytes body_print(const json_t *body, struct rt_arena *arena) {
 }
 
 // Returns false if a request has got no answer.
-static bool window_send(struct apply *run, struct apply_request **window, size_t count) {
+static bool request_batch_send(struct apply *run, struct apply_request **window, size_t count) {
     struct admin_session *session = &run->session;
     struct rt_arena arena = {0};
     struct rt_buf headers = {0};
@@ -142,7 +142,7 @@ size_t apply_requests_send(struct apply *run, struct apply_requests *requests) {
     for (size_t i = 0; i < requests->count; i++) {
         if (requests->all[i]->failure) window[count++] = requests->all[i];
         if (!count || (count < WINDOW && i + 1 < requests->count)) continue;
-        if (!window_send(run, window, count)) break;
+        if (!request_batch_send(run, window, count)) break;
         count = 0;
     }
     for (size_t i = 0; i < requests->count; i++) failures += requests->all[i]->failure != NULL;

@@ -49,7 +49,7 @@ static uint64_t now_ms(const struct admin_session *session) {
     return rt_loop_clock(rt_machine_loop(session->machine, 0)) / RT_NS_PER_MS;
 }
 
-static const char *path_of(const struct admin_session *session) {
+static const char *backups_route(const struct admin_session *session) {
     return session->own_headers ? STANDBY_ROUTES "backups" : "backups";
 }
 
@@ -107,7 +107,7 @@ static int backup_follow(struct admin_session *session, const struct backup_flag
     for (; now_ms(session) - seen_ms < UNSEEN_MS;
          pause_ms += pause_ms < POLL_MS ? pause_ms / 4 : 0) {
         cli_pause_now(session->machine, pause_ms);
-        json_t *status = admin_get(session, path_of(session), true);
+        json_t *status = admin_get(session, backups_route(session), true);
         if (!status) return CLI_FAILED;
         const json_t *running = json_object_get(status, "running");
         const json_t *result = result_find(status, number);
@@ -127,7 +127,7 @@ static int backup_follow(struct admin_session *session, const struct backup_flag
 
 // Stops sending the standby token if the cluster is not a standby. The key may be left in the
 // environment or a context after the cluster has become the primary.
-static bool key_drop_if_serving(struct admin_session *session) {
+static bool standby_token_drop_if_primary(struct admin_session *session) {
     json_t *status = NULL;
     if (!session->own_headers) return true;
     if (!admin_ask(session, "GET", STANDBY_ROUTES "status", RT_BYTES(NULL, 0))) return false;
@@ -141,7 +141,8 @@ static bool key_drop_if_serving(struct admin_session *session) {
 static int backup_request(struct admin_session *session, const struct backup_flags *flags,
                           struct rt_bytes body) {
     json_t *run = NULL;
-    if (!key_drop_if_serving(session) || !admin_ask(session, "POST", path_of(session), body))
+    if (!standby_token_drop_if_primary(session) ||
+        !admin_ask(session, "POST", backups_route(session), body))
         return CLI_FAILED;
     const struct rt_bytes answer = RT_BYTES(session->body, session->body_size);
     if (session->status == 404 && !session->own_headers) {

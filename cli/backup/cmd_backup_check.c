@@ -69,22 +69,22 @@ static const char *size_text(struct check *self, uint64_t bytes) {
     return rt_arena_text(&self->arena, rt_buf_bytes(&self->size));
 }
 
-static void complain(struct check *self, const char *text) {
+static void error_report(struct check *self, const char *text) {
     pulsar_complain(self->command, "%s", text);
     self->status = CLI_FAILED;
 }
 
-static void on_closed(struct rt_task *task) {
+static void on_store_closed(struct rt_task *task) {
     rt_latch_open(rt_container_of(task, struct check, task)->ended);
 }
 
-static void on_quick_closed(struct rt_task *task) {
-    rt_task_init(task, on_closed, "backup.store_closed");
+static void on_listing_store_closed(struct rt_task *task) {
+    rt_task_init(task, on_store_closed, "backup.store_closed");
     object_store_close(rt_container_of(task, struct check, task)->place.store, task);
 }
 
 static void stores_close(struct check *self) {
-    rt_task_init(&self->task, on_quick_closed, "backup.store_closed");
+    rt_task_init(&self->task, on_listing_store_closed, "backup.store_closed");
     object_store_close(self->quick.store, &self->task);
 }
 
@@ -117,10 +117,10 @@ static void on_verified(struct backup_verify *verify, rt_err err) {
                size_text(self, verify->checked_bytes), verify->nodes);
     fflush(stdout);
     if (err)
-        complain(self, rt_arena_print(&self->arena, "%s: %s%s", name, verify->why.text,
-                                      verify->damaged_objects
-                                          ? "; delete them, and the next backup is whole"
-                                          : ""));
+        error_report(self, rt_arena_print(&self->arena, "%s: %s%s", name, verify->why.text,
+                                          verify->damaged_objects
+                                              ? "; delete them, and the next backup is whole"
+                                              : ""));
     next_manifest_load(self);
 }
 
@@ -149,9 +149,9 @@ static void row_print(struct check *self) {
 }
 
 // A manifest that has vanished was pruned meanwhile.
-static void on_manifest(struct backup_fetch *fetch, rt_err err) {
+static void on_manifest_fetched(struct backup_fetch *fetch, rt_err err) {
     struct check *self = rt_container_of(fetch, struct check, fetch);
-    if (err && err != RT_ENOTFOUND) complain(self, fetch->why.text);
+    if (err && err != RT_ENOTFOUND) error_report(self, fetch->why.text);
     if (!err && !self->verifies) row_print(self);
     if (!err && self->verifies && fetch->manifest.cut_ms <= self->at_ms) return verify_start(self);
     next_manifest_load(self);
@@ -164,11 +164,11 @@ static void next_manifest_load(struct check *self) {
             continue;
         self->fetch.object = object;
         self->fetch.key = self->verifies ? &self->key : NULL;
-        self->fetch.done = on_manifest;
+        self->fetch.done = on_manifest_fetched;
         return backup_fetch(&self->place, &self->fetch);
     }
     if (self->verifies && !self->checked && !self->status)
-        complain(self, "there is no such backup");
+        error_report(self, "there is no such backup");
     stores_close(self);
 }
 
@@ -187,9 +187,9 @@ static void listing_sort(struct check *self) {
     self->listing.objects = objects;
 }
 
-static void on_listed(struct backup_listing *listing, rt_err err) {
+static void on_backups_listed(struct backup_listing *listing, rt_err err) {
     struct check *self = rt_container_of(listing, struct check, listing);
-    if (err) complain(self, listing->list.why.text);
+    if (err) error_report(self, listing->list.why.text);
     if (!err && !self->verifies)
         printf("%-24s  %8s  %10s  %10s  %-36s  %s\n", "TIME", "LEDGERS", "SIZE", "UPLOADED",
                "INSTANCE", "CLUSTER");
@@ -203,7 +203,7 @@ static void check_begin(struct rt_task *task) {
     struct rt_why why = {{0}};
     rt_timer_init(&self->progress, rt_loop_current(), progress_fire, "backup.progress");
     if (object_store_open(rt_loop_current(), &self->place.settings, &self->place.store, &why)) {
-        complain(self, why.text);
+        error_report(self, why.text);
         return rt_latch_open(self->ended);
     }
     self->quick = self->place;
@@ -214,7 +214,7 @@ static void check_begin(struct rt_task *task) {
         (struct backup_listing){.kind = BACKUP_MANIFESTS,
                                 .instance = self->flags.instance[0] ? self->flags.instance : NULL,
                                 .arena = &self->arena,
-                                .done = on_listed};
+                                .done = on_backups_listed};
     backup_list(&self->quick, &self->listing);
 }
 
@@ -252,14 +252,14 @@ static int backup_url_fetch(struct check *self) {
     return is_known ? CLI_OK : CLI_FAILED;
 }
 
-static void check_now(struct check *self) {
+static void list_or_verify_now(struct check *self) {
     const struct rt_real_options real = {.loop_count = 1, .worker_count = 1};
     struct rt_machine *machine;
     struct rt_why why = {{0}};
-    if (rt_real_open(&real, &machine, &why)) return complain(self, why.text);
+    if (rt_real_open(&real, &machine, &why)) return error_report(self, why.text);
     rt_real_start(machine);
     if (self->verifies && backup_key_read_now(machine, self->flags.key_file, &self->key, &why)) {
-        complain(self, why.text);
+        error_report(self, why.text);
     } else {
         cli_run_and_wait(rt_machine_loop(machine, 0), &self->task, check_begin, &self->ended);
     }
@@ -279,7 +279,7 @@ static int run_check(const struct cli_call *call) {
         self->status = CLI_USAGE;
     }
     if (!self->status && !self->flags.from[0]) self->status = backup_url_fetch(self);
-    if (!self->status) check_now(self);
+    if (!self->status) list_or_verify_now(self);
     int status = self->status;
     if (is_loaded) rt_config_fini(call->command->options, &self->flags);
     rt_arena_fini(&self->fetch.arena);

@@ -57,7 +57,7 @@ struct run {
 
 // THE TARGET
 
-static rt_err standalone_check(struct run *run) {
+static rt_err standalone_target_prepare(struct run *run) {
     const char *path = run->flags.data_dir;
     struct rt_dir_listing listing;
     run->target.data_dir = rt_arena_print(&run->arena, "%s/meta", path);
@@ -74,7 +74,7 @@ static rt_err standalone_check(struct run *run) {
     return err;
 }
 
-static rt_err member_check(struct run *run, const struct cli_call *call) {
+static rt_err meta_server_config_load(struct run *run, const struct cli_call *call) {
     const struct rt_config_source source = {.file = run->flags.meta_config,
                                             .environment = call->environment};
     struct rt_config_report report = {0};
@@ -91,7 +91,7 @@ static rt_err member_check(struct run *run, const struct cli_call *call) {
 
 // Fails with RT_EEXIST if the data directory holds a finished import. A restore replaces only an
 // unfinished one, whereas an import may replace any that no server has used.
-static rt_err earlier_check(struct run *run) {
+static rt_err earlier_import_check(struct run *run) {
     const char *path = run->target.data_dir;
     bool is_imported = false;
     rt_err err =
@@ -103,9 +103,10 @@ static rt_err earlier_check(struct run *run) {
 
 static rt_err target_check(struct run *run, const struct cli_call *call) {
     bool is_standalone = run->flags.data_dir[0];
-    rt_err err = is_standalone ? standalone_check(run) : member_check(run, call);
+    rt_err err =
+        is_standalone ? standalone_target_prepare(run) : meta_server_config_load(run, call);
     if (!err) err = meta_import_check_now(run->machine, &run->target, &run->why);
-    if (!err) err = earlier_check(run);
+    if (!err) err = earlier_import_check(run);
     if (err != RT_EEXIST) return err;
     return rt_why_set(&run->why, err, "%s has data, which a restore never replaces: %s",
                       is_standalone ? run->flags.data_dir : run->target.data_dir,
@@ -114,33 +115,34 @@ static rt_err target_check(struct run *run, const struct cli_call *call) {
 
 // THE BACKUP
 
-static void on_fetched(struct backup_restore *restore, rt_err err) {
+static void on_backup_fetched(struct backup_restore *restore, rt_err err) {
     struct run *run = rt_container_of(restore, struct run, restore);
     run->err = err;
     rt_latch_open(run->fetched);
 }
 
-static void fetch_begin(struct rt_task *task) {
+static void backup_fetch_begin(struct rt_task *task) {
     backup_restore_fetch(&rt_container_of(task, struct run, task)->restore, rt_loop_current());
 }
 
-static rt_err fetch_now(struct run *run) {
+static rt_err backup_fetch_now(struct run *run) {
     struct backup_restore *restore = &run->restore;
     restore->from = run->flags.from;
     restore->instance = run->flags.instance[0] ? run->flags.instance : NULL;
     restore->accepts_missing = run->flags.accepts_missing;
-    restore->done = on_fetched;
-    cli_run_and_wait(rt_machine_loop(run->machine, 0), &run->task, fetch_begin, &run->fetched);
+    restore->done = on_backup_fetched;
+    cli_run_and_wait(rt_machine_loop(run->machine, 0), &run->task, backup_fetch_begin,
+                     &run->fetched);
     run->why = restore->why;
     return run->err;
 }
 
 // Marks the data directory as importing, then fetches. If the command is killed, the mark keeps a
 // server from starting with no data.
-static rt_err marked_fetch_now(struct run *run) {
+static rt_err dir_mark_and_fetch_now(struct run *run) {
     const char *mark = rt_arena_print(&run->arena, "%s/" META_MARK_IMPORTING, run->target.data_dir);
     rt_err err = rt_dir_create_now(run->machine, mark, &run->why);
-    if (!err) err = fetch_now(run);
+    if (!err) err = backup_fetch_now(run);
     if (err && !run->is_repeated) RT_IGNORE(rt_path_remove_now(run->machine, mark));  // may stay
     return err;
 }
@@ -187,7 +189,7 @@ static int restore_run(struct run *run, const struct cli_call *call) {
     }
     if (!err)
         err = backup_key_read_now(run->machine, run->flags.key_file, &run->restore.key, &run->why);
-    if (!err) err = marked_fetch_now(run);
+    if (!err) err = dir_mark_and_fetch_now(run);
     if (!err) backup_print(&run->restore);
     if (!err) err = restore_dir_write_now(run->machine, &run->restore, run->target, &run->why);
     if (err)

@@ -104,14 +104,14 @@ static void line_print(const char *before, const char *text) {
 
 static bool name_parse(struct rt_arena *arena, const char *managed, struct broker_name *name) {
     struct rt_buf full = {0};
-    rt_err err = broker_name_of_managed(rt_bytes_of(managed), &full);
+    rt_err err = broker_name_from_managed_ledger(rt_bytes_of(managed), &full);
     struct rt_bytes kept = rt_arena_copy(arena, rt_buf_bytes(&full));
     rt_buf_fini(&full);
     return !err && !broker_name_parse(kept, name);
 }
 
-static bool is_wanted(const struct restoring *self, const struct broker_name *name,
-                      const char *whole) {
+static bool is_topic_requested(const struct restoring *self, const struct broker_name *name,
+                               const char *whole) {
     for (size_t i = 0; i < self->word_count; i++) {
         struct rt_buf full = {0};
         broker_name_complete(rt_bytes_of(self->words[i]), &full);
@@ -137,7 +137,7 @@ static void object_add(struct restoring *self, json_t *object, struct rt_arena *
     }
     size_t suffix = name.local.size - broker_name_base_local(&name).size;
     const char *whole = rt_arena_text(arena, RT_BYTES(name.full.data, name.full.size - suffix));
-    if (!is_wanted(self, &name, whole)) return;
+    if (!is_topic_requested(self, &name, whole)) return;
     if (!*instance)
         instance = rt_arena_print(arena, "cluster-%s", rt_json_text_of(object, "cluster"));
     json_t *topic =
@@ -192,7 +192,8 @@ static json_t *installation_choose(struct restoring *self) {
 // ONE TOPIC
 
 // Adds sizes and offsets to the offload attempts. Returns false if one of them could not be read.
-static bool attempts_inspect(struct restoring *self, json_t *attempts, struct rt_arena *arena) {
+static bool offload_attempts_inspect(struct restoring *self, json_t *attempts,
+                                     struct rt_arena *arena) {
     struct admin_request requests[INSPECTIONS_AT_ONCE];
     bool is_complete = true;
     for (size_t at = 0; at < json_array_size(attempts) && is_complete;) {
@@ -215,11 +216,11 @@ static bool attempts_inspect(struct restoring *self, json_t *attempts, struct rt
 }
 
 // Returns {"ledgers", "gaps"} for one partition, or NULL after printing an error.
-static json_t *log_plan(struct restoring *self, json_t *log, struct rt_arena *arena) {
+static json_t *partition_plan_build(struct restoring *self, json_t *log, struct rt_arena *arena) {
     json_t *attempts = json_array(), *attempt, *plan = NULL;
     const char *key;
     json_object_foreach(log, key, attempt) json_array_append(attempts, attempt);
-    if (attempts_inspect(self, attempts, arena)) {
+    if (offload_attempts_inspect(self, attempts, arena)) {
         json_t *gaps = json_array();
         plan =
             json_pack("{s:o, s:o}", "ledgers", restore_topics_plan(attempts, gaps), "gaps", gaps);
@@ -236,8 +237,8 @@ static bool plan_has_offsets(const json_t *plan) {
     return false;
 }
 
-static void log_print(const struct restoring *self, const char *full, const json_t *plan,
-                      const char *state, struct rt_arena *arena) {
+static void partition_result_print(const struct restoring *self, const char *full,
+                                   const json_t *plan, const char *state, struct rt_arena *arena) {
     const json_t *ledgers = json_object_get(plan, "ledgers"), *gaps = json_object_get(plan, "gaps");
     json_int_t entries = 0;
     for (size_t i = 0; i < json_array_size(ledgers); i++)
@@ -280,8 +281,8 @@ static json_t *ledger_batches_send(struct restoring *self, const char *path, jso
 }
 
 // `request` has the members that all partitions share. Returns false if it was not restored.
-static bool log_restore(struct restoring *self, const char *full, json_t *plan, json_t *request,
-                        struct rt_arena *arena) {
+static bool partition_restore(struct restoring *self, const char *full, json_t *plan,
+                              json_t *request, struct rt_arena *arena) {
     struct broker_name name;
     json_t *answer = NULL;
     if (!broker_name_parse(rt_bytes_of(full), &name)) {
@@ -294,7 +295,7 @@ static bool log_restore(struct restoring *self, const char *full, json_t *plan, 
     }
     const char *state = rt_json_text_of(answer, "state");
     bool is_new = strcmp(state, "restored") == 0, is_present = strcmp(state, "present") == 0;
-    log_print(self, full, plan, state, arena);
+    partition_result_print(self, full, plan, state, arena);
     self->restored += is_new;
     self->present += is_present;
     self->failed += !is_new && !is_present;
@@ -322,7 +323,7 @@ static void topic_restore(struct restoring *self, const char *whole, json_t *top
     bool goes_on = true, has_offsets = false;
     for (int partition = first; partition < count && goes_on; partition++) {
         json_t *log = json_object_get(topic, rt_arena_print(&arena, "%d", partition));
-        json_t *plan = log_plan(self, log, &arena);
+        json_t *plan = partition_plan_build(self, log, &arena);
         has_offsets |= plan_has_offsets(plan);
         goes_on = json_array_append_new(plans, plan) == 0;
     }
@@ -334,8 +335,8 @@ static void topic_restore(struct restoring *self, const char *whole, json_t *top
     for (int partition = first; partition < count && goes_on; partition++) {
         const char *full =
             count ? rt_arena_print(&arena, "%s-partition-%d", whole, partition) : whole;
-        goes_on = log_restore(self, full, json_array_get(plans, (size_t)(partition - first)),
-                              request, &arena) ||
+        goes_on = partition_restore(self, full, json_array_get(plans, (size_t)(partition - first)),
+                                    request, &arena) ||
                   partition > 0;
     }
     if (count && self->restored > restored) {
@@ -350,7 +351,7 @@ static void topic_restore(struct restoring *self, const char *whole, json_t *top
 
 // THE COMMAND
 
-static int deleted_restore(struct restoring *self) {
+static int deleted_topics_restore(struct restoring *self) {
     const struct topics_config *config = &self->config;
     const struct deleted_request request = {self->words, self->word_count, config->as,
                                             config->id,  config->purges,   config->is_dry_run};
@@ -366,7 +367,7 @@ static int topics_restore(struct restoring *self) {
     const char *whole;
     json_t *topic;
     const struct topics_config *config = &self->config;
-    if (config->is_deleted || config->purges || *config->id) return deleted_restore(self);
+    if (config->is_deleted || config->purges || *config->id) return deleted_topics_restore(self);
     if (*config->key_file || *config->at || *config->as)
         return restore_topics_from_backup(
             &self->session, &(struct backup_topics_options){

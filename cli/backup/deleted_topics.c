@@ -63,7 +63,7 @@ static void rows_print(struct run *self, const json_t *rows) {
 
 // CHOOSING
 
-static const char *full_of(struct run *self, const char *given) {
+static const char *full_topic_name(struct run *self, const char *given) {
     struct rt_buf full = {0};
     broker_name_complete(rt_bytes_of(given), &full);
     const char *text = rt_arena_text(&self->arena, rt_buf_bytes(&full));
@@ -72,7 +72,7 @@ static const char *full_of(struct run *self, const char *given) {
 }
 
 // Returns the route of a topic's namespace; NULL: the name is invalid.
-static const char *route_of(struct run *self, const char *full) {
+static const char *namespace_route_of(struct run *self, const char *full) {
     struct broker_name name;
     if (broker_name_parse(rt_bytes_of(full), &name)) return NULL;
     return rt_arena_print(&self->arena, "deletedTopics/%s/%s",
@@ -81,16 +81,16 @@ static const char *route_of(struct run *self, const char *full) {
 }
 
 // Returns how many chosen rows share this row's value of `key`, which is "id" or "topic".
-static size_t count_of(const struct run *self, const json_t *row, const char *key) {
+static size_t chosen_count_with_same(const struct run *self, const json_t *row, const char *key) {
     return (size_t)json_integer_value(json_object_get(self->counts, rt_json_text_of(row, key)));
 }
 
-static void row_choose(struct run *self, json_t *row) {
-    if (count_of(self, row, "id")) return;
+static void deleted_topic_choose(struct run *self, json_t *row) {
+    if (chosen_count_with_same(self, row, "id")) return;
     json_array_append(self->chosen, row);
     json_object_set_new(self->counts, rt_json_text_of(row, "id"), json_integer(1));
     json_object_set_new(self->counts, rt_json_text_of(row, "topic"),
-                        json_integer((json_int_t)count_of(self, row, "topic") + 1));
+                        json_integer((json_int_t)chosen_count_with_same(self, row, "topic") + 1));
 }
 
 static bool is_namespace(const char *given) {
@@ -99,12 +99,12 @@ static bool is_namespace(const char *given) {
 }
 
 // Returns false after printing an error.
-static bool name_choose(struct run *self, const char *given) {
+static bool deleted_topics_choose_by_name(struct run *self, const char *given) {
     const char *id = self->request->id;
     const bool is_space = is_namespace(given);
     const char *full =
-        full_of(self, is_space ? rt_arena_print(&self->arena, "%s/t", given) : given);
-    const char *route = route_of(self, full);
+        full_topic_name(self, is_space ? rt_arena_print(&self->arena, "%s/t", given) : given);
+    const char *route = namespace_route_of(self, full);
     json_t *rows = route ? admin_get(self->session, route, true) : NULL;
     bool is_found = false;
     if (route && !rows) return false;
@@ -114,7 +114,7 @@ static bool name_choose(struct run *self, const char *given) {
             (*id && strcmp(rt_json_text_of(row, "id"), id) != 0))
             continue;
         is_found = true;
-        row_choose(self, row);
+        deleted_topic_choose(self, row);
     }
     json_decref(rows);
     if (!is_found)
@@ -130,7 +130,7 @@ static bool name_choose(struct run *self, const char *given) {
 // RESTORING AND PURGING
 
 // Returns the query of the request that restores the topic.
-static const char *query_of(struct run *self, const char *topic) {
+static const char *restore_query_of(struct run *self, const char *topic) {
     const char *as = self->request->as;
     struct broker_name name;
     if (is_namespace(as) && !broker_name_parse(rt_bytes_of(topic), &name))
@@ -143,8 +143,8 @@ static const char *query_of(struct run *self, const char *topic) {
 
 // Returns why no request is sent for the row, or NULL.
 static const char *obstacle_of(struct run *self, const json_t *row) {
-    if (!route_of(self, rt_json_text_of(row, "topic"))) return "its name is invalid";
-    if (self->request->purges || count_of(self, row, "topic") == 1) return NULL;
+    if (!namespace_route_of(self, rt_json_text_of(row, "topic"))) return "its name is invalid";
+    if (self->request->purges || chosen_count_with_same(self, row, "topic") == 1) return NULL;
     return rt_arena_print(&self->arena,
                           "the name was deleted several times. For that of %s, add --id %s",
                           time_text(self, row, "deletedMs"), rt_json_text_of(row, "id"));
@@ -194,11 +194,11 @@ static size_t paths_collect(struct run *self, const char **paths) {
     const char *first = NULL;
     size_t count = 0;
     for (const json_t *row; (row = json_array_get(self->chosen, self->reported + count));) {
-        const char *topic = rt_json_text_of(row, "topic"), *route = route_of(self, topic);
+        const char *topic = rt_json_text_of(row, "topic"), *route = namespace_route_of(self, topic);
         if (obstacle_of(self, row) || (first && strcmp(route, first) != 0)) break;
         first = route;
         paths[count++] = rt_arena_print(&self->arena, "%s/%s%s", route, rt_json_text_of(row, "id"),
-                                        self->request->purges ? "" : query_of(self, topic));
+                                        self->request->purges ? "" : restore_query_of(self, topic));
     }
     return count;
 }
@@ -227,13 +227,13 @@ static void rows_process(struct run *self) {
     }
 }
 
-static int chosen_process(struct run *self) {
+static int topics_choose_and_process(struct run *self) {
     const struct deleted_request *request = self->request;
     for (size_t i = 0; i < request->name_count; i++)
-        self->has_failed |= !name_choose(self, request->names[i]);
+        self->has_failed |= !deleted_topics_choose_by_name(self, request->names[i]);
     const size_t count = json_array_size(self->chosen);
     if (*request->as && !is_namespace(request->as) && count > 1 &&
-        count_of(self, json_array_get(self->chosen, 0), "topic") < count) {
+        chosen_count_with_same(self, json_array_get(self->chosen, 0), "topic") < count) {
         pulsar_complain(self->session->command, "for several topics, --as needs a namespace");
         return CLI_USAGE;
     }
@@ -256,7 +256,7 @@ int deleted_topics_run(struct admin_session *session, const struct deleted_reque
     self.counts = json_object();
     self.chosen = request->name_count ? json_array() : admin_get(session, "deletedTopics", true);
     if (request->name_count)
-        status = chosen_process(&self);
+        status = topics_choose_and_process(&self);
     else if (self.chosen)
         rows_print(&self, self.chosen);
     else

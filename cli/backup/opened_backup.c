@@ -21,7 +21,7 @@ static struct opened_backup *backup_of_task(struct rt_task *task) {
     return rt_container_of(task, struct opened_backup, task);
 }
 
-static void call_end(struct opened_backup *self, rt_err err) {
+static void loop_call_end(struct opened_backup *self, rt_err err) {
     self->err = err;
     rt_latch_open(self->ended);
 }
@@ -31,55 +31,55 @@ static rt_err loop_call_now(struct opened_backup *self, void (*begin)(struct rt_
     return self->err;
 }
 
-static void on_fetched(struct backup_restore *restore, rt_err err) {
+static void on_backup_fetched(struct backup_restore *restore, rt_err err) {
     struct opened_backup *self = rt_container_of(restore, struct opened_backup, restore);
     self->why = restore->why;
     if (!err) err = backup_place_parse(restore->from, &self->arena, &self->place, &self->why);
     if (!err)
         err = object_store_open(rt_loop_current(), &self->place.settings, &self->place.store,
                                 &self->why);
-    call_end(self, err);
+    loop_call_end(self, err);
 }
 
-static void fetch_begin(struct rt_task *task) {
+static void backup_fetch_begin(struct rt_task *task) {
     backup_restore_fetch(&backup_of_task(task)->restore, rt_loop_current());
 }
 
-static void on_object(struct object_get *get, rt_err err) {
+static void on_object_fetched(struct object_get *get, rt_err err) {
     struct opened_backup *self = rt_container_of(get, struct opened_backup, get);
     rt_buf_clear(&self->found);
     rt_buf_append(&self->found, rt_slice_bytes(get->data));
     rt_slice_drop(&get->data);
     if (err) self->why = get->why;
-    call_end(self, err);
+    loop_call_end(self, err);
 }
 
-static void get_begin(struct rt_task *task) {
+static void object_get_begin(struct rt_task *task) {
     object_get(backup_of_task(task)->place.store, &backup_of_task(task)->get);
 }
 
 static void on_store_closed(struct rt_task *task) {
-    call_end(backup_of_task(task), RT_OK);
+    loop_call_end(backup_of_task(task), RT_OK);
 }
 
-static void on_released(struct object_delete *release, rt_err err) {
+static void on_backup_hold_released(struct object_delete *release, rt_err err) {
     struct opened_backup *self = rt_container_of(release, struct opened_backup, release);
     (void)err;  // the hold lapses by itself
     rt_task_init(&self->task, on_store_closed, "restore.topics");
     object_store_close(self->place.store, &self->task);
 }
 
-static void release_begin(struct rt_task *task) {
+static void backup_hold_release_begin(struct rt_task *task) {
     struct opened_backup *self = backup_of_task(task);
     self->release = (struct object_delete){
-        .keys = &self->restore.hold.key, .key_count = 1, .done = on_released};
-    if (!self->restore.hold.is_stored) return on_released(&self->release, RT_OK);
+        .keys = &self->restore.hold.key, .key_count = 1, .done = on_backup_hold_released};
+    if (!self->restore.hold.is_stored) return on_backup_hold_released(&self->release, RT_OK);
     object_delete(self->place.store, &self->release);
 }
 
 // THE SNAPSHOT
 
-static void node_keep(struct opened_backup *self, const struct backup_record *record) {
+static void metadata_node_collect(struct opened_backup *self, const struct backup_record *record) {
     for (size_t i = 0; i < sizeof(roots) / sizeof(roots[0]); i++) {
         if (!rt_bytes_starts_with(record->path, rt_bytes_of(roots[i]))) continue;
         const struct opened_node node = {rt_arena_text(&self->arena, record->path),
@@ -91,7 +91,8 @@ static void node_keep(struct opened_backup *self, const struct backup_record *re
 
 // Remembers a ledger's quorums and isolation. If its metadata cannot be decoded, the broker's
 // defaults apply.
-static void placement_keep(struct opened_backup *self, const struct backup_record *record) {
+static void ledger_placement_collect(struct opened_backup *self,
+                                     const struct backup_record *record) {
     const struct backup_manifest *manifest = &self->restore.manifest;
     const struct backup_ledger *ledger = backup_manifest_find(manifest, record->ledger);
     struct proto_ledger_metadata metadata;
@@ -123,7 +124,8 @@ static rt_err snapshot_read(struct opened_backup *self) {
         backup_snapshot_open(&reader, rt_buf_bytes(&self->restore.load.bytes), &self->restore.key,
                              manifest->instance, manifest->id, &self->why);
     while (!err && !(err = backup_snapshot_next(&reader, &record, &self->why)))
-        (record.kind == BACKUP_RECORD_NODE ? node_keep : placement_keep)(self, &record);
+        (record.kind == BACKUP_RECORD_NODE ? metadata_node_collect
+                                           : ledger_placement_collect)(self, &record);
     backup_snapshot_reader_fini(&reader);
     struct opened_node *nodes = rt_arena_alloc(&self->arena, self->found.size + sizeof(*nodes));
     if (self->found.size) memcpy(nodes, self->found.data, self->found.size);
@@ -136,13 +138,14 @@ static rt_err snapshot_read(struct opened_backup *self) {
 rt_err opened_backup_open(struct opened_backup *self, struct rt_machine *machine) {
     self->machine = machine;
     self->restore.accepts_missing = true;  // what other topics lack does not matter
-    self->restore.done = on_fetched;
-    rt_err err = loop_call_now(self, fetch_begin);
+    self->restore.done = on_backup_fetched;
+    rt_err err = loop_call_now(self, backup_fetch_begin);
     return err ? err : snapshot_read(self);
 }
 
 void opened_backup_close(struct opened_backup *self) {
-    if (self->place.store) RT_IGNORE(loop_call_now(self, release_begin));  // it cannot fail
+    if (self->place.store)
+        RT_IGNORE(loop_call_now(self, backup_hold_release_begin));  // it cannot fail
     backup_restore_fini(&self->restore);
     rt_buf_fini(&self->found);
     rt_buf_fini(&self->commits);
@@ -191,8 +194,8 @@ rt_err opened_backup_piece(struct opened_backup *self, const struct backup_ledge
                                                              piece->pack, arena),
                                     .offset = piece->offset,
                                     .size = piece->size,
-                                    .done = on_object};
-    rt_err err = loop_call_now(self, get_begin);
+                                    .done = on_object_fetched};
+    rt_err err = loop_call_now(self, object_get_begin);
     if (err) return err;
     self->read_bytes += self->found.size;
     err = backup_ledger_piece_open(ledger, piece, rt_buf_bytes(&self->found), &plain, reader);
@@ -222,7 +225,7 @@ static rt_err damage_error(struct opened_backup *self, const char *path) {
 
 // Marks a ledger as followed by a gap. For the last ledger of a page, the gap may so far be
 // recorded only in the page directory.
-static void gap_mark(struct proto_ml_ledger *row, struct rt_arena *arena) {
+static void ledger_mark_before_gap(struct proto_ml_ledger *row, struct rt_arena *arena) {
     if (broker_page_summarize(row, 1, arena).before_gap >= 0) return;
     struct proto_ml_property *all = rt_arena_zero(arena, row->property_count + 1, sizeof(*all));
     for (size_t i = 0; i < row->property_count; i++) all[i] = row->properties[i];
@@ -250,7 +253,8 @@ rt_err opened_backup_topic(struct opened_backup *self, const struct opened_node 
         if (!stored || broker_page_decode(stored->data, page, arena, &rows))
             return damage_error(self, path);
         for (size_t k = 0; k < rows.ledger_count; k++) all[at++] = rows.ledgers[k];
-        if (at && page->before_gap == page->last_ledger) gap_mark(&all[at - 1], arena);
+        if (at && page->before_gap == page->last_ledger)
+            ledger_mark_before_gap(&all[at - 1], arena);
     }
     for (size_t i = 0; i < record.info.ledger_count; i++) all[at++] = record.info.ledgers[i];
     *info = record.info;

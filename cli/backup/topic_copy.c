@@ -51,7 +51,7 @@ struct run {
     uint64_t nonce;
 };
 
-static rt_err refuse(struct run *run, const char *reason) {
+static rt_err refusal_error(struct run *run, const char *reason) {
     return rt_why_set(&run->backup->why, RT_EREFUSED, "%s", reason);
 }
 
@@ -59,7 +59,7 @@ static bool has_state(const struct part *part, const char *state) {
     return strcmp(rt_json_text_of(part->claim, "state"), state) == 0;
 }
 
-static int64_t claim_number(const struct part *part, const char *key) {
+static int64_t claim_response_number(const struct part *part, const char *key) {
     return json_integer_value(json_object_get(part->claim, key));
 }
 
@@ -82,9 +82,9 @@ static rt_err cursors_read(struct run *run, struct part *part, const char *path)
         // MQTT's shards keep positions in this topic, which would lie before the new ledger ids.
         if (broker_label_is_own(rt_bytes_of(node->path + strlen(folder))) &&
             rt_bytes_equal(run->source.full, run->target.full))
-            return refuse(run,
-                          "it is a data topic of MQTT. Under this name, MQTT devices would "
-                          "get all its messages again; give it another name with --as");
+            return refusal_error(run,
+                                 "it is a data topic of MQTT. Under this name, MQTT devices would "
+                                 "get all its messages again; give it another name with --as");
         if (cursor_is_left_out(node->path + strlen(folder))) continue;
         struct copied_cursor *cursor = &part->cursors[part->cursor_count++];
         struct backup_ledger compacted;
@@ -142,9 +142,10 @@ static rt_err partition_read(struct run *run, size_t index) {
     if (err) return err;
     if (broker_record_is_claim(&part->info) ||
         *backup_property(&part->info, MANAGED_UNFINISHED_MARK, arena))
-        return refuse(run, "it was being restored during this backup; choose another with --at");
+        return refusal_error(run,
+                             "it was being restored during this backup; choose another with --at");
     if (*backup_property(&part->info, BROKER_SHADOW_SOURCE, arena))
-        return refuse(run, "it is a shadow topic; restore its source, and create it again");
+        return refusal_error(run, "it is a shadow topic; restore its source, and create it again");
     run->copy->is_queue |= *backup_property(&part->info, BROKER_QUEUE_ID_PROPERTY, arena) != '\0';
     err = ledgers_check(run, part);
     if (!err) err = opened_backup_commits_add(run->backup, &part->info, arena);
@@ -158,12 +159,13 @@ static rt_err partitions_read(struct run *run) {
     if (run->whole) {
         const struct broker_partitions whole = broker_partitions_read(run->whole->data);
         struct rt_buf shadowed = {0};
-        broker_partitions_source(run->whole->data, -1, &shadowed);
+        broker_partitions_shadow_source(run->whole->data, -1, &shadowed);
         const bool is_shadow = shadowed.size;
         rt_buf_fini(&shadowed);
-        if (is_shadow) return refuse(run, "it is a shadow topic; restore its source");
+        if (is_shadow) return refusal_error(run, "it is a shadow topic; restore its source");
         if (whole.is_deleted || !whole.count)
-            return refuse(run, "it was being deleted in this backup; choose another with --at");
+            return refusal_error(run,
+                                 "it was being deleted in this backup; choose another with --at");
         count = whole.count;
     }
     run->parts = rt_arena_zero(&run->arena, count, sizeof(*run->parts));
@@ -175,8 +177,8 @@ static rt_err partitions_read(struct run *run) {
 // REQUESTS
 
 // Takes ownership of `body`. `answer` may be NULL.
-static rt_err ask(struct run *run, const struct part *part, const char *route, json_t *body,
-                  json_t **answer) {
+static rt_err partition_request_post(struct run *run, const struct part *part, const char *route,
+                                     json_t *body, json_t **answer) {
     struct admin_session *session = run->copy->session;
     struct rt_buf text = {0};
     json_t *value = NULL;
@@ -186,7 +188,7 @@ static rt_err ask(struct run *run, const struct part *part, const char *route, j
         admin_ask(session, "POST", rt_arena_print(&run->arena, "%s/%s", part->url, route),
                   rt_buf_bytes(&text));
     rt_buf_fini(&text);
-    if (!is_answered) return refuse(run, "the broker does not answer");
+    if (!is_answered) return refusal_error(run, "the broker does not answer");
     rt_err err = rt_json_parse(RT_BYTES(session->body, session->body_size), &value, NULL);
     if (err || session->status >= 300)
         err = rt_why_set(&run->backup->why, RT_EREFUSED, "%s (HTTP %d)",
@@ -202,19 +204,20 @@ static rt_err ask(struct run *run, const struct part *part, const char *route, j
 static json_t *record_request(const struct part *part, const char *kind, const char *name,
                               struct rt_bytes data) {
     return json_pack("{s:I, s:I, s:s, s:s, s:o}", "version",
-                     (json_int_t)claim_number(part, "version"), "zxid",
-                     (json_int_t)claim_number(part, "zxid"), "kind", kind, "name", name, "data",
-                     rt_json_base64(data));
+                     (json_int_t)claim_response_number(part, "version"), "zxid",
+                     (json_int_t)claim_response_number(part, "zxid"), "kind", kind, "name", name,
+                     "data", rt_json_base64(data));
 }
 
 static rt_err record_put(struct run *run, const struct part *part, const char *kind,
                          const char *name, struct rt_bytes data) {
-    return ask(run, part, "restoreRecord", record_request(part, kind, name, data), NULL);
+    return partition_request_post(run, part, "restoreRecord",
+                                  record_request(part, kind, name, data), NULL);
 }
 
-static rt_err message_put(struct run *run, const struct part *part, const char *kind,
-                          const char *name, const struct proto_pb_message *message,
-                          const void *value) {
+static rt_err protobuf_record_put(struct run *run, const struct part *part, const char *kind,
+                                  const char *name, const struct proto_pb_message *message,
+                                  const void *value) {
     struct rt_buf record = {0};
     struct rt_writer w = rt_writer_into(&record);
     proto_pb_encode(message, value, &w);
@@ -245,10 +248,10 @@ static rt_err ledger_copy(struct run *run, const struct part *part, const char *
                              backup->restore.from, "instance", manifest->instance, "isolation",
                              placement.isolation, "ledger", (json_int_t)*id, "entries",
                              (json_int_t)backup_ledger_entries(&ledger), "version",
-                             (json_int_t)claim_number(part, "version"), "note",
+                             (json_int_t)claim_response_number(part, "version"), "note",
                              rt_json_base64(rt_buf_bytes(&note)), "ids", ids);
     rt_buf_fini(&note);
-    rt_err err = ask(run, part, "restoreLedger", body, &answer);
+    rt_err err = partition_request_post(run, part, "restoreLedger", body, &answer);
     *id = json_integer_value(json_object_get(answer, "ledger"));
     backup->read_bytes += (uint64_t)json_integer_value(json_object_get(answer, "readBytes"));
     json_decref(answer);
@@ -259,12 +262,12 @@ static rt_err ledger_copy(struct run *run, const struct part *part, const char *
 
 // Refuses to restore over an existing topic. `mark` is that topic's restore mark. It begins with
 // the backup's id, which is a time.
-static rt_err existence_refuse(struct run *run, const char *mark) {
+static rt_err topic_exists_error(struct run *run, const char *mark) {
     char time[RT_TIME_TEXT_SIZE];
     const char *rest = strchr(mark, ' ');
     if (!rest || strcmp(rest, strchr(run->mark, ' ')) != 0)
-        return refuse(run,
-                      "a topic of this name exists, and is left alone; --as gives another name");
+        return refusal_error(
+            run, "a topic of this name exists, and is left alone; --as gives another name");
     return rt_why_set(&run->backup->why, RT_EEXIST,
                       "a topic of this name exists, and is left alone. It is from the backup of "
                       "%s; if that restore has not ended, repeat it with this time as --at",
@@ -273,13 +276,14 @@ static rt_err existence_refuse(struct run *run, const char *mark) {
 
 static rt_err partitions_claim(struct run *run, bool is_dry_run) {
     for (struct part *part = run->parts; part < run->parts + run->count; part++) {
-        rt_err err = ask(run, part, "restoreClaim",
-                         json_pack("{s:s, s:b, s:I}", "mark", run->mark, "dryRun", is_dry_run,
-                                   "logs", (json_int_t)run->count),
-                         &part->claim);
+        rt_err err =
+            partition_request_post(run, part, "restoreClaim",
+                                   json_pack("{s:s, s:b, s:I}", "mark", run->mark, "dryRun",
+                                             is_dry_run, "logs", (json_int_t)run->count),
+                                   &part->claim);
         if (err) return err;
         if (has_state(part, "exists"))
-            return existence_refuse(run, rt_json_text_of(part->claim, "mark"));
+            return topic_exists_error(run, rt_json_text_of(part->claim, "mark"));
     }
     return RT_OK;
 }
@@ -295,7 +299,7 @@ static void claims_release(struct run *run) {
     run->backup->why = why;
 }
 
-static rt_err partitioned_create(struct run *run, const struct part *part) {
+static rt_err partitioned_topic_create(struct run *run, const struct part *part) {
     json_t *former = NULL, *properties = json_object(), *value;
     struct rt_buf text = {0};
     const char *key;
@@ -325,7 +329,7 @@ static rt_err schema_copy(struct run *run, const struct part *part) {
     if (!node) return RT_OK;
     if (proto_pb_decode(&proto_schema_locator_message, node->data, &run->arena, &locator) ||
         !locator.version_count)
-        return refuse(run, "its schema is damaged in the backup");
+        return refusal_error(run, "its schema is damaged in the backup");
     struct proto_schema_version *versions =
         rt_arena_zero(&run->arena, locator.version_count, sizeof(*versions));
     for (size_t i = 0; i < locator.version_count; i++) {
@@ -337,7 +341,7 @@ static rt_err schema_copy(struct run *run, const struct part *part) {
     }
     locator.versions = versions;
     locator.latest = versions[locator.version_count - 1];
-    return message_put(run, part, "schema", "", &proto_schema_locator_message, &locator);
+    return protobuf_record_put(run, part, "schema", "", &proto_schema_locator_message, &locator);
 }
 
 // Copies the policies before the messages. Otherwise a shorter retention could delete messages at
@@ -346,7 +350,7 @@ static rt_err policies_copy(struct run *run, const struct part *part) {
     if (!json_object_size(run->copy->policies)) return RT_OK;
     json_t *body = record_request(part, "policies", "", RT_BYTES(NULL, 0));
     json_object_set_new(body, "policies", json_deep_copy(run->copy->policies));
-    return ask(run, part, "restoreRecord", body, NULL);
+    return partition_request_post(run, part, "restoreRecord", body, NULL);
 }
 
 // ONE PARTITION
@@ -359,15 +363,15 @@ static rt_err cursor_copy(struct run *run, const struct part *part, struct copie
     rt_err err = compacted >= 0 ? ledger_copy(run, part, "compacted", &compacted) : RT_OK;
     if (err) return err;
     backup_renumber_cursor(&ids, &cursor->state, compacted, &cursor->record, &run->arena);
-    return message_put(run, part, "cursor", cursor->name, &proto_ml_cursor_message,
-                       &cursor->record);
+    return protobuf_record_put(run, part, "cursor", cursor->name, &proto_ml_cursor_message,
+                               &cursor->record);
 }
 
 // Builds the topic's managed-ledger record, and stores the pages of its ledger list.
-static rt_err record_build(struct run *run, struct part *part) {
+static rt_err managed_ledger_record_build(struct run *run, struct part *part) {
     const struct backup_renumbering ids = {part->ids, part->info.ledger_count};
     const uint64_t now_ms = rt_machine_wall_ns(run->copy->session->machine) / RT_NS_PER_MS;
-    size_t size_max = (size_t)claim_number(part, "sizeMax");
+    size_t size_max = (size_t)claim_response_number(part, "sizeMax");
     struct broker_built_record built;
     struct rt_buf bytes = {0};
     rt_err err = RT_OK;
@@ -377,8 +381,8 @@ static rt_err record_build(struct run *run, struct part *part) {
                       backup_jump_seconds(run->backup->restore.manifest.cut_ms, now_ms),
                       &run->arena);
     broker_record_build(
-        &part->info, (size_t)claim_number(part, "pageLedgers"), size_max,
-        broker_page_id((int32_t)claim_number(part, "version"), (uint32_t)run->nonce >> 1),
+        &part->info, (size_t)claim_response_number(part, "pageLedgers"), size_max,
+        broker_page_id((int32_t)claim_response_number(part, "version"), (uint32_t)run->nonce >> 1),
         &run->arena, &built);
     for (size_t i = 0; !err && i < built.count; i++) {
         rt_buf_clear(&bytes);
@@ -399,11 +403,11 @@ static rt_err partition_copy(struct run *run, struct part *part) {
         part->ids[i].id = part->ids[i].former;
         err = ledger_copy(run, part, "log", &part->ids[i].id);
         if (!err && i && part->ids[i].id <= part->ids[i - 1].id)
-            err = refuse(run, "the cluster's ledger ids have not risen");
+            err = refusal_error(run, "the cluster's ledger ids have not risen");
     }
     for (size_t i = 0; !err && i < part->cursor_count; i++)
         err = cursor_copy(run, part, &part->cursors[i]);
-    return err ? err : record_build(run, part);
+    return err ? err : managed_ledger_record_build(run, part);
 }
 
 // The broker ignores a cursor that is no group's mirror.
@@ -413,10 +417,11 @@ static rt_err offsets_commit(struct run *run, const struct part *part) {
         const int64_t offset = backup_mirror_offset(&part->cursors[i].state);
         struct rt_buf name = {0};
         if (offset >= 0 && !broker_name_decode(rt_bytes_of(part->cursors[i].name), &name))
-            err = ask(run, part, "restoreOffset",
-                      json_pack("{s:o, s:I}", "mirror", rt_json_text(rt_buf_bytes(&name)), "offset",
-                                (json_int_t)offset),
-                      NULL);
+            err = partition_request_post(run, part, "restoreOffset",
+                                         json_pack("{s:o, s:I}", "mirror",
+                                                   rt_json_text(rt_buf_bytes(&name)), "offset",
+                                                   (json_int_t)offset),
+                                         NULL);
         rt_buf_fini(&name);
     }
     return err;
@@ -437,7 +442,7 @@ static rt_err partitions_copy(struct run *run) {
     rt_err err = partitions_claim(run, false);
     const struct part *first = first_in_state(run, "claimed");
     if (!first) return err;
-    if (!err && needs_whole) err = partitioned_create(run, first);
+    if (!err && needs_whole) err = partitioned_topic_create(run, first);
     if (err && needs_whole &&
         (first_in_state(run, "exists") || run->copy->session->status == 409)) {
         claims_release(run);
@@ -470,7 +475,8 @@ enum topic_copy_result topic_copy_run(struct topic_copy *copy) {
     if (broker_name_parse(rt_bytes_of(copy->source), &run.source) ||
         broker_name_parse(rt_bytes_of(copy->target), &run.target) || run.target.partition >= 0 ||
         !run.target.is_persistent)
-        err = refuse(&run, "this is not the name of a persistent topic, or that of a partition");
+        err = refusal_error(&run,
+                            "this is not the name of a persistent topic, or that of a partition");
     if (!err) err = partitions_read(&run);
     if (!err && !copy->lacks_namespace) err = partitions_claim(&run, true);
     const bool is_present = !copy->lacks_namespace && !first_in_state(&run, "free");

@@ -74,7 +74,7 @@ static bool topic_add(struct restoring *self, const char *word) {
 }
 
 // Adds the topics of a namespace that have their records below `root`.
-static void folder_add(struct restoring *self, const char *root, const char *space) {
+static void namespace_topics_add(struct restoring *self, const char *root, const char *space) {
     const char *folder = rt_arena_print(&self->arena, "%s/%s/persistent/", root, space);
     const char *new_space = *self->options->as ? self->options->as : space;
     size_t count;
@@ -100,10 +100,10 @@ static const struct opened_node *namespace_node(struct restoring *self, const ch
                               rt_arena_print(&self->arena, "/admin/policies/%s", space));
 }
 
-static bool name_add(struct restoring *self, const char *word) {
+static bool topic_or_namespace_add(struct restoring *self, const char *word) {
     if (!is_namespace(word)) return topic_add(self, word);
-    folder_add(self, "/admin/partitioned-topics", word);
-    folder_add(self, BROKER_TOPICS_ROOT, word);
+    namespace_topics_add(self, "/admin/partitioned-topics", word);
+    namespace_topics_add(self, BROKER_TOPICS_ROOT, word);
     return namespace_node(self, word) != NULL;
 }
 
@@ -199,7 +199,7 @@ static int topics_restore(struct restoring *self) {
     json_t *target;
     rt_time_print(restore->manifest.id, time);
     for (const char *const *word = self->options->names; *word; word++) {
-        if (name_add(self, *word)) continue;
+        if (topic_or_namespace_add(self, *word)) continue;
         pulsar_complain(self->session->command,
                         "the backup of %s has no topic or namespace %s, so nothing was restored. "
                         "--at chooses an earlier backup; `geminga backup list` shows them",

@@ -26,7 +26,7 @@ static int attempt_compare(const void *one, const void *other) {
 }
 
 // Returns the best attempt of each ledger, ascending.
-static json_t *attempts_choose(const json_t *found) {
+static json_t *best_offload_attempts_choose(const json_t *found) {
     size_t count = json_array_size(found);
     json_t **sorted = rt_alloc_zero(count + 1, sizeof(json_t *)), *chosen = json_array();
     for (size_t i = 0; i < count; i++) sorted[i] = json_array_get(found, i);
@@ -41,7 +41,7 @@ static json_t *attempts_choose(const json_t *found) {
 
 // Returns the index of the first ledger of the newest topic of this name. Offsets never decrease,
 // so the ledgers before a drop in offsets belong to a deleted topic.
-static size_t last_topic_find(const json_t *chosen) {
+static size_t newest_topic_start_find(const json_t *chosen) {
     json_int_t end = -1;
     size_t first = 0;
     for (size_t i = 0; i < json_array_size(chosen); i++) {
@@ -54,7 +54,7 @@ static size_t last_topic_find(const json_t *chosen) {
     return first;
 }
 
-static void end_describe(const json_t *last, json_t *gaps) {
+static void trailing_gap_add(const json_t *last, json_t *gaps) {
     json_int_t end = number_of(last, "endOffset");
     if (end >= 0)
         json_array_append_new(gaps,
@@ -67,8 +67,8 @@ static void end_describe(const json_t *last, json_t *gaps) {
 }
 
 json_t *restore_topics_plan(const json_t *found, json_t *gaps) {
-    json_t *chosen = attempts_choose(found), *kept = json_array();
-    size_t first = last_topic_find(chosen);
+    json_t *chosen = best_offload_attempts_choose(found), *kept = json_array();
+    size_t first = newest_topic_start_find(chosen);
     json_int_t end = 0;  // -1: not known
     if (first)
         json_array_append_new(
@@ -99,7 +99,7 @@ json_t *restore_topics_plan(const json_t *found, json_t *gaps) {
         json_array_append(kept, ledger);
     }
     if (json_array_size(kept))
-        end_describe(json_array_get(kept, json_array_size(kept) - 1), gaps);
+        trailing_gap_add(json_array_get(kept, json_array_size(kept) - 1), gaps);
     else
         json_array_append_new(gaps, json_string("all messages: the store has no ledger of it"));
     json_decref(chosen);

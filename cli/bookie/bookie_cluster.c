@@ -28,8 +28,8 @@ static bool is_known(const struct cluster *cluster, const char *id) {
 
 // A registration that has disappeared since its name was read is not an error: that bookie has
 // stopped.
-static bool member_read(struct bookie_tool *tool, struct cluster *cluster, const char *parent,
-                        const char *id, const char *state) {
+static bool bookie_registration_read(struct bookie_tool *tool, struct cluster *cluster,
+                                     const char *parent, const char *id, const char *state) {
     struct member *member = &cluster->members[cluster->count];
     char path[700];
     *member = (struct member){.id = id, .state = state};
@@ -44,12 +44,12 @@ static bool member_read(struct bookie_tool *tool, struct cluster *cluster, const
 
 // `names` is the path that lists the ids. `parent` is the path of the registrations, or NULL if
 // there are none.
-static int members_add(struct bookie_tool *tool, struct cluster *cluster, const char *names,
-                       const char *parent, const char *state) {
+static int listed_bookies_add(struct bookie_tool *tool, struct cluster *cluster, const char *names,
+                              const char *parent, const char *state) {
     if (!bookie_metadata_children(tool, names))
         return bookie_metadata_is_missing(tool) && strcmp(names, "/available") != 0
                    ? CLI_OK
-                   : bookie_tool_refused(tool, names);
+                   : bookie_tool_metadata_error(tool, names);
     struct bookie_names ids = bookie_names_copy(tool, &cluster->arena);
     struct member *all =
         rt_arena_zero(&cluster->arena, cluster->count + ids.count + 1, sizeof(*all));
@@ -57,24 +57,25 @@ static int members_add(struct bookie_tool *tool, struct cluster *cluster, const 
     cluster->members = all;
     for (size_t i = 0; i < ids.count; i++) {
         if (strcmp(ids.items[i], "readonly") == 0 || is_known(cluster, ids.items[i])) continue;
-        if (!member_read(tool, cluster, parent, ids.items[i], state))
-            return bookie_tool_refused(tool, ids.items[i]);
+        if (!bookie_registration_read(tool, cluster, parent, ids.items[i], state))
+            return bookie_tool_metadata_error(tool, ids.items[i]);
     }
     return CLI_OK;
 }
 
 static int cluster_read(struct bookie_tool *tool, struct cluster *cluster, bool absent_too) {
-    int status = members_add(tool, cluster, "/available", "/available", "writable");
+    int status = listed_bookies_add(tool, cluster, "/available", "/available", "writable");
     if (!status)
-        status =
-            members_add(tool, cluster, "/available/readonly", "/available/readonly", "read-only");
-    if (!status && absent_too) status = members_add(tool, cluster, "/cookies", NULL, "absent");
+        status = listed_bookies_add(tool, cluster, "/available/readonly", "/available/readonly",
+                                    "read-only");
+    if (!status && absent_too)
+        status = listed_bookies_add(tool, cluster, "/cookies", NULL, "absent");
     return status;
 }
 
 // LIST
 
-static void member_print(const struct bookie_tool *tool, const struct member *member) {
+static void bookie_print(const struct bookie_tool *tool, const struct member *member) {
     const struct bookie_address *address = &member->address;
     if (!tool->flags.json) {
         printf("%-24s  %-9s  %-21s  %s\n", member->id, member->state,
@@ -94,15 +95,15 @@ static int run_list(struct bookie_tool *tool) {
     int status = cluster_read(tool, &cluster, true);
     if (!status && !tool->flags.json && cluster.count)
         printf("%-24s  %-9s  %-21s  %s\n", "BOOKIE", "STATE", "ADDRESS", "HTTP");
-    for (size_t i = 0; !status && i < cluster.count; i++) member_print(tool, &cluster.members[i]);
+    for (size_t i = 0; !status && i < cluster.count; i++) bookie_print(tool, &cluster.members[i]);
     rt_arena_fini(&cluster.arena);
     return status;
 }
 
 // INFO
 
-static void space_print(const struct bookie_tool *tool, const char *id, int64_t total,
-                        int64_t free) {
+static void disk_space_print(const struct bookie_tool *tool, const char *id, int64_t total,
+                             int64_t free) {
     if (tool->flags.json) {
         json_t *json = json_object();
         rt_json_set_text(json, "bookie", rt_bytes_of(id));
@@ -116,8 +117,8 @@ static void space_print(const struct bookie_tool *tool, const char *id, int64_t 
            (double)total / gib, total > 0 ? (int)(100 - 100.0 * (double)free / (double)total) : 0);
 }
 
-static int member_ask(struct bookie_tool *tool, const struct member *member, int64_t *total,
-                      int64_t *free) {
+static int bookie_disk_space_query(struct bookie_tool *tool, const struct member *member,
+                                   int64_t *total, int64_t *free) {
     const struct proto_bk_request request = {.form = PROTO_BK_V3,
                                              .kind = PROTO_BK_BOOKIE_INFO,
                                              .version = 3,
@@ -136,7 +137,7 @@ static int member_ask(struct bookie_tool *tool, const struct member *member, int
         status = bookie_tool_fail(tool, "%s: the bookie answered %s", member->id,
                                   proto_bk_code_name(response->code));
     } else {
-        space_print(tool, member->id, response->total_bytes, response->free_bytes);
+        disk_space_print(tool, member->id, response->total_bytes, response->free_bytes);
         *total += response->total_bytes;
         *free += response->free_bytes;
     }
@@ -154,11 +155,11 @@ static int run_info(struct bookie_tool *tool) {
     for (size_t i = 0; i < cluster.count; i++) {
         if (only && strcmp(cluster.members[i].id, only) != 0) continue;
         has_found = true;
-        if (member_ask(tool, &cluster.members[i], &total, &free)) status = CLI_FAILED;
+        if (bookie_disk_space_query(tool, &cluster.members[i], &total, &free)) status = CLI_FAILED;
     }
     if (!status && only && !has_found)
         status = bookie_tool_fail(tool, "no bookie '%s' is registered", only);
-    if (!only && cluster.count > 1) space_print(tool, "cluster", total, free);
+    if (!only && cluster.count > 1) disk_space_print(tool, "cluster", total, free);
     rt_arena_fini(&cluster.arena);
     return status;
 }

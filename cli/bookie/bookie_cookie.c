@@ -11,12 +11,12 @@
 
 enum { COOKIE_MAX = 64 << 10 };
 
-static const char *path_of(const char *bookie, char path[700]) {
+static const char *cookie_path_of(const char *bookie, char path[700]) {
     snprintf(path, 700, "/cookies/%.512s", bookie);
     return path;
 }
 
-static int change(struct bookie_tool *tool, struct proto_zk_op *op, const char *path) {
+static int cookie_op_send(struct bookie_tool *tool, struct proto_zk_op *op, const char *path) {
     char whole[1024];
     snprintf(whole, sizeof(whole), "%s%s", tool->config.root, path);
     const struct proto_zk_acl anyone = {PROTO_ZK_PERM_ALL,
@@ -36,10 +36,10 @@ static int change(struct bookie_tool *tool, struct proto_zk_op *op, const char *
 
 static int cookie_get(struct bookie_tool *tool, const char *bookie) {
     char path[700];
-    if (!bookie_metadata_get(tool, path_of(bookie, path)))
+    if (!bookie_metadata_get(tool, cookie_path_of(bookie, path)))
         return bookie_metadata_is_missing(tool)
                    ? bookie_tool_fail(tool, "'%s' has no cookie in the metadata service", bookie)
-                   : bookie_tool_refused(tool, path);
+                   : bookie_tool_metadata_error(tool, path);
     fwrite(tool->answer.body.data.data, 1, tool->answer.body.data.size, stdout);
     return CLI_OK;
 }
@@ -47,10 +47,10 @@ static int cookie_get(struct bookie_tool *tool, const char *bookie) {
 static int cookie_delete(struct bookie_tool *tool, const char *bookie) {
     char path[700];
     struct proto_zk_op op = {.opcode = PROTO_ZK_OP_DELETE, .versioned = {.version = -1}};
-    if (!change(tool, &op, path_of(bookie, path))) return CLI_OK;
+    if (!cookie_op_send(tool, &op, cookie_path_of(bookie, path))) return CLI_OK;
     return bookie_metadata_is_missing(tool)
                ? bookie_tool_fail(tool, "'%s' has no cookie in the metadata service", bookie)
-               : bookie_tool_refused(tool, path);
+               : bookie_tool_metadata_error(tool, path);
 }
 
 // GENERATE, CREATE
@@ -60,7 +60,7 @@ static int cookie_print(struct bookie_tool *tool, const char *bookie, struct rt_
     bookie_cookie_make(&tool->config, bookie, &tool->arena, &cookie);
     bool has_instance = bookie_metadata_get(tool, "/INSTANCEID");
     if (!has_instance && !bookie_metadata_is_missing(tool))
-        return bookie_tool_refused(tool, "/INSTANCEID");
+        return bookie_tool_metadata_error(tool, "/INSTANCEID");
     cookie.has_instance = has_instance;
     if (has_instance) cookie.instance = rt_arena_copy(&tool->arena, tool->answer.body.data);
     proto_cookie_encode(&cookie, text);
@@ -77,7 +77,7 @@ static int cookie_generate(struct bookie_tool *tool, const char *bookie) {
 
 // Strips the shard rule from the cookie. Only a bookie's own files have it, not the cookie in the
 // metadata.
-static bool rule_remove(struct rt_buf *text) {
+static bool shard_rule_strip(struct rt_buf *text) {
     struct bookie_shard_rule rule;
     struct rt_bytes cookie = rt_buf_bytes(text);
     if (bookie_shard_rule_decode(&cookie, &rule)) return false;
@@ -100,7 +100,7 @@ static int cookie_load(struct bookie_tool *tool, const char *bookie, struct rt_b
     rt_file_close_now(file);
     text->size = size;
     if (err) return bookie_tool_fail(tool, "%s: %s", path, rt_err_text(err));
-    if (!rule_remove(text))
+    if (!shard_rule_strip(text))
         return bookie_tool_fail(tool, "%s: the line with the shards cannot be read", path);
     if (proto_cookie_decode(rt_buf_bytes(text), &tool->arena, &cookie, &why))
         return bookie_tool_fail(tool, "%s: %s", path, why.text);
@@ -117,13 +117,13 @@ static int cookie_create(struct bookie_tool *tool, const char *bookie) {
         tool->flags.file[0] ? cookie_load(tool, bookie, &text) : cookie_print(tool, bookie, &text);
     // /cookies is missing only in a cluster that never had a bookie.
     struct proto_zk_op parent = {.opcode = PROTO_ZK_OP_CREATE2};
-    if (!status && change(tool, &parent, "/cookies") &&
+    if (!status && cookie_op_send(tool, &parent, "/cookies") &&
         tool->answer.zk_err != PROTO_ZK_ERR_NODEEXISTS)
-        status = bookie_tool_refused(tool, "/cookies");
+        status = bookie_tool_metadata_error(tool, "/cookies");
     struct proto_zk_op op = {.opcode = PROTO_ZK_OP_CREATE2,
                              .create = {.data = rt_buf_bytes(&text)}};
-    if (!status && change(tool, &op, path_of(bookie, path)))
-        status = bookie_tool_refused(tool, path);
+    if (!status && cookie_op_send(tool, &op, cookie_path_of(bookie, path)))
+        status = bookie_tool_metadata_error(tool, path);
     rt_buf_fini(&text);
     return status;
 }

@@ -17,7 +17,7 @@ struct needs {
     struct rt_buf shown;
 };
 
-static int needs_each(struct bookie_ledger_scan *scan, int64_t ledger) {
+static int ledger_count_if_on_bookie(struct bookie_ledger_scan *scan, int64_t ledger) {
     struct needs *needs = rt_container_of(scan, struct needs, scan);
     struct proto_ledger_metadata metadata;
     struct rt_arena arena = {0};
@@ -31,7 +31,7 @@ static int needs_each(struct bookie_ledger_scan *scan, int64_t ledger) {
 }
 
 // Returns CLI_OK if the bookie is not registered, else refuses with the reason.
-static int running_refuse(struct bookie_tool *tool, const char *bookie) {
+static int bookie_stopped_check(struct bookie_tool *tool, const char *bookie) {
     static const char *const places[] = {"/available", "/available/readonly"};
     for (size_t i = 0; i < 2; i++) {
         char path[700];
@@ -39,7 +39,7 @@ static int running_refuse(struct bookie_tool *tool, const char *bookie) {
         if (bookie_metadata_get(tool, path))
             return bookie_tool_fail(tool, "%s is running (it is registered): stop it first",
                                     bookie);
-        if (!bookie_metadata_is_missing(tool)) return bookie_tool_refused(tool, path);
+        if (!bookie_metadata_is_missing(tool)) return bookie_tool_metadata_error(tool, path);
     }
     return CLI_OK;
 }
@@ -51,7 +51,8 @@ static int drain_remove(struct bookie_tool *tool, const char *bookie) {
     snprintf(path, sizeof(path), "%s" PROTO_DRAINS_PATH, tool->config.root);
     for (;;) {
         if (!bookie_metadata_get(tool, PROTO_DRAINS_PATH))
-            return bookie_metadata_is_missing(tool) ? CLI_OK : bookie_tool_refused(tool, path);
+            return bookie_metadata_is_missing(tool) ? CLI_OK
+                                                    : bookie_tool_metadata_error(tool, path);
         const struct rt_bytes record = tool->answer.body.data;
         if (!proto_drains_have(record, rt_bytes_of(bookie))) return CLI_OK;
         struct rt_buf next = {0};
@@ -65,12 +66,12 @@ static int drain_remove(struct bookie_tool *tool, const char *bookie) {
         rt_buf_fini(&next);
         if (!tool->answer.err) return CLI_OK;
         if (tool->answer.err != RT_EREFUSED || tool->answer.zk_err != PROTO_ZK_ERR_BADVERSION)
-            return bookie_tool_refused(tool, path);
+            return bookie_tool_metadata_error(tool, path);
     }
 }
 
 // Deletes the node below the ledgers root whose path is `prefix` followed by the bookie's id.
-static int record_remove(struct bookie_tool *tool, const char *prefix, const char *bookie) {
+static int bookie_record_remove(struct bookie_tool *tool, const char *prefix, const char *bookie) {
     char path[1024];
     snprintf(path, sizeof(path), "%s/%s%.512s", tool->config.root, prefix, bookie);
     const struct proto_zk_request request = {
@@ -78,7 +79,7 @@ static int record_remove(struct bookie_tool *tool, const char *prefix, const cha
                .versioned = {.path = rt_bytes_of(path), .version = -1}}};
     zk_session_call(&tool->session, &request, NULL, &tool->answer);
     if (!tool->answer.err || bookie_metadata_is_missing(tool)) return CLI_OK;
-    return bookie_tool_refused(tool, path);
+    return bookie_tool_metadata_error(tool, path);
 }
 
 static int check_decommission(struct bookie_tool *tool) {
@@ -93,10 +94,11 @@ static int run_decommission(struct bookie_tool *tool) {
     if (!bookie_metadata_get(tool, cookie))
         return bookie_metadata_is_missing(tool)
                    ? bookie_tool_fail(tool, "there is no bookie '%s' in the cluster", bookie)
-                   : bookie_tool_refused(tool, cookie);
-    int status = running_refuse(tool, bookie);
+                   : bookie_tool_metadata_error(tool, cookie);
+    int status = bookie_stopped_check(tool, bookie);
     if (status) return status;
-    struct needs needs = {.scan = {needs_each}, .tool = tool, .bookie = rt_bytes_of(bookie)};
+    struct needs needs = {
+        .scan = {ledger_count_if_on_bookie}, .tool = tool, .bookie = rt_bytes_of(bookie)};
     status = bookie_ledgers_scan(tool, &needs.scan);
     if (!status && needs.count)
         status = bookie_tool_fail(
@@ -108,8 +110,8 @@ static int run_decommission(struct bookie_tool *tool) {
     rt_buf_fini(&needs.shown);
     // The cookie is deleted last: if something fails before, the command can be repeated.
     if (!status) status = drain_remove(tool, bookie);
-    if (!status) status = record_remove(tool, BOOKIE_EPOCH_PREFIX, bookie);
-    if (!status) status = record_remove(tool, "cookies/", bookie);
+    if (!status) status = bookie_record_remove(tool, BOOKIE_EPOCH_PREFIX, bookie);
+    if (!status) status = bookie_record_remove(tool, "cookies/", bookie);
     if (!status)
         printf("%s is decommissioned: no ledger needs it, its cookie is deleted\n", bookie);
     return status;

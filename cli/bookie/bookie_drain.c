@@ -69,26 +69,26 @@ static void on_progress(struct drain *drain) {
 
 // THE CALL, on the loop
 
-static void on_closed(struct rt_task *task) {
+static void on_ledger_access_closed(struct rt_task *task) {
     rt_latch_open(rt_container_of(task, struct call, closed)->ended);
 }
 
-static void call_end(struct call *call) {
+static void drain_command_end(struct call *call) {
     rt_timer_cancel(&call->limit);
-    rt_task_init(&call->closed, on_closed, "drain.closed");
+    rt_task_init(&call->closed, on_ledger_access_closed, "drain.closed");
     ledger_access_close(&call->access, &call->closed);
 }
 
-static void on_done(struct drain *drain, rt_err err) {
+static void on_drain_done(struct drain *drain, rt_err err) {
     struct call *call = rt_container_of(drain, struct call, drain);
     call->err = err;
     call->why = drain->why;
-    call_end(call);
+    drain_command_end(call);
 }
 
 // Ends the command with an error if the metadata service has been unreachable for the timeout. The
 // drain itself goes on without the command.
-static void limit_fire(struct rt_timer *timer) {
+static void on_metadata_timeout_timer(struct rt_timer *timer) {
     struct call *call = rt_container_of(timer, struct call, limit);
     uint64_t timeout_ns = call->tool->flags.timeout_ms * RT_NS_PER_MS, since_ns = 0;
     bool is_reachable = meta_records_are_reachable(call->access.records, &since_ns);
@@ -119,8 +119,8 @@ static void on_start(struct rt_task *task) {
                                  .waits = flags->wait,
                                  .racks_min = (unsigned)flags->racks_min,
                                  .progress = on_progress,
-                                 .done = on_done};
-    rt_timer_init(&call->limit, loop, limit_fire, "drain.limit");
+                                 .done = on_drain_done};
+    rt_timer_init(&call->limit, loop, on_metadata_timeout_timer, "drain.limit");
     rt_timer_after(&call->limit, flags->timeout_ms * RT_NS_PER_MS / 4);
     drain_start(&call->drain);
 }

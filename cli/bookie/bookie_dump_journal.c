@@ -89,7 +89,7 @@ static int run_dump_journal(struct bookie_tool *tool) {
     struct dump dump = {
         .view = {.segment = segment_show, .record = record_show}, .tool = tool, .ledger = -1};
     struct rt_why why = {{0}};
-    if (tool->argument_count && !bookie_tool_id(tool, tool->arguments[0], &dump.ledger))
+    if (tool->argument_count && !bookie_tool_parse_id(tool, tool->arguments[0], &dump.ledger))
         return CLI_USAGE;
     for (unsigned i = 0; bookie_tool_select_shard(tool, i); i++) {
         if (shard_dump(tool, &dump, &why)) return bookie_tool_fail(tool, "%s", why.text);

@@ -38,7 +38,7 @@ static void ledger_show(const struct bookie_tool *tool, int64_t ledger,
 }
 
 // A ledger that was deleted after its name was read is skipped.
-static int listing_each(struct bookie_ledger_scan *scan, int64_t ledger) {
+static int on_ledger_listed(struct bookie_ledger_scan *scan, int64_t ledger) {
     struct listing *listing = rt_container_of(scan, struct listing, scan);
     struct bookie_tool *tool = listing->tool;
     struct proto_ledger_metadata metadata = {0};
@@ -55,7 +55,7 @@ static int listing_each(struct bookie_ledger_scan *scan, int64_t ledger) {
 
 static int run_ledgers(struct bookie_tool *tool) {
     if (tool->flags.local) return bookie_stored_ledgers(tool);
-    struct listing listing = {.scan = {listing_each}, .tool = tool};
+    struct listing listing = {.scan = {on_ledger_listed}, .tool = tool};
     listing.needs_metadata = tool->flags.metadata || tool->flags.bookie[0];
     return bookie_ledgers_scan(tool, &listing.scan);
 }
@@ -64,14 +64,14 @@ static int run_ledgers(struct bookie_tool *tool) {
 
 static int check_ledger(struct bookie_tool *tool) {
     int64_t ledger;
-    return bookie_tool_id(tool, tool->arguments[0], &ledger) ? CLI_OK : CLI_USAGE;
+    return bookie_tool_parse_id(tool, tool->arguments[0], &ledger) ? CLI_OK : CLI_USAGE;
 }
 
 static int run_ledger(struct bookie_tool *tool) {
     struct proto_ledger_metadata metadata;
     int64_t ledger;
     int status;
-    if (!bookie_tool_id(tool, tool->arguments[0], &ledger)) return CLI_USAGE;
+    if (!bookie_tool_parse_id(tool, tool->arguments[0], &ledger)) return CLI_USAGE;
     if (!bookie_ledger_get(tool, ledger, &tool->arena, &metadata, &status))
         return status ? status
                       : bookie_tool_fail(tool, "there is no ledger %" PRId64 " in %s of %s", ledger,

@@ -8,7 +8,7 @@
 
 // CALLS
 
-static bool ask(struct bookie_tool *tool, int32_t opcode, const char *path) {
+static bool metadata_request_send(struct bookie_tool *tool, int32_t opcode, const char *path) {
     char whole[1024];
     snprintf(whole, sizeof(whole), "%s%s", tool->config.root, path);
     const struct proto_zk_request request = {.op = {.opcode = opcode, .path = rt_bytes_of(whole)}};
@@ -17,11 +17,11 @@ static bool ask(struct bookie_tool *tool, int32_t opcode, const char *path) {
 }
 
 bool bookie_metadata_children(struct bookie_tool *tool, const char *path) {
-    return ask(tool, PROTO_ZK_OP_GET_CHILDREN2, path);
+    return metadata_request_send(tool, PROTO_ZK_OP_GET_CHILDREN2, path);
 }
 
 bool bookie_metadata_get(struct bookie_tool *tool, const char *path) {
-    return ask(tool, PROTO_ZK_OP_GET_DATA, path);
+    return metadata_request_send(tool, PROTO_ZK_OP_GET_DATA, path);
 }
 
 bool bookie_metadata_is_missing(const struct bookie_tool *tool) {
@@ -43,11 +43,11 @@ struct bookie_names bookie_names_copy(const struct bookie_tool *tool, struct rt_
 enum { PATH_SIZE = 256 };
 
 // A branch that has been removed meanwhile had no ledgers left.
-static int branch_scan(struct bookie_tool *tool, struct bookie_ledger_scan *scan, const char *path,
-                       unsigned depth) {
+static int ledger_subtree_scan(struct bookie_tool *tool, struct bookie_ledger_scan *scan,
+                               const char *path, unsigned depth) {
     if (!bookie_metadata_children(tool, path)) {
         bool was_removed = depth > 0 && bookie_metadata_is_missing(tool);
-        return was_removed ? CLI_OK : bookie_tool_refused(tool, tool->config.root);
+        return was_removed ? CLI_OK : bookie_tool_metadata_error(tool, tool->config.root);
     }
     struct rt_arena arena = {0};
     struct bookie_names names = bookie_names_copy(tool, &arena);
@@ -60,14 +60,14 @@ static int branch_scan(struct bookie_tool *tool, struct bookie_ledger_scan *scan
             status = scan->each(scan, ledger);
         else if (bookie_ledger_name_is_branch(names.items[i], depth) &&
                  depth < BOOKIE_LEDGER_DEPTH_MAX)
-            status = branch_scan(tool, scan, below, depth + 1);
+            status = ledger_subtree_scan(tool, scan, below, depth + 1);
     }
     rt_arena_fini(&arena);
     return status;
 }
 
 int bookie_ledgers_scan(struct bookie_tool *tool, struct bookie_ledger_scan *scan) {
-    return branch_scan(tool, scan, "", 0);
+    return ledger_subtree_scan(tool, scan, "", 0);
 }
 
 bool bookie_ledger_get(struct bookie_tool *tool, int64_t ledger, struct rt_arena *arena,
@@ -83,7 +83,7 @@ bool bookie_ledger_get(struct bookie_tool *tool, int64_t ledger, struct rt_arena
         has_it = bookie_metadata_get(tool, path);
     }
     if (!has_it) {
-        if (!bookie_metadata_is_missing(tool)) *status = bookie_tool_refused(tool, path);
+        if (!bookie_metadata_is_missing(tool)) *status = bookie_tool_metadata_error(tool, path);
         return false;
     }
     struct rt_bytes data = rt_arena_copy(arena, tool->answer.body.data);

@@ -28,11 +28,11 @@ struct rebuilding {
 // IDENTIFYING THE BOOKIE
 
 // Checks the cluster's instance id. Another cluster's metadata would not list the ledgers to fence.
-static int instance_compare(struct bookie_tool *tool, const struct proto_cookie *cookie) {
+static int cluster_instance_id_check(struct bookie_tool *tool, const struct proto_cookie *cookie) {
     if (!bookie_metadata_get(tool, "/INSTANCEID"))
         return bookie_metadata_is_missing(tool) && !cookie->has_instance
                    ? CLI_OK
-                   : bookie_tool_refused(tool, "/INSTANCEID");
+                   : bookie_tool_metadata_error(tool, "/INSTANCEID");
     struct rt_bytes there = tool->answer.body.data;
     if (!cookie->has_instance || rt_bytes_equal(there, cookie->instance)) return CLI_OK;
     return bookie_tool_fail(tool, "the bookie belongs to cluster %.*s, and the metadata is of %.*s",
@@ -40,7 +40,7 @@ static int instance_compare(struct bookie_tool *tool, const struct proto_cookie 
                             (int)there.size, (const char *)there.data);
 }
 
-static int identify(struct rebuilding *r) {
+static int bookie_id_read_from_cookie(struct rebuilding *r) {
     struct bookie_tool *tool = r->tool;
     struct bookie_cookies cookies;
     int status = CLI_FAILED;
@@ -50,7 +50,7 @@ static int identify(struct rebuilding *r) {
         bookie_tool_fail(tool, "%s has no cookie (current/VERSION), so its bookie is unknown",
                          cookies.dirs[0].path);
     else
-        status = instance_compare(tool, &cookies.dirs[0].cookie);
+        status = cluster_instance_id_check(tool, &cookies.dirs[0].cookie);
     if (!status) r->bookie = rt_arena_copy(&tool->arena, cookies.dirs[0].cookie.bookie);
     bookie_cookies_fini(&cookies);
     return status;
@@ -59,7 +59,7 @@ static int identify(struct rebuilding *r) {
 // JOURNALS are replayed from their beginning, since it is not known which records were flushed.
 // The bookie checks them when it starts.
 
-static int journals_look(struct rebuilding *r) {
+static int journal_starts_read(struct rebuilding *r) {
     const struct bookie_config *config = &r->tool->shard;
     if (!config->values.journal_write) r->rebuild.flags |= BOOKIE_STORE_AT_RISK;
     for (unsigned i = 0; i < config->journal_count; i++) {
@@ -77,7 +77,7 @@ static int journals_look(struct rebuilding *r) {
 
 // LEDGERS
 
-static int ledger_each(struct bookie_ledger_scan *scan, int64_t ledger) {
+static int on_ledger_listed(struct bookie_ledger_scan *scan, int64_t ledger) {
     struct rebuilding *r = rt_container_of(scan, struct rebuilding, scan);
     struct proto_ledger_metadata metadata;
     struct rt_arena arena = {0};
@@ -93,7 +93,7 @@ static int ledger_each(struct bookie_ledger_scan *scan, int64_t ledger) {
     return CLI_OK;
 }
 
-static int index_make(struct rebuilding *r, const char *path) {
+static int index_build(struct rebuilding *r, const char *path) {
     const struct bookie_config *config = &r->tool->shard;
     rt_err err = bookie_rebuild_open_now(r->tool->machine, config->ledger_dirs,
                                          config->ledger_dir_count, path, &r->rebuild, &r->why);
@@ -102,7 +102,7 @@ static int index_make(struct rebuilding *r, const char *path) {
                                &watermarks);
     if (watermarks.has_store) bookie_rebuild_ends_compare(&r->rebuild, &watermarks.store);
     r->rebuild.in_limbo |= r->rebuild.damages > 0;
-    int status = err ? bookie_tool_fail(r->tool, "%s", r->why.text) : journals_look(r);
+    int status = err ? bookie_tool_fail(r->tool, "%s", r->why.text) : journal_starts_read(r);
     if (!status && bookie_rebuild_ledgers_now(&r->rebuild, &r->why))
         status = bookie_tool_fail(r->tool, "%s", r->why.text);
     if (!status) status = bookie_ledgers_scan(r->tool, &r->scan);
@@ -132,7 +132,7 @@ static int index_swap(struct rebuilding *r) {
     return CLI_OK;
 }
 
-static int old_refuse(struct bookie_tool *tool) {
+static int old_index_absence_check(struct bookie_tool *tool) {
     char old[PATH_SIZE];
     bool is_there = false;
     snprintf(old, sizeof(old), "%.1000s/index.old", tool->shard.index_dir);
@@ -143,20 +143,20 @@ static int old_refuse(struct bookie_tool *tool) {
                : CLI_OK;
 }
 
-static const char *fresh_path(struct bookie_tool *tool) {
+static const char *new_index_path(struct bookie_tool *tool) {
     return rt_arena_print(&tool->arena, "%s/index.new", tool->shard.index_dir);
 }
 
 // No index is replaced before all shards have a new one.
 static int run_rebuild(struct bookie_tool *tool) {
-    struct rebuilding r = {.scan = {ledger_each}, .tool = tool};
+    struct rebuilding r = {.scan = {on_ledger_listed}, .tool = tool};
     int status = CLI_OK;
     for (unsigned i = 0; bookie_tool_select_shard(tool, i); i++) {
-        if (old_refuse(tool)) status = CLI_FAILED;
+        if (old_index_absence_check(tool)) status = CLI_FAILED;
     }
-    if (!status) status = identify(&r);
+    if (!status) status = bookie_id_read_from_cookie(&r);
     for (unsigned i = 0; !status && bookie_tool_select_shard(tool, i); i++)
-        status = index_make(&r, fresh_path(tool));
+        status = index_build(&r, new_index_path(tool));
     for (unsigned i = 0; !status && bookie_tool_select_shard(tool, i); i++) status = index_swap(&r);
     if (status) return status;
     printf("%" PRIu64 " extents in %zu ledger files, %" PRIu64 " ledgers, %" PRIu64

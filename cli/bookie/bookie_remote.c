@@ -16,7 +16,8 @@ static const char *url_find(struct bookie_tool *tool) {
 }
 
 // Prints the body of the response. On an error, prints the reason that the bookie gave.
-static int ask(struct bookie_tool *tool, const char *method, const char *target, const char *body) {
+static int http_request_and_print(struct bookie_tool *tool, const char *method, const char *target,
+                                  const char *body) {
     const struct rt_http_client_request request = {
         .method = method, .url = url_find(tool), .target = target, .body = rt_bytes_of(body)};
     struct http_answer answer;
@@ -41,16 +42,20 @@ static int ask(struct bookie_tool *tool, const char *method, const char *target,
 
 static int run_read_only(struct bookie_tool *tool) {
     static const char target[] = "/api/v1/bookie/state/readonly";
-    if (!tool->argument_count) return ask(tool, "GET", target, "");
+    if (!tool->argument_count) return http_request_and_print(tool, "GET", target, "");
     const char *wanted = tool->arguments[0];
-    if (strcmp(wanted, "on") == 0) return ask(tool, "PUT", target, "{\"readOnly\":true}");
-    if (strcmp(wanted, "off") == 0) return ask(tool, "PUT", target, "{\"readOnly\":false}");
+    if (strcmp(wanted, "on") == 0)
+        return http_request_and_print(tool, "PUT", target, "{\"readOnly\":true}");
+    if (strcmp(wanted, "off") == 0)
+        return http_request_and_print(tool, "PUT", target, "{\"readOnly\":false}");
     return bookie_tool_misused(tool, "expected on or off");
 }
 
 static int run_gc(struct bookie_tool *tool) {
-    if (tool->flags.status) return ask(tool, "GET", "/api/v1/bookie/gc_details", "");
-    return ask(tool, "PUT", "/api/v1/bookie/gc", "{\"forceMajor\":false,\"forceMinor\":false}");
+    if (tool->flags.status)
+        return http_request_and_print(tool, "GET", "/api/v1/bookie/gc_details", "");
+    return http_request_and_print(tool, "PUT", "/api/v1/bookie/gc",
+                                  "{\"forceMajor\":false,\"forceMinor\":false}");
 }
 
 // Without --major or --minor, both compactions are meant.
@@ -63,14 +68,14 @@ static int run_compact(struct bookie_tool *tool) {
                                          : "/api/v1/bookie/gc";
     if (flags->suspend && flags->resume)
         return bookie_tool_misused(tool, "--suspend and --resume cannot be used together");
-    return ask(tool, "PUT", target,
-               rt_arena_print(&tool->arena, "{\"%sMajor\":%s,\"%sMinor\":%s}", verb,
-                              both || flags->major ? "true" : "false", verb,
-                              both || flags->minor ? "true" : "false"));
+    return http_request_and_print(tool, "PUT", target,
+                                  rt_arena_print(&tool->arena, "{\"%sMajor\":%s,\"%sMinor\":%s}",
+                                                 verb, both || flags->major ? "true" : "false",
+                                                 verb, both || flags->minor ? "true" : "false"));
 }
 
 static int run_accept_loss(struct bookie_tool *tool) {
-    return ask(tool, "PUT", "/api/v1/bookie/state/accept_loss", "");
+    return http_request_and_print(tool, "PUT", "/api/v1/bookie/state/accept_loss", "");
 }
 
 #define BOOKIE_FLAGS_HTTP                                                                       \

@@ -15,7 +15,8 @@ struct extent_sum {
     uint64_t extents, entries, bytes;
 };
 
-static rt_err extents_add(const struct bookie_view *view, int64_t ledger, struct extent_sum *sum) {
+static rt_err ledger_extents_sum(const struct bookie_view *view, int64_t ledger,
+                                 struct extent_sum *sum) {
     struct bookie_finder finder;
     struct bookie_location location;
     bool has_begun = false;
@@ -58,7 +59,7 @@ static rt_err record_show(const struct bookie_tool *tool, const struct bookie_vi
     struct extent_sum sum = {0};
     rt_err err = bookie_ledger_key_read(key, &ledger.id);
     if (!err) err = bookie_ledger_record_read(value, &ledger);
-    if (!err) err = extents_add(view, ledger.id, &sum);
+    if (!err) err = ledger_extents_sum(view, ledger.id, &sum);
     if (!err) ledger_show(tool, &ledger, &sum);
     rt_buf_fini(&ledger.explicit_lac);
     return err;
@@ -66,7 +67,7 @@ static rt_err record_show(const struct bookie_tool *tool, const struct bookie_vi
 
 static int shard_ledgers_show(struct bookie_tool *tool) {
     struct bookie_view view;
-    if (!bookie_tool_view(tool, &view)) return CLI_FAILED;
+    if (!bookie_tool_open_view(tool, &view)) return CLI_FAILED;
     struct rt_kv_iter *iter = rt_kv_iter_new(view.kv, NULL, BOOKIE_COLUMN_LEDGERS);
     rt_err err = RT_OK;
     for (rt_kv_iter_first(iter); !err && rt_kv_iter_valid(iter); rt_kv_iter_next(iter))
@@ -92,8 +93,8 @@ struct search {
     struct rt_buf *body;
 };
 
-static rt_err search_record(struct bookie_journal_view *view, struct rt_bytes bytes,
-                            struct bookie_mark at, struct rt_why *why) {
+static rt_err on_journal_record(struct bookie_journal_view *view, struct rt_bytes bytes,
+                                struct bookie_mark at, struct rt_why *why) {
     struct search *search = rt_container_of(view, struct search, view);
     struct bookie_record record;
     (void)at;
@@ -108,7 +109,7 @@ static rt_err search_record(struct bookie_journal_view *view, struct rt_bytes by
 static rt_err journals_search(struct bookie_tool *tool, int64_t ledger, int64_t entry,
                               struct rt_buf *body, struct rt_why *why) {
     struct search search = {
-        .view = {.record = search_record}, .ledger = ledger, .entry = entry, .body = body};
+        .view = {.record = on_journal_record}, .ledger = ledger, .entry = entry, .body = body};
     rt_err err = RT_OK;
     for (unsigned i = 0; i < tool->shard.journal_count && !err; i++) {
         char path[1024];
@@ -138,11 +139,11 @@ static int run_entry(struct bookie_tool *tool) {
     struct rt_why why = {{0}}, journal_why = {{0}};
     struct rt_buf body = {0};
     int64_t ledger, entry;
-    if (!bookie_tool_id(tool, tool->arguments[0], &ledger) ||
-        !bookie_tool_id(tool, tool->arguments[1], &entry))
+    if (!bookie_tool_parse_id(tool, tool->arguments[0], &ledger) ||
+        !bookie_tool_parse_id(tool, tool->arguments[1], &entry))
         return CLI_USAGE;
     bookie_tool_select_shard(tool, bookie_shard_of(&tool->rule, ledger));
-    if (!bookie_tool_view(tool, &view)) return CLI_FAILED;
+    if (!bookie_tool_open_view(tool, &view)) return CLI_FAILED;
     rt_err err = bookie_view_entry_now(&view, ledger, entry, &body, &why);
     bookie_view_close_now(&view);
     rt_err journal_err = journals_search(tool, ledger, entry, &body, &journal_why);

@@ -32,12 +32,12 @@ int bookie_tool_misused(const struct bookie_tool *tool, const char *fault) {
     return CLI_USAGE;
 }
 
-int bookie_tool_refused(const struct bookie_tool *tool, const char *about) {
+int bookie_tool_metadata_error(const struct bookie_tool *tool, const char *about) {
     return bookie_tool_fail(tool, "metadata at %s: %s: %s", tool->config.servers, about,
                             zk_session_error(&tool->session, &tool->answer));
 }
 
-bool bookie_tool_id(const struct bookie_tool *tool, const char *text, int64_t *id) {
+bool bookie_tool_parse_id(const struct bookie_tool *tool, const char *text, int64_t *id) {
     if (zk_number_parse(text, id) && *id >= 0) return true;
     fprintf(stderr, "geminga bookie %s: '%.100s' is not a valid id: expected a number from 0\n",
             tool->command->cli.name, text);
@@ -48,11 +48,11 @@ bool bookie_tool_select_shard(struct bookie_tool *tool, unsigned index) {
     unsigned count = bookie_shard_count(&tool->rule);
     if (index >= count) return false;
     tool->shard_index = index;
-    bookie_shard_config(&tool->config, index, count, &tool->arena, &tool->shard);
+    bookie_shard_config_derive(&tool->config, index, count, &tool->arena, &tool->shard);
     return true;
 }
 
-bool bookie_tool_view(struct bookie_tool *tool, struct bookie_view *view) {
+bool bookie_tool_open_view(struct bookie_tool *tool, struct bookie_view *view) {
     const struct bookie_config *config = &tool->shard;
     struct rt_why why = {{0}};
     if (!bookie_view_open_now(tool->machine, config->ledger_dirs, config->ledger_dir_count,
@@ -64,8 +64,8 @@ bool bookie_tool_view(struct bookie_tool *tool, struct bookie_view *view) {
 
 // CONFIGURATION: flags take precedence over the file.
 
-static void key_add(struct bookie_tool *tool, const char *key, const char *value,
-                    struct rt_config_source *source, const char **keys) {
+static void config_override_add(struct bookie_tool *tool, const char *key, const char *value,
+                                struct rt_config_source *source, const char **keys) {
     if (value && value[0])
         keys[source->argc++] = rt_arena_print(&tool->arena, "--%s=%s", key, value);
 }
@@ -76,10 +76,10 @@ static rt_err config_load(struct bookie_tool *tool, const struct cli_call *call,
     const char *keys[4];
     struct rt_config_source source = {.environment = call->environment, .argv = keys};
     if (flags->config && flags->config[0]) source.file = flags->config;
-    key_add(tool, "metadataServiceUri", flags->metadata_uri, &source, keys);
-    key_add(tool, "journalDirectories", flags->journal_dirs, &source, keys);
-    key_add(tool, "ledgerDirectories", flags->ledger_dirs, &source, keys);
-    key_add(tool, "indexDirectories", flags->index_dirs, &source, keys);
+    config_override_add(tool, "metadataServiceUri", flags->metadata_uri, &source, keys);
+    config_override_add(tool, "journalDirectories", flags->journal_dirs, &source, keys);
+    config_override_add(tool, "ledgerDirectories", flags->ledger_dirs, &source, keys);
+    config_override_add(tool, "indexDirectories", flags->index_dirs, &source, keys);
     return bookie_config_load(&source, &tool->config, report);
 }
 
@@ -109,7 +109,7 @@ static rt_err flags_load(struct bookie_tool *tool, const struct cli_call *call,
     return !err && uses_default_metadata(tool) ? context_apply(tool, call) : err;
 }
 
-static const char *count_fault(const struct bookie_tool *tool) {
+static const char *argument_count_error(const struct bookie_tool *tool) {
     if (tool->argument_count < tool->command->arguments_min) return "an argument is missing";
     if (tool->argument_count > tool->command->arguments_max) return "too many arguments";
     return NULL;
@@ -151,7 +151,7 @@ static rt_err disks_lock(struct bookie_tool *tool, struct rt_why *why) {
     return is_elsewhere ? dir_lock(tool, config->index_dir, why) : RT_OK;
 }
 
-static rt_err used_open(struct bookie_tool *tool, struct rt_why *why) {
+static rt_err needed_resources_open(struct bookie_tool *tool, struct rt_why *why) {
     rt_err err = RT_OK;
     if (tool->uses & BOOKIE_USES_METADATA) {
         tool->session_options = (struct zk_session_options){.servers = tool->config.servers,
@@ -170,7 +170,7 @@ static rt_err used_open(struct bookie_tool *tool, struct rt_why *why) {
                                          &tool->damaged_cookie, why);
 }
 
-static void used_close(struct bookie_tool *tool) {
+static void needed_resources_close(struct bookie_tool *tool) {
     while (tool->lock_count) rt_dir_unlock(tool->locks[--tool->lock_count]);
     zk_answer_fini(&tool->answer);
     if (tool->uses & BOOKIE_USES_METADATA) {
@@ -183,15 +183,15 @@ static void used_close(struct bookie_tool *tool) {
 // If opening fails, the process ends and the system frees what was opened.
 static int tool_run(struct bookie_tool *tool) {
     struct rt_why why = {{0}};
-    const char *fault = count_fault(tool);
+    const char *fault = argument_count_error(tool);
     if (fault) return bookie_tool_misused(tool, fault);
     int checked = tool->command->check ? tool->command->check(tool) : CLI_OK;
     if (checked) return checked;
     tool->uses = tool->flags.local ? BOOKIE_USES_DISKS : tool->command->uses;
-    if (used_open(tool, &why)) return bookie_tool_fail(tool, "%s", why.text);
+    if (needed_resources_open(tool, &why)) return bookie_tool_fail(tool, "%s", why.text);
     int status = tool->command->run(tool);
     fflush(stdout);
-    used_close(tool);
+    needed_resources_close(tool);
     return status;
 }
 

@@ -98,14 +98,14 @@ int bookie_tool_main(const struct cli_call *call);
 int bookie_tool_fail(const struct bookie_tool *tool, const char *format, ...) RT_PRINTF(2, 3);
 int bookie_tool_misused(const struct bookie_tool *tool, const char *fault);  // returns CLI_USAGE
 // Prints the error of the last metadata call.
-int bookie_tool_refused(const struct bookie_tool *tool, const char *about);
+int bookie_tool_metadata_error(const struct bookie_tool *tool, const char *about);
 // Parses an id. Returns false after printing an error.
-bool bookie_tool_id(const struct bookie_tool *tool, const char *text, int64_t *id);
+bool bookie_tool_parse_id(const struct bookie_tool *tool, const char *text, int64_t *id);
 
 // Sets `shard` and `shard_index`. Returns false if the bookie has no such shard.
 bool bookie_tool_select_shard(struct bookie_tool *tool, unsigned index);
 // Opens the store of the selected shard. Returns false after printing an error.
 struct bookie_view;
-bool bookie_tool_view(struct bookie_tool *tool, struct bookie_view *view);
+bool bookie_tool_open_view(struct bookie_tool *tool, struct bookie_view *view);
 
 #endif

@@ -47,8 +47,8 @@ struct suspicion {
     struct rt_buf locations;  // struct bookie_location: what the index has in the file
 };
 
-static void file_walk(struct verification *v, const struct bookie_view_file *file,
-                      struct suspicion *suspicion) {
+static void file_extents_scan(struct verification *v, const struct bookie_view_file *file,
+                              struct suspicion *suspicion) {
     struct bookie_extent_scan walk = {0};
     struct rt_why why = {{0}};
     uint64_t live = 0;
@@ -91,8 +91,8 @@ static bool locations_collect(const struct bookie_view *view, struct suspicion *
     return !err;
 }
 
-static void suspect_verify(struct verification *v, const struct bookie_view_file *file,
-                           const struct suspicion *suspicion, bool has_all) {
+static void suspect_file_verify(struct verification *v, const struct bookie_view_file *file,
+                                const struct suspicion *suspicion, bool has_all) {
     const struct bookie_location *locations = (const void *)suspicion->locations.data;
     const uint64_t damages_before = v->damages;
     struct bookie_extent_scan scan = {0};
@@ -121,12 +121,12 @@ static void files_verify(struct verification *v) {
     struct suspicion *suspicions = rt_alloc_zero(v->view.file_count + 1, sizeof(*suspicions));
     bool has_suspect = false;
     for (size_t i = 0; i < v->view.file_count; i++) {
-        file_walk(v, &v->view.files[i], &suspicions[i]);
+        file_extents_scan(v, &v->view.files[i], &suspicions[i]);
         has_suspect = has_suspect || suspicions[i].err;
     }
     const bool has_all = has_suspect && locations_collect(&v->view, suspicions);
     for (size_t i = 0; i < v->view.file_count; i++) {
-        if (suspicions[i].err) suspect_verify(v, &v->view.files[i], &suspicions[i], has_all);
+        if (suspicions[i].err) suspect_file_verify(v, &v->view.files[i], &suspicions[i], has_all);
         rt_buf_fini(&suspicions[i].locations);
     }
     rt_free(suspicions);
@@ -145,8 +145,8 @@ static bool is_blank_from(struct bookie_extent_scan *walk, uint64_t at) {
     return true;
 }
 
-static void bare_extents_verify(struct verification *v, const char *path,
-                                struct bookie_extent_scan *walk) {
+static void extents_verify_without_index(struct verification *v, const char *path,
+                                         struct bookie_extent_scan *walk) {
     uint64_t end = walk->at;  // of the last intact extent
     bool has_skipped = false;
     rt_err err;
@@ -161,7 +161,8 @@ static void bare_extents_verify(struct verification *v, const char *path,
         damage_show(v, path, end, "the end of the file is damaged, or is an unfinished write");
 }
 
-static void bare_file_verify(struct verification *v, const char *path, uint64_t id, uint64_t size) {
+static void file_verify_without_index(struct verification *v, const char *path, uint64_t id,
+                                      uint64_t size) {
     struct rt_machine *machine = v->tool->machine;
     struct bookie_extent_scan walk;
     uint64_t owner = 0, own_id = id;
@@ -171,11 +172,11 @@ static void bare_file_verify(struct verification *v, const char *path, uint64_t 
         damage_show(v, path, 0, "its header is damaged");
     const rt_err err = bookie_extent_scan_open_now(&walk, machine, NULL, path, owner, id, size);
     if (err) damage_show(v, path, 0, rt_err_text(err));
-    if (!err) bare_extents_verify(v, path, &walk);
+    if (!err) extents_verify_without_index(v, path, &walk);
     bookie_extent_scan_close_now(&walk);
 }
 
-static void bare_directory_verify(struct verification *v, const char *directory) {
+static void directory_verify_without_index(struct verification *v, const char *directory) {
     struct rt_dir_listing listing;
     struct rt_why why = {{0}};
     char current[1024];
@@ -186,7 +187,7 @@ static void bare_directory_verify(struct verification *v, const char *directory)
         uint64_t id;
         if (!bookie_file_name_parse(listing.entries[i].name, &id)) continue;
         char *path = bookie_file_path(current, id);
-        bare_file_verify(v, path, id, listing.entries[i].size);
+        file_verify_without_index(v, path, id, listing.entries[i].size);
         rt_free(path);
     }
     rt_dir_listing_fini(&listing);
@@ -214,7 +215,7 @@ static void journal_verify(struct verification *v, unsigned index, bool has_inde
 static bool shard_verify(struct verification *v) {
     const struct bookie_tool *tool = v->tool;
     struct rt_why why = {{0}};
-    if (!bookie_tool_view(v->tool, &v->view)) return false;
+    if (!bookie_tool_open_view(v->tool, &v->view)) return false;
     bookie_watermarks_read_now(tool->machine, tool->shard.index_dir, tool->shard.journal_dirs[0],
                                &v->watermarks);
     const bool has_index = !bookie_view_index_check_now(&v->view, watermark_of(v), &why) &&
@@ -225,7 +226,7 @@ static bool shard_verify(struct verification *v) {
                  why.text);
         damage_show(v, tool->shard_index ? tool->shard.index_dir : "index", 0, what);
         for (unsigned i = 0; i < tool->shard.ledger_dir_count; i++)
-            bare_directory_verify(v, tool->shard.ledger_dirs[i]);
+            directory_verify_without_index(v, tool->shard.ledger_dirs[i]);
     } else {
         files_verify(v);
         v->files += v->view.file_count;
@@ -259,7 +260,7 @@ static int run_verify(struct bookie_tool *tool) {
 
 // DUMP-EXTENT
 
-static void items_show(const struct bookie_extent_scan *walk) {
+static void extent_entries_show(const struct bookie_extent_scan *walk) {
     struct bookie_extent extent;
     if (bookie_extent_open(rt_buf_bytes(&walk->stored), walk->plain, &extent)) return;
     for (uint32_t i = 0; i < extent.head.count; i++)
@@ -290,7 +291,7 @@ static void extent_show(const struct bookie_tool *tool, const struct bookie_exte
            walk->offset, head->ledger, head->first, head->last, head->count, head->generation,
            head->stored_size, head->plain_size, walk->is_live ? "" : " dead",
            err ? " damaged" : "");
-    if (tool->flags.entries && !err) items_show(walk);
+    if (tool->flags.entries && !err) extent_entries_show(walk);
 }
 
 // Returns the shard of a file from its path, since shards use the same file names: "shard-2/NAME"
@@ -339,11 +340,11 @@ static int file_dump(struct bookie_tool *tool, const struct bookie_view *view,
 static int run_dump_extent(struct bookie_tool *tool) {
     struct bookie_view view;
     int64_t offset = -1;
-    if (tool->argument_count > 1 && !bookie_tool_id(tool, tool->arguments[1], &offset))
+    if (tool->argument_count > 1 && !bookie_tool_parse_id(tool, tool->arguments[1], &offset))
         return CLI_USAGE;
     if (!bookie_tool_select_shard(tool, shard_of_path(tool->arguments[0])))
         return bookie_tool_fail(tool, "'%s' is in no shard of this bookie", tool->arguments[0]);
-    if (!bookie_tool_view(tool, &view)) return CLI_FAILED;
+    if (!bookie_tool_open_view(tool, &view)) return CLI_FAILED;
     const struct bookie_view_file *file = file_find(&view, tool->arguments[0]);
     int status = file ? file_dump(tool, &view, file, offset)
                       : bookie_tool_fail(tool,

@@ -23,7 +23,7 @@ struct query {
     const char *reason;
 };
 
-static struct query *request_of(struct rt_conn *conn) {
+static struct query *query_of(struct rt_conn *conn) {
     return rt_container_of(conn, struct query, conn);
 }
 
@@ -47,7 +47,7 @@ static void request_send(struct rt_conn *conn, const struct proto_bk_request *re
 static void on_open(struct rt_conn *conn) {
     static const struct proto_bk_request start_tls = {
         .form = PROTO_BK_V3, .kind = PROTO_BK_START_TLS, .version = PROTO_BK_V3};
-    const struct query *query = request_of(conn);
+    const struct query *query = query_of(conn);
     request_send(conn, query->tls ? &start_tls : query->request);
 }
 
@@ -67,7 +67,7 @@ static void tls_start(struct query *query, struct rt_bytes answer) {
 }
 
 static void on_frame(struct rt_conn *conn, const struct rt_frame *frame) {
-    struct query *query = request_of(conn);
+    struct query *query = query_of(conn);
     if (query->tls && !query->is_secure)
         return tls_start(query, rt_frame_bytes(frame, 0, frame->size));
     if (query->has_answer) return;
@@ -77,7 +77,7 @@ static void on_frame(struct rt_conn *conn, const struct rt_frame *frame) {
 }
 
 static void on_closed(struct rt_conn *conn, rt_err why) {
-    struct query *query = request_of(conn);
+    struct query *query = query_of(conn);
     query->err = why;
     if (!why && !query->has_answer) query->err = RT_ERESET;
     if (!query->reason)
@@ -86,7 +86,7 @@ static void on_closed(struct rt_conn *conn, rt_err why) {
     rt_latch_open(query->done);
 }
 
-static void limit_fire(struct rt_timer *timer) {
+static void on_request_timeout(struct rt_timer *timer) {
     rt_conn_close(&rt_container_of(timer, struct query, limit)->conn, RT_ETIMEDOUT);
 }
 
@@ -96,7 +96,7 @@ static void request_start(struct rt_task *task) {
     struct query *query = rt_container_of(task, struct query, start);
     const struct rt_stream_options options = {.framing = RT_FRAMES_BE32,
                                               .frame_size_max = PROTO_BK_FRAME_LIMIT};
-    rt_timer_init(&query->limit, query->loop, limit_fire, "bookie.limit");
+    rt_timer_init(&query->limit, query->loop, on_request_timeout, "bookie.limit");
     rt_timer_after(&query->limit, query->timeout_ms * RT_NS_PER_MS);
     rt_conn_dial(&query->conn, query->loop, query->address, &events, &options);
 }

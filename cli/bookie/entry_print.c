@@ -27,7 +27,7 @@ void entry_print_hex(struct rt_bytes bytes, struct rt_buf *out) {
     for (size_t at = 0; at < bytes.size; at += LINE) hex_line(bytes, at, out);
 }
 
-static bool head_read(struct rt_bytes entry, struct proto_entry *head) {
+static bool entry_header_read(struct rt_bytes entry, struct proto_entry *head) {
     struct rt_reader r = rt_reader_over(entry);
     head->ledger = (int64_t)rt_read_be64(&r);
     head->entry = (int64_t)rt_read_be64(&r);
@@ -38,7 +38,7 @@ static bool head_read(struct rt_bytes entry, struct proto_entry *head) {
 
 void entry_print_text(struct rt_bytes entry, struct rt_buf *out) {
     struct proto_entry head;
-    if (!head_read(entry, &head)) return entry_print_hex(entry, out);
+    if (!entry_header_read(entry, &head)) return entry_print_hex(entry, out);
     rt_buf_print(out,
                  "ledger=%" PRId64 " entry=%" PRId64 " lac=%" PRId64 " length=%" PRId64
                  " stored_bytes=%zu\n",
@@ -48,7 +48,7 @@ void entry_print_text(struct rt_bytes entry, struct rt_buf *out) {
 
 void entry_print_json(struct rt_bytes entry, json_t *json) {
     struct proto_entry head;
-    if (head_read(entry, &head)) {
+    if (entry_header_read(entry, &head)) {
         rt_json_set_number(json, "ledgerId", head.ledger);
         rt_json_set_number(json, "entryId", head.entry);
         rt_json_set_number(json, "lastAddConfirmed", head.lac);

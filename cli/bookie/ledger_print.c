@@ -14,7 +14,7 @@ const char *ledger_state_name(enum proto_ledger_state state) {
 
 // TEXT
 
-static void custom_print(const struct proto_ledger_custom *custom, struct rt_buf *out) {
+static void custom_metadata_print(const struct proto_ledger_custom *custom, struct rt_buf *out) {
     rt_buf_print(out, "custom          ");
     rt_buf_append(out, custom->key);
     rt_buf_print(out, "=");
@@ -38,7 +38,8 @@ void ledger_print_text(int64_t ledger, const struct proto_ledger_metadata *metad
         rt_buf_print(out, "digest          %s\n", proto_digest_name(metadata->digest));
     if (metadata->has_ctime) rt_buf_print(out, "created (ms)    %" PRId64 "\n", metadata->ctime_ms);
     rt_buf_print(out, "format version  %d\n", metadata->version);
-    for (size_t i = 0; i < metadata->custom_count; i++) custom_print(&metadata->custom[i], out);
+    for (size_t i = 0; i < metadata->custom_count; i++)
+        custom_metadata_print(&metadata->custom[i], out);
     for (size_t i = 0; i < metadata->segment_count; i++) {
         rt_buf_print(out, "from entry %-4" PRId64, metadata->segments[i].first_entry);
         for (uint32_t k = 0; k < metadata->ensemble_size; k++) {
@@ -62,7 +63,8 @@ static void segments_print(json_t *json, const struct proto_ledger_metadata *met
     }
 }
 
-static void custom_members(json_t *json, const struct proto_ledger_metadata *metadata) {
+static void custom_metadata_add_to_json(json_t *json,
+                                        const struct proto_ledger_metadata *metadata) {
     json_t *inner = rt_json_set(json, RT_BYTES_LITERAL("customMetadata"), json_object());
     for (size_t i = 0; i < metadata->custom_count; i++)
         zk_json_pair(inner, metadata->custom[i].key, metadata->custom[i].value);
@@ -80,6 +82,6 @@ void ledger_print_json(int64_t ledger, const struct proto_ledger_metadata *metad
         rt_json_set_text(json, "digestType", rt_bytes_of(proto_digest_name(metadata->digest)));
     if (metadata->has_ctime) rt_json_set_number(json, "ctime", metadata->ctime_ms);
     rt_json_set_number(json, "metadataFormatVersion", metadata->version);
-    custom_members(json, metadata);
+    custom_metadata_add_to_json(json, metadata);
     segments_print(json, metadata);
 }

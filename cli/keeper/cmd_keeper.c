@@ -164,7 +164,7 @@ static rt_err clients_open(struct process *p, const struct rt_config_source *sou
     return err;
 }
 
-static int serve_with(const struct rt_config_source *source) {
+static int keeper_process_run(const struct rt_config_source *source) {
     struct process *p = RT_NEW(struct process);
     struct rt_config_report report = {0};
     struct rt_why why = {{0}};
@@ -193,7 +193,7 @@ static int serve_with(const struct rt_config_source *source) {
 }
 
 static int run_keeper(const struct cli_call *call) {
-    return cli_serve_from_file(call, serve_with);
+    return cli_serve_from_file(call, keeper_process_run);
 }
 
 static const struct cli_command *const parts[] = {&keeper_command_secret};

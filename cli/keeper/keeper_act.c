@@ -29,7 +29,7 @@ static void claim_path(const struct keeper_view *view, const json_t *claim,
 
 // Deletes a server's volume claims. An empty patch first checks that the StatefulSet has not
 // changed since it was read: the server may be back, and claims of the same names in use again.
-static rt_err claims_free(struct keeper_view *view, int server, struct rt_why *why) {
+static rt_err volume_claims_delete(struct keeper_view *view, int server, struct rt_why *why) {
     const json_t *claims = json_object_get(view->claims, "items");
     rt_err err = keeper_set_patch(view, NULL, NULL, 0, why);
     if (!err && !view->has_bookies) err = keeper_member_change(view, server, false, why);
@@ -69,7 +69,7 @@ rt_err keeper_volumes_grow(struct keeper_view *view, struct rt_why *why) {
     return err;
 }
 
-static rt_err server_forget(struct keeper_view *view, int server, struct rt_why *why) {
+static rt_err server_decommission(struct keeper_view *view, int server, struct rt_why *why) {
     if (!view->has_bookies) return keeper_member_change(view, server, false, why);
     rt_err err = keeper_decommission(view->ledgers, view->bookies[server], why);
     if (!err && view->tier.leaving == server)
@@ -77,7 +77,7 @@ static rt_err server_forget(struct keeper_view *view, int server, struct rt_why 
     return err;
 }
 
-static rt_err leaving_cancel(struct keeper_view *view, int server, struct rt_why *why) {
+static rt_err server_removal_cancel(struct keeper_view *view, int server, struct rt_why *why) {
     struct keeper_drain drain;
     rt_err err = RT_OK;
     if (view->has_bookies && view->bookies[server])
@@ -87,10 +87,11 @@ static rt_err leaving_cancel(struct keeper_view *view, int server, struct rt_why
 
 // Sets the annotation before it starts a drain. That marks the drain as one that the keeper may
 // end.
-static rt_err server_leave(struct keeper_view *view, int server, struct rt_why *why) {
+static rt_err server_removal_advance(struct keeper_view *view, int server, struct rt_why *why) {
     struct keeper_drain *drain = &view->drain;
     if (!view->has_bookies) return keeper_member_change(view, server, false, why);
-    if (view->tier.leaving != server) return keeper_number_patch(view, KEEPER_LEAVING, server, why);
+    if (view->tier.leaving != server)
+        return keeper_number_annotation_patch(view, KEEPER_LEAVING, server, why);
     rt_err err = RT_OK;
     if (drain->state != DRAIN_DRAINING)
         err = keeper_drain(view->ledgers, view->bookies[server], DRAIN_START, drain, why);
@@ -101,7 +102,7 @@ static rt_err server_leave(struct keeper_view *view, int server, struct rt_why *
 
 // Permits the scale-down. The list of members that was read may be stale, so the metadata leader
 // first confirms that the server is no longer a member.
-static rt_err scale_allow(struct keeper_view *view, int replicas, struct rt_why *why) {
+static rt_err scale_down_allow(struct keeper_view *view, int replicas, struct rt_why *why) {
     char value[48];
     rt_err err = view->has_bookies ? RT_OK : keeper_member_change(view, replicas, false, why);
     if (err) return err;
@@ -114,13 +115,13 @@ static rt_err step_execute(struct keeper_view *view, const struct keeper_step *s
     switch (step->action) {
     case KEEPER_REST: return RT_OK;
     case KEEPER_WAIT: return rt_why_set(why, RT_EAGAIN, "%s", step->reason);
-    case KEEPER_FREE: return claims_free(view, step->server, why);
-    case KEEPER_FORGET: return server_forget(view, step->server, why);
+    case KEEPER_FREE: return volume_claims_delete(view, step->server, why);
+    case KEEPER_FORGET: return server_decommission(view, step->server, why);
     case KEEPER_FORBID: return keeper_set_patch(view, KEEPER_ALLOWED, "", 0, why);
-    case KEEPER_STAY: return leaving_cancel(view, step->server, why);
+    case KEEPER_STAY: return server_removal_cancel(view, step->server, why);
     case KEEPER_JOIN: return keeper_member_change(view, step->server, true, why);
-    case KEEPER_LEAVE: return server_leave(view, step->server, why);
-    case KEEPER_ALLOW: return scale_allow(view, step->replicas, why);
+    case KEEPER_LEAVE: return server_removal_advance(view, step->server, why);
+    case KEEPER_ALLOW: return scale_down_allow(view, step->replicas, why);
     case KEEPER_SCALE: return keeper_set_patch(view, NULL, NULL, step->replicas, why);
     }
     return RT_OK;

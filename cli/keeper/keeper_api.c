@@ -50,8 +50,9 @@ static rt_err token_append(struct keeper_api *api, const char *path, struct rt_b
 
 // ANSWERS
 
-static rt_err ask(struct keeper_api *api, const struct rt_http_client_request *request, int *status,
-                  json_t **value, struct rt_why *why) {
+static rt_err json_request_send(struct keeper_api *api,
+                                const struct rt_http_client_request *request, int *status,
+                                json_t **value, struct rt_why *why) {
     struct http_answer answer;
     *value = NULL;
     rt_err err = http_ask(api->machine, request, &answer);
@@ -97,7 +98,7 @@ rt_err keeper_api_call(struct keeper_api *api, const char *method, const char *p
                                                    .body = rt_buf_bytes(&text),
                                                    .silence_ms = SILENCE_MS,
                                                    .tls = &api->tls};
-    if (!err) err = ask(api, &request, &status, answer, why);
+    if (!err) err = json_request_send(api, &request, &status, answer, why);
     rt_buf_fini(&headers);
     rt_buf_fini(&text);
     if (err || status < 300) return err;
@@ -143,7 +144,7 @@ rt_err keeper_metadata_call(struct keeper_api *api, const char *server, const ch
                                                    .target = path,
                                                    .headers = (const char *)headers.data,
                                                    .silence_ms = SILENCE_MS};
-    if (!err) err = ask(api, &request, status, answer, why);
+    if (!err) err = json_request_send(api, &request, status, answer, why);
     rt_buf_fini(&headers);
     return err;
 }

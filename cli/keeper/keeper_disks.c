@@ -6,7 +6,7 @@
 #include "runtime/address.h"
 #include "runtime/log.h"
 
-static struct keeper_disk_rule rule_of(const struct keeper_options *options) {
+static struct keeper_disk_rule disk_rule_of(const struct keeper_options *options) {
     return (struct keeper_disk_rule){.least = (int)options->bookies_least,
                                      .most = (int)options->bookies_most,
                                      .high = (double)options->disk_high_percent / 100,
@@ -14,7 +14,7 @@ static struct keeper_disk_rule rule_of(const struct keeper_options *options) {
 }
 
 void keeper_disks_apply(struct keeper_view *view) {
-    const struct keeper_disk_rule rule = rule_of(view->options);
+    const struct keeper_disk_rule rule = disk_rule_of(view->options);
     struct keeper_tier *tier = &view->tier;
     if (!view->has_bookies || !rule.most || !tier->wanted) return;
     int by_disk = view->set.by_disk;
@@ -42,7 +42,7 @@ static rt_err disk_read(struct keeper_view *view, int bookie, struct keeper_disk
 
 // Whether a change of the number of bookies has been needed for disk_delay_s. A brief need, such as
 // during a compaction, changes nothing.
-static bool is_need_sustained(struct keeper_view *view, bool is_needed) {
+static bool is_scaling_need_sustained(struct keeper_view *view, bool is_needed) {
     uint64_t now = rt_loop_clock(rt_machine_loop(view->api->machine, 0));
     if (!is_needed) view->disks_since_ns = 0;
     if (is_needed && !view->disks_since_ns) view->disks_since_ns = now;
@@ -50,7 +50,7 @@ static bool is_need_sustained(struct keeper_view *view, bool is_needed) {
 }
 
 rt_err keeper_disks_follow(struct keeper_view *view, struct rt_why *why) {
-    const struct keeper_disk_rule rule = rule_of(view->options);
+    const struct keeper_disk_rule rule = disk_rule_of(view->options);
     struct keeper_disk disks[KEEPER_SERVERS_MAX];
     int count = view->tier.replicas;
     if (!view->has_bookies || !rule.most || !view->tier.wanted) return RT_OK;
@@ -60,9 +60,9 @@ rt_err keeper_disks_follow(struct keeper_view *view, struct rt_why *why) {
         if (err) return err;
     }
     int needed = keeper_disks_need(&rule, disks, count);
-    if (!is_need_sustained(view, needed != count)) return RT_OK;
+    if (!is_scaling_need_sustained(view, needed != count)) return RT_OK;
     rt_log_info("keeper", "%s: the use of disks asks for another number of bookies from=%d to=%d",
                 view->set_name, count, needed);
     view->disks_since_ns = 0;
-    return keeper_number_patch(view, KEEPER_BY_DISK, needed, why);
+    return keeper_number_annotation_patch(view, KEEPER_BY_DISK, needed, why);
 }

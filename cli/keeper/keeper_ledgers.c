@@ -21,12 +21,13 @@ struct call {
     rt_err err;
 };
 
-static void call_end(struct call *call, rt_err err) {
+static void loop_call_end(struct call *call, rt_err err) {
     call->err = err;
     rt_latch_open(call->ended);
 }
 
-static rt_err call_now(struct call *call, struct rt_loop *loop, void (*run)(struct rt_task *task)) {
+static rt_err loop_call_now(struct call *call, struct rt_loop *loop,
+                            void (*run)(struct rt_task *task)) {
     cli_run_and_wait(loop, &call->task, run, &call->ended);
     return call->err;
 }
@@ -42,8 +43,8 @@ struct opening {
 
 static void open_start(struct rt_task *task) {
     struct opening *opening = rt_container_of(task, struct opening, call.task);
-    call_end(&opening->call, ledger_access_open(opening->call.access, opening->loop,
-                                                opening->options, opening->why));
+    loop_call_end(&opening->call, ledger_access_open(opening->call.access, opening->loop,
+                                                     opening->options, opening->why));
 }
 
 rt_err keeper_ledgers_open(struct keeper_ledgers *ledgers, struct rt_loop *loop, const char *uri,
@@ -59,7 +60,7 @@ rt_err keeper_ledgers_open(struct keeper_ledgers *ledgers, struct rt_loop *loop,
                                                   .security = ledgers->security};
     struct opening opening = {
         .call.access = &ledgers->access, .options = &options, .loop = loop, .why = why};
-    return call_now(&opening.call, loop, open_start);
+    return loop_call_now(&opening.call, loop, open_start);
 }
 
 // RECORDS
@@ -74,33 +75,33 @@ struct record_call {
     struct meta_record_op op;
 };
 
-static void on_record_done(struct meta_record_op *op, rt_err err) {
-    call_end(&rt_container_of(op, struct record_call, op)->call, err);
+static void on_record_op_done(struct meta_record_op *op, rt_err err) {
+    loop_call_end(&rt_container_of(op, struct record_call, op)->call, err);
 }
 
-static void record_start(struct rt_task *task) {
+static void record_op_start(struct rt_task *task) {
     struct record_call *self = rt_container_of(task, struct record_call, call.task);
     struct meta_records *records = self->call.access->records;
     struct rt_bytes path = rt_bytes_of(self->path);
     switch (self->kind) {
     case RECORD_FOLLOW:
-        return meta_record_follow(records, &self->op, path, self->arena, NULL, on_record_done);
+        return meta_record_follow(records, &self->op, path, self->arena, NULL, on_record_op_done);
     case RECORD_LIST:
-        return meta_record_list(records, &self->op, path, self->arena, NULL, on_record_done);
+        return meta_record_list(records, &self->op, path, self->arena, NULL, on_record_op_done);
     case RECORD_CREATE:
-        return meta_record_create(records, &self->op, path, self->data, on_record_done);
+        return meta_record_create(records, &self->op, path, self->data, on_record_op_done);
     case RECORD_WRITE:
         return meta_record_write(records, &self->op, path, self->data, self->version,
-                                 on_record_done);
+                                 on_record_op_done);
     case RECORD_DELETE:
-        return meta_record_delete(records, &self->op, path, self->version, on_record_done);
+        return meta_record_delete(records, &self->op, path, self->version, on_record_op_done);
     }
 }
 
-static rt_err record_call(struct keeper_ledgers *ledgers, struct record_call *record,
-                          struct rt_why *why) {
+static rt_err record_op_now(struct keeper_ledgers *ledgers, struct record_call *record,
+                            struct rt_why *why) {
     record->call.access = &ledgers->access;
-    rt_err err = call_now(&record->call, ledgers->access.loop, record_start);
+    rt_err err = loop_call_now(&record->call, ledgers->access.loop, record_op_start);
     return err ? rt_why_set(why, err, "%s: %s", record->path, rt_err_text(err)) : RT_OK;
 }
 
@@ -109,11 +110,11 @@ rt_err keeper_cookies(struct keeper_ledgers *ledgers, struct rt_arena *arena,
                       const struct rt_bytes **names, size_t *count, struct rt_why *why) {
     char path[512];
     struct record_call root = {.path = ledgers->root, .arena = arena};
-    rt_err err = record_call(ledgers, &root, why);
+    rt_err err = record_op_now(ledgers, &root, why);
     if (err) return err;
     snprintf(path, sizeof(path), "%.400s/cookies", ledgers->root);
     struct record_call list = {.kind = RECORD_LIST, .path = path, .arena = arena};
-    err = record_call(ledgers, &list, why);
+    err = record_op_now(ledgers, &list, why);
     *names = list.op.names;
     *count = err ? 0 : list.op.name_count;
     return err == RT_ENOTFOUND ? RT_OK : err;  // no bookie has started yet
@@ -131,7 +132,7 @@ static void on_drain_done(struct drain *drain, rt_err err) {
     struct drain_call *self = rt_container_of(drain, struct drain_call, drain);
     const struct bookie_registry *registry = drain->access->registry;
     self->runs = bookie_registry_find(registry, rt_bytes_of(drain->bookie)) != NULL;
-    call_end(&self->call, err);
+    loop_call_end(&self->call, err);
 }
 
 static void drain_begin(struct rt_task *task) {
@@ -145,7 +146,7 @@ rt_err keeper_drain(struct keeper_ledgers *ledgers, const char *bookie, enum dra
                                         .action = action,
                                         .racks_min = RACKS_MIN,
                                         .done = on_drain_done}};
-    rt_err err = call_now(&self.call, ledgers->access.loop, drain_begin);
+    rt_err err = loop_call_now(&self.call, ledgers->access.loop, drain_begin);
     *drain = (struct keeper_drain){.state = self.drain.state,
                                    .ledgers = self.drain.ledgers,
                                    .runs = self.runs,
@@ -155,12 +156,12 @@ rt_err keeper_drain(struct keeper_ledgers *ledgers, const char *bookie, enum dra
 }
 
 // Deletes the node below the ledgers root whose path is `prefix` followed by the bookie's id.
-static rt_err record_remove(struct keeper_ledgers *ledgers, const char *prefix, const char *bookie,
-                            struct rt_why *why) {
+static rt_err bookie_record_remove(struct keeper_ledgers *ledgers, const char *prefix,
+                                   const char *bookie, struct rt_why *why) {
     char path[1024];
     snprintf(path, sizeof(path), "%.400s/%s%.512s", ledgers->root, prefix, bookie);
     struct record_call call = {.kind = RECORD_DELETE, .path = path, .version = -1};
-    rt_err err = record_call(ledgers, &call, why);
+    rt_err err = record_op_now(ledgers, &call, why);
     return err == RT_ENOTFOUND ? RT_OK : err;
 }
 
@@ -175,8 +176,8 @@ rt_err keeper_decommission(struct keeper_ledgers *ledgers, const char *bookie, s
                           "%" PRIu64 " ledgers need it until auto-recovery has copied them",
                           drain.ledgers);
     err = keeper_drain(ledgers, bookie, DRAIN_CANCEL, &drain, why);
-    if (!err) err = record_remove(ledgers, BOOKIE_EPOCH_PREFIX, bookie, why);
-    return err ? err : record_remove(ledgers, "cookies/", bookie, why);
+    if (!err) err = bookie_record_remove(ledgers, BOOKIE_EPOCH_PREFIX, bookie, why);
+    return err ? err : bookie_record_remove(ledgers, "cookies/", bookie, why);
 }
 
 // RACKS
@@ -216,7 +217,7 @@ static rt_err rack_write(struct keeper_ledgers *ledgers, const struct record_cal
                                .path = old->path,
                                .data = rt_buf_bytes(&text),
                                .version = old->op.version};
-    rt_err err = record_call(ledgers, &next, why);
+    rt_err err = record_op_now(ledgers, &next, why);
     rt_buf_fini(&text);
     return err;
 }
@@ -226,7 +227,7 @@ rt_err keeper_rack_set(struct keeper_ledgers *ledgers, const char *bookie, const
     struct rt_arena arena = {0};
     json_t *record = NULL;
     struct record_call old = {.path = ledgers->access.racks.path, .arena = &arena};
-    rt_err err = record_call(ledgers, &old, why);
+    rt_err err = record_op_now(ledgers, &old, why);
     if (!err) err = rt_json_parse(old.op.data, &record, why);
     if (err == RT_ENOTFOUND) err = RT_OK;
     if (!err && !record) record = json_object();

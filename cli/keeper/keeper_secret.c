@@ -50,8 +50,8 @@ static json_t *files_read(const char *const *paths, size_t count) {
     return data;
 }
 
-static rt_err value_print(const struct secret_options *with, const json_t *kept,
-                          struct rt_why *why) {
+static rt_err secret_value_print(const struct secret_options *with, const json_t *kept,
+                                 struct rt_why *why) {
     struct rt_buf value = {0};
     const char *text = keeper_text(kept, with->printed_key, NULL);
     if (!text[0] || rt_base64_decode(rt_bytes_of(text), &value)) {
@@ -75,7 +75,7 @@ static rt_err secret_fill(const struct secret_options *with, json_t *data,
     if (!err)
         err = keeper_secret_fill(&api, with->namespace, with->name, json_incref(data), &kept, why);
     rt_real_close(machine);
-    if (!err && with->printed_key[0]) err = value_print(with, kept, why);
+    if (!err && with->printed_key[0]) err = secret_value_print(with, kept, why);
     json_decref(kept);
     return err;
 }

@@ -5,8 +5,8 @@
 
 #include "cli/keeper/keeper_tier.h"
 
-static rt_err set_change(struct keeper_view *view, const char *method, json_t *body,
-                         struct rt_why *why) {
+static rt_err statefulset_patch(struct keeper_view *view, const char *method, json_t *body,
+                                struct rt_why *why) {
     char path[KEEPER_PATH_SIZE];
     json_t *answer = NULL;
     snprintf(path, sizeof(path),
@@ -18,11 +18,11 @@ static rt_err set_change(struct keeper_view *view, const char *method, json_t *b
     return err;
 }
 
-rt_err keeper_replicas_own(struct keeper_view *view, struct rt_why *why) {
+rt_err keeper_replicas_take_ownership(struct keeper_view *view, struct rt_why *why) {
     json_t *body = json_pack("{s:s,s:s,s:{s:s,s:s},s:{s:i}}", "apiVersion", "apps/v1", "kind",
                              "StatefulSet", "metadata", "name", view->set.name, "resourceVersion",
                              view->set.version, "spec", "replicas", view->tier.replicas);
-    return set_change(view, KEEPER_APPLY, body, why);
+    return statefulset_patch(view, KEEPER_APPLY, body, why);
 }
 
 rt_err keeper_set_patch(struct keeper_view *view, const char *annotation, const char *value,
@@ -36,11 +36,11 @@ rt_err keeper_set_patch(struct keeper_view *view, const char *annotation, const 
         json_object_set_new(metadata, "annotations", annotations);
     }
     if (replicas) json_object_set_new(body, "spec", json_pack("{s:i}", "replicas", replicas));
-    return set_change(view, "PATCH", body, why);
+    return statefulset_patch(view, "PATCH", body, why);
 }
 
-rt_err keeper_number_patch(struct keeper_view *view, const char *annotation, int number,
-                           struct rt_why *why) {
+rt_err keeper_number_annotation_patch(struct keeper_view *view, const char *annotation, int number,
+                                      struct rt_why *why) {
     char value[16];
     snprintf(value, sizeof(value), "%d", number);
     return keeper_set_patch(view, annotation, value, 0, why);

@@ -13,7 +13,7 @@ enum { TOKEN_WORDS = 4 };
 // pod, which is no majority. That pod's server reports how many servers have data. If it has no
 // data itself, all wanted servers may start. Otherwise only those with data start now, since empty
 // servers could found a second cluster.
-static rt_err founders_count(struct keeper_view *view, int *count, struct rt_why *why) {
+static rt_err initial_meta_server_count(struct keeper_view *view, int *count, struct rt_why *why) {
     char server[RT_HTTP_ADDRESS_SIZE];
     const char *line = view->options->metadata_address;
     const char *port = strrchr(view->options->metadata_admin, ':');
@@ -43,7 +43,7 @@ static rt_err first_pods_start(struct keeper_view *view, struct rt_why *why) {
     rt_err err = RT_OK;
     if (view->tier.replicas != 1 || view->tier.wanted <= 1) return RT_OK;
     if (!view->has_bookies)
-        err = founders_count(view, &count, why);
+        err = initial_meta_server_count(view, &count, why);
     else if (!view->set.status[0] && view->set.by_disk == KEEPER_NONE)
         count = view->tier.wanted;
     if (err || count == 1) return err;
@@ -51,12 +51,12 @@ static rt_err first_pods_start(struct keeper_view *view, struct rt_why *why) {
     return keeper_set_patch(view, NULL, NULL, count, why);
 }
 
-rt_err keeper_count_adopt(struct keeper_view *view, struct rt_why *why) {
+rt_err keeper_replica_count_adopt(struct keeper_view *view, struct rt_why *why) {
     rt_err err = RT_OK;
     if (view->set.is_desired_value_new)
         err = keeper_set_patch(view, KEEPER_WANTED, view->set.desired, 0, why);
     if (!err) err = first_pods_start(view, why);
-    if (!err && view->set.lacks_ownership) err = keeper_replicas_own(view, why);
+    if (!err && view->set.lacks_ownership) err = keeper_replicas_take_ownership(view, why);
     return err;
 }
 

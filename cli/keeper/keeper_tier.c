@@ -11,7 +11,8 @@ static const char zone_label[] = "topology.kubernetes.io/zone";
 
 // KUBERNETES
 
-static rt_err get(struct keeper_view *view, const char *path, json_t **object, struct rt_why *why) {
+static rt_err k8s_object_get(struct keeper_view *view, const char *path, json_t **object,
+                             struct rt_why *why) {
     json_decref(*object);
     *object = NULL;
     return keeper_api_call(view->api, "GET", path, NULL, object, why);
@@ -22,7 +23,7 @@ static rt_err objects_list(struct keeper_view *view, const char *kind, const cha
     char path[KEEPER_PATH_SIZE];
     snprintf(path, sizeof(path), "/api/v1/namespaces/%s/%s?labelSelector=%s",
              view->options->namespace, kind, selector);
-    return get(view, path, items, why);
+    return k8s_object_get(view, path, items, why);
 }
 
 static rt_err objects_read(struct keeper_view *view, struct rt_why *why) {
@@ -31,13 +32,13 @@ static rt_err objects_read(struct keeper_view *view, struct rt_why *why) {
     snprintf(path, sizeof(path), "/apis/apps/v1/namespaces/%s/statefulsets/%s",
              view->options->namespace, view->set_name);
     view->tier = (struct keeper_tier){.has_bookies = view->has_bookies};
-    rt_err err = get(view, path, &set, why);
+    rt_err err = k8s_object_get(view, path, &set, why);
     if (!err && !keeper_set_read(set, &view->set, &view->tier))
         err = rt_why_set(why, RT_EPROTO, "StatefulSet %s is not complete", view->set_name);
     json_decref(view->sizes);
     view->sizes = err ? NULL : keeper_sizes_read(set);
     json_decref(set);
-    if (!err) err = keeper_count_adopt(view, why);
+    if (!err) err = keeper_replica_count_adopt(view, why);
     if (!err) err = objects_list(view, "pods", view->set.selector, &view->pods, why);
     if (!err)
         err = objects_list(view, "persistentvolumeclaims", view->set.selector, &view->claims, why);
@@ -50,7 +51,7 @@ static rt_err objects_read(struct keeper_view *view, struct rt_why *why) {
 
 // BOOKIES
 
-static void cookie_record(struct keeper_view *view, struct rt_bytes cookie) {
+static void bookie_add_from_cookie(struct keeper_view *view, struct rt_bytes cookie) {
     const char *id = rt_arena_text(&view->arena, cookie);
     int number = keeper_bookie_number(&view->set, view->options->namespace, id);
     if (number == KEEPER_NONE) return;
@@ -75,7 +76,7 @@ static rt_err drain_read(struct keeper_view *view, struct rt_why *why) {
 
 // Checks for a pod that was removed without the keeper, such as by `helm rollback`, since its
 // bookie may still be needed.
-static rt_err removed_read(struct keeper_view *view, struct rt_why *why) {
+static rt_err removed_bookie_need_check(struct keeper_view *view, struct rt_why *why) {
     struct keeper_tier *tier = &view->tier;
     struct keeper_drain drain;
     int i = tier->replicas > tier->wanted ? tier->replicas : tier->wanted;
@@ -93,9 +94,9 @@ static rt_err bookies_read(struct keeper_view *view, struct rt_why *why) {
     rt_arena_clear(&view->arena);
     memset(view->bookies, 0, sizeof(view->bookies));
     rt_err err = keeper_cookies(view->ledgers, &view->arena, &cookies, &count, why);
-    for (size_t i = 0; i < count && !err; i++) cookie_record(view, cookies[i]);
+    for (size_t i = 0; i < count && !err; i++) bookie_add_from_cookie(view, cookies[i]);
     if (!err) err = drain_read(view, why);
-    return err ? err : removed_read(view, why);
+    return err ? err : removed_bookie_need_check(view, why);
 }
 
 // METADATA SERVERS. Their ids are the numbers of their pods plus one.
@@ -171,7 +172,7 @@ static rt_err zone_find(struct keeper_view *view, const json_t *pod, char zone[K
     if (!text[0]) {
         snprintf(path, sizeof(path), "/api/v1/nodes/%s",
                  keeper_text(pod, "spec", "nodeName", NULL));
-        err = get(view, path, &node, why);
+        err = k8s_object_get(view, path, &node, why);
         text = keeper_text(node, "metadata", "labels", zone_label, NULL);
     }
     snprintf(zone, KEEPER_NODE_SIZE, "/%s", text);
@@ -199,8 +200,8 @@ static bool broker_name(const struct keeper_view *view, const char *pod,
     return true;
 }
 
-static bool is_placed(const struct keeper_view *view, const json_t *pod, server_name_fn *name_of,
-                      char name[KEEPER_PATH_SIZE]) {
+static bool scheduled_pod_server_name(const struct keeper_view *view, const json_t *pod,
+                                      server_name_fn *name_of, char name[KEEPER_PATH_SIZE]) {
     return keeper_text(pod, "spec", "nodeName", NULL)[0] &&
            name_of(view, keeper_text(pod, "metadata", "name", NULL), name);
 }
@@ -213,14 +214,14 @@ static rt_err racks_write(struct keeper_view *view, const json_t *list, server_n
     rt_err err = RT_OK;
     for (size_t i = 0; i < json_array_size(pods); i++) {
         const json_t *pod = json_array_get(pods, i);
-        if (!is_placed(view, pod, name_of, name)) continue;
+        if (!scheduled_pod_server_name(view, pod, name_of, name)) continue;
         sum = rt_crc32c(sum, rt_bytes_of(name));
         sum = rt_crc32c(sum, rt_bytes_of(keeper_text(pod, "spec", "nodeName", NULL)));
     }
     if (sum == *written) return RT_OK;
     for (size_t i = 0; i < json_array_size(pods) && !err; i++) {
         const json_t *pod = json_array_get(pods, i);
-        if (!is_placed(view, pod, name_of, name)) continue;
+        if (!scheduled_pod_server_name(view, pod, name_of, name)) continue;
         err = zone_find(view, pod, zone, why);
         if (!err && zone[1]) err = keeper_rack_set(view->ledgers, name, zone, why);
     }

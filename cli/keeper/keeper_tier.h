@@ -64,16 +64,16 @@ rt_err keeper_member_change(struct keeper_view *view, int server, bool joins, st
 rt_err keeper_set_patch(struct keeper_view *view, const char *annotation, const char *value,
                         int replicas, struct rt_why *why);
 // Makes the keeper an owner of spec.replicas. The number then stays if Helm leaves the field out.
-rt_err keeper_replicas_own(struct keeper_view *view, struct rt_why *why);
+rt_err keeper_replicas_take_ownership(struct keeper_view *view, struct rt_why *why);
 // Takes charge of the number of pods, which the chart may leave out. It needs only the StatefulSet.
-rt_err keeper_count_adopt(struct keeper_view *view, struct rt_why *why);
+rt_err keeper_replica_count_adopt(struct keeper_view *view, struct rt_why *why);
 // Makes the token for the metadata servers if its secret has none.
 rt_err keeper_token_generate(struct keeper_api *api, const struct keeper_options *options,
                              struct rt_why *why);
 
 // Sets an annotation of the StatefulSet.
-rt_err keeper_number_patch(struct keeper_view *view, const char *annotation, int number,
-                           struct rt_why *why);
+rt_err keeper_number_annotation_patch(struct keeper_view *view, const char *annotation, int number,
+                                      struct rt_why *why);
 
 // Replaces the wanted number of bookies by the one derived from disk usage, if there are limits for
 // it.

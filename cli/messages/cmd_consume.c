@@ -243,7 +243,7 @@ static bool output_flush(struct consume *consume) {
 }
 
 // Returns false after printing an error.
-static bool output_is_whole(struct consume *consume) {
+static bool output_completeness_check(struct consume *consume) {
     uint64_t omissions = consume->is_reader ? client_reader_omissions(consume->consumer) : 0;
     if (!output_flush(consume))
         pulsar_complain(consume->name, "the output cannot be written, so it lacks messages%s",
@@ -268,7 +268,7 @@ static void consume_close(struct consume *consume, int status) {
     consume->is_closing = true;
     consume->status = status;
     rt_timer_cancel(&consume->pace);
-    if (!output_is_whole(consume)) consume->status = status = CLI_FAILED;
+    if (!output_completeness_check(consume)) consume->status = status = CLI_FAILED;
     if (consume->txn.txn || consume->txn.is_beginning)
         pulsar_txn_end(&consume->txn, status == CLI_OK);
     else
@@ -283,7 +283,7 @@ static void on_txn_ended(struct pulsar_txn *txn, bool has_ended) {
 
 // If the broker has more, asks again after a pause, since that message may be delayed or held back.
 // An arriving message ends the pause.
-static void on_has_more(struct client_more *more, client_result result, bool has_more) {
+static void on_has_more_answered(struct client_more *more, client_result result, bool has_more) {
     // Polled because the broker does not report that a promised message will not come.
     enum { MORE_POLL_MS = 20 };
     struct consume *consume = rt_container_of(more, struct consume, more);
@@ -320,7 +320,7 @@ static bool pace_wait(struct consume *consume) {
 static void receive_more(struct consume *consume) {
     uint64_t wanted = (uint64_t)consume->config->count;
     if (consume->config->transaction_ms && !consume->txn.txn) return;  // on_txn_begun calls again
-    if (consume->is_seeking) return;                                   // on_sought calls again
+    if (consume->is_seeking) return;                                   // on_seek_done calls again
     for (unsigned skipped = 0; !consume->is_closing;) {
         if (wanted && consume->taken == wanted) return consume_close(consume, CLI_OK);
         if (pace_wait(consume)) return;
@@ -348,11 +348,11 @@ static void pace_fire(struct rt_timer *timer) {
     receive_more(rt_container_of(timer, struct consume, pace));
 }
 
-static void on_arrived(struct client_consumer_owner *owner) {
+static void on_messages_arrived(struct client_consumer_owner *owner) {
     receive_more(rt_container_of(owner, struct consume, owner));
 }
 
-static void on_sought(struct client_call *call, client_result result, const char *why) {
+static void on_seek_done(struct client_call *call, client_result result, const char *why) {
     struct consume *consume = rt_container_of(call, struct consume, seek);
     consume->is_seeking = false;
     if (consume->is_closing) return;
@@ -361,7 +361,8 @@ static void on_sought(struct client_call *call, client_result result, const char
     consume_close(consume, CLI_FAILED);
 }
 
-static void on_opened(struct client_consumer_owner *owner, client_result result, const char *why) {
+static void on_consumer_opened(struct client_consumer_owner *owner, client_result result,
+                               const char *why) {
     struct consume *consume = rt_container_of(owner, struct consume, owner);
     if (result) {
         pulsar_run_explain(&consume->run, result, why);
@@ -383,7 +384,8 @@ static void on_txn_begun(struct pulsar_txn *txn, bool has_begun) {
         consume_close(consume, CLI_FAILED);
 }
 
-static void on_ended(struct client_consumer_owner *owner, client_result result, const char *why) {
+static void on_consumer_ended(struct client_consumer_owner *owner, client_result result,
+                              const char *why) {
     struct consume *consume = rt_container_of(owner, struct consume, owner);
     pulsar_complain(consume->name, "%s: %s", client_result_name(result), why);
     consume_close(consume, CLI_FAILED);
@@ -391,7 +393,7 @@ static void on_ended(struct client_consumer_owner *owner, client_result result, 
 
 // RUNNING
 
-static void on_closed(struct rt_task *task) {
+static void on_consumer_closed(struct rt_task *task) {
     struct consume *consume = rt_container_of(task, struct consume, closed);
     fprintf(stderr, "%llu messages successfully %s\n", (unsigned long long)consume->taken,
             consume->is_reader ? "read" : "consumed");
@@ -458,12 +460,12 @@ static void on_start(struct pulsar_run *run) {
         options.topic_count = 1;
     }
     consume->owner = (struct client_consumer_owner){
-        .opened = on_opened, .arrived = on_arrived, .ended = on_ended};
-    consume->more.done = on_has_more;
-    consume->seek.done = on_sought;
+        .opened = on_consumer_opened, .arrived = on_messages_arrived, .ended = on_consumer_ended};
+    consume->more.done = on_has_more_answered;
+    consume->seek.done = on_seek_done;
     consume->txn =
         (struct pulsar_txn){.command = "consume", .begun = on_txn_begun, .ended = on_txn_ended};
-    rt_task_init(&consume->closed, on_closed, "consume closed");
+    rt_task_init(&consume->closed, on_consumer_closed, "consume closed");
     rt_timer_init(&consume->pace, run->loop, pace_fire, "consume pace");
     consume->consumer = client_consumer_open(run->client, &options, &consume->owner);
 }

@@ -176,8 +176,8 @@ static void body_add(struct produce *produce, struct rt_bytes body, size_t *room
     produce->bodies[produce->body_count++] = rt_arena_copy(&produce->arena, body);
 }
 
-static void split_add(struct produce *produce, struct rt_bytes text, const char *separator,
-                      size_t *room) {
+static void text_split_into_bodies(struct produce *produce, struct rt_bytes text,
+                                   const char *separator, size_t *room) {
     size_t size = strlen(separator);
     for (;;) {
         const uint8_t *at =
@@ -200,7 +200,7 @@ static bool file_add(struct produce *produce, const char *path, size_t *room) {
     struct rt_bytes text = rt_buf_bytes(&content);
     if (is_read && produce->config->lines) {
         if (text.size && text.data[text.size - 1] == '\n') text.size--;
-        if (content.size) split_add(produce, text, "\n", room);
+        if (content.size) text_split_into_bodies(produce, text, "\n", room);
     } else if (is_read) {
         body_add(produce, text, room);
     }
@@ -212,7 +212,7 @@ static bool bodies_load(struct produce *produce) {
     const struct produce_config *config = produce->config;
     size_t room = 0;
     for (size_t i = 0; i < produce->text_count; i++)
-        split_add(produce, rt_bytes_of(produce->texts[i]), config->separator, &room);
+        text_split_into_bodies(produce, rt_bytes_of(produce->texts[i]), config->separator, &room);
     char *rest = config->files;
     while (rest && *rest) {
         char *path = rest;
@@ -329,7 +329,7 @@ static void pace_fire(struct rt_timer *timer) {
     send_more(rt_container_of(timer, struct produce, pace));
 }
 
-static void on_capacity(struct client_producer_owner *owner) {
+static void on_producer_has_room(struct client_producer_owner *owner) {
     send_more(rt_container_of(owner, struct produce, owner));
 }
 
@@ -355,7 +355,8 @@ static bool partitioning_choose(struct produce *produce) {
     return true;
 }
 
-static void on_opened(struct client_producer_owner *owner, client_result result, const char *why) {
+static void on_producer_opened(struct client_producer_owner *owner, client_result result,
+                               const char *why) {
     struct produce *produce = rt_container_of(owner, struct produce, owner);
     if (result) {
         produce->failure = result;
@@ -385,7 +386,7 @@ static void on_txn_begun(struct pulsar_txn *txn, bool has_begun) {
     produce_close(produce);
 }
 
-static void on_closed(struct rt_task *task) {
+static void on_producer_closed(struct rt_task *task) {
     struct produce *produce = rt_container_of(task, struct produce, closed);
     if (produce->is_lost) produce->stored = 0;
     bool is_done = produce->stored == produce->total;
@@ -409,10 +410,11 @@ static void on_start(struct pulsar_run *run) {
         .batch_by_key = config->json,
         .chunking = config->chunking,
         .schema = produce->has_schema ? &produce->schema : NULL};
-    produce->owner = (struct client_producer_owner){.opened = on_opened, .has_room = on_capacity};
+    produce->owner = (struct client_producer_owner){.opened = on_producer_opened,
+                                                    .has_room = on_producer_has_room};
     produce->txn =
         (struct pulsar_txn){.command = "produce", .begun = on_txn_begun, .ended = on_txn_ended};
-    rt_task_init(&produce->closed, on_closed, "produce closed");
+    rt_task_init(&produce->closed, on_producer_closed, "produce closed");
     rt_timer_init(&produce->pace, run->loop, pace_fire, "produce pace");
     produce->producer = client_producer_open(run->client, &producing, &produce->owner);
 }
@@ -454,8 +456,8 @@ static bool defaults_to_stdin(const struct cli_call *call, const struct produce_
 
 // Lists all values of a flag that pulsar-client allows to repeat. `last` is the only one that the
 // option table has kept. Returns the number of values; 0 for an empty option.
-static size_t values_list(const struct cli_call *call, struct cli_alias flag, const char *last,
-                          struct rt_arena *arena, const char ***values) {
+static size_t repeated_flag_values(const struct cli_call *call, struct cli_alias flag,
+                                   const char *last, struct rt_arena *arena, const char ***values) {
     size_t count = 0;
     *values = (const char **)rt_arena_zero(arena, (size_t)call->argc + 1, sizeof(**values));
     for (int i = 0; i < call->argc; i++) {
@@ -473,11 +475,11 @@ static size_t values_list(const struct cli_call *call, struct cli_alias flag, co
 }
 
 // Joins the values of a repeated flag with commas, for an option that is a list.
-static void values_join(const struct cli_call *call, struct cli_alias flag, char **option,
-                        struct rt_arena *arena) {
+static void repeated_flag_join(const struct cli_call *call, struct cli_alias flag, char **option,
+                               struct rt_arena *arena) {
     const char **values;
     const char *joined = "";
-    const size_t count = values_list(call, flag, *option, arena, &values);
+    const size_t count = repeated_flag_values(call, flag, *option, arena, &values);
     for (size_t i = 0; i < count; i++)
         joined = rt_arena_print(arena, "%s%s%s", joined, i ? "," : "", values[i]);
     rt_free(*option);
@@ -544,11 +546,12 @@ static int run_produce(const struct cli_call *call) {
         rt_config_fini(&table, &config);
     } else if (!status) {
         produce.topic = rest[0];
-        produce.text_count = values_list(call, (struct cli_alias){"-m", "--messages"},
-                                         config.messages, &produce.arena, &produce.texts);
-        values_join(call, (struct cli_alias){"-f", "--files"}, &config.files, &produce.arena);
-        values_join(call, (struct cli_alias){"-p", "--properties"}, &config.properties,
-                    &produce.arena);
+        produce.text_count = repeated_flag_values(call, (struct cli_alias){"-m", "--messages"},
+                                                  config.messages, &produce.arena, &produce.texts);
+        repeated_flag_join(call, (struct cli_alias){"-f", "--files"}, &config.files,
+                           &produce.arena);
+        repeated_flag_join(call, (struct cli_alias){"-p", "--properties"}, &config.properties,
+                           &produce.arena);
         produce.defaults_to_stdin = defaults_to_stdin(call, &config);
         if (produce.defaults_to_stdin) {
             rt_free(config.files);

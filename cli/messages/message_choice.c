@@ -81,7 +81,8 @@ static bool has_content_and_time(const struct message_choice *choice,
            (!text.size || (data.size && memmem(data.data, data.size, text.data, text.size)));
 }
 
-static void unjudged_set(struct message_choice *choice, const char *topic, bool is_one_more) {
+static void unknown_offset_count_update(struct message_choice *choice, const char *topic,
+                                        bool is_one_more) {
     if (!choice->unjudged_by_topic) choice->unjudged_by_topic = json_object();
     json_int_t before = json_integer_value(json_object_get(choice->unjudged_by_topic, topic));
     json_int_t count = is_one_more ? before + 1 : 0;
@@ -97,6 +98,6 @@ bool message_is_chosen(struct message_choice *choice, const struct client_messag
     // Counts matches without an offset as unjudged. Offsets ascend, so a later message at or below
     // the wanted offset rules them out.
     if (offset < 0 ? meets_others : choice->unjudged && offset <= choice->offset)
-        unjudged_set(choice, message->topic, offset < 0);
+        unknown_offset_count_update(choice, message->topic, offset < 0);
     return meets_others && offset >= choice->offset;
 }

@@ -172,7 +172,7 @@ struct decoding {
     struct rt_why *why;
 };
 
-static void members_find(struct decoding *decoding, json_t *object) {
+static void known_members_collect(struct decoding *decoding, json_t *object) {
     const char *name;
     json_t *value;
     json_object_foreach(object, name, value) {
@@ -303,7 +303,7 @@ rt_err message_json_decode(struct rt_bytes line, struct rt_arena *arena,
     json_t *object = line_parse(line, &error);
     if (!object)
         return rt_why_set(why, RT_EINVAL, "not JSON at column %d: %s", error.column, error.text);
-    members_find(&decoding, object);
+    known_members_collect(&decoding, object);
     rt_err err = json_is_object(object)
                      ? object_decode(&decoding, payload)
                      : rt_why_set(why, RT_EINVAL, "the line is not a JSON object");

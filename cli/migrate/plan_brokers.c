@@ -9,7 +9,7 @@
 static const char subject[] = "running broker";
 
 // A broker without a worker answers 409, or 404.
-static void workers_query(struct plan *plan, struct admin_session *session) {
+static void function_workers_fetch(struct plan *plan, struct admin_session *session) {
     size_t i;
     const json_t *worker;
     json_t *workers = admin_get(session, "worker/cluster", false);
@@ -32,13 +32,13 @@ bool plan_ask_broker(struct plan *plan, struct admin_session *session) {
     if (!plan->settings)
         plan_add_finding(plan, PLAN_UNCHECKED, subject, "Use the credentials of a superuser.",
                          "its settings cannot be read (status %d)", session->status);
-    workers_query(plan, session);
+    function_workers_fetch(plan, session);
     return true;
 }
 
 // SETTINGS
 
-static bool has_items_of(const char *list, const char *other) {
+static bool list_contains_all(const char *list, const char *other) {
     for (struct rt_bytes item = rt_comma_list_next(&other); item.size;
          item = rt_comma_list_next(&other)) {
         if (!rt_comma_list_has(list, item)) return false;
@@ -48,12 +48,13 @@ static bool has_items_of(const char *list, const char *other) {
 
 // Whether the value is the key's default, compared as a set: Java prints the items of a set in any
 // order.
-static bool is_default_set(const char *key, const char *value) {
+static bool equals_default_as_set(const char *key, const char *value) {
     for (const struct rt_option_table *table = &broker_options; table; table = table->more) {
         for (size_t i = 0; i < table->foreign_count; i++) {
             const char *silent = table->foreign[i].silent;
             if (strcmp(table->foreign[i].name, key) == 0)
-                return silent && has_items_of(silent, value) && has_items_of(value, silent);
+                return silent && list_contains_all(silent, value) &&
+                       list_contains_all(value, silent);
         }
     }
     return false;
@@ -64,7 +65,7 @@ static bool is_default_set(const char *key, const char *value) {
 static void unsupported_key_check(struct plan *plan, const char *key) {
     if (rt_config_option(&broker_options, key) || !rt_config_knows(&broker_options, key)) return;
     const char *value = plan_setting(plan, key);
-    if (!*value || is_default_set(key, value) || plan_mentions(plan, key)) return;
+    if (!*value || equals_default_as_set(key, value) || plan_mentions(plan, key)) return;
     const char *const flags[] = {rt_arena_print(&plan->arena, "--%s=%s", key, value)};
     const struct rt_config_source source = {.argc = 1, .argv = flags};
     struct rt_config_report report = {0};
@@ -96,7 +97,7 @@ static const struct {
      "Use a shared configuration store (docs/geo-replication.md)."},
 };
 
-static void losses_check(struct plan *plan) {
+static void lost_features_check(struct plan *plan) {
     for (size_t i = 0; i < sizeof(losses) / sizeof(losses[0]); i++) {
         const char *value = plan_setting(plan, losses[i].key);
         if (*value && strcmp(value, losses[i].harmless) != 0)
@@ -122,6 +123,6 @@ static void losses_check(struct plan *plan) {
 void plan_check_settings(struct plan *plan) {
     const char *key;
     const json_t *value;
-    losses_check(plan);
+    lost_features_check(plan);
     json_object_foreach(plan->settings, key, value) unsupported_key_check(plan, key);
 }

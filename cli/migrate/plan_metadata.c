@@ -112,8 +112,8 @@ static bool topic_visit(struct plan_tree *tree, const char *path, unsigned depth
     return false;
 }
 
-static bool scalable_visit(struct plan_tree *tree, const char *path, unsigned depth,
-                           void *context) {
+static bool scalable_topic_visit(struct plan_tree *tree, const char *path, unsigned depth,
+                                 void *context) {
     if (depth == 3) tally_add(tree->plan, context, path);
     return depth < 3;
 }
@@ -139,7 +139,7 @@ static void topics_check(struct plan_tree *tree) {
     struct topic_tallies tallies = {0};
     struct tally scalable = {0};
     plan_tree_walk(tree, "/managed-ledgers", topic_visit, &tallies);
-    plan_tree_walk(tree, "/topics", scalable_visit, &scalable);
+    plan_tree_walk(tree, "/topics", scalable_topic_visit, &scalable);
     tally_report(tree->plan, &tallies.in_hadoop, "topics",
                  "with ledgers that the driver filesystem has offloaded in Hadoop's format",
                  "Keep Apache's brokers until retention has deleted these ledgers, and offload "
@@ -179,7 +179,8 @@ static void namespaces_check(struct plan_tree *tree) {
 
 // BOOKIES
 
-static bool mark_visit(struct plan_tree *tree, const char *path, unsigned depth, void *context) {
+static bool underreplicated_ledger_visit(struct plan_tree *tree, const char *path, unsigned depth,
+                                         void *context) {
     (void)depth;
     if (strstr(path, "/urL")) tally_add(tree->plan, context, strrchr(path, '/') + 1);
     return true;
@@ -201,7 +202,7 @@ static void bookies_check(struct plan_tree *tree, const char *root) {
     bookies_list(tree, rt_arena_print(&plan->arena, "%s/available", root));
     bookies_list(tree, rt_arena_print(&plan->arena, "%s/available/readonly", root));
     plan_tree_walk(tree, rt_arena_print(&plan->arena, "%s/underreplication/ledgers", root),
-                   mark_visit, &marked);
+                   underreplicated_ledger_visit, &marked);
     tally_report(plan, &marked, "ledgers", "that lack copies",
                  "Wait for auto-recovery before a bookie is replaced.");
     if (plan_tree_read(tree, rt_arena_print(&plan->arena, "%s/underreplication/disable", root)))
@@ -216,7 +217,8 @@ static void bookies_check(struct plan_tree *tree, const char *root) {
 
 // THE THREE STORES
 
-static const char *address_flag(struct plan *plan, const char *key, const char *old_key) {
+static const char *address_setting_as_flag(struct plan *plan, const char *key,
+                                           const char *old_key) {
     const char *value = json_string_value(json_object_get(plan->addresses, key));
     if (!value) value = json_string_value(json_object_get(plan->addresses, old_key));
     return rt_arena_print(&plan->arena, "--%s=%s", key, value ? value : "");
@@ -226,9 +228,10 @@ static const char *address_flag(struct plan *plan, const char *key, const char *
 // only from the environment if that file is invalid.
 static rt_err config_load(struct plan *plan, struct broker_config *config, struct rt_why *why) {
     const char *const flags[] = {
-        address_flag(plan, "metadataStoreUrl", "zookeeperServers"),
-        address_flag(plan, "configurationMetadataStoreUrl", "configurationStoreServers"),
-        address_flag(plan, "bookkeeperMetadataServiceUri", "bookkeeperMetadataServiceUri")};
+        address_setting_as_flag(plan, "metadataStoreUrl", "zookeeperServers"),
+        address_setting_as_flag(plan, "configurationMetadataStoreUrl", "configurationStoreServers"),
+        address_setting_as_flag(plan, "bookkeeperMetadataServiceUri",
+                                "bookkeeperMetadataServiceUri")};
     struct rt_config_source source = {.file = plan->files[PLAN_BROKER],
                                       .environment = plan->environment,
                                       .argc = 3,
@@ -247,7 +250,7 @@ static rt_err config_load(struct plan *plan, struct broker_config *config, struc
     return cli_broker_stores_resolve(config, why);
 }
 
-static const char *text_keep(struct plan *plan, const char *text) {
+static const char *text_copy_to_arena(struct plan *plan, const char *text) {
     return text ? rt_arena_text(&plan->arena, rt_bytes_of(text)) : NULL;
 }
 
@@ -283,9 +286,9 @@ void plan_read_metadata(struct plan *plan) {
             "Geminga works with ZooKeeper. docs/from-pulsar.md has the way from a standalone.",
             "%s", why.text);
     } else {
-        plan->metadata_servers = text_keep(plan, config->metadata);
-        plan->shared_servers = text_keep(plan, config->locations.shared);
-        plan->ledger_servers = text_keep(plan, config->locations.ledger_servers);
+        plan->metadata_servers = text_copy_to_arena(plan, config->metadata);
+        plan->shared_servers = text_copy_to_arena(plan, config->locations.shared);
+        plan->ledger_servers = text_copy_to_arena(plan, config->locations.ledger_servers);
         stores_read(plan, config);
     }
     cli_broker_stores_free(config);

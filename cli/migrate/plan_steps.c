@@ -26,7 +26,7 @@ RT_PRINTF(2, 3) static void command_add(json_t *commands, const char *format, ..
     json_array_append_new(commands, rt_json_text(rt_bytes_of(text)));
 }
 
-static const char *shell_word(struct plan *plan, const char *text) {
+static const char *shell_quoted(struct plan *plan, const char *text) {
     struct rt_buf word = {0};
     rt_escape_shell_word(&word, rt_bytes_of(text));
     const char *kept = rt_arena_text(&plan->arena, rt_buf_bytes(&word));
@@ -34,8 +34,9 @@ static const char *shell_word(struct plan *plan, const char *text) {
     return kept;
 }
 
-static const char *file_word(struct plan *plan, enum plan_tier tier, const char *usual) {
-    return shell_word(plan, plan->files[tier] ? plan->files[tier] : usual);
+static const char *config_file_shell_quoted(struct plan *plan, enum plan_tier tier,
+                                            const char *usual) {
+    return shell_quoted(plan, plan->files[tier] ? plan->files[tier] : usual);
 }
 
 static const char *list_text(struct plan *plan, const json_t *ids) {
@@ -70,11 +71,11 @@ static void broker_steps_add(struct plan *plan) {
                        "Geminga's at its address, and wait until it is ready.",
                        list_text(plan, plan->brokers)));
     command_add(commands, "geminga broker --config %s",
-                file_word(plan, PLAN_BROKER, "broker.conf"));
+                config_file_shell_quoted(plan, PLAN_BROKER, "broker.conf"));
 }
 
 static void bookie_steps_add(struct plan *plan) {
-    const char *file = file_word(plan, PLAN_BOOKIE, "bookkeeper.conf");
+    const char *file = config_file_shell_quoted(plan, PLAN_BOOKIE, "bookkeeper.conf");
     size_t i;
     const json_t *id;
     if (!json_array_size(plan->bookies)) return;
@@ -82,7 +83,7 @@ static void bookie_steps_add(struct plan *plan) {
         step_add(plan, "Run auto-recovery, which copies the ledgers of a bookie that is drained."),
         "geminga autorecovery --config %s", file);
     json_array_foreach(plan->bookies, i, id) {
-        const char *word = shell_word(plan, json_string_value(id));
+        const char *word = shell_quoted(plan, json_string_value(id));
         json_t *commands = step_add(
             plan, rt_arena_print(
                       &plan->arena,
@@ -122,12 +123,12 @@ void plan_build_steps(struct plan *plan) {
     worker_steps_add(plan);
     if (plan->files[PLAN_PROXY])
         command_add(step_add(plan, "Replace the proxies one at a time."),
-                    "geminga proxy --config %s", file_word(plan, PLAN_PROXY, ""));
+                    "geminga proxy --config %s", config_file_shell_quoted(plan, PLAN_PROXY, ""));
     broker_steps_add(plan);
     bookie_steps_add(plan);
     if (plan->metadata_servers)
         ensemble_steps_add(plan, "the metadata, if it is in ZooKeeper", plan->metadata_servers,
-                           file_word(plan, PLAN_METADATA, "zookeeper.conf"));
+                           config_file_shell_quoted(plan, PLAN_METADATA, "zookeeper.conf"));
     if (plan->ledger_servers)
         ensemble_steps_add(plan, "the ledgers' metadata, if it is another ZooKeeper",
                            plan->ledger_servers, "ZOO.CFG");

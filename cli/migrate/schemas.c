@@ -53,8 +53,8 @@ struct copy {
 
 // Sends a request, and takes over `body`, which may be NULL. With `may_lack`, 404 is a success
 // without an answer.
-static bool ask(struct copy *self, const char *method, const char *path, json_t *body,
-                bool may_lack) {
+static bool registry_request_send(struct copy *self, const char *method, const char *path,
+                                  json_t *body, bool may_lack) {
     struct admin_session *session = &self->session;
     struct rt_buf text = {0};
     if (body) rt_json_print(body, &text);
@@ -112,8 +112,8 @@ static int registry_session_run(struct copy *self, struct admin_access access,
 
 // READING
 
-static bool level_read(struct copy *self, const char *path) {
-    if (!ask(self, "GET", path, NULL, true)) return false;
+static bool compatibility_level_read(struct copy *self, const char *path) {
+    if (!registry_request_send(self, "GET", path, NULL, true)) return false;
     json_t *level = json_object_get(self->answer, "compatibilityLevel");
     if (level) json_object_set(self->levels, path, level);
     return true;
@@ -124,20 +124,21 @@ static const char *mode_path(struct copy *self, const char *name) {
 }
 
 static bool mode_read(struct copy *self, const char *name) {
-    if (!ask(self, "GET", mode_path(self, name), NULL, true)) return false;
+    if (!registry_request_send(self, "GET", mode_path(self, name), NULL, true)) return false;
     const char *mode = rt_json_text_of(self->answer, "mode");
     if (*mode && strcmp(mode, "READWRITE") != 0)
         json_object_set_new(self->modes, name, json_string(mode));
     return true;
 }
 
-static bool subject_read(struct copy *self, const json_t *subject) {
+static bool subject_read_topic(struct copy *self, const json_t *subject) {
     const char *name = subject_encode(self, subject);
     const char *list = rt_arena_print(&self->arena, "subjects/%s/versions", name);
-    if (!ask(self, "GET", rt_arena_print(&self->arena, "%s?deleted=true", list), NULL, false))
+    if (!registry_request_send(self, "GET", rt_arena_print(&self->arena, "%s?deleted=true", list),
+                               NULL, false))
         return false;
     json_t *all = json_incref(self->answer);
-    bool is_read = ask(self, "GET", list, NULL, true);
+    bool is_read = registry_request_send(self, "GET", list, NULL, true);
     json_t *live = json_incref(self->answer);
     for (size_t i = 0; is_read && i < json_array_size(all); i++) {
         const json_t *number = json_array_get(all, i);
@@ -145,22 +146,23 @@ static bool subject_read(struct copy *self, const json_t *subject) {
         bool is_live = false;
         for (size_t k = 0; k < json_array_size(live); k++)
             is_live |= json_equal(number, json_array_get(live, k));
-        is_read =
-            ask(self, "GET", rt_arena_print(&self->arena, "%s?deleted=true", path), NULL, false);
+        is_read = registry_request_send(
+            self, "GET", rt_arena_print(&self->arena, "%s?deleted=true", path), NULL, false);
         json_object_set_new(self->answer, "deleted", json_boolean(!is_live));
         json_object_set(self->versions, path, self->answer);
     }
     json_decref(all);
     json_decref(live);
-    return is_read && level_read(self, rt_arena_print(&self->arena, "config/%s", name)) &&
+    return is_read &&
+           compatibility_level_read(self, rt_arena_print(&self->arena, "config/%s", name)) &&
            mode_read(self, name);
 }
 
 // Reads the next page of subjects, which follows those in `seen`.
-static bool page_read(struct copy *self, json_t *seen) {
+static bool subjects_page_read(struct copy *self, json_t *seen) {
     const char *path =
         rt_arena_print(&self->arena, "subjects?deleted=true&offset=%zu", json_object_size(seen));
-    if (!ask(self, "GET", path, NULL, false)) return false;
+    if (!registry_request_send(self, "GET", path, NULL, false)) return false;
     json_t *subjects = json_incref(self->answer);
     bool is_read = json_is_array(subjects);
     if (!is_read) pulsar_complain(command_name, "--from is no schema registry");
@@ -169,7 +171,7 @@ static bool page_read(struct copy *self, json_t *seen) {
         const char *name = subject_encode(self, subject);
         if (json_object_get(seen, name)) continue;
         json_object_set_new(seen, name, json_true());
-        is_read = subject_read(self, subject);
+        is_read = subject_read_topic(self, subject);
     }
     json_decref(subjects);
     return is_read;
@@ -179,10 +181,10 @@ static bool page_read(struct copy *self, json_t *seen) {
 // ignore the offset.
 static bool source_read(struct copy *self) {
     json_t *seen = self->subjects;
-    bool is_read = level_read(self, "config");
+    bool is_read = compatibility_level_read(self, "config");
     for (size_t count = SIZE_MAX; is_read && count != json_object_size(seen);) {
         count = json_object_size(seen);
-        is_read = page_read(self, seen);
+        is_read = subjects_page_read(self, seen);
     }
     return is_read;
 }
@@ -208,7 +210,7 @@ static bool version_import(struct copy *self, const char *path, unsigned depth) 
         json_array_append_new(self->deleted, json_string(path));
     const char *list =
         rt_arena_text(&self->arena, RT_BYTES(path, (size_t)(strrchr(path, '/') - path)));
-    if (is_imported && !ask(self, "POST", list, json_incref(version), false)) {
+    if (is_imported && !registry_request_send(self, "POST", list, json_incref(version), false)) {
         pulsar_complain(command_name, "%s is not copied", path);
         is_imported = false;
     }
@@ -217,7 +219,8 @@ static bool version_import(struct copy *self, const char *path, unsigned depth) 
 }
 
 static bool mode_set(struct copy *self, const char *mode) {
-    return ask(self, "PUT", "mode?force=true", json_pack("{s:s}", "mode", mode), false);
+    return registry_request_send(self, "PUT", "mode?force=true", json_pack("{s:s}", "mode", mode),
+                                 false);
 }
 
 static bool target_write(struct copy *self) {
@@ -229,20 +232,22 @@ static bool target_write(struct copy *self) {
     // compatibility levels that the source no longer has.
     json_object_foreach(self->subjects, path, unused) {
         const char *config = rt_arena_print(&self->arena, "config/%s", path);
-        is_written =
-            is_written && ask(self, "DELETE", mode_path(self, path), NULL, true) &&
-            (json_object_get(self->levels, config) || ask(self, "DELETE", config, NULL, true));
+        is_written = is_written &&
+                     registry_request_send(self, "DELETE", mode_path(self, path), NULL, true) &&
+                     (json_object_get(self->levels, config) ||
+                      registry_request_send(self, "DELETE", config, NULL, true));
     }
     while (is_written && json_object_size(self->versions)) {
         path = json_object_iter_key(json_object_iter(self->versions));
         is_written = version_import(self, rt_arena_text(&self->arena, rt_bytes_of(path)), 0);
     }
     for (size_t i = json_array_size(self->deleted); is_written && i > 0; i--)
-        is_written = ask(self, "DELETE", json_string_value(json_array_get(self->deleted, i - 1)),
-                         NULL, false);
+        is_written = registry_request_send(
+            self, "DELETE", json_string_value(json_array_get(self->deleted, i - 1)), NULL, false);
     json_object_foreach(self->levels, path, level) {
         is_written =
-            is_written && ask(self, "PUT", path, json_pack("{s:O}", "compatibility", level), false);
+            is_written && registry_request_send(self, "PUT", path,
+                                                json_pack("{s:O}", "compatibility", level), false);
     }
     if (!is_written)
         pulsar_complain(command_name,
@@ -251,12 +256,13 @@ static bool target_write(struct copy *self) {
     return is_written;
 }
 
-static bool import_end(struct copy *self) {
+static bool import_mode_leave(struct copy *self) {
     const char *name;
     json_t *mode;
     json_object_foreach(self->modes, name, mode) {
         const char *path = rt_arena_print(&self->arena, "%s?force=true", mode_path(self, name));
-        if (!ask(self, "PUT", path, json_pack("{s:O}", "mode", mode), false)) return false;
+        if (!registry_request_send(self, "PUT", path, json_pack("{s:O}", "mode", mode), false))
+            return false;
         printf("The subject %s keeps its mode %s.\n", name, rt_json_text_of(self->answer, "mode"));
     }
     return mode_set(self, "READWRITE");
@@ -285,7 +291,7 @@ static int run_schemas(const struct cli_call *call) {
     const size_t count = json_object_size(self.versions);
     if (!status) status = registry_session_run(&self, config.to, target_write);
     if (!status && !config.keeps_importing)
-        status = registry_session_run(&self, config.to, import_end);
+        status = registry_session_run(&self, config.to, import_mode_leave);
     if (!status)
         printf("Copied %zu versions with their ids, %zu of them soft-deleted. The mode is %s.\n",
                count, json_array_size(self.deleted),

@@ -10,7 +10,8 @@ static struct perf_amqp_client *client_of(struct rt_conn *conn) {
     return rt_container_of(conn, struct perf_amqp_client, conn);
 }
 
-static void fail(struct perf_amqp_client *client, const char *what, const char *why) {
+static void client_failure_report(struct perf_amqp_client *client, const char *what,
+                                  const char *why) {
     client->run->events->failed(client, what, rt_bytes_of(why));
 }
 
@@ -98,7 +99,7 @@ static void method_handle(struct perf_amqp_client *client, const struct proto_am
     default:
         if (run->scenario->method(client, method)) return;
     }
-    fail(client, "got an unexpected method", proto_amqp_method_name(method->id));
+    client_failure_report(client, "got an unexpected method", proto_amqp_method_name(method->id));
 }
 
 static rt_err content_handle(struct perf_amqp_client *client,
@@ -132,7 +133,7 @@ static rt_err frame_handle(struct perf_amqp_client *client, struct rt_bytes byte
     return err;
 }
 
-static void progress_record(struct rt_conn *conn) {
+static void progress_time_update(struct rt_conn *conn) {
     struct perf_amqp_run *run = client_of(conn)->run;
     run->progress_ns = rt_loop_now(run->load.loop);
     rt_flush_later(run->load.loop, &run->advance);
@@ -140,8 +141,8 @@ static void progress_record(struct rt_conn *conn) {
 
 static void on_frame(struct rt_conn *conn, const struct rt_frame *frame) {
     rt_err err = frame_handle(client_of(conn), rt_frame_bytes(frame, 0, frame->size));
-    if (err) return fail(client_of(conn), "got no valid frame", rt_err_text(err));
-    progress_record(conn);
+    if (err) return client_failure_report(client_of(conn), "got no valid frame", rt_err_text(err));
+    progress_time_update(conn);
 }
 
 // CONNECTING AND LEAVING
@@ -156,8 +157,8 @@ static void on_closed(struct rt_conn *conn, rt_err why) {
     struct perf_amqp_client *client = client_of(conn);
     client->has_conn = false;
     if (!client->run->is_closing)
-        fail(client, client->is_open ? "lost its connection" : "could not connect",
-             why ? rt_dial_err_text(why) : "closed by the server");
+        client_failure_report(client, client->is_open ? "lost its connection" : "could not connect",
+                              why ? rt_dial_err_text(why) : "closed by the server");
     client->run->events->gone(client);
 }
 
@@ -172,7 +173,7 @@ void perf_amqp_client_open(struct perf_amqp_client *client) {
                                                  .on_open = on_open,
                                                  .on_secure = protocol_header_send,
                                                  .on_frame = on_frame,
-                                                 .on_drained = progress_record,
+                                                 .on_drained = progress_time_update,
                                                  .on_closed = on_closed};
     // No stream timeouts, since the run has its own time limit.
     static const struct rt_stream_options options = {.framing = RT_FRAMES_MEASURED,

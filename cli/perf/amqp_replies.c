@@ -9,7 +9,7 @@
 
 static void round_begin(struct perf_amqp_client *client) {
     if (client->run->is_stopping) return;
-    perf_amqp_count_started(client->run);
+    perf_amqp_on_message_started(client->run);
     client->stamp.sent_ns = rt_loop_now(client->run->load.loop);  // the message brings it back
     PERF_AMQP_SEND(client, .id = PROTO_AMQP_QUEUE_DECLARE, .exclusive = true);
 }
@@ -33,7 +33,7 @@ static void round_end(struct perf_amqp_client *client) {
 
 static bool on_method(struct perf_amqp_client *client, const struct proto_amqp_method *method) {
     switch (method->id) {
-    case PROTO_AMQP_CHANNEL_OPEN_OK: perf_amqp_count_ready(client); return true;
+    case PROTO_AMQP_CHANNEL_OPEN_OK: perf_amqp_on_client_ready(client); return true;
     case PROTO_AMQP_QUEUE_DECLARE_OK: queue_bind(client, method->queue); return true;
     case PROTO_AMQP_QUEUE_BIND_OK:
         PERF_AMQP_SEND(client, .id = PROTO_AMQP_BASIC_CONSUME, .queue = rt_bytes_of(client->queue),
@@ -47,12 +47,12 @@ static bool on_method(struct perf_amqp_client *client, const struct proto_amqp_m
     }
 }
 
-static void on_open(struct perf_amqp_run *run) {
+static void on_scenario_open(struct perf_amqp_run *run) {
     run->client_count = (uint32_t)run->config.consumers;
 }
 
 const struct perf_amqp_scenario perf_amqp_replies = {.name = "replies",
-                                                     .open = on_open,
+                                                     .open = on_scenario_open,
                                                      .method = on_method,
                                                      .begin = round_begin,
                                                      .message = on_message};

@@ -29,7 +29,7 @@ static void report_print(const struct perf_amqp_run *run, const char *kind) {
     perf_totals_print(totals, sizeof(totals) / sizeof(totals[0]), json);
 }
 
-static void on_report(struct rt_timer *timer) {
+static void on_report_timer(struct rt_timer *timer) {
     const struct perf_amqp_run *run = rt_container_of(timer, struct perf_amqp_run, report);
     report_print(run, "progress");
     rt_timer_after(timer, run->config.report_s * RT_NS_PER_S);
@@ -57,12 +57,12 @@ void perf_amqp_stop(struct perf_load *load) {
     rt_flush_later(load->loop, &run->advance);
 }
 
-static void on_end(struct rt_timer *timer) {
+static void on_duration_elapsed(struct rt_timer *timer) {
     perf_amqp_stop(&rt_container_of(timer, struct perf_amqp_run, end)->load);
 }
 
 // Closes the run if the server owes something and has made no progress for too long.
-static void on_watch(struct rt_timer *timer) {
+static void on_watchdog_timer(struct rt_timer *timer) {
     struct perf_amqp_run *run = rt_container_of(timer, struct perf_amqp_run, watch);
     bool lacks_answers = !has_begun(run) || run->unanswered || run->is_closing;
     uint64_t now_ns = rt_loop_now(run->load.loop);
@@ -76,7 +76,8 @@ static void on_watch(struct rt_timer *timer) {
 }
 
 // The reason may be the server's text, so its control characters are kept from the terminal.
-static void on_failed(struct perf_amqp_client *client, const char *what, struct rt_bytes why) {
+static void on_client_failed(struct perf_amqp_client *client, const char *what,
+                             struct rt_bytes why) {
     char text[PROTO_AMQP_SHORT_STRING_MAX + 1] = "";
     for (size_t i = 0; i < why.size && i < sizeof(text) - 1; i++)
         text[i] = (char)(why.data[i] >= ' ' && why.data[i] <= '~' ? why.data[i] : '?');
@@ -85,7 +86,7 @@ static void on_failed(struct perf_amqp_client *client, const char *what, struct 
     run_close(client->run);
 }
 
-static void on_gone(struct perf_amqp_client *client) {
+static void on_client_closed(struct perf_amqp_client *client) {
     struct perf_amqp_run *run = client->run;
     if (++run->gone_count < run->client_count) return;
     rt_timer_cancel(&run->watch);
@@ -100,24 +101,24 @@ static void on_gone(struct perf_amqp_client *client) {
 
 // RUNNING
 
-static void on_advance(struct rt_flush *flush) {
+static void run_advance(struct rt_flush *flush) {
     struct perf_amqp_run *run = rt_container_of(flush, struct perf_amqp_run, advance);
     if (run->is_closing) return;
     if (has_begun(run) && run->scenario->advance) run->scenario->advance(run);
     if (run->is_stopping && !run->unanswered && !missing_count(run)) run_close(run);
 }
 
-static void on_pace(struct rt_timer *timer) {
+static void on_pacing_timer(struct rt_timer *timer) {
     struct perf_amqp_run *run = rt_container_of(timer, struct perf_amqp_run, pace);
     rt_flush_later(run->load.loop, &run->advance);
 }
 
-void perf_amqp_count_started(struct perf_amqp_run *run) {
+void perf_amqp_on_message_started(struct perf_amqp_run *run) {
     run->unanswered++;
     if (++run->started == (uint64_t)run->config.messages) run->is_stopping = true;
 }
 
-void perf_amqp_count_ready(struct perf_amqp_client *client) {
+void perf_amqp_on_client_ready(struct perf_amqp_client *client) {
     struct perf_amqp_run *run = client->run;
     uint64_t now_ns = rt_loop_now(run->load.loop);
     perf_meter_count(&run->connected, now_ns, run->connected.since_ns);
@@ -129,16 +130,16 @@ void perf_amqp_count_ready(struct perf_amqp_client *client) {
 }
 
 void perf_amqp_start(struct perf_load *load) {
-    static const struct perf_amqp_client_events events = {on_failed, on_gone};
+    static const struct perf_amqp_client_events events = {on_client_failed, on_client_closed};
     struct perf_amqp_run *run = rt_container_of(load, struct perf_amqp_run, load);
     run->events = &events;
     run->id = rt_random_u64(rt_loop_random(load->loop));
     perf_payloads_init(&run->payloads, PERF_PAYLOAD_RANDOM, run->config.size, run->id);
-    rt_flush_init(&run->advance, on_advance, "perf amqp advance");
-    rt_timer_init(&run->report, load->loop, on_report, "perf amqp report");
-    rt_timer_init(&run->watch, load->loop, on_watch, "perf amqp watch");
-    rt_timer_init(&run->end, load->loop, on_end, "perf amqp end");
-    rt_timer_init(&run->pace, load->loop, on_pace, "perf amqp pace");
+    rt_flush_init(&run->advance, run_advance, "perf amqp advance");
+    rt_timer_init(&run->report, load->loop, on_report_timer, "perf amqp report");
+    rt_timer_init(&run->watch, load->loop, on_watchdog_timer, "perf amqp watch");
+    rt_timer_init(&run->end, load->loop, on_duration_elapsed, "perf amqp end");
+    rt_timer_init(&run->pace, load->loop, on_pacing_timer, "perf amqp pace");
     rt_timer_after(&run->report, run->config.report_s * RT_NS_PER_S);
     rt_timer_after(&run->watch, PROGRESS_POLL_MS * RT_NS_PER_MS);
     run->progress_ns = run->connected.since_ns = rt_loop_now(load->loop);

@@ -85,8 +85,8 @@ struct perf_amqp_run {
 
 void perf_amqp_start(struct perf_load *load);
 void perf_amqp_stop(struct perf_load *load);  // waits for the messages that were sent
-void perf_amqp_count_ready(struct perf_amqp_client *client);
-void perf_amqp_count_started(struct perf_amqp_run *run);
+void perf_amqp_on_client_ready(struct perf_amqp_client *client);
+void perf_amqp_on_message_started(struct perf_amqp_run *run);
 
 // amqp_client.c
 

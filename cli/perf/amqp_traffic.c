@@ -63,7 +63,7 @@ static void publish_one(struct perf_amqp_client *client, uint64_t due_ns) {
     struct worker *worker = worker_of(client);
     if (run->started % CHAR_BIT == 0) rt_buf_append(&run->traffic->seen, RT_BYTES_LITERAL("\0"));
     perf_amqp_client_publish(client, RT_BYTES_LITERAL(""), due_ns);
-    perf_amqp_count_started(run);
+    perf_amqp_on_message_started(run);
     *sent_time_of(client, ++worker->sent) = due_ns;
     worker->queue->ahead++;
 }
@@ -112,7 +112,7 @@ static bool may_consume(const struct perf_amqp_client *client) {
     return worker_of(client)->queue->ahead > 0;
 }
 
-static void held_consume(struct perf_amqp_client *client) {
+static void held_messages_consume(struct perf_amqp_client *client) {
     struct perf_amqp_run *run = client->run;
     struct worker *worker = worker_of(client);
     for (; worker->held && may_consume(client); worker->held--) {
@@ -138,7 +138,7 @@ static void on_message(struct perf_amqp_client *client) {
         rt_histogram_record(&run->received.latency, rt_loop_now(run->load.loop) - stamp->sent_ns);
     }
     worker_of(client)->held++;
-    held_consume(client);
+    held_messages_consume(client);
 }
 
 static void acks_send(struct perf_amqp_client *client) {
@@ -175,27 +175,27 @@ static bool on_method(struct perf_amqp_client *client, const struct proto_amqp_m
                            .prefetch_count = (uint16_t)client->run->config.prefetch);
         return true;
     case PROTO_AMQP_CONFIRM_SELECT_OK:
-    case PROTO_AMQP_BASIC_QOS_OK: perf_amqp_count_ready(client); return true;
+    case PROTO_AMQP_BASIC_QOS_OK: perf_amqp_on_client_ready(client); return true;
     case PROTO_AMQP_BASIC_ACK:
     case PROTO_AMQP_BASIC_NACK: return confirm_apply(client, method);
     default: return method->id == PROTO_AMQP_BASIC_CONSUME_OK;
     }
 }
 
-static void on_begin(struct perf_amqp_client *client) {
+static void on_client_traffic_start(struct perf_amqp_client *client) {
     if (is_publisher(client)) return;
     PERF_AMQP_SEND(client, .id = PROTO_AMQP_BASIC_CONSUME, .queue = rt_bytes_of(client->queue));
 }
 
-static void on_advance(struct perf_amqp_run *run) {
+static void traffic_advance(struct perf_amqp_run *run) {
     publish_due(run);
     for (int64_t i = run->config.publishers; i < run->client_count; i++) {
-        held_consume(&run->clients[i]);
+        held_messages_consume(&run->clients[i]);
         acks_send(&run->clients[i]);
     }
 }
 
-static void on_open(struct perf_amqp_run *run) {
+static void on_scenario_open(struct perf_amqp_run *run) {
     const struct perf_amqp_config *config = &run->config;
     struct perf_amqp_traffic *traffic = run->traffic = RT_NEW(struct perf_amqp_traffic);
     struct queue *queues = rt_arena_zero(&traffic->arena, (size_t)config->queues, sizeof(*queues));
@@ -208,16 +208,16 @@ static void on_open(struct perf_amqp_run *run) {
             rt_arena_zero(&traffic->arena, (size_t)config->window, sizeof(uint64_t));
 }
 
-static void on_close(struct perf_amqp_run *run) {
+static void on_scenario_close(struct perf_amqp_run *run) {
     rt_arena_fini(&run->traffic->arena);
     rt_buf_fini(&run->traffic->seen);
     rt_free(run->traffic);
 }
 
 const struct perf_amqp_scenario perf_amqp_traffic = {.name = "traffic",
-                                                     .open = on_open,
+                                                     .open = on_scenario_open,
                                                      .method = on_method,
-                                                     .begin = on_begin,
+                                                     .begin = on_client_traffic_start,
                                                      .message = on_message,
-                                                     .advance = on_advance,
-                                                     .close = on_close};
+                                                     .advance = traffic_advance,
+                                                     .close = on_scenario_close};

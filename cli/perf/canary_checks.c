@@ -119,7 +119,7 @@ static void lookup_start(struct canary_checks *self, answered_fn *answered, unsi
 
 // THE STEPS, from the last to the first
 
-static void check_end(struct canary_checks *self, uint64_t pause_ms) {
+static void check_end_and_schedule_next(struct canary_checks *self, uint64_t pause_ms) {
     struct canary *canary = self->canary;
     if (canary->run.is_stopping) return;
     if (!self->has_failed) canary->checked_ns = rt_loop_now(canary->run.loop);
@@ -128,20 +128,20 @@ static void check_end(struct canary_checks *self, uint64_t pause_ms) {
     rt_timer_after(&self->timer, pause_ms * RT_NS_PER_MS);
 }
 
-static void check_over(struct canary_checks *self) {
-    check_end(self, self->canary->config->check_ms);
+static void check_end_with_usual_pause(struct canary_checks *self) {
+    check_end_and_schedule_next(self, self->canary->config->check_ms);
 }
 
 // Limits consecutive moves. If the cluster keeps moving the probes away, it is asked only once in
 // each interval.
-static void on_moved(struct canary_checks *self, int status, const char *body) {
+static void on_bundle_moved(struct canary_checks *self, int status, const char *body) {
     if (is_success(self, status, body) && self->moves++ < self->broker_count)
-        return check_end(self, AFTER_MOVE_MS);
-    check_over(self);
+        return check_end_and_schedule_next(self, AFTER_MOVE_MS);
+    check_end_with_usual_pause(self);
 }
 
 // Servers answer with the range of a bundle as plain text, or as a string of JSON.
-static bool bundle_read(struct canary_checks *self, const char *body, char bundle[32]) {
+static bool bundle_range_parse(struct canary_checks *self, const char *body, char bundle[32]) {
     body += *body == '"';
     size_t size = strspn(body, "0123456789abcdefx_");
     snprintf(bundle, 32, "%.*s", (int)size, body);
@@ -150,13 +150,13 @@ static bool bundle_read(struct canary_checks *self, const char *body, char bundl
     return false;
 }
 
-static void on_spare_bundle(struct canary_checks *self, int status, const char *body) {
+static void on_bundle_to_move_looked_up(struct canary_checks *self, int status, const char *body) {
     struct rt_buf broker = {0};
     char bundle[32];
-    if (!is_success(self, status, body) || !bundle_read(self, body, bundle))
-        return check_over(self);
+    if (!is_success(self, status, body) || !bundle_range_parse(self, body, bundle))
+        return check_end_with_usual_pause(self);
     rt_form_encode(rt_bytes_of(self->destination->id), &broker);
-    request_start(self, on_moved, "PUT", "",
+    request_start(self, on_bundle_moved, "PUT", "",
                   "/admin/v2/namespaces/%s/%s/unload?destinationBroker=%.*s",
                   self->canary->config->space, bundle, (int)broker.size, (const char *)broker.data);
     rt_buf_fini(&broker);
@@ -164,7 +164,7 @@ static void on_spare_bundle(struct canary_checks *self, int status, const char *
 
 // Moves a probe to a broker that has none. The broker is chosen at random, so one that refuses
 // bundles does not block the others. The bundle is looked up again, since it may have been split.
-static void probe_move(struct canary_checks *self) {
+static void probe_move_to_uncovered_broker(struct canary_checks *self) {
     struct canary *canary = self->canary;
     unsigned uncovered = 0;
     rt_list_each (node, &canary->brokers) {
@@ -178,9 +178,9 @@ static void probe_move(struct canary_checks *self) {
         const struct canary_probe *probe = canary_probe_of(node);
         if (uncovered && probe->broker != canary_broker_unknown(canary) &&
             canary_broker_probes(canary, probe->broker) > 1)
-            return lookup_start(self, on_spare_bundle, probe->number, "/bundle");
+            return lookup_start(self, on_bundle_to_move_looked_up, probe->number, "/bundle");
     }
-    check_over(self);
+    check_end_with_usual_pause(self);
 }
 
 // The id of a broker is the address of one of its HTTP ports.
@@ -197,60 +197,61 @@ static struct canary_broker *owner_find(const struct canary *canary, const char 
     return owner ? owner : canary_broker_unknown(canary);
 }
 
-static void owner_lookup(struct canary_checks *self, struct rt_list *node);
+static void probe_owner_lookup(struct canary_checks *self, struct rt_list *node);
 
-static void on_owner(struct canary_checks *self, int status, const char *body) {
+static void on_owner_looked_up(struct canary_checks *self, int status, const char *body) {
     if (is_success(self, status, body)) self->probe->broker = owner_find(self->canary, body);
-    if (!self->canary->run.is_stopping) owner_lookup(self, self->probe->link.next);
+    if (!self->canary->run.is_stopping) probe_owner_lookup(self, self->probe->link.next);
 }
 
-static void owner_lookup(struct canary_checks *self, struct rt_list *node) {
-    if (node == &self->canary->probes) return probe_move(self);
+static void probe_owner_lookup(struct canary_checks *self, struct rt_list *node) {
+    if (node == &self->canary->probes) return probe_move_to_uncovered_broker(self);
     self->probe = canary_probe_of(node);
-    lookup_start(self, on_owner, self->probe->number, "");
+    lookup_start(self, on_owner_looked_up, self->probe->number, "");
 }
 
-static void probes_extend(struct canary_checks *self);
+static void missing_probes_add(struct canary_checks *self);
 
 // The topic is created explicitly, since automatic creation could give it partitions, which would
 // lie in other bundles.
-static void on_topic(struct canary_checks *self, int status, const char *body) {
+static void on_probe_topic_created(struct canary_checks *self, int status, const char *body) {
     if (status != 409 && !is_success(self, status, body)) {
         canary_probe_free(self->probe);
-        return check_over(self);
+        return check_end_with_usual_pause(self);
     }
     self->candidate++;
     self->probe_count++;
-    probes_extend(self);
+    missing_probes_add(self);
 }
 
-static void on_candidate(struct canary_checks *self, int status, const char *body) {
+static void on_candidate_bundle_looked_up(struct canary_checks *self, int status,
+                                          const char *body) {
     struct canary *canary = self->canary;
     char bundle[32];
-    if (!is_success(self, status, body) || !bundle_read(self, body, bundle))
-        return check_over(self);
+    if (!is_success(self, status, body) || !bundle_range_parse(self, body, bundle))
+        return check_end_with_usual_pause(self);
     rt_list_each (node, &canary->probes) {
         if (strcmp(canary_probe_of(node)->bundle, bundle) != 0) continue;
         self->candidate++;
         self->misses++;
-        return probes_extend(self);
+        return missing_probes_add(self);
     }
     canary_probe_add(canary, self->candidate, bundle);
     self->probe = canary_probe_of(canary->probes.prev);
-    request_start(self, on_topic, "PUT", "", "/admin/v2/persistent/%s/canary-%u",
+    request_start(self, on_probe_topic_created, "PUT", "", "/admin/v2/persistent/%s/canary-%u",
                   canary->config->space, self->candidate);
 }
 
-static void probes_extend(struct canary_checks *self) {
+static void missing_probes_add(struct canary_checks *self) {
     if (self->probe_count < self->broker_count && self->misses < MISSES_MAX)
-        return lookup_start(self, on_candidate, self->candidate, "/bundle");
+        return lookup_start(self, on_candidate_bundle_looked_up, self->candidate, "/bundle");
     if (self->probe_count < self->broker_count)
         failure_report(self, "the namespace has fewer bundles than the cluster has brokers");
-    owner_lookup(self, self->canary->probes.next);
+    probe_owner_lookup(self, self->canary->probes.next);
 }
 
-static void on_brokers(struct canary_checks *self, int status, const char *body) {
-    if (!is_success(self, status, body)) return check_over(self);
+static void on_brokers_listed(struct canary_checks *self, int status, const char *body) {
+    if (!is_success(self, status, body)) return check_end_with_usual_pause(self);
     json_t *list = json_loads(body, 0, NULL);
     size_t count = json_array_size(list);
     for (size_t i = 0; i < count; i++) {
@@ -260,20 +261,20 @@ static void on_brokers(struct canary_checks *self, int status, const char *body)
     json_decref(list);
     if (!count) {
         failure_report(self, "the answer names no broker");
-        return check_over(self);
+        return check_end_with_usual_pause(self);
     }
     self->broker_count = canary_brokers_sweep(self->canary);
-    probes_extend(self);
+    missing_probes_add(self);
 }
 
-static void on_created(struct canary_checks *self, int status, const char *body) {
-    if (status != 409 && !is_success(self, status, body)) return check_over(self);
-    request_start(self, on_brokers, "GET", "", "/admin/v2/brokers");
+static void on_namespace_ensured(struct canary_checks *self, int status, const char *body) {
+    if (status != 409 && !is_success(self, status, body)) return check_end_with_usual_pause(self);
+    request_start(self, on_brokers_listed, "GET", "", "/admin/v2/brokers");
 }
 
-static void on_namespace(struct canary_checks *self, int status, const char *body) {
-    if (status != 404) return on_created(self, status, body);
-    request_start(self, on_created, "PUT", namespace_policies, "/admin/v2/namespaces/%s",
+static void on_namespace_read(struct canary_checks *self, int status, const char *body) {
+    if (status != 404) return on_namespace_ensured(self, status, body);
+    request_start(self, on_namespace_ensured, "PUT", namespace_policies, "/admin/v2/namespaces/%s",
                   self->canary->config->space);
 }
 
@@ -281,7 +282,7 @@ static void check_begin(struct rt_timer *timer) {
     struct canary_checks *self = rt_container_of(timer, struct canary_checks, timer);
     self->has_failed = false;
     self->misses = 0;
-    request_start(self, on_namespace, "GET", "", "/admin/v2/namespaces/%s/bundles",
+    request_start(self, on_namespace_read, "GET", "", "/admin/v2/namespaces/%s/bundles",
                   self->canary->config->space);
 }
 

@@ -30,12 +30,13 @@ static void counter_add(struct canary_probe *probe, enum canary_counter counter,
     rt_counter_add(&probe->counters[counter], amount);
 }
 
-static void complain(const struct canary_probe *probe, client_result result, const char *why) {
+static void probe_error_print(const struct canary_probe *probe, client_result result,
+                              const char *why) {
     pulsar_complain(probe->canary->run.command, "%s: %s: %s", probe->topic,
                     client_result_name(result), why && *why ? why : client_result_text(result));
 }
 
-static void hold_release(struct canary *canary) {
+static void shutdown_hold_release(struct canary *canary) {
     canary->holds--;
     canary->released(canary);
 }
@@ -46,7 +47,7 @@ static void on_producer_closed(struct rt_task *task) {
     struct canary_probe *probe = rt_container_of(task, struct canary_probe, producer_closed);
     probe->producer = NULL;
     probe->is_producer_closing = false;
-    hold_release(probe->canary);
+    shutdown_hold_release(probe->canary);
 }
 
 static void producer_close(struct canary_probe *probe) {
@@ -59,7 +60,7 @@ static void producer_close(struct canary_probe *probe) {
 static void on_producer_ended(struct client_producer_owner *owner, client_result result,
                               const char *why) {
     struct canary_probe *probe = rt_container_of(owner, struct canary_probe, sending);
-    complain(probe, result, why);
+    probe_error_print(probe, result, why);
     producer_close(probe);
 }
 
@@ -128,7 +129,7 @@ static void message_check(struct canary_probe *probe, const struct client_messag
                     probe->topic, missing, message->id.ledger, message->id.entry);
 }
 
-static void on_arrived(struct client_consumer_owner *owner) {
+static void on_messages_arrived(struct client_consumer_owner *owner) {
     struct canary_probe *probe = rt_container_of(owner, struct canary_probe, receiving);
     for (const struct client_message *message; (message = client_consumer_take(probe->consumer));) {
         const struct client_id id = message->id;
@@ -141,7 +142,7 @@ static void on_consumer_closed(struct rt_task *task) {
     struct canary_probe *probe = rt_container_of(task, struct canary_probe, consumer_closed);
     probe->consumer = NULL;
     probe->is_consumer_closing = false;
-    hold_release(probe->canary);
+    shutdown_hold_release(probe->canary);
 }
 
 static void consumer_close(struct canary_probe *probe) {
@@ -154,8 +155,8 @@ static void on_consumer_ended(struct client_consumer_owner *owner, client_result
                               const char *why) {
     struct canary_probe *probe = rt_container_of(owner, struct canary_probe, receiving);
     bool is_taken = result == client_result_of(PROTO_PULSAR_ERR_CONSUMER_BUSY);
-    complain(probe, result,
-             is_taken ? "another canary runs; give each one its own --namespace" : why);
+    probe_error_print(probe, result,
+                      is_taken ? "another canary runs; give each one its own --namespace" : why);
     consumer_close(probe);
 }
 
@@ -194,7 +195,7 @@ void canary_probe_add(struct canary *canary, unsigned number, const char *bundle
     probe->sending =
         (struct client_producer_owner){.opened = on_producer_opened, .ended = on_producer_ended};
     probe->receiving = (struct client_consumer_owner){
-        .opened = on_consumer_opened, .arrived = on_arrived, .ended = on_consumer_ended};
+        .opened = on_consumer_opened, .arrived = on_messages_arrived, .ended = on_consumer_ended};
     rt_task_init(&probe->producer_closed, on_producer_closed, "canary producer closed");
     rt_task_init(&probe->consumer_closed, on_consumer_closed, "canary consumer closed");
     rt_metric_label(&labels, "topic", rt_bytes_of(probe->topic));

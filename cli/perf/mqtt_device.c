@@ -16,7 +16,8 @@ static const struct perf_mqtt_server *server_of(const struct perf_mqtt_device *d
     return &device->run->servers[device->number % device->run->server_count];
 }
 
-static void fail(struct perf_mqtt_device *device, const char *what, const char *why) {
+static void device_failure_report(struct perf_mqtt_device *device, const char *what,
+                                  const char *why) {
     device->run->events->failed(device, what, why);
 }
 
@@ -100,7 +101,8 @@ static void on_connack(struct perf_mqtt_device *device, const struct proto_mqtt_
         device->state = PERF_MQTT_PAUSING;
         return rt_conn_close(&device->conn, RT_OK);
     }
-    if (packet->code) return fail(device, "was refused", proto_mqtt_code_text(packet->code));
+    if (packet->code)
+        return device_failure_report(device, "was refused", proto_mqtt_code_text(packet->code));
     device->is_resumed = packet->session_present;
     device->window =
         proto_mqtt_property_number(packet->properties, PROTO_MQTT_RECEIVE_MAXIMUM, UINT16_MAX);
@@ -116,9 +118,10 @@ static void on_suback(struct perf_mqtt_device *device, const struct proto_mqtt_p
     struct rt_reader codes = rt_reader_over(packet->list);
     uint8_t code = rt_read_u8(&codes);
     if (proto_mqtt_code_is_failure(code))
-        return fail(device, "could not subscribe", proto_mqtt_code_text(code));
+        return device_failure_report(device, "could not subscribe", proto_mqtt_code_text(code));
     if (code < device->run->config->qos)
-        return fail(device, "could not subscribe", "the server grants less than --qos");
+        return device_failure_report(device, "could not subscribe",
+                                     "the server grants less than --qos");
     become_ready(device);
 }
 
@@ -151,9 +154,9 @@ static void packet_handle(struct perf_mqtt_device *device, const struct proto_mq
     else if (type == PROTO_MQTT_SUBACK && device->state == PERF_MQTT_SUBSCRIBING)
         on_suback(device, packet);
     else if (type == PROTO_MQTT_DISCONNECT)
-        fail(device, "was disconnected", proto_mqtt_code_text(packet->code));
+        device_failure_report(device, "was disconnected", proto_mqtt_code_text(packet->code));
     else if (type != PROTO_MQTT_PINGRESP)
-        fail(device, "got an unexpected packet", proto_mqtt_type_name(type));
+        device_failure_report(device, "got an unexpected packet", proto_mqtt_type_name(type));
 }
 
 static void on_frame(struct rt_conn *conn, const struct rt_frame *frame) {
@@ -162,7 +165,8 @@ static void on_frame(struct rt_conn *conn, const struct rt_frame *frame) {
     if (device->state == PERF_MQTT_LEAVING) return;
     struct rt_bytes bytes = rt_frame_bytes(frame, 0, frame->size);
     if (proto_mqtt_decode_from_server(bytes, version_of(device), &packet))
-        return fail(device, "got no valid packet of this --protocol", packet.problem);
+        return device_failure_report(device, "got no valid packet of this --protocol",
+                                     packet.problem);
     packet_handle(device, &packet);
 }
 
@@ -187,9 +191,10 @@ static void on_closed(struct rt_conn *conn, rt_err why) {
     device->has_conn = false;
     if (device->state == PERF_MQTT_PAUSING) return rt_timer_retry(&device->timer, RT_RETRY_SHORT);
     if (device->state != PERF_MQTT_LEAVING)
-        fail(device,
-             device->state == PERF_MQTT_CONNECTING ? "could not connect" : "lost its connection",
-             why ? rt_dial_err_text(why) : "closed by the server");
+        device_failure_report(device,
+                              device->state == PERF_MQTT_CONNECTING ? "could not connect"
+                                                                    : "lost its connection",
+                              why ? rt_dial_err_text(why) : "closed by the server");
     rt_timer_cancel(&device->timer);
     device->run->events->gone(device);
 }

@@ -8,7 +8,7 @@ static void fleet_open(struct perf_mqtt_run *run) {
     run->device_count = (uint32_t)run->config->devices;
 }
 
-static void device_describe(struct perf_mqtt_device *device, bool subscribes) {
+static void device_configure(struct perf_mqtt_device *device, bool subscribes) {
     const struct perf_mqtt_config *config = device->run->config;
     snprintf(device->id, sizeof(device->id), "%s-d%u", config->prefix, device->number);
     device->is_persistent = config->persistent || device->run->scenario->has_waves;
@@ -19,32 +19,32 @@ static void device_describe(struct perf_mqtt_device *device, bool subscribes) {
 
 // IDLE CONNECTIONS
 
-static void idle_describe(struct perf_mqtt_device *device) {
-    device_describe(device, device->number < device->run->config->subscribers);
+static void idle_device_configure(struct perf_mqtt_device *device) {
+    device_configure(device, device->number < device->run->config->subscribers);
 }
 
 const struct perf_mqtt_scenario perf_mqtt_idle = {
-    .name = "idle", .open = fleet_open, .describe = idle_describe};
+    .name = "idle", .open = fleet_open, .describe = idle_device_configure};
 
 // STORING SESSIONS
 
-static void sessions_describe(struct perf_mqtt_device *device) {
-    device_describe(device, true);
+static void sessions_device_configure(struct perf_mqtt_device *device) {
+    device_configure(device, true);
 }
 
 const struct perf_mqtt_scenario perf_mqtt_sessions = {.name = "sessions",
                                                       .has_waves = true,
                                                       .open = fleet_open,
-                                                      .describe = sessions_describe,
+                                                      .describe = sessions_device_configure,
                                                       .ready = perf_mqtt_device_leave};
 
 // RETURNING
 
-static void return_describe(struct perf_mqtt_device *device) {
-    device_describe(device, false);
+static void returning_device_configure(struct perf_mqtt_device *device) {
+    device_configure(device, false);
 }
 
-static void return_on_ready(struct perf_mqtt_device *device) {
+static void on_returning_device_ready(struct perf_mqtt_device *device) {
     struct perf_mqtt_run *run = device->run;
     // The CONNACK of 3.1 does not tell whether there was a session.
     bool is_lost = !device->is_resumed && run->config->protocol > 0;
@@ -57,8 +57,8 @@ static void return_on_ready(struct perf_mqtt_device *device) {
 
 // The messages of a session come from one publisher, and so must be in order. Their latency counts
 // from the device's first attempt to connect.
-static void return_on_message(struct perf_mqtt_device *device,
-                              const struct perf_mqtt_stamp *stamp) {
+static void on_returning_device_message(struct perf_mqtt_device *device,
+                                        const struct perf_mqtt_stamp *stamp) {
     struct perf_mqtt_run *run = device->run;
     if (stamp->number < device->next_number) {
         run->repeated++;
@@ -72,6 +72,6 @@ static void return_on_message(struct perf_mqtt_device *device,
 const struct perf_mqtt_scenario perf_mqtt_return = {.name = "return",
                                                     .has_waves = true,
                                                     .open = fleet_open,
-                                                    .describe = return_describe,
-                                                    .ready = return_on_ready,
-                                                    .message = return_on_message};
+                                                    .describe = returning_device_configure,
+                                                    .ready = on_returning_device_ready,
+                                                    .message = on_returning_device_message};

@@ -29,7 +29,7 @@ static void report_print(const struct perf_mqtt_run *run, const char *kind) {
     perf_totals_print(counts, sizeof(counts) / sizeof(counts[0]), json);
 }
 
-static void on_report(struct rt_timer *timer) {
+static void on_report_timer(struct rt_timer *timer) {
     const struct perf_mqtt_run *run = rt_container_of(timer, struct perf_mqtt_run, report);
     report_print(run, "progress");
     rt_timer_after(timer, run->config->report_s * RT_NS_PER_S);
@@ -56,23 +56,23 @@ void perf_mqtt_stop(struct perf_mqtt_run *run) {
     perf_mqtt_close(run);
 }
 
-static void on_end(struct rt_timer *timer) {
+static void on_duration_elapsed(struct rt_timer *timer) {
     perf_mqtt_stop(rt_container_of(timer, struct perf_mqtt_run, end));
 }
 
-static uint64_t later(uint64_t a_ns, uint64_t b_ns) {
+static uint64_t max_ns(uint64_t a_ns, uint64_t b_ns) {
     return a_ns > b_ns ? a_ns : b_ns;
 }
 
 // Closes the run if the server still has to answer or deliver something, and has made no progress
 // for too long.
-static void on_watch(struct rt_timer *timer) {
+static void on_watchdog_timer(struct rt_timer *timer) {
     struct perf_mqtt_run *run = rt_container_of(timer, struct perf_mqtt_run, watch);
     bool lacks_answers = run->connected.count < run->device_count || run->unanswered;
     uint64_t now_ns = rt_loop_now(run->loop);
     if (!lacks_answers && !missing_count(run)) run->waiting_since_ns = now_ns;
-    uint64_t since_ns = later(later(run->waiting_since_ns, run->connected.last_ns),
-                              later(run->published.last_ns, run->received.last_ns));
+    uint64_t since_ns = max_ns(max_ns(run->waiting_since_ns, run->connected.last_ns),
+                               max_ns(run->published.last_ns, run->received.last_ns));
     if (now_ns < since_ns + run->config->timeout_s * RT_NS_PER_S)
         return rt_timer_after(timer, PROGRESS_POLL_MS * RT_NS_PER_MS);
     pulsar_complain("perf mqtt", "no %s for %" PRIu64 " s; --timeout sets this time",
@@ -98,7 +98,7 @@ static void devices_start(struct perf_mqtt_run *run) {
     }
 }
 
-static void on_ready(struct perf_mqtt_device *device) {
+static void on_device_ready(struct perf_mqtt_device *device) {
     struct perf_mqtt_run *run = device->run;
     perf_meter_count(&run->connected, rt_loop_now(run->loop), device->since_ns);
     run->resumed += device->is_resumed;
@@ -110,14 +110,14 @@ static void on_ready(struct perf_mqtt_device *device) {
     if (run->scenario->all_ready) run->scenario->all_ready(run);
 }
 
-static void on_failed(struct perf_mqtt_device *device, const char *what, const char *why) {
+static void on_device_failed(struct perf_mqtt_device *device, const char *what, const char *why) {
     pulsar_complain("perf mqtt", "%s: the client %s %s: %s", rt_conn_peer(&device->conn),
                     device->id, what, why);
     device->run->has_failed = true;
     perf_mqtt_close(device->run);
 }
 
-static void on_gone(struct perf_mqtt_device *device) {
+static void on_device_closed(struct perf_mqtt_device *device) {
     struct perf_mqtt_run *run = device->run;
     rt_list_remove(&device->link);
     rt_free(device);
@@ -131,12 +131,13 @@ static void on_gone(struct perf_mqtt_device *device) {
 }
 
 void perf_mqtt_start(struct perf_mqtt_run *run) {
-    static const struct perf_mqtt_device_events events = {on_ready, on_failed, on_gone};
+    static const struct perf_mqtt_device_events events = {on_device_ready, on_device_failed,
+                                                          on_device_closed};
     run->events = &events;
     rt_list_init(&run->devices);
-    rt_timer_init(&run->report, run->loop, on_report, "perf mqtt report");
-    rt_timer_init(&run->watch, run->loop, on_watch, "perf mqtt watch");
-    rt_timer_init(&run->end, run->loop, on_end, "perf mqtt end");
+    rt_timer_init(&run->report, run->loop, on_report_timer, "perf mqtt report");
+    rt_timer_init(&run->watch, run->loop, on_watchdog_timer, "perf mqtt watch");
+    rt_timer_init(&run->end, run->loop, on_duration_elapsed, "perf mqtt end");
     rt_timer_after(&run->report, run->config->report_s * RT_NS_PER_S);
     rt_timer_after(&run->watch, PROGRESS_POLL_MS * RT_NS_PER_MS);
     run->waiting_since_ns = rt_loop_now(run->loop);

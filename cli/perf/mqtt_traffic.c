@@ -36,7 +36,7 @@ struct perf_mqtt_traffic {
 
 // Returns how many of the numbers below `total` leave the remainder `index` when divided by
 // `divisor`.
-static uint64_t share_of(int64_t total, int64_t divisor, int64_t index) {
+static uint64_t round_robin_share(int64_t total, int64_t divisor, int64_t index) {
     return (uint64_t)((total + divisor - 1 - index) / divisor);
 }
 
@@ -57,9 +57,9 @@ static void sender_enqueue(struct perf_mqtt_traffic *traffic, struct publisher *
 
 // Chooses the session of the next message. Each publisher cycles through its share of the sessions,
 // so that a session's messages lie apart.
-static void fill_address(struct publisher *publisher, struct perf_mqtt_stamp *stamp) {
+static void next_session_topic_choose(struct publisher *publisher, struct perf_mqtt_stamp *stamp) {
     const struct perf_mqtt_config *config = publisher->device->run->config;
-    uint64_t share = share_of(config->devices, config->publishers, stamp->publisher);
+    uint64_t share = round_robin_share(config->devices, config->publishers, stamp->publisher);
     uint64_t session = publisher->sent % share * (uint64_t)config->publishers + stamp->publisher;
     stamp->number = publisher->sent / share;
     snprintf(publisher->topic, sizeof(publisher->topic), PERF_MQTT_DEVICE_TOPIC, config->prefix,
@@ -79,7 +79,7 @@ static void send_one(struct perf_mqtt_traffic *traffic, struct publisher *publis
                                     .number = publisher->sent,
                                     .run = traffic->run_id,
                                     .publisher = publisher->device->number};
-    if (traffic->fills) fill_address(publisher, &stamp);
+    if (traffic->fills) next_session_topic_choose(publisher, &stamp);
     struct proto_mqtt_delivery message = {.topic = rt_bytes_of(publisher->topic),
                                           .payload = perf_payloads_next(&traffic->payloads),
                                           .qos = (uint8_t)run->config->qos,
@@ -121,7 +121,7 @@ static void traffic_advance(struct perf_mqtt_traffic *traffic) {
         perf_mqtt_close(run);
 }
 
-static void on_tick(struct rt_timer *timer) {
+static void on_pacing_timer(struct rt_timer *timer) {
     struct perf_mqtt_traffic *traffic = rt_container_of(timer, struct perf_mqtt_traffic, tick);
     if (!traffic->run->is_closing) traffic_advance(traffic);
 }
@@ -143,7 +143,7 @@ static void on_drained(struct perf_mqtt_device *device) {
     traffic_advance(traffic);
 }
 
-static void on_answered(struct perf_mqtt_device *device, uint16_t id, uint8_t code) {
+static void on_publish_answered(struct perf_mqtt_device *device, uint16_t id, uint8_t code) {
     struct perf_mqtt_run *run = device->run;
     struct publisher *publisher = publisher_at(run->traffic, device->number);
     if (!publisher || id > device->window || !publisher->flights[id].sent_ns)
@@ -193,7 +193,7 @@ static void on_message(struct perf_mqtt_device *device, const struct perf_mqtt_s
 
 // OPENING AND CLOSING
 
-static void traffic_open(struct perf_mqtt_run *run) {
+static void traffic_scenario_open(struct perf_mqtt_run *run) {
     const struct perf_mqtt_config *config = run->config;
     struct rt_random *random = rt_loop_random(run->loop);
     struct perf_mqtt_traffic *traffic = run->traffic = RT_NEW(struct perf_mqtt_traffic);
@@ -203,19 +203,19 @@ static void traffic_open(struct perf_mqtt_run *run) {
     traffic->publishers = rt_alloc_zero(traffic->publisher_count, sizeof(struct publisher));
     traffic->sent_max = config->messages ? (uint64_t)config->messages : UINT64_MAX;
     rt_list_init(&traffic->senders);
-    rt_timer_init(&traffic->tick, run->loop, on_tick, "perf mqtt tick");
+    rt_timer_init(&traffic->tick, run->loop, on_pacing_timer, "perf mqtt tick");
     perf_payloads_init(&traffic->payloads, PERF_PAYLOAD_RANDOM, config->size,
                        rt_random_u64(random));
     run->device_count = (uint32_t)(config->publishers + config->subscribers);
 }
 
-static void fill_open(struct perf_mqtt_run *run) {
-    traffic_open(run);
+static void fill_scenario_open(struct perf_mqtt_run *run) {
+    traffic_scenario_open(run);
     run->traffic->fills = true;
     run->traffic->sent_max = (uint64_t)(run->config->messages * run->config->devices);
 }
 
-static void device_describe(struct perf_mqtt_device *device) {
+static void device_configure(struct perf_mqtt_device *device) {
     const struct perf_mqtt_config *config = device->run->config;
     bool publishes = device->number < config->publishers;
     uint32_t index = publishes ? device->number : device->number - (uint32_t)config->publishers;
@@ -234,13 +234,13 @@ static void publisher_open(struct perf_mqtt_device *device) {
     if (device->number >= traffic->publisher_count) return;
     struct publisher *publisher = &traffic->publishers[device->number];
     uint32_t group = device->number % (uint32_t)config->groups;
-    uint64_t sessions = share_of(config->devices, config->publishers, device->number);
+    uint64_t sessions = round_robin_share(config->devices, config->publishers, device->number);
     publisher->device = device;
     rt_list_init(&publisher->link);
     snprintf(publisher->topic, sizeof(publisher->topic), "%s/%u/%u", config->prefix, group,
              device->number);
     publisher->sent_max = traffic->fills ? sessions * (uint64_t)config->messages : UINT64_MAX;
-    publisher->copies = share_of(config->subscribers, config->groups, group);
+    publisher->copies = round_robin_share(config->subscribers, config->groups, group);
     if (config->shared && publisher->copies) publisher->copies = 1;
     publisher->seen = rt_alloc_zero(publisher->copies + 1, sizeof(struct rt_buf));
     publisher->flights = rt_alloc_zero(device->window + 1, sizeof(struct flight));
@@ -276,11 +276,12 @@ static void traffic_close(struct perf_mqtt_run *run) {
     rt_free(traffic);
 }
 
-#define PUBLISHING                                                                    \
-    .describe = device_describe, .ready = publisher_open, .all_ready = traffic_begin, \
-    .answered = on_answered, .drained = on_drained, .time_over = sending_end,         \
+#define PUBLISHING                                                                     \
+    .describe = device_configure, .ready = publisher_open, .all_ready = traffic_begin, \
+    .answered = on_publish_answered, .drained = on_drained, .time_over = sending_end,  \
     .close = traffic_close
 
 const struct perf_mqtt_scenario perf_mqtt_traffic = {
-    .name = "traffic", .open = traffic_open, .message = on_message, PUBLISHING};
-const struct perf_mqtt_scenario perf_mqtt_fill = {.name = "fill", .open = fill_open, PUBLISHING};
+    .name = "traffic", .open = traffic_scenario_open, .message = on_message, PUBLISHING};
+const struct perf_mqtt_scenario perf_mqtt_fill = {
+    .name = "fill", .open = fill_scenario_open, PUBLISHING};

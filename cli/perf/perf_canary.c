@@ -84,13 +84,13 @@ static const struct rt_http_route routes[] = {
 
 // RUNNING
 
-static void on_send(struct rt_timer *timer) {
+static void on_send_timer(struct rt_timer *timer) {
     struct canary *canary = &rt_container_of(timer, struct process, send)->canary;
     rt_timer_after(timer, RT_NS_PER_S / (uint64_t)canary->config->rate);
     rt_list_each (node, &canary->probes) canary_probe_send(canary_probe_of(node));
 }
 
-static void on_measure(struct rt_timer *timer) {
+static void on_gauge_update_timer(struct rt_timer *timer) {
     struct process *self = rt_container_of(timer, struct process, measure);
     uint64_t age_ns = rt_loop_now(self->canary.run.loop) - self->canary.checked_ns;
     rt_timer_after(timer, MEASURE_MS * RT_NS_PER_MS);
@@ -113,7 +113,7 @@ static void totals_print(struct canary *canary) {
     if (!sums[CANARY_RECEIVED]) canary->status = CLI_FAILED;
 }
 
-static void on_released(struct canary *canary) {
+static void on_shutdown_hold_released(struct canary *canary) {
     struct process *self = rt_container_of(canary, struct process, canary);
     if (canary->holds) return;
     totals_print(canary);
@@ -127,7 +127,7 @@ static void on_released(struct canary *canary) {
 static void on_http_closed(struct rt_http_closing *closing) {
     struct canary *canary = &rt_container_of(closing, struct process, closing)->canary;
     canary->holds--;
-    on_released(canary);
+    on_shutdown_hold_released(canary);
 }
 
 static void on_stop(struct pulsar_run *run) {
@@ -141,7 +141,7 @@ static void on_stop(struct pulsar_run *run) {
     rt_http_server_close(self->http, &self->closing);
 }
 
-static void on_end(struct rt_timer *timer) {
+static void on_duration_elapsed(struct rt_timer *timer) {
     pulsar_run_stop(&rt_container_of(timer, struct process, end)->canary.run);
 }
 
@@ -179,18 +179,18 @@ static void on_start(struct pulsar_run *run) {
     canary_brokers_init(canary);
     rt_gauge_register(&self->check_age, run->machine->metrics, "geminga_canary_check_age_seconds",
                       "Time since the brokers and the owners of the topics were all found", "");
-    rt_timer_init(&self->send, run->loop, on_send, "canary send");
-    rt_timer_init(&self->measure, run->loop, on_measure, "canary measure");
-    rt_timer_init(&self->end, run->loop, on_end, "canary end");
-    on_send(&self->send);
-    on_measure(&self->measure);
+    rt_timer_init(&self->send, run->loop, on_send_timer, "canary send");
+    rt_timer_init(&self->measure, run->loop, on_gauge_update_timer, "canary measure");
+    rt_timer_init(&self->end, run->loop, on_duration_elapsed, "canary end");
+    on_send_timer(&self->send);
+    on_gauge_update_timer(&self->measure);
     if (canary->config->duration_s)
         rt_timer_after(&self->end, canary->config->duration_s * RT_NS_PER_S);
     canary_checks_start(&self->checks, canary);
 }
 
 // Returns what is wrong with the flags, or NULL.
-static const char *config_objection(const struct canary_config *config) {
+static const char *flags_error_text(const struct canary_config *config) {
     struct rt_buf full = {0};
     struct broker_name name;
     rt_buf_print(&full, "persistent://%s/canary", config->space);
@@ -211,10 +211,10 @@ static int run_canary(const struct cli_call *call) {
         .canary = {
             .run = {.start = on_start, .stop = on_stop, .backoff_max_ms = RT_RETRY_CONNECT.max_ms},
             .config = &config,
-            .released = on_released}};
+            .released = on_shutdown_hold_released}};
     int status = pulsar_config_load(call, command_name, &config, NULL, NULL);
     if (status) return status;
-    const char *objection = config_objection(&config);
+    const char *objection = flags_error_text(&config);
     if (objection) pulsar_complain(command_name, "%s", objection);
     status = objection ? CLI_USAGE : pulsar_run(&self.canary.run, command_name, &config.access);
     rt_config_fini(&table, &config);

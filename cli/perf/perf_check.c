@@ -3,7 +3,7 @@
 #include <string.h>
 
 // Returns the bytes at the offset. They are zero if they were never written.
-static uint8_t *bytes_ensure(struct rt_buf *buf, size_t offset, size_t size) {
+static uint8_t *buffer_range_ensure(struct rt_buf *buf, size_t offset, size_t size) {
     if (buf->size < offset + size) {
         size_t grown = 2 * (offset + size);
         rt_buf_reserve(buf, grown - buf->size);
@@ -14,14 +14,14 @@ static uint8_t *bytes_ensure(struct rt_buf *buf, size_t offset, size_t size) {
 }
 
 static bool mark_if_unseen(struct perf_check *check, uint64_t sequence) {
-    uint8_t *byte = bytes_ensure(&check->seen, sequence / 8, 1),
+    uint8_t *byte = buffer_range_ensure(&check->seen, sequence / 8, 1),
             bit = (uint8_t)(1U << sequence % 8);
     bool is_new = !(*byte & bit);
     *byte |= bit;
     return is_new;
 }
 
-static bool key_number(struct rt_bytes key, size_t *number) {
+static bool key_parse_as_number(struct rt_bytes key, size_t *number) {
     *number = 0;
     for (size_t i = 0; i < key.size; i++) {
         if (key.data[i] < '0' || key.data[i] > '9') return false;
@@ -34,8 +34,8 @@ static bool key_number(struct rt_bytes key, size_t *number) {
 static bool is_in_order(struct perf_check *check, struct rt_bytes key, uint64_t sequence) {
     size_t number;
     uint64_t next;
-    if (!key_number(key, &number)) return true;
-    uint8_t *latest = bytes_ensure(&check->latest, number * sizeof(next), sizeof(next));
+    if (!key_parse_as_number(key, &number)) return true;
+    uint8_t *latest = buffer_range_ensure(&check->latest, number * sizeof(next), sizeof(next));
     memcpy(&next, latest, sizeof(next));
     if (sequence < next) return false;
     next = sequence + 1;

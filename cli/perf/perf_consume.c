@@ -139,7 +139,7 @@ struct load {
     int status;
 };
 
-static void finish(struct load *load) {
+static void load_finish(struct load *load) {
     if (load->is_closing) return;
     load->is_closing = true;
     rt_timer_cancel(&load->tick);
@@ -149,7 +149,7 @@ static void finish(struct load *load) {
         client_consumer_close(load->sinks[i].consumer, &load->sinks[i].closed);
 }
 
-static void closed_run(struct rt_task *task) {
+static void on_consumer_closed(struct rt_task *task) {
     struct load *load = rt_container_of(task, struct sink, closed)->load;
     const char *histogram = load->config->histogram;
     if (++load->closed_count < load->sink_count) return;
@@ -160,13 +160,13 @@ static void closed_run(struct rt_task *task) {
     pulsar_run_end(&load->run, load->status);
 }
 
-static void on_end(struct rt_timer *timer) {
-    finish(rt_container_of(timer, struct load, end));
+static void on_duration_elapsed(struct rt_timer *timer) {
+    load_finish(rt_container_of(timer, struct load, end));
 }
 
 // RECEIVING
 
-static uint64_t allowed_now(const struct load *load) {
+static uint64_t messages_allowed_so_far(const struct load *load) {
     const struct consume_config *config = load->config;
     uint64_t allowed = config->messages ? (uint64_t)config->messages : UINT64_MAX;
     if (!config->rate) return allowed;
@@ -185,10 +185,10 @@ static void check_sequence(struct sink *sink, const struct client_message *messa
     load->status = CLI_FAILED;
 }
 
-static void take_from(struct sink *sink) {
+static void consumer_messages_take(struct sink *sink) {
     struct load *load = sink->load;
     uint64_t now_ms = rt_machine_wall_ns(load->run.machine) / RT_NS_PER_MS;
-    uint64_t allowed = allowed_now(load);
+    uint64_t allowed = messages_allowed_so_far(load);
     while (!load->is_closing && load->taken < allowed) {
         const struct client_message *message = client_consumer_take(sink->consumer);
         if (!message) break;
@@ -199,29 +199,32 @@ static void take_from(struct sink *sink) {
                    now_ms > sent_ms ? (now_ms - sent_ms) * RT_NS_PER_MS : 0);
         if (!load->is_reader) client_consumer_ack(sink->consumer, &message->id);
     }
-    if (load->config->messages && load->taken >= (uint64_t)load->config->messages) finish(load);
+    if (load->config->messages && load->taken >= (uint64_t)load->config->messages)
+        load_finish(load);
 }
 
-static void on_arrived(struct client_consumer_owner *owner) {
+static void on_messages_arrived(struct client_consumer_owner *owner) {
     struct sink *sink = rt_container_of(owner, struct sink, owner);
-    if (sink->load->stats.loop) take_from(sink);
+    if (sink->load->stats.loop) consumer_messages_take(sink);
 }
 
-static void on_tick(struct rt_timer *timer) {
+static void on_pacing_timer(struct rt_timer *timer) {
     struct load *load = rt_container_of(timer, struct load, tick);
-    for (size_t i = 0; i < load->sink_count && !load->is_closing; i++) take_from(&load->sinks[i]);
+    for (size_t i = 0; i < load->sink_count && !load->is_closing; i++)
+        consumer_messages_take(&load->sinks[i]);
     if (!load->is_closing) rt_timer_after(timer, TICK_MS * RT_NS_PER_MS);
 }
 
 // STARTING
 
-static void on_opened(struct client_consumer_owner *owner, client_result result, const char *why) {
+static void on_consumer_opened(struct client_consumer_owner *owner, client_result result,
+                               const char *why) {
     struct load *load = rt_container_of(owner, struct sink, owner)->load;
     const struct consume_config *config = load->config;
     if (result) {
         pulsar_run_explain(&load->run, result, why);
         load->status = CLI_FAILED;
-        return finish(load);
+        return load_finish(load);
     }
     if (++load->open_count < load->sink_count) return;
     load->started_ns = rt_loop_clock(load->run.loop);
@@ -230,31 +233,32 @@ static void on_opened(struct client_consumer_owner *owner, client_result result,
     rt_timer_after(&load->tick, TICK_MS * RT_NS_PER_MS);
 }
 
-static void on_ended(struct client_consumer_owner *owner, client_result result, const char *why) {
+static void on_consumer_ended(struct client_consumer_owner *owner, client_result result,
+                              const char *why) {
     struct load *load = rt_container_of(owner, struct sink, owner)->load;
     pulsar_complain(load->name, "%s: %s", client_result_name(result), why);
     load->status = CLI_FAILED;
-    finish(load);
+    load_finish(load);
 }
 
-static uint32_t count_of(int64_t value) {
+static uint32_t clamp_to_u32(int64_t value) {
     return value < UINT32_MAX ? (uint32_t)value : UINT32_MAX;
 }
 
-static void sink_open(struct load *load, size_t index) {
+static void consumer_open(struct load *load, size_t index) {
     const struct consume_config *config = load->config;
     struct sink *sink = &load->sinks[index];
     size_t for_topic = load->sink_count / (size_t)config->topics;
     struct client_consumer_options options = {.topics = &load->topics[index / for_topic],
                                               .topic_count = 1,
-                                              .queue_size = count_of(config->queue)};
+                                              .queue_size = clamp_to_u32(config->queue)};
     if (load->is_reader) {
         options.start = load->start;
     } else {
         options.subscription = load->subscriptions[index % for_topic / (size_t)config->consumers];
         options.type = (enum proto_pulsar_subscription_type)config->type;
         options.initial = (enum proto_pulsar_initial_position)config->position;
-        options.queue_size_all = count_of(config->queue_all);
+        options.queue_size_all = clamp_to_u32(config->queue_all);
         options.ack_delay_ms = config->ack_delay_ms;
         options.acks_within_batches = config->acks_within_batches;
         options.replicates_subscription = config->replicated;
@@ -262,20 +266,20 @@ static void sink_open(struct load *load, size_t index) {
     sink->load = load;
     sink->check = &load->checks[load->is_reader ? index : index / (size_t)config->consumers];
     sink->owner = (struct client_consumer_owner){
-        .opened = on_opened, .arrived = on_arrived, .ended = on_ended};
-    rt_task_init(&sink->closed, closed_run, "perf closed");
+        .opened = on_consumer_opened, .arrived = on_messages_arrived, .ended = on_consumer_ended};
+    rt_task_init(&sink->closed, on_consumer_closed, "perf closed");
     sink->consumer = client_consumer_open(load->run.client, &options, &sink->owner);
 }
 
 static void on_start(struct pulsar_run *run) {
     struct load *load = rt_container_of(run, struct load, run);
-    rt_timer_init(&load->tick, run->loop, on_tick, "perf tick");
-    rt_timer_init(&load->end, run->loop, on_end, "perf end");
-    for (size_t i = 0; i < load->sink_count; i++) sink_open(load, i);
+    rt_timer_init(&load->tick, run->loop, on_pacing_timer, "perf tick");
+    rt_timer_init(&load->end, run->loop, on_duration_elapsed, "perf end");
+    for (size_t i = 0; i < load->sink_count; i++) consumer_open(load, i);
 }
 
 static void on_stop(struct pulsar_run *run) {
-    finish(rt_container_of(run, struct load, run));
+    load_finish(rt_container_of(run, struct load, run));
 }
 
 // Accepts a list with as many names as subscriptions, or a single name that becomes their prefix.
@@ -323,7 +327,7 @@ static int load_run(struct load *load, const char *const *topics, size_t topic_c
     return pulsar_run(&load->run, load->name, &config->access);
 }
 
-static int run_any(const struct cli_call *call, bool is_reader) {
+static int run_consume_or_read(const struct cli_call *call, bool is_reader) {
     struct consume_config config = {.topics = 0};
     struct load *load = RT_NEW(struct load);
     const char **rest = rt_alloc_zero((size_t)call->argc + 1, sizeof(*rest));
@@ -346,11 +350,11 @@ static int run_any(const struct cli_call *call, bool is_reader) {
 }
 
 static int run_consume(const struct cli_call *call) {
-    return run_any(call, false);
+    return run_consume_or_read(call, false);
 }
 
 static int run_read(const struct cli_call *call) {
-    return run_any(call, true);
+    return run_consume_or_read(call, true);
 }
 
 const struct cli_command cli_command_perf_consume = {

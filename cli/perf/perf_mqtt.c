@@ -156,7 +156,7 @@ static rt_err servers_read(struct command *command, struct rt_why *why) {
     return RT_OK;
 }
 
-static rt_err sources_read(struct command *command, struct rt_why *why) {
+static rt_err source_addresses_parse(struct command *command, struct rt_why *why) {
     struct rt_real_options *machine = &command->load.machine;
     machine->sources = list_split(command->config.sources, &command->arena, &machine->source_count);
     for (size_t i = 0; i < machine->source_count; i++) {
@@ -210,7 +210,8 @@ static void on_stop(struct perf_load *load) {
 }
 
 static int command_run(struct command *command, struct rt_why *why) {
-    if (flags_check(&command->run, why) || sources_read(command, why) || servers_read(command, why))
+    if (flags_check(&command->run, why) || source_addresses_parse(command, why) ||
+        servers_read(command, why))
         return CLI_USAGE;
     command->load.start = on_start;
     command->load.stop = on_stop;

@@ -40,7 +40,7 @@ static const char *const colours[] = {"black", "white", "red", "steel", "oak", "
 
 #define ANY(random, names) (names)[rt_random_below(random, sizeof(names) / sizeof((names)[0]))]
 
-static void order_print(struct rt_buf *out, struct rt_random *random) {
+static void fake_order_fields_print(struct rt_buf *out, struct rt_random *random) {
     rt_buf_print(out, ",\"type\":\"%s\"", ANY(random, types));
     rt_buf_print(out, ",\"time\":%" PRIu64, 1700000000000 + rt_random_below(random, 86400000));
     rt_buf_print(out, ",\"customer\":%" PRIu64, rt_random_below(random, 10000000));
@@ -48,7 +48,7 @@ static void order_print(struct rt_buf *out, struct rt_random *random) {
     rt_buf_print(out, ",\"session\":\"%016" PRIx64 "\"", rt_random_u64(random));
 }
 
-static void item_print(struct rt_buf *out, struct rt_random *random, bool is_first) {
+static void fake_order_item_print(struct rt_buf *out, struct rt_random *random, bool is_first) {
     rt_buf_print(out, "%s{\"sku\":\"%010" PRIX64 "\"", is_first ? "" : ",",
                  rt_random_u64(random) >> 24);
     rt_buf_print(out, ",\"name\":\"%s", ANY(random, colours));
@@ -64,12 +64,12 @@ static void event_print(struct rt_buf *out, size_t size, struct rt_random *rando
     size_t token_end = out->size + size - end.size, items_end = token_end - token.size;
     rt_buf_print(out, "{\"id\":\"%0*d\"", ID_DIGITS, 0);
     size_t fitting = out->size;
-    order_print(out, random);
+    fake_order_fields_print(out, random);
     if (out->size + items.size > items_end) out->size = fitting;
     rt_buf_append(out, items);
     for (bool is_first = true; out->size <= items_end; is_first = false) {
         fitting = out->size;
-        item_print(out, random, is_first);
+        fake_order_item_print(out, random, is_first);
     }
     out->size = fitting;
     rt_buf_append(out, token);

@@ -162,12 +162,12 @@ struct load {
 
 // STOPPING
 
-static void sources_close(struct load *load) {
+static void producers_close(struct load *load) {
     for (size_t i = 0; i < load->source_count; i++)
         client_producer_close(load->sources[i].producer, &load->sources[i].closed);
 }
 
-static void finish(struct load *load) {
+static void load_finish(struct load *load) {
     if (load->is_closing) return;
     load->is_closing = true;
     rt_timer_cancel(&load->tick);
@@ -176,7 +176,7 @@ static void finish(struct load *load) {
     if (load->txns.client)
         perf_txns_close(&load->txns);
     else
-        sources_close(load);
+        producers_close(load);
 }
 
 static void on_txns_closed(struct perf_txns *txns) {
@@ -185,7 +185,7 @@ static void on_txns_closed(struct perf_txns *txns) {
         printf("%llu transactions committed, %llu failed\n", (unsigned long long)txns->committed,
                (unsigned long long)txns->failed);
     if (txns->failed) load->status = CLI_FAILED;
-    sources_close(load);
+    producers_close(load);
 }
 
 static void on_txn_begun(struct perf_txns *txns, struct client_txn *txn) {
@@ -194,13 +194,13 @@ static void on_txn_begun(struct perf_txns *txns, struct client_txn *txn) {
         client_txn_prepare(txn, load->sources[i].producer);
 }
 
-static void on_txns_broken(struct perf_txns *txns) {
+static void on_txn_begin_failed(struct perf_txns *txns) {
     struct load *load = rt_container_of(txns, struct load, txns);
     load->status = CLI_FAILED;
-    finish(load);
+    load_finish(load);
 }
 
-static void closed_run(struct rt_task *task) {
+static void on_producer_closed(struct rt_task *task) {
     struct load *load = rt_container_of(task, struct source, closed)->load;
     const char *histogram = load->config->histogram;
     if (++load->closed_count < load->source_count) return;
@@ -213,15 +213,16 @@ static void closed_run(struct rt_task *task) {
     pulsar_run_end(&load->run, load->status);
 }
 
-static void on_end(struct rt_timer *timer) {
-    finish(rt_container_of(timer, struct load, end));
+static void on_duration_elapsed(struct rt_timer *timer) {
+    load_finish(rt_container_of(timer, struct load, end));
 }
 
 // SENDING
 
 static void send_more(struct load *load);
 
-static void sent(struct client_send *send, client_result result, const struct client_id *id) {
+static void on_message_sent(struct client_send *send, client_result result,
+                            const struct client_id *id) {
     struct sending *sending = rt_container_of(send, struct sending, send);
     struct load *load = sending->load;
     uint64_t wanted = (uint64_t)load->config->messages;
@@ -237,13 +238,13 @@ static void sent(struct client_send *send, client_result result, const struct cl
         if (load->config->exits_on_failure) {
             pulsar_complain("perf produce", "%s: %s", client_result_name(result),
                             client_result_text(result));
-            return finish(load);
+            return load_finish(load);
         }
     }
-    if (wanted && load->ended == wanted) finish(load);
+    if (wanted && load->ended == wanted) load_finish(load);
 }
 
-static struct sending *sending_get(struct load *load) {
+static struct sending *send_state_acquire(struct load *load) {
     struct rt_list *node = rt_list_pop_front(&load->idle);
     struct sending *sending =
         node ? rt_container_of(node, struct sending, link) : RT_NEW(struct sending);
@@ -264,7 +265,7 @@ static bool send_one(struct load *load, struct source *source) {
     struct rt_random *random = rt_loop_random(load->run.loop);
     struct client_txn *txn = load->txns.client ? perf_txns_take(&load->txns) : NULL;
     if (load->txns.client && !txn) return false;
-    struct sending *sending = sending_get(load);
+    struct sending *sending = send_state_acquire(load);
     char key[24];
     struct client_payload payload = {.txn = txn};
     payload.data = load->body_count ? load->bodies[rt_random_below(random, load->body_count)]
@@ -295,12 +296,12 @@ static bool send_one(struct load *load, struct source *source) {
         pulsar_complain("perf produce", "%s: %s", client_result_name(result),
                         client_result_text(result));
         load->status = CLI_FAILED;
-        finish(load);
+        load_finish(load);
     }
     return false;
 }
 
-static uint64_t allowed_now(const struct load *load) {
+static uint64_t messages_allowed_so_far(const struct load *load) {
     const struct produce_config *config = load->config;
     uint64_t allowed = config->messages ? (uint64_t)config->messages : UINT64_MAX;
     if (!config->rate) return allowed;
@@ -311,7 +312,7 @@ static uint64_t allowed_now(const struct load *load) {
 
 // Sends with each producer in turn, skipping those whose queue is full.
 static void send_more(struct load *load) {
-    uint64_t allowed = allowed_now(load);
+    uint64_t allowed = messages_allowed_so_far(load);
     size_t full = 0;
     if (load->is_sending) return;
     load->is_sending = true;
@@ -328,7 +329,7 @@ static void on_txns_ready(struct perf_txns *txns) {
     if (!load->is_closing) send_more(load);
 }
 
-static void on_tick(struct rt_timer *timer) {
+static void on_pacing_timer(struct rt_timer *timer) {
     struct load *load = rt_container_of(timer, struct load, tick);
     uint64_t tick_ns = TICK_MS * RT_NS_PER_MS;
     uint64_t ticks = (rt_loop_now(load->run.loop) - load->started_ns) / tick_ns;
@@ -336,7 +337,7 @@ static void on_tick(struct rt_timer *timer) {
     if (!load->is_closing) rt_timer_at(timer, load->started_ns + (ticks + 1) * tick_ns);
 }
 
-static void on_room(struct client_producer_owner *owner) {
+static void on_producer_has_room(struct client_producer_owner *owner) {
     struct source *source = rt_container_of(owner, struct source, owner);
     source->is_full = false;
     if (!source->load->is_closing) send_more(source->load);
@@ -344,20 +345,21 @@ static void on_room(struct client_producer_owner *owner) {
 
 // STARTING
 
-static void on_opened(struct client_producer_owner *owner, client_result result, const char *why) {
+static void on_producer_opened(struct client_producer_owner *owner, client_result result,
+                               const char *why) {
     struct load *load = rt_container_of(owner, struct source, owner)->load;
     const struct produce_config *config = load->config;
     if (result) {
         pulsar_run_explain(&load->run, result, why);
         load->status = CLI_FAILED;
-        return finish(load);
+        return load_finish(load);
     }
     if (++load->open_count < load->source_count) return;
     load->started_ns = rt_loop_clock(load->run.loop);
     perf_begin(&load->stats, load->run.loop, config->report_s, config->warmup_s);
     load->txns = (struct perf_txns){.ready = on_txns_ready,
                                     .prepare = on_txn_begun,
-                                    .broken = on_txns_broken,
+                                    .broken = on_txn_begin_failed,
                                     .closed = on_txns_closed};
     if (config->txn_messages)
         perf_txns_open(&load->txns, load->run.client, (uint64_t)config->txn_messages);
@@ -386,8 +388,9 @@ static void source_open(struct load *load, size_t index) {
                              ? config->producer_name
                              : rt_arena_print(&load->arena, "%s-%zu", config->producer_name, index);
     source->load = load;
-    source->owner = (struct client_producer_owner){.opened = on_opened, .has_room = on_room};
-    rt_task_init(&source->closed, closed_run, "perf closed");
+    source->owner = (struct client_producer_owner){.opened = on_producer_opened,
+                                                   .has_room = on_producer_has_room};
+    rt_task_init(&source->closed, on_producer_closed, "perf closed");
     source->producer = client_producer_open(load->run.client, &producing, &source->owner);
 }
 
@@ -396,13 +399,13 @@ static void on_start(struct pulsar_run *run) {
     if (!load->body_count)
         perf_payloads_init(&load->payloads, (enum perf_payload_kind)load->config->payload_kind,
                            load->config->size, rt_random_u64(rt_loop_random(run->loop)));
-    rt_timer_init(&load->tick, run->loop, on_tick, "perf tick");
-    rt_timer_init(&load->end, run->loop, on_end, "perf end");
+    rt_timer_init(&load->tick, run->loop, on_pacing_timer, "perf tick");
+    rt_timer_init(&load->end, run->loop, on_duration_elapsed, "perf end");
     for (size_t i = 0; i < load->source_count; i++) source_open(load, i);
 }
 
 static void on_stop(struct pulsar_run *run) {
-    finish(rt_container_of(run, struct load, run));
+    load_finish(rt_container_of(run, struct load, run));
 }
 
 static void body_add(struct load *load, struct rt_bytes body) {
@@ -427,7 +430,7 @@ static bool bodies_load(struct load *load) {
     return load->body_count > 0;
 }
 
-static bool payload_flags_fit(const struct produce_config *config) {
+static bool payload_flags_check(const struct produce_config *config) {
     if (config->payload_kind != PERF_PAYLOAD_IDENTICAL && config->payload_file[0])
         pulsar_complain("perf produce", "give either --payload-kind or --payload-file");
     else if (config->payload_kind == PERF_PAYLOAD_JSON && config->size < PERF_JSON_SIZE_MIN)
@@ -444,7 +447,7 @@ static int load_run(struct load *load, const char *const *topics, size_t topic_c
         pulsar_complain("perf produce", "expected one topic, or as many as --num-topics");
         return CLI_USAGE;
     }
-    if (!payload_flags_fit(config)) return CLI_USAGE;
+    if (!payload_flags_check(config)) return CLI_USAGE;
     if (!bodies_load(load)) return CLI_FAILED;
     load->source_count = (size_t)config->topics * (size_t)config->producers;
     load->sources = rt_alloc_zero(load->source_count, sizeof(load->sources[0]));

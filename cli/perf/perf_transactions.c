@@ -22,7 +22,7 @@ static void close_if_idle(struct perf_txns *self) {
 
 // ENDING
 
-static void on_ended(struct client_call *call, client_result result, const char *why) {
+static void on_txn_ended(struct client_call *call, client_result result, const char *why) {
     struct perf_txn *txn = rt_container_of(call, struct perf_txn, ending);
     struct perf_txns *self = txn->all;
     self->committed += txn->commits && !result;
@@ -37,10 +37,10 @@ static void on_ended(struct client_call *call, client_result result, const char 
     self->ready(self);
 }
 
-static void end(struct perf_txns *self, struct client_txn *txn, bool commits) {
+static void txn_commit_or_abort(struct perf_txns *self, struct client_txn *txn, bool commits) {
     struct perf_txn *ending = RT_NEW(struct perf_txn);
     ending->all = self;
-    ending->ending.done = on_ended;
+    ending->ending.done = on_txn_ended;
     ending->commits = commits;
     self->ending++;
     if (commits)
@@ -51,8 +51,8 @@ static void end(struct perf_txns *self, struct client_txn *txn, bool commits) {
 
 // BEGINNING
 
-static void on_begun(struct client_txn_beginning *beginning, client_result result,
-                     const char *why) {
+static void on_txn_begun(struct client_txn_beginning *beginning, client_result result,
+                         const char *why) {
     struct perf_txn *txn = rt_container_of(beginning, struct perf_txn, beginning);
     struct perf_txns *self = txn->all;
     self->beginning--;
@@ -65,7 +65,7 @@ static void on_begun(struct client_txn_beginning *beginning, client_result resul
         return self->broken(self);
     }
     if (self->is_closing) {
-        end(self, txn->beginning.txn, false);
+        txn_commit_or_abort(self, txn->beginning.txn, false);
         rt_free(txn);
         return;
     }
@@ -76,13 +76,13 @@ static void on_begun(struct client_txn_beginning *beginning, client_result resul
     self->ready(self);
 }
 
-static void spare_fill(struct perf_txns *self) {
+static void spare_txns_begin(struct perf_txns *self) {
     unsigned count = self->beginning;
     rt_list_each (node, &self->spare) count++;
     for (; count < SPARE; count++) {
         struct perf_txn *txn = RT_NEW(struct perf_txn);
         txn->all = self;
-        txn->beginning.done = on_begun;
+        txn->beginning.done = on_txn_begun;
         self->beginning++;
         client_txn_begin(self->client, &txn->beginning);
     }
@@ -92,7 +92,7 @@ void perf_txns_open(struct perf_txns *self, struct client *client, uint64_t size
     self->client = client;
     self->size = size;
     rt_list_init(&self->spare);
-    spare_fill(self);
+    spare_txns_begin(self);
 }
 
 // USING
@@ -105,7 +105,7 @@ struct client_txn *perf_txns_take(struct perf_txns *self) {
     self->current = txn->beginning.txn;
     self->used = 0;
     rt_free(txn);
-    spare_fill(self);
+    spare_txns_begin(self);
     return self->current;
 }
 
@@ -113,7 +113,7 @@ void perf_txns_sent(struct perf_txns *self) {
     if (++self->used < self->size) return;
     struct client_txn *txn = self->current;
     self->current = NULL;
-    end(self, txn, true);
+    txn_commit_or_abort(self, txn, true);
 }
 
 void perf_txns_close(struct perf_txns *self) {
@@ -121,10 +121,10 @@ void perf_txns_close(struct perf_txns *self) {
     struct rt_list *node;
     self->is_closing = true;
     self->current = NULL;
-    if (current) end(self, current, true);
+    if (current) txn_commit_or_abort(self, current, true);
     while ((node = rt_list_pop_front(&self->spare))) {
         struct perf_txn *txn = rt_container_of(node, struct perf_txn, link);
-        end(self, txn->beginning.txn, false);
+        txn_commit_or_abort(self, txn->beginning.txn, false);
         rt_free(txn);
     }
     close_if_idle(self);

@@ -25,7 +25,7 @@ static const char *path_of(struct export *self, const char *folder, const char *
 }
 
 // Returns whether the export goes on.
-static bool write_check(struct export *self, rt_err err, const char *path) {
+static bool write_result_check(struct export *self, rt_err err, const char *path) {
     if (err && !self->has_failed)
         pulsar_complain("region export", "writing %s: %s", path, rt_err_text(err));
     self->has_failed |= err != RT_OK;
@@ -34,52 +34,53 @@ static bool write_check(struct export *self, rt_err err, const char *path) {
 
 static void file_remove(struct export *self, const char *path) {
     const rt_err err = rt_path_remove_now(self->run->session.machine, path);
-    write_check(self, err == RT_ENOTFOUND ? RT_OK : err, path);
+    write_result_check(self, err == RT_ENOTFOUND ? RT_OK : err, path);
 }
 
-static const char *draft_path(struct export *self, enum export_kind kind) {
+static const char *partial_file_path(struct export *self, enum export_kind kind) {
     return path_of(self, ".", rt_arena_print(&self->run->arena, ".%s.partial", folders[kind]));
 }
 
-static void draft_flush(struct export *self, enum export_kind kind) {
+static void partial_file_flush(struct export *self, enum export_kind kind) {
     struct export_file *draft = &self->files[kind];
     struct rt_why why;
     if (!draft->file && !self->has_failed) {
-        const char *path = draft_path(self, kind);
+        const char *path = partial_file_path(self, kind);
         file_remove(self, path);
-        write_check(self,
-                    rt_file_open_now(self->run->session.machine, path,
-                                     RT_FILE_WRITE | RT_FILE_CREATE | RT_FILE_SECRET, &draft->file,
-                                     &why),
-                    path);
+        write_result_check(self,
+                           rt_file_open_now(self->run->session.machine, path,
+                                            RT_FILE_WRITE | RT_FILE_CREATE | RT_FILE_SECRET,
+                                            &draft->file, &why),
+                           path);
     }
     if (!self->has_failed && draft->pending.size)
-        write_check(self,
-                    rt_file_write_now(draft->file, draft->size, rt_buf_bytes(&draft->pending)),
-                    rt_file_path(draft->file));
+        write_result_check(
+            self, rt_file_write_now(draft->file, draft->size, rt_buf_bytes(&draft->pending)),
+            rt_file_path(draft->file));
     draft->size += draft->pending.size;
     rt_buf_clear(&draft->pending);
 }
 
-void export_line(struct export *self, enum export_kind kind, struct rt_bytes line) {
+void export_line_append(struct export *self, enum export_kind kind, struct rt_bytes line) {
     struct export_file *draft = &self->files[kind];
     rt_buf_append(&draft->pending, line);
     rt_buf_append(&draft->pending, RT_BYTES_LITERAL("\n"));
     draft->lines++;
-    if (draft->pending.size >= FLUSH_BYTES) draft_flush(self, kind);
+    if (draft->pending.size >= FLUSH_BYTES) partial_file_flush(self, kind);
 }
 
-static void draft_end(struct export *self, enum export_kind kind, const char *folder,
-                      const char *name) {
+static void partial_file_commit(struct export *self, enum export_kind kind, const char *folder,
+                                const char *name) {
     struct rt_machine *machine = self->run->session.machine;
     struct export_file *draft = &self->files[kind];
     const char *parent = path_of(self, folder, ""), *path = path_of(self, folder, name);
     struct rt_why why;
-    draft_flush(self, kind);
-    if (!self->has_failed && write_check(self, rt_file_sync_now(draft->file), path) &&
-        write_check(self, rt_dir_create_now(machine, parent, &why), parent) &&
-        write_check(self, rt_path_rename_now(machine, draft_path(self, kind), path), path))
-        write_check(self, rt_dir_sync_now(machine, parent), parent);
+    partial_file_flush(self, kind);
+    if (!self->has_failed && write_result_check(self, rt_file_sync_now(draft->file), path) &&
+        write_result_check(self, rt_dir_create_now(machine, parent, &why), parent) &&
+        write_result_check(self, rt_path_rename_now(machine, partial_file_path(self, kind), path),
+                           path))
+        write_result_check(self, rt_dir_sync_now(machine, parent), parent);
     if (draft->file) rt_file_close_now(draft->file);
     rt_buf_fini(&draft->pending);
     *draft = (struct export_file){0};
@@ -87,13 +88,13 @@ static void draft_end(struct export *self, enum export_kind kind, const char *fo
 
 static void text_save(struct export *self, const char *name, struct rt_bytes text) {
     rt_buf_append(&self->files[EXPORT_MESSAGES].pending, text);
-    draft_end(self, EXPORT_MESSAGES, ".", name);
+    partial_file_commit(self, EXPORT_MESSAGES, ".", name);
 }
 
 // Returns TENANT.NAMESPACE.TOPIC. A name that is long, or has other characters than lower-case
 // letters, digits, - and _, is simplified and gets a hash, so no two topics share a file on any
 // file system.
-static const char *stem_of(struct rt_bytes name, struct rt_arena *arena) {
+static const char *topic_file_stem(struct rt_bytes name, struct rt_arena *arena) {
     char stem[STEM_MAX + 2 * STEM_HASH_BYTES + 2] = "";
     uint8_t digest[RT_SHA256_SIZE];
     const size_t size = name.size < STEM_MAX ? name.size : STEM_MAX;
@@ -113,7 +114,7 @@ static const char *stem_of(struct rt_bytes name, struct rt_arena *arena) {
 
 // Refuses a folder unless it is empty or holds an export of this fork. An earlier fork's export may
 // be the only copy of its messages.
-static bool folder_claim(struct export *self, const json_t *plan) {
+static bool export_folder_claim(struct export *self, const json_t *plan) {
     struct rt_machine *machine = self->run->session.machine;
     const char *to = self->run->flags.to;
     const char *mark = rt_arena_print(&self->run->arena, "fork-%" PRId64 "-%" PRId64 ".txt",
@@ -121,8 +122,8 @@ static bool folder_claim(struct export *self, const json_t *plan) {
                                       (int64_t)json_integer_value(json_object_get(plan, "forkMs")));
     struct rt_dir_listing listing;
     struct rt_why why;
-    if (!write_check(self, rt_dir_create_now(machine, to, &why), to) ||
-        !write_check(self, rt_dir_list_now(machine, to, &listing, &why), to))
+    if (!write_result_check(self, rt_dir_create_now(machine, to, &why), to) ||
+        !write_result_check(self, rt_dir_list_now(machine, to, &listing, &why), to))
         return false;
     bool is_own = false, has_others = false;
     for (size_t i = 0; i < listing.count; i++) {
@@ -143,7 +144,7 @@ static bool folder_claim(struct export *self, const json_t *plan) {
 
 // GAPS AND REQUESTS
 
-void export_gap(struct export *self, const char *format, ...) {
+void export_gap_report(struct export *self, const char *format, ...) {
     char text[BROKER_NAME_MAX + 2 * RT_WHY_SIZE];
     va_list arguments;
     va_start(arguments, format);
@@ -158,7 +159,7 @@ void export_gap(struct export *self, const char *format, ...) {
 
 // Only status 500 concerns a single ledger. Any other failure would recur for each, so it fails the
 // export.
-const char *export_request(struct export *self, const char *route, struct rt_bytes body) {
+const char *export_request_send(struct export *self, const char *route, struct rt_bytes body) {
     self->call.route = route;
     self->call.body = body;
     if (pair_call_send_retrying(self->run, &self->call)) return NULL;
@@ -186,8 +187,8 @@ static int log_compare(const void *a, const void *b) {
 }
 
 // Managed ledgers that belong to no topic hold the brokers' own state.
-static struct log *logs_list(struct export *self, const json_t *plan, size_t *count,
-                             struct rt_buf *changed) {
+static struct log *managed_ledgers_list(struct export *self, const json_t *plan, size_t *count,
+                                        struct rt_buf *changed) {
     struct rt_arena *arena = &self->run->arena;
     json_t *logs = json_object_get(plan, "logs");
     const json_t *lacking = json_object_get(plan, "lacking");
@@ -199,17 +200,17 @@ static struct log *logs_list(struct export *self, const json_t *plan, size_t *co
     json_object_foreach(logs, managed, ledgers) {
         struct broker_name name;
         rt_buf_clear(&full);
-        if (managed[0] == '/' || broker_name_of_managed(rt_bytes_of(managed), &full)) {
+        if (managed[0] == '/' || broker_name_from_managed_ledger(rt_bytes_of(managed), &full)) {
             rt_buf_print(changed, "%s\n", managed);
         } else if (broker_name_parse(rt_buf_bytes(&full), &name)) {
-            export_gap(self, "%s: the name is not that of a topic", managed);
+            export_gap_report(self, "%s: the name is not that of a topic", managed);
         } else {
             struct rt_bytes whole = rt_bytes_skip(name.full, strlen("persistent://"));
             while (name.partition >= 0 && whole.size && !rt_bytes_ends_with(whole, "-partition-"))
                 whole.size--;
             if (name.partition >= 0) whole.size -= strlen("-partition-");
             list[(*count)++] = (struct log){rt_arena_text(arena, name.full),
-                                            stem_of(whole, arena),
+                                            topic_file_stem(whole, arena),
                                             managed,
                                             ledgers,
                                             name.partition,
@@ -222,13 +223,14 @@ static struct log *logs_list(struct export *self, const json_t *plan, size_t *co
 }
 
 // A file with gaps gets a different name, so it never replaces a complete one of an earlier run.
-static void topic_end(struct export *self, const char *stem, uint64_t totals[EXPORT_KINDS]) {
+static void topic_files_commit(struct export *self, const char *stem,
+                               uint64_t totals[EXPORT_KINDS]) {
     const char *whole = rt_arena_print(&self->run->arena, "%s.json", stem);
     const char *partial = rt_arena_print(&self->run->arena, "%s.json.incomplete", stem);
     for (enum export_kind kind = 0; kind < EXPORT_KINDS; kind++) {
         const uint64_t lines = self->files[kind].lines;
         const char *name = self->has_gap ? partial : whole;
-        if (lines) draft_end(self, kind, folders[kind], name);
+        if (lines) partial_file_commit(self, kind, folders[kind], name);
         if (self->has_failed) continue;
         if (!self->has_gap) file_remove(self, path_of(self, folders[kind], partial));
         if (lines) printf("%10" PRIu64 "  %s/%s\n", lines, folders[kind], name);
@@ -239,7 +241,7 @@ static void topic_end(struct export *self, const char *stem, uint64_t totals[EXP
 static void topics_export(struct export *self, const json_t *plan, struct rt_buf *changed) {
     uint64_t totals[EXPORT_KINDS] = {0};
     size_t count;
-    const struct log *list = logs_list(self, plan, &count, changed);
+    const struct log *list = managed_ledgers_list(self, plan, &count, changed);
     for (size_t i = 0; i < count && !self->has_failed;) {
         const char *stem = list[i].stem;
         self->has_gap = false;
@@ -248,7 +250,7 @@ static void topics_export(struct export *self, const json_t *plan, struct rt_buf
             if (export_topic(self, list[i].topic, list[i].managed, list[i].ledgers))
                 rt_buf_print(changed, "%s\n", list[i].topic);
         }
-        topic_end(self, stem, totals);
+        topic_files_commit(self, stem, totals);
     }
     if (self->has_failed) return;
     printf("Saved in %s: %" PRIu64 " messages; apart from them %" PRIu64 " uncommitted, %" PRIu64
@@ -274,7 +276,7 @@ static void paths_print(const json_t *paths, struct rt_arena *arena, struct rt_b
     for (size_t i = 0; i < count; i++) rt_buf_print(out, "%s\n", sorted[i]);
 }
 
-static void gaps_save(struct export *self) {
+static void gaps_file_save(struct export *self) {
     struct rt_buf text = {0};
     const char *gap;
     const json_t *value;
@@ -293,13 +295,13 @@ static void plan_export(struct export *self, json_t *plan) {
     struct rt_buf changed = {0};
     for (size_t i = 0; i < json_array_size(lost); i++) {
         const char *text = json_string_value(json_array_get(lost, i));
-        export_gap(self, "%s", text ? text : "a ledger");
+        export_gap_report(self, "%s", text ? text : "a ledger");
     }
     paths_print(json_object_get(plan, "changed"), &self->run->arena, &changed);
     topics_export(self, plan, &changed);
     text_save(self, "changed.txt", rt_buf_bytes(&changed));
     rt_buf_fini(&changed);
-    gaps_save(self);
+    gaps_file_save(self);
 }
 
 static int export_run(struct region_run *run) {
@@ -310,13 +312,13 @@ static int export_run(struct region_run *run) {
     }
     const int status = pair_key_load(run);
     if (status) return status;
-    const char *problem = export_request(&self, "export", (struct rt_bytes){0});
+    const char *problem = export_request_send(&self, "export", (struct rt_bytes){0});
     json_t *plan = json_incref(self.call.value);
     if (!problem && !json_is_object(json_object_get(plan, "logs")))
         problem = "the answer is damaged";
     if (problem && !self.has_failed) pulsar_complain("region export", "%s", problem);
     self.gaps = json_object();
-    const bool has_begun = !problem && folder_claim(&self, plan);
+    const bool has_begun = !problem && export_folder_claim(&self, plan);
     if (has_begun) plan_export(&self, plan);
     const bool is_whole = has_begun && !self.has_failed && !json_object_size(self.gaps);
     json_decref(self.gaps);

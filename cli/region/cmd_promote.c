@@ -11,7 +11,7 @@ static bool is_ordinary_primary(const json_t *status) {
             standby_status_has_role(json_object_get(status, "partner"), "standby"));
 }
 
-static int service_await(struct region_run *run, struct pair_call *state) {
+static int serving_primary_await(struct region_run *run, struct pair_call *state) {
     const uint64_t until_ms = pair_now_ms(run) + run->flags.timeout_s * 1000;
     for (;; pair_pause(run)) {
         if (!pair_call_send(run, state) && !pair_call_may_recover(state))
@@ -35,14 +35,15 @@ static int service_await(struct region_run *run, struct pair_call *state) {
 
 static void next_steps_print(struct region_run *run, const json_t *status) {
     const char *former = rt_json_text_of(status, "partnerUrl");
-    pair_say(run,
-             "Move the clients to it. Stop the former primary if it runs: while it is cut "
-             "off, it goes on confirming messages.");
-    pair_say(run,
-             "When the former primary is back, save what only it has, and make it the standby:");
-    pair_say(run, "  geminga region export --to DIR --url %s", former);
-    pair_say(run, "  geminga region standby --active %s --url %s --discard",
-             (const char *)run->session.url.data, former);
+    pair_progress_print(
+        run,
+        "Move the clients to it. Stop the former primary if it runs: while it is cut "
+        "off, it goes on confirming messages.");
+    pair_progress_print(
+        run, "When the former primary is back, save what only it has, and make it the standby:");
+    pair_progress_print(run, "  geminga region export --to DIR --url %s", former);
+    pair_progress_print(run, "  geminga region standby --active %s --url %s --discard",
+                        (const char *)run->session.url.data, former);
 }
 
 // `accepted` is the status that the request returned. If the former primary handed over first, no
@@ -53,21 +54,23 @@ static int promotion_follow(struct region_run *run, struct pair_call *state, con
     const bool is_at_cut =
         !was_primary || (cut_ms && cut_ms == rt_json_integer_of(accepted, "forkMs"));
     if (is_at_cut)
-        pair_say(run, "%s at the last complete cut: everything confirmed before %s is there.",
-                 was_primary ? "Promoted already" : "Promoting",
-                 pair_time_text(cut_ms, &run->arena));
-    const int status = service_await(run, state);
+        pair_progress_print(
+            run, "%s at the last complete cut: everything confirmed before %s is there.",
+            was_primary ? "Promoted already" : "Promoting", pair_time_text(cut_ms, &run->arena));
+    const int status = serving_primary_await(run, state);
     if (status) return status;
-    pair_say(run, "Now %s is the primary, and serves clients.", pair_name(state->value));
+    pair_progress_print(run, "Now %s is the primary, and serves clients.", pair_name(state->value));
     if (!is_at_cut)
-        pair_say(run,
-                 "Its data are unchanged. If its standby was promoted, this cluster is fenced "
-                 "as soon as the two reach each other.");
+        pair_progress_print(
+            run,
+            "Its data are unchanged. If its standby was promoted, this cluster is fenced "
+            "as soon as the two reach each other.");
     else if (rt_json_integer_of(state->value, "forkMs") >= cut_ms)
         next_steps_print(run, state->value);
     else
-        pair_say(run, "The former primary had handed over, so nothing is lost. Move the clients.");
-    return pair_succeed(run, state->value);
+        pair_progress_print(
+            run, "The former primary had handed over, so nothing is lost. Move the clients.");
+    return pair_success_report(run, state->value);
 }
 
 static int promotion_request(struct region_run *run, struct pair_call *state,

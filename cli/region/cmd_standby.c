@@ -18,7 +18,7 @@ static int usage_refuse(const struct region_run *run, const char *text) {
 static int roles_show(struct region_run *run, struct pair_call *call) {
     struct rt_buf out = {0};
     if (!pair_call_send_retrying(run, call)) return pair_call_complain(run, call);
-    if (run->flags.is_json) return pair_succeed(run, call->value);
+    if (run->flags.is_json) return pair_success_report(run, call->value);
     pair_roles_print(call->value, &out);
     fwrite(out.data, 1, out.size, stdout);
     rt_buf_fini(&out);
@@ -28,15 +28,15 @@ static int roles_show(struct region_run *run, struct pair_call *call) {
 static int pairing_end(struct region_run *run, struct pair_call *call) {
     *call = (struct pair_call){.route = "off", .is_post = true};
     if (!pair_call_send_retrying(run, call)) return pair_call_complain(run, call);
-    pair_say(run,
-             "The cluster has no standby. A former one keeps its last cut until you empty it.");
-    return pair_succeed(run, call->value);
+    pair_progress_print(
+        run, "The cluster has no standby. A former one keeps its last cut until you empty it.");
+    return pair_success_report(run, call->value);
 }
 
 // PAIRING
 
 // Appends a NUL.
-static void progress_describe(const struct pair_call *call, struct rt_buf *text) {
+static void seed_progress_describe(const struct pair_call *call, struct rt_buf *text) {
     const char *problem = call->value ? rt_json_text_of(call->value, "problem") : call->why;
     const json_int_t behind = rt_json_integer_of(call->value, "bytesBehind");
     rt_buf_clear(text);
@@ -45,16 +45,18 @@ static void progress_describe(const struct pair_call *call, struct rt_buf *text)
     rt_buf_print(text, "%s%c", *problem || behind ? problem : "copying the metadata", 0);
 }
 
-static int seed_await(struct region_run *run, struct pair_call *call, struct rt_buf *progress) {
+static int first_cut_await(struct region_run *run, struct pair_call *call,
+                           struct rt_buf *progress) {
     const uint64_t began_ms = pair_now_ms(run), limit_ms = run->flags.timeout_s * 1000;
     const char *shown = "";
     uint64_t shown_ms = began_ms;
-    pair_say(run, "Paired. Waiting for the first cut; the seed goes on if you interrupt this.");
+    pair_progress_print(
+        run, "Paired. Waiting for the first cut; the seed goes on if you interrupt this.");
     for (;; pair_pause(run)) {
         if (!pair_call_send(run, call) && !pair_call_may_recover(call))
             return pair_call_complain(run, call);
         if (json_is_object(json_object_get(call->value, "cut"))) return CLI_OK;
-        progress_describe(call, progress);
+        seed_progress_describe(call, progress);
         const char *text = (const char *)progress->data;
         if (limit_ms && pair_now_ms(run) >= began_ms + limit_ms) {
             pulsar_complain(run->session.command, "the seed is not finished, and goes on: %s",
@@ -62,29 +64,31 @@ static int seed_await(struct region_run *run, struct pair_call *call, struct rt_
             return CLI_FAILED;
         }
         if (pair_now_ms(run) < shown_ms + PROGRESS_MS || strcmp(text, shown) == 0) continue;
-        pair_say(run, "Seeding: %s", text);
+        pair_progress_print(run, "Seeding: %s", text);
         shown = rt_arena_text(&run->arena, rt_bytes_of(text));
         shown_ms = pair_now_ms(run);
     }
 }
 
-static int seed_follow(struct region_run *run, struct pair_call *call) {
+static int initial_sync_follow(struct region_run *run, struct pair_call *call) {
     struct rt_buf progress = {0};
     if (!json_is_object(json_object_get(call->value, "cut"))) {
         if (run->flags.skips_wait) {
-            pair_say(run, "Paired. `geminga region status` shows when the seed is finished.");
-            return pair_succeed(run, call->value);
+            pair_progress_print(run,
+                                "Paired. `geminga region status` shows when the seed is finished.");
+            return pair_success_report(run, call->value);
         }
         pair_call_fini(call);
         *call = pair_status_call(NULL);
-        const int status = seed_await(run, call, &progress);
+        const int status = first_cut_await(run, call, &progress);
         rt_buf_fini(&progress);
         if (status) return status;
     }
     const json_int_t time_ms = rt_json_integer_of(json_object_get(call->value, "cut"), "timeMs");
-    pair_say(run, "The standby has everything that was confirmed before %s, and follows %s.",
-             pair_time_text(time_ms, &run->arena), rt_json_text_of(call->value, "partnerUrl"));
-    return pair_succeed(run, call->value);
+    pair_progress_print(
+        run, "The standby has everything that was confirmed before %s, and follows %s.",
+        pair_time_text(time_ms, &run->arena), rt_json_text_of(call->value, "partnerUrl"));
+    return pair_success_report(run, call->value);
 }
 
 static bool is_loopback(const char *url) {
@@ -114,7 +118,7 @@ static int pairing_begin(struct region_run *run, struct pair_call *call) {
     *call = (struct pair_call){
         .route = "pair", .is_post = true, .body = rt_arena_copy(&run->arena, rt_buf_bytes(&text))};
     rt_buf_fini(&text);
-    return pair_call_send_retrying(run, call) ? seed_follow(run, call)
+    return pair_call_send_retrying(run, call) ? initial_sync_follow(run, call)
                                               : pair_call_complain(run, call);
 }
 

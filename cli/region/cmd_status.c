@@ -41,7 +41,7 @@ static bool is_replicated(const json_t *replication) {
 }
 
 // Either may be NULL.
-static void screen_print(const json_t *pair, const json_t *replication, struct rt_buf *out) {
+static void status_text_render(const json_t *pair, const json_t *replication, struct rt_buf *out) {
     if (!pair) return region_status_print(replication, false, out);
     pair_status_print(pair, out);
     if (!is_replicated(replication)) return;
@@ -59,7 +59,7 @@ static void status_print(const struct region_run *run, json_t *pair, json_t *rep
         rt_buf_print(&out, "\n");
         json_decref(all);
     } else {
-        screen_print(pair, replication, &out);
+        status_text_render(pair, replication, &out);
     }
     fwrite(out.data, 1, out.size, stdout);
     rt_buf_fini(&out);

@@ -23,16 +23,16 @@ static bool has_role(const struct pair_call *side, const char *role) {
     return standby_status_has_role(side->value, role);
 }
 
-static bool serves(const struct pair_call *side) {
+static bool is_serving_primary(const struct pair_call *side) {
     return has_role(side, "primary") && pair_is(side->value, "serves");
 }
 
-static bool is_named(const json_t *status, const char *region) {
+static bool is_of_region(const json_t *status, const char *region) {
     return strcmp(rt_json_text_of(status, "region"), region) == 0;
 }
 
 // Reads the status of both clusters. The partner need not answer.
-static int sides_read(struct switching *self) {
+static int both_statuses_read(struct switching *self) {
     struct region_run *run = self->run;
     if (!pair_call_send_retrying(run, &self->own)) return pair_call_complain(run, &self->own);
     const char *url = rt_json_text_of(self->own.value, "partnerUrl");
@@ -47,16 +47,16 @@ static int sides_read(struct switching *self) {
 static int target_find(struct switching *self) {
     const char *to = self->run->flags.to;
     const json_t *own = self->own.value, *partner = self->partner.value;
-    if (!partner && !is_named(own, to)) return pair_call_complain(self->run, &self->partner);
-    if (is_named(own, to) && is_named(partner, to))
+    if (!partner && !is_of_region(own, to)) return pair_call_complain(self->run, &self->partner);
+    if (is_of_region(own, to) && is_of_region(partner, to))
         return FAIL(self, "both clusters have the geminga.regionName '%s'", to);
-    if (!is_named(own, to) && !is_named(partner, to))
+    if (!is_of_region(own, to) && !is_of_region(partner, to))
         return FAIL(self,
                     "--to must be the geminga.regionName of the standby; the clusters have "
                     "'%s' and '%s'",
                     rt_json_text_of(own, "region"), rt_json_text_of(partner, "region"));
-    self->target = is_named(own, to) ? &self->own : &self->partner;
-    self->source = is_named(own, to) ? &self->partner : &self->own;
+    self->target = is_of_region(own, to) ? &self->own : &self->partner;
+    self->source = is_of_region(own, to) ? &self->partner : &self->own;
     self->epoch = rt_json_integer_of(self->source->value, "epoch");
     self->fork_ms = rt_json_integer_of(self->target->value, "forkMs");
     return CLI_OK;
@@ -64,7 +64,7 @@ static int target_find(struct switching *self) {
 
 // Sends the switch request, with retries. An attempt without a response may have begun the switch,
 // and a later one is then refused.
-static int order_send(struct switching *self) {
+static int switch_request_send(struct switching *self) {
     struct region_run *run = self->run;
     const uint64_t timeout_ms = run->flags.timeout_s * 1000,
                    until_ms = pair_now_ms(run) + timeout_ms;
@@ -76,7 +76,7 @@ static int order_send(struct switching *self) {
     for (unsigned attempt = 0; !pair_call_send(run, order); attempt++) {
         is_in_doubt |= order->status == 0;
         if (!pair_call_may_recover(order) || pair_now_ms(run) >= until_ms) break;
-        if (!attempt) pair_say(run, "Waiting: %s", order->why);
+        if (!attempt) pair_progress_print(run, "Waiting: %s", order->why);
         pair_pause(run);
     }
     if (order->status == 200) return CLI_OK;
@@ -94,19 +94,20 @@ static int success_print(struct switching *self) {
     if (fork_ms != self->fork_ms)
         return FAIL(self, "%s serves, but by a promotion: it has only what was confirmed before %s",
                     to, pair_time_text(fork_ms, &self->run->arena));
-    pair_say(self->run,
-             "Now %s is the primary, with everything that was confirmed. Move the "
-             "clients to it.",
-             to);
-    return pair_succeed(self->run, self->target->value);
+    pair_progress_print(self->run,
+                        "Now %s is the primary, with everything that was confirmed. Move the "
+                        "clients to it.",
+                        to);
+    return pair_success_report(self->run, self->target->value);
 }
 
-static int outcome_await(struct switching *self) {
+static int switch_outcome_await(struct switching *self) {
     struct region_run *run = self->run;
     const uint64_t until_ms = pair_now_ms(run) + 2 * run->flags.timeout_s * 1000 + GRACE_MS;
     bool is_handed_over = false;
     for (; pair_now_ms(run) < until_ms; pair_pause(run)) {
-        if (pair_call_send(run, self->target) && serves(self->target)) return success_print(self);
+        if (pair_call_send(run, self->target) && is_serving_primary(self->target))
+            return success_print(self);
         is_handed_over |= has_role(self->target, "promoting") || has_role(self->target, "primary");
         if (is_handed_over || !pair_call_send(run, self->source)) continue;
         is_handed_over = has_role(self->source, "standby");
@@ -125,7 +126,7 @@ static int outcome_await(struct switching *self) {
                 run->flags.to);
 }
 
-static int primary_confirm(struct switching *self) {
+static int already_primary_report(struct switching *self) {
     const char *to = self->run->flags.to;
     if (self->epoch > rt_json_integer_of(self->target->value, "epoch"))
         return FAIL(self, "%s was the primary, but its standby was promoted", to);
@@ -134,17 +135,17 @@ static int primary_confirm(struct switching *self) {
                     "%s was the primary, and waits for an answer of its standby; see "
                     "`geminga region status`",
                     to);
-    pair_say(self->run, "Nothing to do: %s is the primary already.%s", to,
-             self->source->value ? ""
-                                 : " Its partner does not answer, and may have been promoted.");
-    return pair_succeed(self->run, self->target->value);
+    pair_progress_print(
+        self->run, "Nothing to do: %s is the primary already.%s", to,
+        self->source->value ? "" : " Its partner does not answer, and may have been promoted.");
+    return pair_success_report(self->run, self->target->value);
 }
 
 static int switch_perform(struct switching *self) {
     const char *to = self->run->flags.to;
     int status = target_find(self);
     if (status) return status;
-    if (has_role(self->target, "primary")) return primary_confirm(self);
+    if (has_role(self->target, "primary")) return already_primary_report(self);
     if (has_role(self->target, "stopping"))
         return FAIL(self, "%s is handing over to its standby; --abort ends that", to);
     if (!self->source->value) return pair_call_complain(self->run, self->source);
@@ -152,17 +153,17 @@ static int switch_perform(struct switching *self) {
     const bool is_under_way = has_role(self->source, "standby") &&
                               (has_role(self->target, "promoting") ||
                                self->epoch > rt_json_integer_of(self->target->value, "epoch"));
-    if (is_under_way) return outcome_await(self);
+    if (is_under_way) return switch_outcome_await(self);
     if (!has_role(self->target, "standby"))
         return FAIL(self, "the role of %s is %s, and not standby", to,
                     rt_json_text_of(self->target->value, "role"));
     if (!has_role(self->source, "primary") && !has_role(self->source, "stopping"))
         return FAIL(self, "the partner of %s is not a primary; its role is %s", to,
                     rt_json_text_of(self->source->value, "role"));
-    status = order_send(self);
+    status = switch_request_send(self);
     if (status) return status;
-    pair_say(self->run, "The primary stops serving and ships its last cut to %s.", to);
-    return outcome_await(self);
+    pair_progress_print(self->run, "The primary stops serving and ships its last cut to %s.", to);
+    return switch_outcome_await(self);
 }
 
 // ABORTING
@@ -180,8 +181,9 @@ static int abort_perform(struct switching *self) {
     if (*to && self->target == primary)
         return FAIL(self, "no switch to %s can be aborted, since it is the primary", to);
     if (has_role(primary, "primary")) {
-        pair_say(run, "No switch is under way, and %s is the primary.", pair_name(primary->value));
-        return pair_succeed(run, primary->value);
+        pair_progress_print(run, "No switch is under way, and %s is the primary.",
+                            pair_name(primary->value));
+        return pair_success_report(run, primary->value);
     }
     self->order = (struct pair_call){.url = primary->url, .route = "abort", .is_post = true};
     if (!pair_call_send_retrying(run, &self->order))
@@ -189,9 +191,10 @@ static int abort_perform(struct switching *self) {
                     pair_call_may_recover(&self->order) ? "the outcome is unknown"
                                                         : "it is too late",
                     self->order.why);
-    pair_say(run, "The switch is given up, and %s stays the primary. Its brokers start again.",
-             pair_name(self->order.value));
-    return pair_succeed(run, self->order.value);
+    pair_progress_print(
+        run, "The switch is given up, and %s stays the primary. Its brokers start again.",
+        pair_name(self->order.value));
+    return pair_success_report(run, self->order.value);
 }
 
 static int switch_run(struct region_run *run) {
@@ -201,7 +204,7 @@ static int switch_run(struct region_run *run) {
         return CLI_USAGE;
     }
     int status = pair_key_load(run);
-    if (!status) status = sides_read(&self);
+    if (!status) status = both_statuses_read(&self);
     if (!status) status = run->flags.aborts ? abort_perform(&self) : switch_perform(&self);
     pair_call_fini(&self.order);
     pair_call_fini(&self.partner);

@@ -31,10 +31,10 @@ struct export {
 };
 
 // cmd_export.c
-void export_gap(struct export *self, const char *format, ...) RT_PRINTF(2, 3);
-void export_line(struct export *self, enum export_kind kind, struct rt_bytes line);
+void export_gap_report(struct export *self, const char *format, ...) RT_PRINTF(2, 3);
+void export_line_append(struct export *self, enum export_kind kind, struct rt_bytes line);
 // Returns the reason why the request has failed, or NULL with the answer in `call`.
-const char *export_request(struct export *self, const char *route, struct rt_bytes body);
+const char *export_request_send(struct export *self, const char *route, struct rt_bytes body);
 
 // export_topic.c. `topic` is the full name of a partition or a non-partitioned topic. `managed` and
 // `ledgers` are its key and value in `logs` (broker/standby/export.h). Returns the number of

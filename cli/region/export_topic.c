@@ -48,20 +48,20 @@ struct topic {
 // Reports an unreadable entry. Both passes call it, since an entry that only the first pass missed
 // may be a transaction marker.
 static void entry_gap_report(struct topic *self, const char *reason) {
-    export_gap(self->export, "%s, entry %" PRId64 ":%" PRId64 ": %s", self->name, self->at.ledger,
-               self->at.entry, reason);
+    export_gap_report(self->export, "%s, entry %" PRId64 ":%" PRId64 ": %s", self->name,
+                      self->at.ledger, self->at.entry, reason);
 }
 
-static json_t *flag_find(const json_t *notes, struct rt_bytes key) {
+static json_t *map_flag_find(const json_t *notes, struct rt_bytes key) {
     return json_object_getn(notes, key.size ? (const char *)key.data : "", key.size);
 }
 
-static void flag_set(json_t *notes, struct rt_bytes key, bool value) {
+static void map_flag_set(json_t *notes, struct rt_bytes key, bool value) {
     json_object_setn_new_nocheck(notes, key.size ? (const char *)key.data : "", key.size,
                                  json_boolean(value));
 }
 
-static rt_err entry_open(struct topic *self, struct rt_bytes entry) {
+static rt_err entry_unpack(struct topic *self, struct rt_bytes entry) {
     enum proto_pulsar_validation_error fault;
     struct rt_slice copy = rt_slice_copy(self->slabs, NULL, entry);
     const rt_err err = client_unpack(&self->unpacking, self->slabs, copy, &fault);
@@ -71,19 +71,20 @@ static rt_err entry_open(struct topic *self, struct rt_bytes entry) {
 
 // THE FIRST PASS
 
-static void entry_prescan(struct topic *self, struct rt_bytes entry,
-                          const struct broker_entry_facts *facts) {
+static void entry_scan_txns_and_chunks(struct topic *self, struct rt_bytes entry,
+                                       const struct broker_entry_facts *facts) {
     const struct proto_pulsar_metadata *metadata = &self->unpacking.metadata;
     const bool commits = facts->marker == BROKER_TXN_COMMIT_MARKER;
     const struct rt_bytes txn = RT_BYTES(&facts->txn, sizeof(facts->txn));
-    if (facts->has_txn && facts->is_marker && !flag_find(self->outcomes, txn)) {
-        flag_set(self->outcomes, txn, commits);
+    if (facts->has_txn && facts->is_marker && !map_flag_find(self->outcomes, txn)) {
+        map_flag_set(self->outcomes, txn, commits);
         self->needs_past |= commits;
         self->has_commit |= commits;
     }
-    if (!facts->is_chunk || entry_open(self, entry) || flag_find(self->chunked, metadata->uuid))
+    if (!facts->is_chunk || entry_unpack(self, entry) ||
+        map_flag_find(self->chunked, metadata->uuid))
         return;
-    flag_set(self->chunked, metadata->uuid, metadata->chunk_id > 0);
+    map_flag_set(self->chunked, metadata->uuid, metadata->chunk_id > 0);
     self->needs_past |= metadata->chunk_id > 0;
 }
 
@@ -112,7 +113,7 @@ static void messages_write(struct topic *self, enum export_kind kind) {
     while (client_unpack_next(&self->unpacking, &message)) {
         rt_buf_clear(&self->line);
         message_json_encode(&message, message_offset(&message), &self->line);
-        export_line(self->export, kind, rt_buf_bytes(&self->line));
+        export_line_append(self->export, kind, rt_buf_bytes(&self->line));
     }
     if (self->unpacking.is_broken) entry_gap_report(self, "the rest of its batch is damaged");
 }
@@ -122,7 +123,7 @@ static void entry_write(struct topic *self, struct rt_bytes entry,
     const struct broker_pulsar_options options = {.size_max = CLIENT_BODY_MAX,
                                                   .partition = rt_bytes_of(self->name)};
     const json_t *outcome =
-        facts->has_txn ? flag_find(self->outcomes, RT_BYTES(&facts->txn, sizeof(facts->txn)))
+        facts->has_txn ? map_flag_find(self->outcomes, RT_BYTES(&facts->txn, sizeof(facts->txn)))
                        : NULL;
     const bool is_wanted = !self->is_past || json_is_true(outcome);
     if (facts->is_marker || (!is_wanted && !facts->is_chunk)) return;
@@ -133,8 +134,8 @@ static void entry_write(struct topic *self, struct rt_bytes entry,
             return entry_gap_report(self, "its Kafka batch is damaged");
         entry = rt_buf_bytes(&self->converted);
     }
-    if (entry_open(self, entry)) return entry_gap_report(self, "it is damaged");
-    if (!is_wanted && !json_is_true(flag_find(self->chunked, self->unpacking.metadata.uuid)))
+    if (entry_unpack(self, entry)) return entry_gap_report(self, "it is damaged");
+    if (!is_wanted && !json_is_true(map_flag_find(self->chunked, self->unpacking.metadata.uuid)))
         return;
     if (client_unpacking_is_encrypted(&self->unpacking))
         return entry_gap_report(self, "its producer has encrypted it");
@@ -155,14 +156,14 @@ static void entry_process(struct topic *self, struct rt_bytes entry) {
     } else if (self->is_writing) {
         entry_write(self, entry, &facts);
     } else {
-        entry_prescan(self, entry, &facts);
+        entry_scan_txns_and_chunks(self, entry, &facts);
     }
 }
 
 // Processes the entries of one answer, from `at` on. Returns why the ledger must be given up, or
 // NULL.
-static const char *reply_process(struct topic *self, struct span span, int64_t *end,
-                                 unsigned *unreadable) {
+static const char *entries_reply_process(struct topic *self, struct span span, int64_t *end,
+                                         unsigned *unreadable) {
     const struct rt_bytes body = rt_buf_bytes(&self->export->call.answer.response.body);
     struct rt_reader r = rt_reader_over(body);
     struct backup_piece piece = {.first_entry = self->at.entry};
@@ -203,13 +204,13 @@ static void ledger_scan(struct topic *self, struct span span) {
         rt_write_varint(&w, (uint64_t)span.ledger);
         rt_write_varint(&w, (uint64_t)self->at.entry);
         broker_sized_write(&w, rt_bytes_of(self->managed));
-        problem = export_request(self->export, "tail", rt_buf_bytes(&request));
-        if (!problem) problem = reply_process(self, span, &end, &unreadable);
+        problem = export_request_send(self->export, "tail", rt_buf_bytes(&request));
+        if (!problem) problem = entries_reply_process(self, span, &end, &unreadable);
     }
     rt_buf_fini(&request);
     if (problem && !self->export->has_failed)
-        export_gap(self->export, "%s, ledger %" PRId64 " from entry %" PRId64 " on: %s", self->name,
-                   span.ledger, self->at.entry, problem);
+        export_gap_report(self->export, "%s, ledger %" PRId64 " from entry %" PRId64 " on: %s",
+                          self->name, span.ledger, self->at.entry, problem);
 }
 
 static int span_compare(const void *a, const void *b) {
@@ -232,7 +233,7 @@ uint64_t export_topic(struct export *export, const char *topic, const char *mana
                       const json_t *ledgers) {
     struct broker_name name;
     if (broker_name_parse(rt_bytes_of(topic), &name)) {
-        export_gap(export, "%s: the name is not valid", topic);
+        export_gap_report(export, "%s: the name is not valid", topic);
         return 0;
     }
     struct topic self = {.export = export,
@@ -260,10 +261,11 @@ uint64_t export_topic(struct export *export, const char *topic, const char *mana
     for (size_t i = 0; self.is_writing && i < count; i++) ledger_scan(&self, spans[i]);
     // Entries do not say where their transaction began, so its start may have been trimmed.
     if (self.is_writing && self.has_commit && spans[0].lacks_front)
-        export_gap(export,
-                   "%s: a transaction that committed after the cut may have begun before ledger "
-                   "%" PRId64 ", in one that is trimmed",
-                   topic, spans[0].ledger);
+        export_gap_report(
+            export,
+            "%s: a transaction that committed after the cut may have begun before ledger "
+            "%" PRId64 ", in one that is trimmed",
+            topic, spans[0].ledger);
     rt_free(spans);
     topic_fini(&self);
     return self.entries;

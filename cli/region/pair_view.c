@@ -35,7 +35,7 @@ static void line_print(struct rt_buf *out, const char *format, ...) {
     va_end(arguments);
 }
 
-void pair_say(const struct region_run *run, const char *format, ...) {
+void pair_progress_print(const struct region_run *run, const char *format, ...) {
     FILE *file = run->flags.is_json ? stderr : stdout;
     struct rt_buf out = {0};
     va_list arguments;
@@ -47,7 +47,7 @@ void pair_say(const struct region_run *run, const char *format, ...) {
     rt_buf_fini(&out);
 }
 
-int pair_succeed(const struct region_run *run, json_t *status) {
+int pair_success_report(const struct region_run *run, json_t *status) {
     struct rt_buf out = {0};
     if (!run->flags.is_json) return CLI_OK;
     standby_verdict_add(status);

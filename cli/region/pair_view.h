@@ -20,8 +20,8 @@ void pair_roles_print(const json_t *status, struct rt_buf *out);
 void pair_status_print(const json_t *status, struct rt_buf *out);
 
 // Prints one line, with escapes: to stdout, or with --json to stderr.
-void pair_say(const struct region_run *run, const char *format, ...) RT_PRINTF(2, 3);
+void pair_progress_print(const struct region_run *run, const char *format, ...) RT_PRINTF(2, 3);
 // Ends a command that has succeeded: with --json it adds the verdict and prints the status.
-int pair_succeed(const struct region_run *run, json_t *status);
+int pair_success_report(const struct region_run *run, json_t *status);
 
 #endif

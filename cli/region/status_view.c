@@ -28,8 +28,8 @@ static void list_print(const json_t *list, struct rt_buf *out) {
 
 // THE TABLE
 
-static const char *loss_text(const json_t *loss, const char *key, const char *known_key,
-                             struct rt_arena *arena) {
+static const char *potential_loss_text(const json_t *loss, const char *key, const char *known_key,
+                                       struct rt_arena *arena) {
     if (!json_is_object(loss)) return "all";
     if (json_is_integer(json_object_get(loss, key)))
         return rt_arena_print(arena, "%s" NUMBER,
@@ -39,7 +39,8 @@ static const char *loss_text(const json_t *loss, const char *key, const char *kn
     return known ? rt_arena_print(arena, "unknown, " NUMBER " or more", known) : "unknown";
 }
 
-static void row_fill(const json_t *space, const char *cells[COLUMNS], struct rt_arena *arena) {
+static void namespace_row_fill(const json_t *space, const char *cells[COLUMNS],
+                               struct rt_arena *arena) {
     const json_t *loss = json_object_get(space, "loss");
     struct rt_buf clusters = {0};
     list_print(json_object_get(space, "clusters"), &clusters);
@@ -47,8 +48,8 @@ static void row_fill(const json_t *space, const char *cells[COLUMNS], struct rt_
     cells[0] = rt_json_text_of(space, "name");
     cells[1] = rt_arena_print(arena, NUMBER, rt_json_integer_of(space, "topics"));
     cells[2] = rt_arena_text(arena, rt_buf_bytes(&clusters));
-    cells[3] = loss_text(loss, "messages", "knownMessages", arena);
-    cells[4] = loss_text(loss, "seconds", "knownSeconds", arena);
+    cells[3] = potential_loss_text(loss, "messages", "knownMessages", arena);
+    cells[4] = potential_loss_text(loss, "seconds", "knownSeconds", arena);
     rt_buf_fini(&clusters);
 }
 
@@ -60,7 +61,7 @@ static void table_print(const json_t *spaces, struct rt_buf *out) {
     const char **cells = rt_arena_zero(&arena, rows * COLUMNS, sizeof(*cells));
     memcpy(cells, heads, sizeof(heads));
     for (size_t row = 1; row < rows; row++)
-        row_fill(json_array_get(spaces, row - 1), cells + row * COLUMNS, &arena);
+        namespace_row_fill(json_array_get(spaces, row - 1), cells + row * COLUMNS, &arena);
     for (size_t i = 0; i < rows * COLUMNS; i++) {
         if (strlen(cells[i]) > widths[i % COLUMNS]) widths[i % COLUMNS] = strlen(cells[i]);
     }
@@ -91,7 +92,7 @@ static void gaps_print(const char *place, const json_t *gaps, struct rt_buf *out
     }
 }
 
-static void troubles_print(const json_t *space, struct rt_buf *out) {
+static void replication_holdups_print(const json_t *space, struct rt_buf *out) {
     const json_t *troubles = json_object_get(space, "heldUp");
     for (size_t i = 0; i < json_array_size(troubles); i++) {
         const char *text = json_string_value(json_array_get(troubles, i));
@@ -117,7 +118,7 @@ void region_status_print(const json_t *status, bool has_standby, struct rt_buf *
     gaps_print("the cluster", json_object_get(status, "gaps"), &gaps);
     for (size_t i = 0; i < json_array_size(spaces); i++) {
         const json_t *space = json_array_get(spaces, i);
-        troubles_print(space, &troubles);
+        replication_holdups_print(space, &troubles);
         gaps_print(rt_json_text_of(space, "name"), json_object_get(space, "gaps"), &gaps);
     }
     section_print("Replication is held up:", &troubles, out);

@@ -6,7 +6,7 @@
 #include "meta/client/servers.h"
 
 // Whether a list such as "h1:2181,h2:2181/path" contains the server.
-static bool is_listed(const char *list, const char *server, size_t size) {
+static bool is_server_listed(const char *list, const char *server, size_t size) {
     for (;;) {
         size_t length = strcspn(list, ",/");
         if (length == size && memcmp(list, server, size) == 0) return true;
@@ -18,7 +18,7 @@ static bool is_listed(const char *list, const char *server, size_t size) {
 static bool have_common_server(const char *servers, const char *others) {
     for (;;) {
         size_t size = strcspn(servers, ",/");
-        if (is_listed(others, servers, size)) return true;
+        if (is_server_listed(others, servers, size)) return true;
         if (servers[size] != ',') return false;
         servers += size + 1;
     }

@@ -83,7 +83,8 @@ static const struct change changes[] = {
 };
 // clang-format on
 
-static bool is_on(const struct rt_option_table *table, const void *config, const char *name) {
+static bool is_option_enabled(const struct rt_option_table *table, const void *config,
+                              const char *name) {
     struct rt_buf value = {0};
     if (!name) return true;
     rt_config_get(rt_config_option(table, name), config, &value);
@@ -93,8 +94,8 @@ static bool is_on(const struct rt_option_table *table, const void *config, const
     return has_value;
 }
 
-static bool is_stated(const struct rt_option_table *table, const struct rt_config_source *source,
-                      const char *name) {
+static bool is_option_set_explicitly(const struct rt_option_table *table,
+                                     const struct rt_config_source *source, const char *name) {
     return name && rt_config_is_stated(table, source, name);
 }
 
@@ -105,8 +106,10 @@ void cli_changed_defaults_list(enum cli_default_scope scope, const struct rt_opt
     for (size_t i = 0; i < sizeof(changes) / sizeof(changes[0]); i++) {
         const struct change *change = &changes[i];
         if (change->scope != scope || change->text == last ||
-            !is_on(table, config, change->needs[0]) || !is_on(table, config, change->needs[1]) ||
-            is_stated(table, source, change->keys[0]) || is_stated(table, source, change->keys[1]))
+            !is_option_enabled(table, config, change->needs[0]) ||
+            !is_option_enabled(table, config, change->needs[1]) ||
+            is_option_set_explicitly(table, source, change->keys[0]) ||
+            is_option_set_explicitly(table, source, change->keys[1]))
             continue;
         rt_buf_print(lines, PREFIX "%s\n", change->text);
         last = change->text;

@@ -141,12 +141,12 @@ struct process {
 
 // HTTP
 
-static void get_heartbeat(struct rt_http_request *request) {
+static void on_heartbeat_request(struct rt_http_request *request) {
     rt_http_reply(request, 200, "text/plain; charset=utf-8", RT_BYTES_LITERAL("OK\n"));
 }
 
 static const struct rt_http_route routes[] = {
-    {"GET", "/heartbeat", get_heartbeat, "OK while the process runs"},
+    {"GET", "/heartbeat", on_heartbeat_request, "OK while the process runs"},
     {"GET", "/metrics", rt_metrics_reply, "metrics in the Prometheus text format"},
 };
 
@@ -181,7 +181,7 @@ static void next_server_close(struct rt_http_closing *closing) {
     rt_http_server_close(server, closing);
 }
 
-static void stop(struct cli_process *base) {
+static void shutdown_begin(struct cli_process *base) {
     struct process *p = rt_container_of(base, struct process, base);
     rt_task_init(&p->closed, on_all_closed, "autorecovery.closed");
     cli_process_limit_stop(base, STOP_MS, "stopped before the current operation was complete");
@@ -221,15 +221,15 @@ static rt_err serve(struct process *p, const struct rt_config_source *source) {
 
 // CONFIGURATION: accepts a complete bookkeeper.conf and ignores the keys of the bookie itself.
 
-static bool other_key_accept(struct rt_config_extra *extra, const char *key, const char *value,
-                             struct rt_why *why) {
+static bool bookie_key_accept(struct rt_config_extra *extra, const char *key, const char *value,
+                              struct rt_why *why) {
     (void)extra, (void)value, (void)why;
     return rt_config_knows(&bookie_options, key);
 }
 
 static rt_err settings_load(struct settings *settings, const struct rt_config_source *source,
                             struct rt_config_report *report) {
-    struct rt_config_extra extra = {.take = other_key_accept};
+    struct rt_config_extra extra = {.take = bookie_key_accept};
     struct rt_config_source own = *source;
     struct rt_option_table all = table;
     own.extra = &extra;
@@ -238,13 +238,13 @@ static rt_err settings_load(struct settings *settings, const struct rt_config_so
     return rt_config_load(&all, settings, &own, report, NULL, NULL);
 }
 
-static void on_refused(struct autorecovery *autorecovery, const char *problem) {
+static void on_autorecovery_refused(struct autorecovery *autorecovery, const char *problem) {
     struct cli_recovery *self = rt_container_of(autorecovery, struct cli_recovery, autorecovery);
     fprintf(stderr, "geminga autorecovery: %s\n", problem);
     if (self->process) cli_process_fail(self->process);
 }
 
-static rt_err spread_fill(struct cli_recovery *self, struct rt_why *why) {
+static rt_err placement_options_fill(struct cli_recovery *self, struct rt_why *why) {
     const struct settings *settings = &self->settings;
     struct ledger_spread *spread = &self->options.access.ledgers.spread;
     *spread = (struct ledger_spread){
@@ -258,7 +258,7 @@ static rt_err spread_fill(struct cli_recovery *self, struct rt_why *why) {
 }
 
 // As in BookKeeper, auto-recovery uses the id of the bookie that the same configuration describes.
-static void id_find(struct cli_recovery *self) {
+static void bookie_id_derive(struct cli_recovery *self) {
     const struct settings *settings = &self->settings;
     char host[RT_HOST_TEXT_SIZE];
     rt_host_address(host);
@@ -273,7 +273,7 @@ static void id_find(struct cli_recovery *self) {
 static void options_fill(struct cli_recovery *self) {
     const struct settings *settings = &self->settings;
     int64_t interval_s = settings->placement_interval_s;
-    id_find(self);
+    bookie_id_derive(self);
     self->options = (struct autorecovery_options){
         .access = {.servers = self->servers,
                    .root = self->root,
@@ -292,11 +292,11 @@ static void options_fill(struct cli_recovery *self) {
                        .idle_ms = IDLE_MS,
                        .failed_ms = FAILED_MS,
                        .failed_max_ms = settings->failed_grace_ms},
-        .refused = on_refused};
+        .refused = on_autorecovery_refused};
 }
 
 // Finds the metadata service in the same keys as bookies do.
-static rt_err metadata_find(struct cli_recovery *self, struct rt_why *why) {
+static rt_err metadata_address_resolve(struct cli_recovery *self, struct rt_why *why) {
     const struct settings *settings = &self->settings;
     if (settings->metadata_uri[0])
         return bookie_metadata_uri_parse(settings->metadata_uri, &self->servers, &self->root, why);
@@ -314,13 +314,14 @@ static rt_err recovery_load(const struct rt_config_source *source, struct cli_re
     struct cli_recovery *self = *recovery = RT_NEW(struct cli_recovery);
     rt_err err = settings_load(&self->settings, source, report);
     if (err) return rt_why_set(why, err, "%.*s", (int)report->text.size, report->text.data);
-    err = metadata_find(self, why);
+    err = metadata_address_resolve(self, why);
     if (err) return err;
     options_fill(self);
-    return spread_fill(self, why);
+    return placement_options_fill(self, why);
 }
 
-static void security_set(struct cli_recovery *self, const struct bookie_config *bookie) {
+static void security_copy_from_bookie(struct cli_recovery *self,
+                                      const struct bookie_config *bookie) {
     self->options.access.security = bookie->security;
     self->options.access.bookie_tls = bookie_config_client_tls(bookie);
 }
@@ -339,7 +340,7 @@ static rt_err security_load(struct process *p, const struct rt_config_source *so
     p->bookie.root = rt_strdup(p->recovery->root);
     err = bookie_config_security_finish(&p->bookie, &p->base.why);
     if (err) return err;
-    security_set(p->recovery, &p->bookie);
+    security_copy_from_bookie(p->recovery, &p->bookie);
     return bookie_config_client_check_now(&p->bookie, &p->base.why);
 }
 
@@ -347,7 +348,7 @@ rt_err cli_recovery_load(const struct rt_config_source *source, const struct boo
                          struct cli_recovery **recovery, struct rt_why *why) {
     struct rt_config_report report = {0};
     rt_err err = recovery_load(source, recovery, &report, why);
-    if (!err) security_set(*recovery, bookie);
+    if (!err) security_copy_from_bookie(*recovery, bookie);
     rt_config_report_fini(&report);
     return err;
 }
@@ -370,9 +371,9 @@ void cli_recovery_free(struct cli_recovery *recovery) {
     rt_free(recovery);
 }
 
-static int serve_with(const struct rt_config_source *source) {
+static int autorecovery_process_run(const struct rt_config_source *source) {
     struct process *p = RT_NEW(struct process);
-    p->base = (struct cli_process){.name = command_name, .stop = stop};
+    p->base = (struct cli_process){.name = command_name, .stop = shutdown_begin};
     rt_signals_block();
     struct rt_config_report report = {0};
     rt_err err = recovery_load(source, &p->recovery, &report, &p->base.why);
@@ -391,7 +392,7 @@ static int serve_with(const struct rt_config_source *source) {
 }
 
 static int run_autorecovery(const struct cli_call *call) {
-    return cli_serve_from_file(call, serve_with);
+    return cli_serve_from_file(call, autorecovery_process_run);
 }
 
 const struct cli_command cli_command_autorecovery = {

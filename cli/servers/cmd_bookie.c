@@ -62,7 +62,7 @@ static void on_node_closed(struct rt_task *task) {
     ledger_repairer_close(&p->repairer, &p->closed);
 }
 
-static void stop(struct cli_process *base) {
+static void shutdown_begin(struct cli_process *base) {
     struct process *p = rt_container_of(base, struct process, base);
     if (p->recovery_runs) {
         rt_task_init(&p->recovery_stopped, on_recovery_stopped, "bookie.recovery_stopped");
@@ -73,7 +73,7 @@ static void stop(struct cli_process *base) {
 }
 
 // The log contains the reason.
-static void on_failed(struct bookie_node *node, rt_err err, const char *what) {
+static void on_bookie_failed(struct bookie_node *node, rt_err err, const char *what) {
     struct process *p = rt_container_of(bookie_node_owner(node), struct process, owner);
     if (err == RT_EINVAL)  // `what` names the value and what to do
         fprintf(stderr, "geminga bookie: %s\n", what);
@@ -99,10 +99,10 @@ static bool demands_login(const struct bookie_config *config) {
 static rt_err addresses_check(const struct bookie_config *config,
                               const struct rt_config_source *source, struct rt_why *why) {
     if (!demands_login(config) && !config->values.listening_interface[0])
-        return cli_address_missing("bookiePort", "listeningInterface", why);
+        return cli_missing_address_error("bookiePort", "listeningInterface", why);
     if (config->values.http_enabled &&
         !rt_config_is_stated(&bookie_options, source, "httpServerHost"))
-        return cli_address_missing("httpServerPort", "httpServerHost", why);
+        return cli_missing_address_error("httpServerPort", "httpServerHost", why);
     return RT_OK;
 }
 
@@ -120,7 +120,7 @@ static void open_ports_list(struct process *p) {
 }
 
 // Errors of stdout (closed, disk full) are ignored: the line is only informative.
-static void on_serving(struct bookie_node *node) {
+static void on_bookie_serving(struct bookie_node *node) {
     struct process *p = rt_container_of(bookie_node_owner(node), struct process, owner);
     printf("geminga bookie is ready port=%u http=%u id=%s data=%s pid=%d start_ms=%" PRIu64 "\n",
            bookie_node_port(node), bookie_node_http_port(node), bookie_node_id(node),
@@ -134,7 +134,7 @@ static void on_serving(struct bookie_node *node) {
 
 // Replaces the name of a network interface by its address. The host name is built like
 // BookKeeper's: the address, or with useHostNameAsBookieID the canonical name of that address.
-static rt_err host_find(struct process *p, struct rt_why *why) {
+static rt_err host_name_resolve(struct process *p, struct rt_why *why) {
     struct bookie_values *values = &p->config.values;
     char address[RT_HOST_TEXT_SIZE];
     if (rt_host_is_wildcard(values->listening_interface)) {
@@ -170,8 +170,8 @@ static rt_err node_run(struct process *p, struct rt_why *why) {
                                                 .has_own_process = true,
                                                 .shards_advised = shards,
                                                 .repairer = &p->repairer.base,
-                                                .failed = on_failed,
-                                                .serving = on_serving,
+                                                .failed = on_bookie_failed,
+                                                .serving = on_bookie_serving,
                                                 .owner = &p->owner};
     cli_process_add_metrics(&p->base);
     ledger_repairer_init(&p->repairer, p->base.loop, &repairer);
@@ -196,7 +196,7 @@ static rt_err machine_open(struct process *p, const struct rt_config_source *sou
 // AUTO-RECOVERY beside the bookie reads the same file and environment, and those flags that concern
 // it.
 
-static bool is_for_recovery(const char *flag) {
+static bool is_autorecovery_flag(const char *flag) {
     static const char *const keys[] = {"metadataServiceUri",
                                        "zkServers",
                                        "zkLedgersRootPath",
@@ -230,7 +230,7 @@ static rt_err recovery_load(struct process *p, const struct rt_config_source *so
     for (int i = 0; i < source->argc; i++) {
         const char *argument = source->argv[i];
         bool is_flag = strncmp(argument, "--", 2) == 0;
-        if (is_flag) takes = is_for_recovery(argument);
+        if (is_flag) takes = is_autorecovery_flag(argument);
         if (takes) flags[own.argc++] = argument;
     }
     own.argv = flags;
@@ -240,9 +240,9 @@ static rt_err recovery_load(struct process *p, const struct rt_config_source *so
     return rt_why_prefix(why, err, "auto-recovery (autoRecoveryDaemonEnabled=false turns it off)");
 }
 
-static int serve_with(const struct rt_config_source *source) {
+static int bookie_process_run(const struct rt_config_source *source) {
     struct process *p = RT_NEW(struct process);
-    p->base = (struct cli_process){.name = command_name, .stop = stop};
+    p->base = (struct cli_process){.name = command_name, .stop = shutdown_begin};
     struct rt_why *why = &p->base.why;
     rt_signals_block();
     p->owner.name = command_name;
@@ -252,7 +252,7 @@ static int serve_with(const struct rt_config_source *source) {
     }
     cli_size_bookie(&p->config.values, source, &p->report);
     rt_err err = bookie_config_directories_check(&p->config, why);
-    if (!err) err = host_find(p, why);
+    if (!err) err = host_name_resolve(p, why);
     if (!err && p->config.values.auto_recovery) err = recovery_load(p, source, why);
     if (!err) err = machine_open(p, source);
     if (!err) err = bookie_config_server_check_now(&p->config, why);
@@ -260,7 +260,7 @@ static int serve_with(const struct rt_config_source *source) {
     open_ports_list(p);
     if (!err && cli_is_rehearsal(source)) {
         cli_print_report(command_name, &p->report);
-        if (cli_lists_ports(source)) cli_open_ports_print(&p->open_ports);
+        if (cli_should_list_ports(source)) cli_open_ports_print(&p->open_ports);
         return CLI_OK;
     }
     if (!err) {
@@ -280,7 +280,7 @@ static int serve_with(const struct rt_config_source *source) {
 }
 
 static int run_bookie(const struct cli_call *call) {
-    return cli_serve_from_file(call, serve_with);
+    return cli_serve_from_file(call, bookie_process_run);
 }
 
 const struct cli_command cli_command_bookie = {

@@ -67,7 +67,7 @@ static void on_node_closed(struct rt_task *task) {
 // does lose unstored acknowledgements. So a broker that is still closing topics gets all of
 // brokerShutdownTimeoutMs. If the last topics hang, it exits sooner, since their bundles are free
 // only when its session ends.
-static const char *reason_to_end(struct process *p, uint64_t now_ns, unsigned topics_left) {
+static const char *forced_exit_reason(struct process *p, uint64_t now_ns, unsigned topics_left) {
     uint64_t took_ms = (now_ns - p->stopping_ns) / RT_NS_PER_MS;
     if (topics_left != p->topics_left) p->progress_ns = now_ns;
     p->topics_left = topics_left;
@@ -83,7 +83,7 @@ static void stop_timeout_fire(struct rt_timer *timer) {
     struct process *p = rt_container_of(timer, struct process, limit);
     uint64_t now = rt_loop_now(timer->loop);
     unsigned topics_left = p->broker.node ? broker_node_topics_left(p->broker.node) : 0;
-    const char *reason = reason_to_end(p, now, topics_left);
+    const char *reason = forced_exit_reason(p, now, topics_left);
     if (!reason) return rt_timer_after(timer, CHECK_MS * RT_NS_PER_MS);
     rt_log_warn(command_name,
                 "stopped before everything was closed reason=%s topics=%u ms=%" PRIu64, reason,
@@ -99,7 +99,7 @@ static void stop_timeout_start(struct process *p) {
     rt_timer_after(&p->limit, first_ms * RT_NS_PER_MS);
 }
 
-static void stop(struct cli_process *base) {
+static void shutdown_begin(struct cli_process *base) {
     struct process *p = rt_container_of(base, struct process, base);
     stop_timeout_start(p);
     rt_task_init(&p->node_closed, on_node_closed, "broker.closed");
@@ -108,7 +108,7 @@ static void stop(struct cli_process *base) {
 }
 
 // A signal for a broker that closes already, as after a failure, ends it at once.
-static void on_stop(struct rt_signals *signals, int number) {
+static void on_stop_signal(struct rt_signals *signals, int number) {
     struct cli_process *base = rt_container_of(signals, struct cli_process, signals);
     if (base->is_stopping) return cli_process_end(base, false);
     cli_process_on_signal(signals, number);
@@ -118,7 +118,7 @@ static void on_stop_requested(struct rt_task *task) {
     cli_process_stop(&rt_container_of(task, struct process, asked)->base);
 }
 
-static void on_failed(struct broker_supervisor *broker, rt_err err, const char *what) {
+static void on_broker_failed(struct broker_supervisor *broker, rt_err err, const char *what) {
     struct process *p = rt_container_of(broker, struct process, broker);
     fprintf(stderr, "geminga broker: %s: %s\n", what, rt_err_text(err));
     cli_process_fail(&p->base);
@@ -150,7 +150,7 @@ static void serving_print(struct process *p, const struct broker_node *node) {
         rt_process_age_ms());
 }
 
-static void on_ready(struct broker_supervisor *broker, const char *hindrance) {
+static void on_broker_ready(struct broker_supervisor *broker, const char *hindrance) {
     struct process *p = rt_container_of(broker, struct process, broker);
     if (hindrance)
         printf("geminga broker is ready role=%s http=%s cluster=%s metadata=%s pid=%d\n", hindrance,
@@ -192,7 +192,7 @@ static rt_err node_open(struct cli_process *base) {
                                              .config = &p->config,
                                              .founds = true,
                                              .admin = p->admin};
-    p->broker = (struct broker_supervisor){.ready = on_ready, .failed = on_failed};
+    p->broker = (struct broker_supervisor){.ready = on_broker_ready, .failed = on_broker_failed};
     return broker_supervisor_open(&p->broker, p->base.machine, &node, why);
 }
 
@@ -237,27 +237,27 @@ static rt_err machine_run(struct process *p, const struct rt_config_source *sour
     if (!err) err = broker_worker_check(&p->config, why);
     if (!err) err = cli_process_open(&p->base, source, machine);
     if (err) return err;
-    cli_size_state(p->base.machine, &p->config, false);
+    cli_size_state_budget(p->base.machine, &p->config, false);
     if (cli_is_rehearsal(source)) {
         struct broker_auth *auth = NULL;
         cli_print_report(command_name, &p->report);
         err = broker_start_check_now(p->base.machine, &p->config, &auth, why);
         open_ports_list(p, p->config.port, p->config.web_port);
-        if (!err && cli_lists_ports(source)) cli_open_ports_print(&p->open_ports);
+        if (!err && cli_should_list_ports(source)) cli_open_ports_print(&p->open_ports);
         return err;
     }
     cli_log_report(&p->report);
     cli_changed_defaults_attach(&p->config, source, &p->changed_defaults);
     cli_process_add_metrics(&p->base);
-    p->base.signals.on_stop = on_stop;
+    p->base.signals.on_stop = on_stop_signal;
     err = cli_process_start(&p->base, node_open);
     if (!err) cli_process_wait(&p->base);
     return err;
 }
 
-static int serve_with(const struct rt_config_source *source) {
+static int broker_process_run(const struct rt_config_source *source) {
     struct process *p = RT_NEW(struct process);
-    p->base = (struct cli_process){.name = command_name, .stop = stop};
+    p->base = (struct cli_process){.name = command_name, .stop = shutdown_begin};
     rt_signals_block();
     if (broker_node_config_load(&p->config, source, &p->report)) {
         cli_print_report(command_name, &p->report);
@@ -278,7 +278,7 @@ static int serve_with(const struct rt_config_source *source) {
 }
 
 static int run_broker(const struct cli_call *call) {
-    return cli_serve_from_file(call, serve_with);
+    return cli_serve_from_file(call, broker_process_run);
 }
 
 const struct cli_command cli_command_broker = {

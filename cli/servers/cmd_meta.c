@@ -36,20 +36,20 @@ static void on_node_closed(struct rt_task *task) {
     cli_process_end(&p->base, true);
 }
 
-static void stop(struct cli_process *base) {
+static void shutdown_begin(struct cli_process *base) {
     struct process *p = rt_container_of(base, struct process, base);
     rt_task_init(&p->closed, on_node_closed, "meta.closed");
     meta_node_close(p->node, &p->closed);
 }
 
-static void on_stop(struct rt_signals *signals, int number) {
+static void on_stop_signal(struct rt_signals *signals, int number) {
     rt_container_of(signals, struct process, base.signals)->starts_again = false;
     cli_process_on_signal(signals, number);
 }
 
 // The log contains the reason. A server that changes its cluster (RT_EAGAIN) starts again by
 // itself.
-static void on_failed(struct meta_node *node, rt_err err, const char *what) {
+static void on_node_failed(struct meta_node *node, rt_err err, const char *what) {
     struct process *p = rt_container_of(meta_node_owner(node), struct process, owner);
     fprintf(stderr, "geminga meta: %s: %s\n", what, rt_err_text(err));
     if (!cli_process_fail(&p->base)) return;
@@ -127,7 +127,7 @@ static void log_open_ports(const struct process *p) {
 }
 
 // Errors of stdout (closed, disk full) are ignored: the line is only informative.
-static void on_serving(struct meta_node *node) {
+static void on_node_serving(struct meta_node *node) {
     struct process *p = rt_container_of(meta_node_owner(node), struct process, owner);
     log_open_ports(p);
     printf("geminga meta is ready client=%u secure=%u admin=%u id=%" PRIu64
@@ -142,13 +142,13 @@ static rt_err node_run(struct process *p, struct rt_why *why) {
     const struct meta_node_options options = {.config = &p->config,
                                               .version = cli_version(),
                                               .open_ports = cli_open_ports_text(&p->open_ports),
-                                              .failed = on_failed,
-                                              .serving = on_serving,
+                                              .failed = on_node_failed,
+                                              .serving = on_node_serving,
                                               .owner = &p->owner};
     cli_process_add_metrics(&p->base);
     rt_err err = meta_node_open_now(p->base.machine, &options, &p->node, why);
     if (err) return err;
-    p->base.signals.on_stop = on_stop;
+    p->base.signals.on_stop = on_stop_signal;
     rt_real_start(p->base.machine);
     cli_process_wait(&p->base);
     return RT_OK;
@@ -169,9 +169,9 @@ static rt_err certificates_check(const struct meta_zoo_config *config, struct rt
     return err;
 }
 
-static int serve_once(const struct rt_config_source *source, bool *starts_again) {
+static int meta_server_run_once(const struct rt_config_source *source, bool *starts_again) {
     struct process *p = RT_NEW(struct process);
-    p->base = (struct cli_process){.name = command_name, .stop = stop};
+    p->base = (struct cli_process){.name = command_name, .stop = shutdown_begin};
     struct rt_why *why = &p->base.why;
     rt_signals_block();
     p->owner.name = "meta";
@@ -189,7 +189,7 @@ static int serve_once(const struct rt_config_source *source, bool *starts_again)
     open_ports_list(p);
     if (!err && cli_is_rehearsal(source)) {
         cli_print_report(command_name, &p->report);
-        if (cli_lists_ports(source)) cli_open_ports_print(&p->open_ports);
+        if (cli_should_list_ports(source)) cli_open_ports_print(&p->open_ports);
         return CLI_OK;
     }
     cli_log_report(&p->report);
@@ -204,10 +204,10 @@ static int serve_once(const struct rt_config_source *source, bool *starts_again)
     return status;
 }
 
-static int serve_with(const struct rt_config_source *source) {
+static int meta_process_run(const struct rt_config_source *source) {
     for (;;) {
         bool starts_again = false;
-        int status = serve_once(source, &starts_again);
+        int status = meta_server_run_once(source, &starts_again);
         if (!starts_again) return status;
         rt_tls_expiry_collect();
     }
@@ -215,7 +215,7 @@ static int serve_with(const struct rt_config_source *source) {
 
 static int run_meta(const struct cli_call *call) {
     int status = CLI_OK;
-    return meta_command_run(call, &status) ? status : cli_serve_from_file(call, serve_with);
+    return meta_command_run(call, &status) ? status : cli_serve_from_file(call, meta_process_run);
 }
 
 static const struct cli_command *const parts[] = {&cli_command_meta_import,

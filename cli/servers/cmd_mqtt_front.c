@@ -64,7 +64,7 @@ static void config_fini(void *state) {
     mqtt_host_config_fini(&((struct state *)state)->config);
 }
 
-static int serve_with(const struct rt_config_source *source) {
+static int front_process_run(const struct rt_config_source *source) {
     static const struct cli_stateless_server server = {.name = command_name,
                                                        .options = &mqtt_host_options,
                                                        .state_size = sizeof(struct state),
@@ -79,7 +79,7 @@ static int serve_with(const struct rt_config_source *source) {
 }
 
 static int run_front(const struct cli_call *call) {
-    return cli_serve_from_file(call, serve_with);
+    return cli_serve_from_file(call, front_process_run);
 }
 
 const struct cli_command cli_command_mqtt_front = {

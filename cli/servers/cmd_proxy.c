@@ -58,7 +58,7 @@ static void config_fini(void *state) {
     proxy_config_fini(&((struct state *)state)->config);
 }
 
-static int serve_with(const struct rt_config_source *source) {
+static int proxy_process_run(const struct rt_config_source *source) {
     static const struct cli_stateless_server server = {.name = command_name,
                                                        .options = &proxy_options,
                                                        .state_size = sizeof(struct state),
@@ -73,7 +73,7 @@ static int serve_with(const struct rt_config_source *source) {
 }
 
 static int run_proxy(const struct cli_call *call) {
-    return cli_serve_from_file(call, serve_with);
+    return cli_serve_from_file(call, proxy_process_run);
 }
 
 const struct cli_command cli_command_proxy = {

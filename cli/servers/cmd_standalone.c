@@ -128,7 +128,7 @@ static void secure_file_find(struct standalone_config *config) {
 
 // Flags and environment may name the file, so they are read twice: once to find the file, and again
 // together with it. Returns an exit status.
-static int config_open(struct process *p) {
+static int standalone_config_load(struct process *p) {
     rt_err err = config_load(p->call, NULL, &p->config, &p->report);
     if (!err) secure_file_find(&p->config);
     bool has_file = !err && p->config.file[0] != '\0';
@@ -143,7 +143,7 @@ static int config_open(struct process *p) {
 }
 
 // Reads the keys of broker.conf and bookkeeper.conf from the same file and environment.
-static int tiers_config_open(struct process *p) {
+static int broker_and_bookie_config_load(struct process *p) {
     struct rt_config_extra extra = {.take = cli_accept_any_key};
     const char *file = p->config.file[0] != '\0' ? p->config.file : NULL;
     struct rt_config_source source = {
@@ -192,7 +192,7 @@ static void on_node_closed(struct standalone *node) {
     end_if_stopped(p);
 }
 
-static void on_stop(struct rt_signals *signals, int signal_number) {
+static void on_stop_signal(struct rt_signals *signals, int signal_number) {
     struct process *p = rt_container_of(signals, struct process, signals);
     if (p->stop_signal) return;
     p->stop_signal = signal_number;
@@ -203,7 +203,7 @@ static void on_stop(struct rt_signals *signals, int signal_number) {
 
 static void reload_start(struct process *p);
 
-static void reload_work(struct rt_work *work) {
+static void config_reload_on_worker(struct rt_work *work) {
     struct reload *reload = rt_container_of(work, struct reload, work);
     struct process *p = rt_container_of(reload, struct process, reload);
     rt_log_reopen(p->log);
@@ -236,10 +236,11 @@ static void on_reload_done(struct rt_work *work) {
 static void reload_start(struct process *p) {
     p->reload.running = true;
     p->reload.again = false;
-    rt_work_submit(&p->reload.work, p->node.loop, reload_work, on_reload_done, "config reload");
+    rt_work_submit(&p->reload.work, p->node.loop, config_reload_on_worker, on_reload_done,
+                   "config reload");
 }
 
-static void on_reload(struct rt_signals *signals) {
+static void on_reload_signal(struct rt_signals *signals) {
     struct process *p = rt_container_of(signals, struct process, signals);
     if (p->stop_signal) return;
     p->reload.again = p->reload.running;
@@ -248,7 +249,7 @@ static void on_reload(struct rt_signals *signals) {
 
 // RUNNING
 
-static void start_log(struct rt_task *task) {
+static void started_message_log(struct rt_task *task) {
     struct process *p = rt_container_of(task, struct process, announce);
     cli_log_report(&p->report);
     rt_log_info(command_name,
@@ -258,7 +259,7 @@ static void start_log(struct rt_task *task) {
 }
 
 // Returns the plain port, or `usual` if both it and the TLS port would be closed.
-static int64_t plain_port(int64_t port, int64_t port_tls, int64_t usual) {
+static int64_t effective_plaintext_port(int64_t port, int64_t port_tls, int64_t usual) {
     return port < 0 && port_tls < 0 ? usual : port;
 }
 
@@ -270,8 +271,8 @@ static struct standalone_options node_options(struct process *p) {
         .advertised_address = config->advertised_address,
         .meta_address = config->meta_address,
         .bookie_address = config->bookie_address,
-        .http_port = plain_port(config->http_port, p->broker.web_port_tls, 8080),
-        .broker_port = plain_port(config->broker_port, p->broker.port_tls, 6650),
+        .http_port = effective_plaintext_port(config->http_port, p->broker.web_port_tls, 8080),
+        .broker_port = effective_plaintext_port(config->broker_port, p->broker.port_tls, 6650),
         .meta_port = config->meta_port,
         .bookie_port = config->bookie_port,
         .bookies = (unsigned)config->bookies,
@@ -331,7 +332,7 @@ static void serving_print(struct process *p) {
 }
 
 // Errors of stdout (closed, disk full) are ignored: the log contains the same information.
-static void on_serving(struct standalone *node) {
+static void on_node_serving(struct standalone *node) {
     struct process *p = rt_container_of(node, struct process, node);
     if (node->hindrance)
         printf("geminga standalone is ready role=%s meta=%s bookie=%s http=%s data=%s pid=%d",
@@ -345,17 +346,17 @@ static void on_serving(struct standalone *node) {
     rt_process_code_release();
 }
 
-static void on_fail_task(struct rt_task *task) {
+static void close_after_failure(struct rt_task *task) {
     struct process *p = rt_container_of(task, struct process, fail);
     if (!p->node.closed) standalone_close(&p->node, on_node_closed);
 }
 
-static void on_close_task(struct rt_task *task) {
+static void close_after_salvage(struct rt_task *task) {
     struct process *p = rt_container_of(task, struct process, salvaged);
     if (!p->node.closed) standalone_close(&p->node, on_node_closed);
 }
 
-static void on_salvaged(struct standalone *node) {
+static void on_salvage_finished(struct standalone *node) {
     struct process *p = rt_container_of(node, struct process, node);
     uint64_t ranges = 0;
     for (unsigned i = 0; i < node->place_count; i++) ranges += node->places[i].bookie.lost_ranges;
@@ -364,13 +365,13 @@ static void on_salvaged(struct standalone *node) {
     if (ranges)
         printf("consumers stop at lost entries until autoSkipNonRecoverableData=true is set\n");
     fflush(stdout);
-    rt_task_init(&p->salvaged, on_close_task, "standalone salvaged");
+    rt_task_init(&p->salvaged, close_after_salvage, "standalone salvaged");
     rt_defer(node->loop, &p->salvaged);
 }
 
 // A fatal error, such as a failed disk. The process ends, so that its supervisor (systemd,
 // Kubernetes) notices.
-static void on_failed(struct standalone *node, rt_err err, const char *what) {
+static void on_node_failed(struct standalone *node, rt_err err, const char *what) {
     struct process *p = rt_container_of(node, struct process, node);
     const char *text = rt_err_text(err);
     bool is_told = strstr(what, text) != NULL;
@@ -381,15 +382,15 @@ static void on_failed(struct standalone *node, rt_err err, const char *what) {
     if (p->has_failed) return;
     p->has_failed = true;
     cli_failure_deadline_start();
-    rt_task_init(&p->fail, on_fail_task, "standalone fail");
+    rt_task_init(&p->fail, close_after_failure, "standalone fail");
     rt_defer(p->node.loop, &p->fail);
 }
 
-static void serve(struct process *p) {
+static void serve_until_stopped(struct process *p) {
     p->stopped = rt_latch_new();
-    p->signals = (struct rt_signals){.on_stop = on_stop, .on_reload = on_reload};
+    p->signals = (struct rt_signals){.on_stop = on_stop_signal, .on_reload = on_reload_signal};
     rt_real_start(p->machine);
-    rt_task_init(&p->announce, start_log, "standalone announce");
+    rt_task_init(&p->announce, started_message_log, "standalone announce");
     rt_real_call(p->node.loop, &p->announce);
     rt_signals_start(&p->signals, p->node.loop);
     cli_serve_until(p->stopped, p->machine);
@@ -401,8 +402,8 @@ static void serve(struct process *p) {
 
 static rt_err node_open(struct process *p, struct rt_why *why) {
     struct standalone_options options = node_options(p);
-    options.serving = p->config.salvages ? on_salvaged : on_serving;
-    options.failed = on_failed;
+    options.serving = p->config.salvages ? on_salvage_finished : on_node_serving;
+    options.failed = on_node_failed;
     if (!p->call->is_rehearsal) return standalone_open_now(&p->node, p->machine, &options, why);
     rt_err err = standalone_rehearse_now(p->machine, &options, why);
     open_ports_list(p, &options);
@@ -421,13 +422,13 @@ static rt_err machine_run(struct process *p, struct rt_why *why) {
                                       .log = p->log};
     rt_err err = rt_real_open(&options, &p->machine, why);
     if (err) return rt_why_prefix(why, err, "machine");
-    cli_size_state(p->machine, &p->broker, true);
+    cli_size_state_budget(p->machine, &p->broker, true);
     p->machine_metrics = rt_machine_metrics_new(p->machine);
     p->process_metrics = rt_process_metrics_new(p->machine, cli_version());
     err = node_open(p, why);
     // After an error parts of the node may be open, and closing them needs running loops.
     if (err || p->call->is_rehearsal) return err;
-    serve(p);
+    serve_until_stopped(p);
     rt_process_metrics_free(p->process_metrics);
     rt_machine_metrics_free(p->machine_metrics);
     rt_real_close(p->machine);
@@ -455,8 +456,8 @@ static int run_standalone(const struct cli_call *call) {
     struct process *p = RT_NEW(struct process);
     p->call = call;
     if (!call->is_rehearsal) rt_tls_expiry_collect();
-    int status = config_open(p);
-    if (status == CLI_OK) status = tiers_config_open(p);
+    int status = standalone_config_load(p);
+    if (status == CLI_OK) status = broker_and_bookie_config_load(p);
     if (status != CLI_OK) {
         cli_print_report(command_name, &p->report);
     } else {

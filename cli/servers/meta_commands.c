@@ -54,7 +54,7 @@ static int answer_print(const struct rt_http_response *response) {
 }
 
 // Converts "digest:USER:PASSWORD", the form that 'geminga zk' uses, to "digest USER:PASSWORD".
-static bool header_fill(struct rt_buf *header, const char *auth) {
+static bool auth_header_build(struct rt_buf *header, const char *auth) {
     const char *colon = strchr(auth, ':');
     if (!colon || strpbrk(auth, "\r\n")) return false;
     rt_buf_clear(header);
@@ -63,7 +63,7 @@ static bool header_fill(struct rt_buf *header, const char *auth) {
     return true;
 }
 
-static int ask(const struct meta_request *query) {
+static int admin_request_run(const struct meta_request *query) {
     const char *admin = query->admin;
     char url[RT_HTTP_ADDRESS_SIZE];
     struct rt_machine *machine;
@@ -138,8 +138,8 @@ static bool flag_refuse(const struct verb *verb, const char *argument) {
     return false;
 }
 
-static bool request_fill(struct meta_request *query, const struct verb *verb,
-                         const struct cli_call *call) {
+static bool request_build_from_arguments(struct meta_request *query, const struct verb *verb,
+                                         const struct cli_call *call) {
     unsigned given = 0;
     rt_buf_print(&query->target, "%s", verb->target);
     for (int i = 1; i < call->argc; i++) {
@@ -147,7 +147,7 @@ static bool request_fill(struct meta_request *query, const struct verb *verb,
         if ((value = meta_flag_value(call, &i, "--admin")) != NULL) {
             query->admin = value;
         } else if ((value = meta_flag_value(call, &i, "--auth")) != NULL) {
-            if (!header_fill(&query->header, value))
+            if (!auth_header_build(&query->header, value))
                 return misuse_report(verb, "--auth is digest:USER:PASSWORD", "");
         } else if (verb->repeats && (value = meta_flag_value(call, &i, "--timeout")) != NULL) {
             if (!timeout_parse(query, value))
@@ -183,10 +183,10 @@ bool meta_command_run(const struct cli_call *call, int *status) {
                                  .method = verb->method,
                                  .admin = "127.0.0.1:8080",
                                  .timeout_s = TIMEOUT_S};
-    if (!request_fill(&query, verb, call))
+    if (!request_build_from_arguments(&query, verb, call))
         *status = CLI_USAGE;
     else
-        *status = verb->repeats ? meta_members_change(&query) : ask(&query);
+        *status = verb->repeats ? meta_members_change(&query) : admin_request_run(&query);
     rt_buf_fini(&query.target);
     rt_buf_fini(&query.header);
     return true;

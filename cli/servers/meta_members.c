@@ -24,14 +24,14 @@ struct change {
 
 // SERVERS
 
-static void server_choose(struct change *change, const char *admin) {
+static void admin_server_select(struct change *change, const char *admin) {
     change->admin = admin;
     snprintf(change->url, sizeof(change->url), "http://%.*s", (int)strcspn(admin, ","), admin);
 }
 
-static void server_next(struct change *change) {
+static void next_admin_server_select(struct change *change) {
     const char *comma = strchr(change->admin, ',');
-    server_choose(change, comma && comma[1] ? comma + 1 : change->query->admin);
+    admin_server_select(change, comma && comma[1] ? comma + 1 : change->query->admin);
 }
 
 // ANSWERS
@@ -43,20 +43,20 @@ static void progress_print(struct change *change, const char *step) {
 }
 
 // Returns the sentence of an answer, the value of "step" or "reason".
-static const char *sentence_of(const char *body, struct rt_arena *arena) {
+static const char *step_or_reason_text(const char *body, struct rt_arena *arena) {
     const char *text = rt_json_find_member(rt_bytes_of(body), "step", arena);
     if (!text) text = rt_json_find_member(rt_bytes_of(body), "reason", arena);
     return text ? text : body;
 }
 
 // Returns the exit status, or -1 if the request is to be repeated.
-static int answer_read(struct change *change, const struct rt_http_response *response) {
+static int response_to_exit_status(struct change *change, const struct rt_http_response *response) {
     const char *body = rt_http_response_text(response);
     int status = response->status;
     struct rt_arena arena = {0};
     const char *sentence = status == 404 || status == 405
                                ? "this server is of an older version: update it first"
-                               : sentence_of(body, &arena);
+                               : step_or_reason_text(body, &arena);
     const bool asks_again = status == 202 || status >= 500;
     if (status == 202) progress_print(change, sentence);
     if (!asks_again && status != 200)
@@ -67,7 +67,7 @@ static int answer_read(struct change *change, const struct rt_http_response *res
     return status == 200 ? CLI_OK : REFUSED;
 }
 
-static int request_once(struct change *change) {
+static int change_request_send_once(struct change *change) {
     const struct meta_request *query = change->query;
     const struct rt_http_client_request request = {.method = query->method,
                                                    .url = change->url,
@@ -77,12 +77,12 @@ static int request_once(struct change *change) {
     struct http_answer answer;
     char text[STEP_SIZE];
     rt_err err = http_ask(change->machine, &request, &answer);
-    int status = err ? -1 : answer_read(change, &answer.response);
+    int status = err ? -1 : response_to_exit_status(change, &answer.response);
     if (err) {
         snprintf(text, sizeof(text), "%.200s does not answer: %s", answer.server,
                  http_err_text(err));
         progress_print(change, text);
-        server_next(change);
+        next_admin_server_select(change);
     }
     rt_http_response_fini(&answer.response);
     return status;
@@ -95,13 +95,13 @@ int meta_members_change(const struct meta_request *query) {
         fprintf(stderr, "geminga meta: %s\n", why.text);
         return CLI_FAILED;
     }
-    server_choose(&change, query->admin);
+    admin_server_select(&change, query->admin);
     struct rt_loop *loop = rt_machine_loop(change.machine, 0);
     uint64_t end_ns = rt_loop_clock(loop) + query->timeout_s * RT_NS_PER_S;
-    int status = request_once(&change);
+    int status = change_request_send_once(&change);
     while (status < 0 && rt_loop_clock(loop) < end_ns) {
         cli_pause_now(change.machine, RT_RETRY_SHORT.first_ms);
-        status = request_once(&change);
+        status = change_request_send_once(&change);
     }
     rt_real_close(change.machine);
     if (status >= 0) return status;

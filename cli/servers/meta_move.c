@@ -208,7 +208,7 @@ static rt_err addresses_split(struct move *move, struct addresses *addresses) {
     return RT_OK;
 }
 
-static rt_err stopped_check(struct move *move, const struct meta_zoo_config *config) {
+static rt_err zookeeper_stopped_check(struct move *move, const struct meta_zoo_config *config) {
     struct addresses addresses = {0};
     rt_err results[sizeof(addresses.items) / sizeof(addresses.items[0])];
     if (!move->zookeeper)
@@ -247,7 +247,7 @@ static rt_err import_open(struct move *move, const struct meta_import_options *o
     return err;
 }
 
-static rt_err import_follow(struct move *move, struct meta_import *import) {
+static rt_err zookeeper_logs_follow(struct move *move, struct meta_import *import) {
     int64_t zxid = 0;
     rt_err err = meta_import_follow_now(import, &zxid, &move->why);
     if (!err) printf("geminga meta import is following zxid=0x%" PRIx64 "\n", (uint64_t)zxid);
@@ -315,15 +315,15 @@ static rt_err import_perform(struct move *move, const struct meta_zoo_config *co
                           "the RocksDB of a Pulsar standalone cannot be followed: stop Pulsar and "
                           "import without --follow");
     bool must_be_stopped = !move->checks && !move->follows && !is_standalone;
-    rt_err err = must_be_stopped ? stopped_check(move, config) : RT_OK;
+    rt_err err = must_be_stopped ? zookeeper_stopped_check(move, config) : RT_OK;
     if (!err) err = import_open(move, &options, &import);
     if (err) return err;
-    err = move->follows ? import_follow(move, import) : import_finish(move, import);
+    err = move->follows ? zookeeper_logs_follow(move, import) : import_finish(move, import);
     meta_import_close_now(import);
     return err;
 }
 
-static int import_configure(struct move *move, const struct cli_call *call) {
+static int import_configure_and_run(struct move *move, const struct cli_call *call) {
     const char *const keys[] = {"--dataDir", move->data_dir, "--clientPort", "0"};
     const struct rt_config_source source = {
         .file = move->config_file,
@@ -378,7 +378,7 @@ static int run_import(const struct cli_call *call) {
     };
     bool is_valid = flags_parse(&move, call, flags, sizeof(flags) / sizeof(flags[0])) &&
                     import_flags_check(&move);
-    int status = is_valid ? move_run(&move, call, import_configure) : CLI_USAGE;
+    int status = is_valid ? move_run(&move, call, import_configure_and_run) : CLI_USAGE;
     rt_arena_fini(&move.arena);
     return status;
 }

@@ -28,7 +28,8 @@ void cli_open_port_add(struct cli_open_ports *ports, const char *name, const cha
                      port);
 }
 
-rt_err cli_address_missing(const char *port_key, const char *address_key, struct rt_why *why) {
+rt_err cli_missing_address_error(const char *port_key, const char *address_key,
+                                 struct rt_why *why) {
     return rt_why_set(why, RT_EINVAL,
                       "%s needs no login and has no address, so every network could use the stored "
                       "data: set %s to an address in the cluster's own network, to 127.0.0.1 for "
@@ -44,10 +45,10 @@ rt_err cli_meta_addresses_check(const struct meta_zoo_config *config, struct rt_
     const struct meta_zoo_values *values = &config->values;
     if (values->enforce_auth) return RT_OK;
     if (values->client_port >= 0 && !values->client_address[0])
-        return cli_address_missing("clientPort", "clientPortAddress", why);
+        return cli_missing_address_error("clientPort", "clientPortAddress", why);
     if (values->secure_client_port >= 0 && !values->secure_client_address[0] &&
         !cli_demands_certificates(&config->client_tls))
-        return cli_address_missing("secureClientPort", "secureClientPortAddress", why);
+        return cli_missing_address_error("secureClientPort", "secureClientPortAddress", why);
     return RT_OK;
 }
 
@@ -68,8 +69,8 @@ void cli_client_port_add(struct cli_open_ports *ports, const struct broker_confi
 }
 
 // An entry is a port number, or [NAME:]SCHEME://[HOST]:PORT[/PATH]. Socket files are left out.
-static void entry_add(struct cli_open_ports *ports, const struct broker_config *config,
-                      const char *key, struct rt_bytes entry) {
+static void port_or_url_add(struct cli_open_ports *ports, const struct broker_config *config,
+                            const char *key, struct rt_bytes entry) {
     struct rt_address address = {0};
     char url[RT_ADDRESS_SIZE];
     snprintf(url, sizeof(url), "%.*s", (int)entry.size, (const char *)entry.data);
@@ -103,7 +104,7 @@ void cli_listener_ports_add(struct cli_open_ports *ports, const struct broker_co
         rt_buf_append(&value, RT_BYTES("", 1));
         const char *rest = (const char *)value.data;
         for (struct rt_bytes entry; (entry = rt_comma_list_next(&rest)).size;)
-            entry_add(ports, config, names[i], entry);
+            port_or_url_add(ports, config, names[i], entry);
         rt_buf_fini(&value);
     }
 }

@@ -23,7 +23,7 @@ void cli_open_port_add(struct cli_open_ports *ports, const char *name, const cha
 // Refuses a start because `address_key` is not set, so the port would expose stored data to every
 // network without a login. Loopback is not the default, since it would cut a cluster's servers off
 // from each other.
-rt_err cli_address_missing(const char *port_key, const char *address_key, struct rt_why *why);
+rt_err cli_missing_address_error(const char *port_key, const char *address_key, struct rt_why *why);
 rt_err cli_meta_addresses_check(const struct meta_zoo_config *config, struct rt_why *why);
 bool cli_demands_certificates(const struct rt_tls *tls);
 

@@ -123,7 +123,7 @@ rt_err cli_log_open(const struct rt_config_source *source, struct rt_log **log,
     return rt_log_open(&options, log, why);
 }
 
-bool cli_lists_ports(const struct rt_config_source *source) {
+bool cli_should_list_ports(const struct rt_config_source *source) {
     return rt_container_of(source, struct serving, source)->lists_ports;
 }
 

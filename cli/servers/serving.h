@@ -16,7 +16,7 @@ rt_err cli_log_open(const struct rt_config_source *source, struct rt_log **log, 
 
 // Whether `geminga config check` runs the server. `source` is the argument of `serve`.
 bool cli_is_rehearsal(const struct rt_config_source *source);
-bool cli_lists_ports(const struct rt_config_source *source);
+bool cli_should_list_ports(const struct rt_config_source *source);
 
 // Waits for the latch on the main thread, and meanwhile watches for the expiry of the certificates.
 struct rt_latch;

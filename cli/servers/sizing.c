@@ -23,7 +23,7 @@ static const struct rt_memory_key bookie_keys[] = {
 static const struct rt_memory_key meta_keys[] = {
     {"geminga.cacheBytes", .times = 1}, {"geminga.nodeBytes", .times = 1}, {0}};
 
-static struct rt_memory_plan plan_begin(void) {
+static struct rt_memory_plan memory_plan_new(void) {
     struct rt_host host;
     rt_host_look(&host);
     return (struct rt_memory_plan){.limit_bytes = rt_host_memory_usable(&host)};
@@ -35,17 +35,17 @@ static uint64_t spare_bytes(uint64_t limit_bytes) {
     return rt_memory_share(limit_bytes, 128 << 20);
 }
 
-void cli_size_state(struct rt_machine *machine, const struct broker_config *config,
-                    bool has_storage) {
+void cli_size_state_budget(struct rt_machine *machine, const struct broker_config *config,
+                           bool has_storage) {
     if (config->state_bytes)
         machine->state_budget.limit_bytes = (size_t)config->state_bytes;
     else if (!has_storage)
-        machine->state_budget.limit_bytes += spare_bytes(plan_begin().limit_bytes);
+        machine->state_budget.limit_bytes += spare_bytes(memory_plan_new().limit_bytes);
 }
 
 // Adds memory to the plan for an entry size above the default. An entry is held several times: as
 // it is received, as an entry, in the caches, and while it is written or converted.
-static void entry_size_add(struct rt_memory_plan *plan, const char *key, uint64_t size) {
+static void large_entry_memory_add(struct rt_memory_plan *plan, const char *key, uint64_t size) {
     enum { COPIES = 8 };
     const uint64_t usual = rt_memory_share(plan->limit_bytes, PROTO_BK_FRAME_LIMIT);
     if (size <= usual || size <= PROTO_BK_FRAME_MAX) return;
@@ -79,19 +79,19 @@ static void broker_memory_fit(struct broker_config *config, const struct rt_conf
     rt_config_fit_memory(&table, config, source, keys, plan);
     broker_node_keys_close(&table);
     if (config->message_size_max > config->entry_size_max)
-        entry_size_add(plan, "maxMessageSize", config->message_size_max);
+        large_entry_memory_add(plan, "maxMessageSize", config->message_size_max);
     else
-        entry_size_add(plan, "geminga.maxEntrySize", config->entry_size_max);
+        large_entry_memory_add(plan, "geminga.maxEntrySize", config->entry_size_max);
     // Adds the minimum for state, and the memory for input before logins.
     if (!config->state_bytes)
         plan->bytes += rt_memory_share(plan->limit_bytes, RT_HOST_BUDGET_BYTES);
     plan->bytes += flight / 8;
 }
 
-static void server_size(const struct rt_option_table *table, void *config,
-                        const struct rt_config_source *source, const struct rt_memory_key *keys,
-                        struct rt_config_report *report) {
-    struct rt_memory_plan plan = plan_begin();
+static void server_memory_fit(const struct rt_option_table *table, void *config,
+                              const struct rt_config_source *source,
+                              const struct rt_memory_key *keys, struct rt_config_report *report) {
+    struct rt_memory_plan plan = memory_plan_new();
     plan.bytes = rt_memory_share(plan.limit_bytes, RT_HOST_BUDGET_BYTES);
     rt_config_fit_memory(table, config, source, keys, &plan);
     if (report) rt_memory_plan_finish(&plan, report);
@@ -99,7 +99,7 @@ static void server_size(const struct rt_option_table *table, void *config,
 
 // Raises a bookie's frame size limit so that a message of this size fits, unless the limit was set.
 static void frame_size_raise(struct bookie_values *values, uint64_t message_size) {
-    const uint64_t usual = rt_memory_share(plan_begin().limit_bytes, PROTO_BK_FRAME_LIMIT);
+    const uint64_t usual = rt_memory_share(memory_plan_new().limit_bytes, PROTO_BK_FRAME_LIMIT);
     const uint64_t least = message_size + message_size / 64;
     if ((uint64_t)values->frame_size_max == usual && usual < least)
         values->frame_size_max = (int64_t)least;
@@ -107,13 +107,13 @@ static void frame_size_raise(struct bookie_values *values, uint64_t message_size
 
 void cli_size_bookie(struct bookie_values *values, const struct rt_config_source *source,
                      struct rt_config_report *report) {
-    server_size(&bookie_options, values, source, bookie_keys, report);
+    server_memory_fit(&bookie_options, values, source, bookie_keys, report);
     frame_size_raise(values, PROTO_BK_FRAME_MAX);
 }
 
 void cli_size_broker(struct broker_config *config, const struct rt_config_source *source,
                      struct rt_config_report *report) {
-    struct rt_memory_plan plan = plan_begin();
+    struct rt_memory_plan plan = memory_plan_new();
     plan.bytes = rt_memory_share(plan.limit_bytes, RT_HOST_BUDGET_BYTES);
     broker_memory_fit(config, source, plan.bytes, spare_bytes(plan.limit_bytes), &plan);
     rt_memory_plan_finish(&plan, report);
@@ -121,7 +121,7 @@ void cli_size_broker(struct broker_config *config, const struct rt_config_source
 
 void cli_size_meta(struct meta_zoo_values *values, const struct rt_config_source *source,
                    struct rt_config_report *report) {
-    server_size(&meta_zoo_options, values, source, meta_keys, report);
+    server_memory_fit(&meta_zoo_options, values, source, meta_keys, report);
 }
 
 void cli_size_standalone(struct standalone_config *config, struct broker_config *broker,
@@ -140,7 +140,7 @@ void cli_size_standalone(struct standalone_config *config, struct broker_config 
     // Leaves out the flags, which belong to the standalone's own table.
     const struct rt_config_source shared = {.file = source->file,
                                             .environment = source->environment};
-    struct rt_memory_plan plan = plan_begin();
+    struct rt_memory_plan plan = memory_plan_new();
     rt_config_fit_memory(&standalone_options, config, source, own, &plan);
     broker_memory_fit(broker, &shared, config->memory_bytes, 0, &plan);
     rt_config_fit_memory(&bookie_options, bookie, &shared, of_bookies, &plan);

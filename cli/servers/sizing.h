@@ -25,7 +25,7 @@ void cli_size_standalone(struct standalone_config *config, struct broker_config 
 
 // Sets the machine's memory budget for state. Call it before any account exists. `has_storage`: the
 // process also runs a bookie and a metadata server.
-void cli_size_state(struct rt_machine *machine, const struct broker_config *config,
-                    bool has_storage);
+void cli_size_state_budget(struct rt_machine *machine, const struct broker_config *config,
+                           bool has_storage);
 
 #endif

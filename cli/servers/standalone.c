@@ -56,18 +56,21 @@ static const char *address_advice(rt_err err) {
     }
 }
 
-static rt_err with_advice(struct rt_why *why, rt_err err, const char *where, const char *advice) {
+static rt_err error_with_advice(struct rt_why *why, rt_err err, const char *where,
+                                const char *advice) {
     struct rt_why what = *why;
     return rt_why_set(why, err, "%s: %.300s; %s", where, what.text, advice);
 }
 
-static rt_err directory_take(struct standalone *node, const char *path, struct rt_why *why) {
+static rt_err data_dir_create_and_lock(struct standalone *node, const char *path,
+                                       struct rt_why *why) {
     rt_err err = rt_dir_create_now(node->machine, path, why);
     if (!err) err = rt_dir_lock_now(node->machine, path, &node->lock, why);
-    return err ? with_advice(why, err, "data directory", directory_advice(err)) : RT_OK;
+    return err ? error_with_advice(why, err, "data directory", directory_advice(err)) : RT_OK;
 }
 
-static void bookie_answer(struct broker_admin_guest *guest, struct rt_http_request *request) {
+static void on_bookie_http_request(struct broker_admin_guest *guest,
+                                   struct rt_http_request *request) {
     const struct standalone *node = rt_container_of(guest, struct standalone, guest);
     if (node->closed || !node->places[0].bookie.node)
         return rt_http_reply_reason(request, 503, "the bookie is not running");
@@ -82,7 +85,7 @@ static rt_err http_open(struct standalone *node, const struct standalone_options
     char secure[STANDALONE_ADDRESS_SIZE];
     url_print(secure, "tls+tcp", options->bind_address, (uint16_t)config->web_port_tls);
     broker_config_web_tls(config, &node->tls);
-    node->guest.answer = bookie_answer;
+    node->guest.answer = on_bookie_http_request;
     const struct broker_admin_options admin = {.listen = options->http_port < 0 ? NULL : address,
                                                .host = client_host(node),
                                                .version = options->version,
@@ -93,8 +96,8 @@ static rt_err http_open(struct standalone *node, const struct standalone_options
                                                .config = config};
     rt_err err = broker_admin_open(node->loop, &admin, &node->admin, why);
     if (err && (node->admin || options->http_port < 0))  // the HTTP port is not the cause
-        return with_advice(why, err, "HTTPS", "check webServicePortTls and the certificate");
-    if (err) return with_advice(why, err, "HTTP", address_advice(err));
+        return error_with_advice(why, err, "HTTPS", "check webServicePortTls and the certificate");
+    if (err) return error_with_advice(why, err, "HTTP", address_advice(err));
     if (options->http_port < 0)
         snprintf(node->http_url, sizeof(node->http_url), "%s", admin_any_web_url(node->admin));
     else
@@ -111,7 +114,7 @@ static struct standalone *standalone_of(const struct meta_node *meta) {
 
 // BROKER: its quorums are limited to the number of bookies.
 
-static void broker_ready(struct broker_supervisor *supervisor, const char *hindrance) {
+static void on_broker_ready(struct broker_supervisor *supervisor, const char *hindrance) {
     struct standalone *node = rt_container_of(supervisor, struct standalone, broker);
     const struct broker_node *broker = supervisor->node;
     node->hindrance = hindrance;
@@ -125,7 +128,7 @@ static void broker_ready(struct broker_supervisor *supervisor, const char *hindr
     node->serving(node);
 }
 
-static void broker_failed(struct broker_supervisor *supervisor, rt_err err, const char *what) {
+static void on_broker_failed(struct broker_supervisor *supervisor, rt_err err, const char *what) {
     struct standalone *node = rt_container_of(supervisor, struct standalone, broker);
     node->failed(node, err, what);
 }
@@ -166,7 +169,7 @@ static void broker_open(struct standalone *node) {
                                                 .is_alone = true,
                                                 .founds = true,
                                                 .admin = node->admin};
-    node->broker = (struct broker_supervisor){.ready = broker_ready, .failed = broker_failed};
+    node->broker = (struct broker_supervisor){.ready = on_broker_ready, .failed = on_broker_failed};
     rt_err err = broker_supervisor_open(&node->broker, node->machine, &options, &why);
     node->has_broker = !err;
     if (err) node->failed(node, err, why.text);
@@ -176,7 +179,7 @@ static void broker_open(struct standalone *node) {
 
 static void bookie_start(struct standalone *node);
 
-static void bookie_serving(struct standalone_bookie *bookie) {
+static void on_bookie_serving(struct standalone_bookie *bookie) {
     struct standalone *node = rt_container_of(bookie, struct standalone_place, bookie)->node;
     if (bookie == &node->places[0].bookie && node->bookie_port >= 0)
         url_print(node->bookie_address, NULL, reachable_host(node->bookie_bind_address),
@@ -190,7 +193,7 @@ static void bookie_serving(struct standalone_bookie *bookie) {
         broker_open(node);
 }
 
-static void bookie_failed(struct standalone_bookie *bookie, rt_err err, const char *what) {
+static void on_bookie_failed(struct standalone_bookie *bookie, rt_err err, const char *what) {
     struct standalone *node = rt_container_of(bookie, struct standalone_place, bookie)->node;
     node->failed(node, err, what);
 }
@@ -216,18 +219,18 @@ static void bookie_start(struct standalone *node) {
                                                       .version = node->version,
                                                       .is_alone = node->place_count == 1,
                                                       .salvages = node->salvages,
-                                                      .serving = bookie_serving,
-                                                      .failed = bookie_failed};
+                                                      .serving = on_bookie_serving,
+                                                      .failed = on_bookie_failed};
     node->places[place].node = node;
     standalone_bookie_start(&node->places[place].bookie, node->machine, &options);
 }
 
-static void meta_serving(struct meta_node *meta) {
+static void on_meta_serving(struct meta_node *meta) {
     struct standalone *node = standalone_of(meta);
     if (!node->closed) bookie_start(node);
 }
 
-static void meta_failed(struct meta_node *meta, rt_err err, const char *what) {
+static void on_meta_failed(struct meta_node *meta, rt_err err, const char *what) {
     struct standalone *node = standalone_of(meta);
     node->failed(node, err, what);
 }
@@ -271,8 +274,8 @@ static rt_err meta_open(struct standalone *node, const struct standalone_options
                                            .no_admin = true,
                                            .listen = META_IN_PROCESS_ADDRESS,
                                            .budget = &node->meta_budget,
-                                           .failed = meta_failed,
-                                           .serving = meta_serving,
+                                           .failed = on_meta_failed,
+                                           .serving = on_meta_serving,
                                            .owner = &node->meta_owner};
     rt_budget_init(&node->meta_budget, "metadata", node->machine->budget.limit_bytes / 2);
     meta_config_fill(node, options);
@@ -285,7 +288,7 @@ static rt_err meta_open(struct standalone *node, const struct standalone_options
                              : err == RT_ENOSPACE ? "make room on its disk"
                              : err == RT_ECORRUPT ? "restore a backup, or see --salvage"
                                                   : "choose another --data-dir or --meta-port";
-        return with_advice(why, err, "meta", advice);
+        return error_with_advice(why, err, "meta", advice);
     }
     if (options->meta_port >= 0)
         url_print(node->meta_address, NULL, reachable_host(node->meta_config.values.client_address),
@@ -293,8 +296,9 @@ static rt_err meta_open(struct standalone *node, const struct standalone_options
     return RT_OK;
 }
 
-static rt_err config_settle(const struct standalone_options *options,
-                            char bookie_address[RT_HOST_TEXT_SIZE], struct rt_why *why) {
+static rt_err config_check_and_complete(const struct standalone_options *options,
+                                        char bookie_address[RT_HOST_TEXT_SIZE],
+                                        struct rt_why *why) {
     const struct cli_port ports[] = {{"brokerServicePort", options->broker_port},
                                      {"webServicePort", options->http_port},
                                      {"brokerServicePortTls", options->broker->port_tls},
@@ -326,13 +330,14 @@ rt_err standalone_rehearse_now(struct rt_machine *machine, const struct standalo
                                struct rt_why *why) {
     struct broker_auth *auth = NULL;
     char bookie_address[RT_HOST_TEXT_SIZE];
-    rt_err err = config_settle(options, bookie_address, why);
+    rt_err err = config_check_and_complete(options, bookie_address, why);
     if (!err) err = broker_start_check_now(machine, options->broker, &auth, why);
     if (!err) broker_auth_close(auth);
     return err;
 }
 
-static void home_name(struct standalone *node, struct rt_machine *machine, const char *path) {
+static void data_dir_identity_set(struct standalone *node, struct rt_machine *machine,
+                                  const char *path) {
     const uint64_t identity = rt_file_identity_now(machine, path);
     const uint64_t mount = rt_file_mount_now(machine, path);
     if (!identity) return;
@@ -358,15 +363,15 @@ rt_err standalone_open_now(struct standalone *node, struct rt_machine *machine,
                                 .failed = options->failed,
                                 .meta_address = "none",
                                 .bookie_address = "none"};
-    rt_err err = config_settle(options, node->bookie_bind_address, why);
+    rt_err err = config_check_and_complete(options, node->bookie_bind_address, why);
     if (err) return err;
     node->place_count = options->bookies;
     node->loop = rt_machine_loop(machine, 0);
     node->meta_owner.name = "standalone";
     node->opened_ns = rt_loop_clock(node->loop);
-    err = directory_take(node, options->data_dir, why);
+    err = data_dir_create_and_lock(node, options->data_dir, why);
     if (err) return err;
-    home_name(node, machine, options->data_dir);
+    data_dir_identity_set(node, machine, options->data_dir);
     options->broker->process.home = node->home;
     standalone_bookie_release_reserve_now(machine, options->bookie, options->data_dir);
     err = http_open(node, options, why);
@@ -382,7 +387,7 @@ uint64_t standalone_uptime_ns(const struct standalone *node) {
     return rt_loop_clock(node->loop) - node->opened_ns;
 }
 
-static void admin_closed(struct rt_task *task) {
+static void on_admin_closed(struct rt_task *task) {
     struct standalone *node = rt_container_of(task, struct standalone, admin_closed);
     rt_config_fini(&meta_zoo_options, &node->meta_config.values);
     rt_dir_unlock(node->lock);
@@ -390,32 +395,32 @@ static void admin_closed(struct rt_task *task) {
     node->closed(node);
 }
 
-static void meta_closed(struct rt_task *task) {
+static void on_meta_closed(struct rt_task *task) {
     struct standalone *node = rt_container_of(task, struct standalone, meta_closed);
     broker_admin_close(node->admin, &node->admin_closed);
 }
 
 // Closes the bookies one after the other, then the metadata server.
-static void bookie_closed(struct rt_task *task) {
+static void on_bookie_closed(struct rt_task *task) {
     struct standalone *node = rt_container_of(task, struct standalone, bookie_closed);
     if (node->started == 0) return meta_node_close(node->meta, &node->meta_closed);
     struct standalone_place *place = &node->places[--node->started];
     standalone_bookie_close(&place->bookie, node->loop, &node->bookie_closed);
 }
 
-static void broker_closed(struct rt_task *task) {
+static void on_broker_closed(struct rt_task *task) {
     struct standalone *node = rt_container_of(task, struct standalone, broker_closed);
     node->has_broker = false;
-    bookie_closed(&node->bookie_closed);
+    on_bookie_closed(&node->bookie_closed);
 }
 
 void standalone_close(struct standalone *node, void (*closed)(struct standalone *node)) {
     assert(!node->closed);
     node->closed = closed;
-    rt_task_init(&node->admin_closed, admin_closed, "standalone.admin_closed");
-    rt_task_init(&node->meta_closed, meta_closed, "standalone.meta_closed");
-    rt_task_init(&node->bookie_closed, bookie_closed, "standalone.bookie_closed");
-    rt_task_init(&node->broker_closed, broker_closed, "standalone.broker_closed");
+    rt_task_init(&node->admin_closed, on_admin_closed, "standalone.admin_closed");
+    rt_task_init(&node->meta_closed, on_meta_closed, "standalone.meta_closed");
+    rt_task_init(&node->bookie_closed, on_bookie_closed, "standalone.bookie_closed");
+    rt_task_init(&node->broker_closed, on_broker_closed, "standalone.broker_closed");
     if (node->has_broker)
         broker_supervisor_close(&node->broker, &node->broker_closed);
     else

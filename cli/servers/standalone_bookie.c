@@ -29,7 +29,7 @@ static void directory_set(char **text, const struct standalone_bookie_options *o
     rt_buf_fini(&path);
 }
 
-static void defaults_shrink(struct bookie_values *values) {
+static void disk_defaults_reduce(struct bookie_values *values) {
     struct bookie_values standard = {0};
     rt_config_defaults(&bookie_options, &standard);
     if (values->journal_segment_mb == standard.journal_segment_mb)
@@ -44,7 +44,7 @@ static rt_err config_fill(struct standalone_bookie *bookie,
     struct bookie_values *values = &bookie->config.values;
     rt_config_defaults(&bookie_options, values);
     rt_config_copy(&bookie_options, values, options->values);
-    defaults_shrink(values);
+    disk_defaults_reduce(values);
     values->port = options->port;
     bookie->has_no_port = options->has_no_port;
     char id[32] = "standalone";
@@ -71,8 +71,8 @@ static rt_err config_fill(struct standalone_bookie *bookie,
 }
 
 // The options of the first bookie, before the addresses are known.
-static struct standalone_bookie_options early_options(const struct bookie_values *values,
-                                                      const char *data_dir) {
+static struct standalone_bookie_options first_bookie_early_options(
+    const struct bookie_values *values, const char *data_dir) {
     return (struct standalone_bookie_options){.data_dir = data_dir,
                                               .bind_address = "127.0.0.1",
                                               .host = "127.0.0.1",
@@ -84,7 +84,7 @@ static struct standalone_bookie_options early_options(const struct bookie_values
 void standalone_bookie_release_reserve_now(struct rt_machine *machine,
                                            const struct bookie_values *values,
                                            const char *data_dir) {
-    const struct standalone_bookie_options options = early_options(values, data_dir);
+    const struct standalone_bookie_options options = first_bookie_early_options(values, data_dir);
     struct standalone_bookie *bookie = RT_NEW(struct standalone_bookie);
     struct rt_why why = {{0}};
     if (!config_fill(bookie, &options, &why))
@@ -94,7 +94,7 @@ void standalone_bookie_release_reserve_now(struct rt_machine *machine,
 }
 
 rt_err standalone_bookie_check_now(const struct bookie_values *values, struct rt_why *why) {
-    const struct standalone_bookie_options options = early_options(values, "data");
+    const struct standalone_bookie_options options = first_bookie_early_options(values, "data");
     struct standalone_bookie *bookie = RT_NEW(struct standalone_bookie);
     rt_err err = config_fill(bookie, &options, why);
     if (!err) err = bookie_config_server_check_now(&bookie->config, why);

@@ -23,8 +23,8 @@ struct setup {
 };
 
 // Loads the options again with other defaults, so that a port that was given as -1 stays closed.
-static rt_err usual_ports_load(const char *host, const struct rt_config_source *source,
-                               struct standalone_config *usual, struct rt_config_report *report) {
+static rt_err default_ports_load(const char *host, const struct rt_config_source *source,
+                                 struct standalone_config *usual, struct rt_config_report *report) {
     char request[RT_ADDRESS_SIZE], push[RT_ADDRESS_SIZE], sub[RT_ADDRESS_SIZE];
     rt_address_print(request, sizeof(request), "tcp", host, NNG_REQUEST_PORT);
     rt_address_print(push, sizeof(push), "tcp", host, NNG_PUSH_PORT);
@@ -79,8 +79,8 @@ static void key_override(struct setup *setup, const char *key, const char *flag,
 
 // Adds the URLs of a port. A port opened by --all-protocols (`is_usual`) also gets a TLS
 // counterpart. `plain` is empty for a closed port.
-static void urls_add(const struct setup *setup, bool is_usual, const char *plain,
-                     const char *secure, struct rt_buf *list) {
+static void plain_and_tls_urls_add(const struct setup *setup, bool is_usual, const char *plain,
+                                   const char *secure, struct rt_buf *list) {
     if (!plain[0]) return;
     if (!is_usual || !setup->omits_plain) rt_buf_print(list, "%s%s", list->size ? "," : "", plain);
     if (is_usual && setup->adds_tls) rt_buf_print(list, "%s%s", list->size ? "," : "", secure);
@@ -90,7 +90,7 @@ static void port_add(const struct setup *setup, int64_t given, int64_t port, con
                      const char *secure, struct rt_buf *list) {
     char plain[sizeof("SASL_PLAINTEXT://:65535")] = "";
     if (port >= 0) snprintf(plain, sizeof(plain), "%s://:%hu", scheme, (uint16_t)port);
-    urls_add(setup, given < 0, plain, secure, list);
+    plain_and_tls_urls_add(setup, given < 0, plain, secure, list);
 }
 
 static void list_override(struct setup *setup, const char *key, const char *flag,
@@ -105,7 +105,7 @@ static void nng_override(struct setup *setup, const char *key, const char *flag,
     struct rt_buf list = {0};
     rt_address_print(secure, sizeof(secure), "tls+tcp", setup->given->bind_address,
                      usual_port + NNG_TLS_OFFSET);
-    urls_add(setup, !given[0], url, secure, &list);
+    plain_and_tls_urls_add(setup, !given[0], url, secure, &list);
     list_override(setup, key, flag, &list);
 }
 
@@ -186,7 +186,7 @@ rt_err standalone_listeners_configure(const struct standalone_config *config,
     struct standalone_config usual = {0};
     struct setup setup = {.given = config, .usual = config, .broker = broker, .report = report};
     if (config->serves_all_protocols) {
-        setup.err = usual_ports_load(config->bind_address, source, &usual, report);
+        setup.err = default_ports_load(config->bind_address, source, &usual, report);
         if (!setup.err) setup.usual = &usual;
         setup.adds_tls = broker_config_has_certificate(broker);
         setup.omits_plain = setup.adds_tls && config->broker_port < 0 && broker->port_tls >= 0;

@@ -28,7 +28,7 @@ struct process {
 
 // STOPPING
 
-static void on_closed(struct rt_task *task) {
+static void on_server_closed(struct rt_task *task) {
     struct process *p = rt_container_of(task, struct process, closed);
     rt_log_info(p->server->name, "stopped");
     cli_process_end(&p->base, true);
@@ -38,7 +38,7 @@ static void stop(struct cli_process *base) {
     struct process *p = rt_container_of(base, struct process, base);
     cli_process_limit_stop(base, p->config->shutdown_ms + CLOSING_SPARE_MS,
                            "stopped before everything was closed");
-    rt_task_init(&p->closed, on_closed, "server.closed");
+    rt_task_init(&p->closed, on_server_closed, "server.closed");
     p->server->close(p->state, &p->closed);
 }
 
@@ -91,7 +91,7 @@ static bool has_credentials(const struct broker_config *config) {
 
 // Refuses to start with credentials for the brokers but without authentication, unless that is set
 // explicitly. Brokers would give anonymous clients the rights of this server.
-static rt_err lending_check(struct process *p, const struct rt_config_source *source) {
+static rt_err credential_lending_check(struct process *p, const struct rt_config_source *source) {
     struct rt_option_table keys = {0};
     if (p->config->authenticates || !has_credentials(p->config)) return RT_OK;
     bool is_wanted = rt_config_is_stated(cli_keys_open(p->server->options, &keys), source,
@@ -114,12 +114,12 @@ static void changed_defaults_log(const struct process *p, const struct rt_config
 
 static rt_err server_run(struct process *p, const struct rt_config_source *source) {
     rt_err err = p->server->settle(p->state, &p->config, &p->base.why);
-    if (!err) err = lending_check(p, source);
+    if (!err) err = credential_lending_check(p, source);
     if (err) return err;
     err = cli_process_open(&p->base, source,
                            (struct rt_real_options){.loop_count = (unsigned)p->config->loops});
     if (err) return err;
-    cli_size_state(p->base.machine, p->config, false);
+    cli_size_state_budget(p->base.machine, p->config, false);
     cli_unused_logins_report(p->config, &p->report);
     if (cli_is_rehearsal(source)) {
         cli_print_report(p->server->name, &p->report);
@@ -128,7 +128,7 @@ static rt_err server_run(struct process *p, const struct rt_config_source *sourc
         changed_defaults_log(p, source);
     }
     err = p->server->open(p->state, p->base.machine, &p->base.why);
-    if (!err && (!cli_is_rehearsal(source) || cli_lists_ports(source)))
+    if (!err && (!cli_is_rehearsal(source) || cli_should_list_ports(source)))
         open_ports_report(p, cli_is_rehearsal(source));
     return err || cli_is_rehearsal(source) ? err : serve(p);
 }

@@ -16,7 +16,7 @@ static bool is_blank_or_comment(const char *rest) {
 
 // Returns the size of the text up to the first `last` that is followed by nothing but a comment; 0:
 // there is none.
-static size_t size_through(const char *text, char last) {
+static size_t size_to_closing_char(const char *text, char last) {
     for (const char *at = strchr(text + 1, last); at; at = strchr(at + 1, last)) {
         if (is_blank_or_comment(at + 1)) return (size_t)(at - text) + 1;
     }
@@ -26,10 +26,10 @@ static size_t size_through(const char *text, char last) {
 void client_conf_clean_params(const char *text, struct rt_buf *out) {
     size_t size = 0;
     if (text[0] == '"' || text[0] == '\'') {
-        size = size_through(text, text[0]);
+        size = size_to_closing_char(text, text[0]);
         if (size) return rt_buf_append(out, RT_BYTES(text + 1, size - 2));
     } else if (text[0] == '{') {
-        size = size_through(text, '}');
+        size = size_to_closing_char(text, '}');
     } else if (!strstr(text, "password:")) {
         while (!is_blank_or_comment(text + size)) size++;
     }

@@ -80,20 +80,20 @@ struct http_credentials {
     rt_err err;
 };
 
-static void call_wait(struct http_credentials *self, void (*run)(struct rt_task *task)) {
+static void loop_call_now(struct http_credentials *self, void (*run)(struct rt_task *task)) {
     cli_run_and_wait(self->loop, &self->task, run, &self->done);
 }
 
-static void call_end(struct rt_task *task) {
+static void loop_call_end(struct rt_task *task) {
     rt_latch_open(rt_container_of(task, struct http_credentials, task)->done);
 }
 
-static void source_open(struct rt_task *task) {
+static void credentials_open_on_loop(struct rt_task *task) {
     struct http_credentials *self = rt_container_of(task, struct http_credentials, task);
     rt_err err =
         client_credentials_open(self->loop, self->plugin, self->params, &self->source, NULL);
     assert(!err);
-    call_end(task);
+    loop_call_end(task);
 }
 
 struct http_credentials *http_credentials_open(struct rt_machine *machine, const char *plugin,
@@ -101,7 +101,7 @@ struct http_credentials *http_credentials_open(struct rt_machine *machine, const
     struct http_credentials *self = RT_NEW(struct http_credentials);
     *self = (struct http_credentials){
         .loop = rt_machine_loop(machine, 0), .plugin = plugin, .params = params};
-    call_wait(self, source_open);
+    loop_call_now(self, credentials_open_on_loop);
     return self;
 }
 
@@ -109,10 +109,10 @@ static void on_credentials(struct client_credentials_request *request, rt_err er
     struct http_credentials *self = rt_container_of(request, struct http_credentials, request);
     self->err = err ? rt_why_set(self->why, err, "%s", request->why) : RT_OK;
     client_credentials_print_header(request, self->headers);
-    call_end(&self->task);
+    loop_call_end(&self->task);
 }
 
-static void source_request(struct rt_task *task) {
+static void credentials_get_on_loop(struct rt_task *task) {
     struct http_credentials *self = rt_container_of(task, struct http_credentials, task);
     client_credentials_get(self->source, &self->request, on_credentials);
 }
@@ -121,17 +121,17 @@ rt_err http_credentials_print(struct http_credentials *credentials, struct rt_bu
                               struct rt_why *why) {
     credentials->headers = headers;
     credentials->why = why;
-    call_wait(credentials, source_request);
+    loop_call_now(credentials, credentials_get_on_loop);
     return credentials->err;
 }
 
-static void source_close(struct rt_task *task) {
-    rt_task_init(task, call_end, "credentials closed");
+static void credentials_close_on_loop(struct rt_task *task) {
+    rt_task_init(task, loop_call_end, "credentials closed");
     client_credentials_close(rt_container_of(task, struct http_credentials, task)->source, task);
 }
 
 void http_credentials_close(struct http_credentials *credentials) {
-    call_wait(credentials, source_close);
+    loop_call_now(credentials, credentials_close_on_loop);
     rt_free(credentials);
 }
 

@@ -34,8 +34,8 @@ void pulsar_complain(const char *command, const char *format, ...) {
 
 // Replaces a short flag or alias by its long flag. An alias that is itself a long flag may have its
 // value after `=`.
-static const char *long_flag(const char *argument, const struct cli_call *call,
-                             struct rt_arena *arena) {
+static const char *flag_to_long_form(const char *argument, const struct cli_call *call,
+                                     struct rt_arena *arena) {
     const size_t size = strncmp(argument, "--", 2) == 0 ? strcspn(argument, "=") : strlen(argument);
     const struct rt_bytes name = RT_BYTES(argument, size);
     if (rt_bytes_equal(name, RT_BYTES_LITERAL("--url")) &&
@@ -156,7 +156,8 @@ int pulsar_config_load(const struct cli_call *call, const char *command, void *c
     // `geminga context save` has these options too, but must not inherit from another context.
     bool connects = call->command != &cli_command_context &&
                     (rt_config_option(table, "serviceUrl") || rt_config_option(table, "adminUrl"));
-    for (int i = 0; i < call->argc; i++) arguments[i] = long_flag(call->argv[i], call, &arena);
+    for (int i = 0; i < call->argc; i++)
+        arguments[i] = flag_to_long_form(call->argv[i], call, &arena);
     struct rt_config_source source = {
         .environment = call->environment, .argc = call->argc, .argv = arguments};
     if (connects && client_conf_find(call->environment, &conf.path)) {
@@ -234,7 +235,7 @@ bool pulsar_text_read(const char *command, const char *path, struct rt_buf *text
 
 // RUNNING
 
-static void on_closed(struct rt_task *task) {
+static void on_client_closed(struct rt_task *task) {
     struct pulsar_run *run = rt_container_of(task, struct pulsar_run, closed);
     rt_latch_open(run->over);
 }
@@ -260,13 +261,13 @@ void pulsar_run_stop(struct pulsar_run *run) {
     run->stop(run);
 }
 
-static void on_stop(struct rt_signals *signals, int signal_number) {
+static void on_stop_signal(struct rt_signals *signals, int signal_number) {
     (void)signal_number;  // all signals stop the command
     pulsar_run_stop(rt_container_of(signals, struct pulsar_run, signals));
 }
 
 // Explains a failure to connect that no retry will fix. Returns false for other failures.
-static bool permanent_trouble_explain(const struct pulsar_run *run, struct rt_why *why) {
+static bool fatal_connect_error_explain(const struct pulsar_run *run, struct rt_why *why) {
     rt_err err = client_first_contact_error(run->client);
     struct rt_tls_failure tls = rt_tls_last_failure();
     const char *url = run->access->service_url;
@@ -289,12 +290,12 @@ static bool permanent_trouble_explain(const struct pulsar_run *run, struct rt_wh
 
 // The client retries until the operation timeout. Meanwhile this prints why there is no connection.
 // It ends the command if the only address can never work.
-static void trouble_watch(struct rt_timer *timer) {
+static void on_connection_check_timer(struct rt_timer *timer) {
     struct pulsar_run *run = rt_container_of(timer, struct pulsar_run, trouble);
     const char *trouble = client_trouble(run->client);
     uint64_t now_ns = rt_loop_now(run->loop);
     struct rt_why why = {{0}};
-    bool is_lasting = permanent_trouble_explain(run, &why);
+    bool is_lasting = fatal_connect_error_explain(run, &why);
     if (is_lasting && !strchr(run->access->service_url, ',')) {
         pulsar_complain(run->command, "%s", why.text);
         run->has_given_up = true;
@@ -327,7 +328,7 @@ static void on_start(struct rt_task *task) {
         rt_latch_open(run->over);
         return;
     }
-    rt_timer_init(&run->trouble, run->loop, trouble_watch, "cli trouble");
+    rt_timer_init(&run->trouble, run->loop, on_connection_check_timer, "cli trouble");
     rt_timer_after(&run->trouble, TROUBLE_POLL_MS * RT_NS_PER_MS);
     run->complains_at_ns = rt_loop_now(run->loop) + TROUBLE_S * RT_NS_PER_S;
     run->start(run);
@@ -354,8 +355,8 @@ int pulsar_run(struct pulsar_run *run, const char *command, const struct pulsar_
     }
     run->loop = rt_machine_loop(run->machine, 0);
     run->over = rt_latch_new();
-    run->signals.on_stop = on_stop;
-    rt_task_init(&run->closed, on_closed, "cli closed");
+    run->signals.on_stop = on_stop_signal;
+    rt_task_init(&run->closed, on_client_closed, "cli closed");
     rt_task_init(&run->task, on_start, "cli start");
     rt_post(run->loop, &run->task);
     rt_signals_start(&run->signals, run->loop);

@@ -43,14 +43,14 @@ static void file_add(struct bundle *self, const char *name, struct rt_bytes cont
                    self->time_s);
 }
 
-static void missing_record(struct bundle *self, const char *name, const char *reason) {
+static void missing_part_note(struct bundle *self, const char *name, const char *reason) {
     rt_buf_print(&self->missing, "%s: %s\n", name, reason);
 }
 
 // Adds a JSON file to the archive, and takes over `value`. If that is NULL, records the part as
 // missing because of `reason`.
 static void json_add(struct bundle *self, const char *name, json_t *value, const char *reason) {
-    if (!value) return missing_record(self, name, reason);
+    if (!value) return missing_part_note(self, name, reason);
     json_t *masked = bundle_mask_json(value);
     const size_t flags = JSON_INDENT(2) | JSON_REAL_PRECISION(15);
     const size_t size = json_dumpb(masked, NULL, 0, flags);
@@ -103,7 +103,7 @@ static void command_start(struct bundle *self, const struct cli_command *command
     rt_child_start(child, (unsigned)access->timeout_s * COMMAND_REQUESTS, command_run, &call);
 }
 
-static const struct cli_command *region_status(void) {
+static const struct cli_command *region_status_command(void) {
     const struct cli_command *const *part = cli_command_region.parts;
     while (strcmp((*part)->name, "status") != 0) part++;
     return *part;
@@ -116,7 +116,7 @@ static void command_add(struct bundle *self, const char *name, struct rt_child *
     if (strstr(name, ".json"))
         json_add(self, name, object_parse(rt_buf_bytes(&output)), reason);
     else if (err || !output.size)
-        missing_record(self, name, reason);
+        missing_part_note(self, name, reason);
     else
         file_add(self, name, rt_buf_bytes(&output));
     rt_buf_fini(&output);
@@ -193,7 +193,8 @@ static bool urls_add(struct bundle *self, json_t *urls, const char *list, bool i
 
 // Adds the registered brokers that are not `known`. With an https --admin-url, credentials never go
 // to a plain port.
-static void brokers_add(struct bundle *self, const json_t *load, const json_t *known) {
+static void registered_broker_urls_add(struct bundle *self, const json_t *load,
+                                       const json_t *known) {
     const bool is_secure = strncmp(self->access.url, "https:", strlen("https:")) == 0;
     const char *id;
     json_t *report;
@@ -203,13 +204,13 @@ static void brokers_add(struct bundle *self, const json_t *load, const json_t *k
         if (strncmp(url, "https:", strlen("https:")) != 0) url = "";
         if (!is_secure && plain[0]) url = plain;
         if (!json_object_get(known, id) && !url_add(self, self->brokers, url, true))
-            missing_record(self, rt_arena_print(&self->arena, "broker %s", id),
-                           "it has no address that fits --admin-url");
+            missing_part_note(self, rt_arena_print(&self->arena, "broker %s", id),
+                              "it has no address that fits --admin-url");
     }
 }
 
 // Asks the brokers of --admin-url. The first answer counts.
-static void cluster_add(struct bundle *self) {
+static void cluster_info_collect(struct bundle *self) {
     enum { VIEW, LOAD, BACKUPS, TARGETS };
     static const char *const targets[TARGETS] = {
         "/admin/v2/brokers/reachability", "/admin/v2/brokers/load-report", "/admin/v2/backups"};
@@ -225,10 +226,10 @@ static void cluster_add(struct bundle *self) {
     }
     json_add(self, "backups.json", backups, failure_of(self, &all[BACKUPS]));
     if (!json_object_size(json_object_get(load, "brokers")))
-        missing_record(self, "brokers that --admin-url does not name",
-                       load ? "none is registered" : failure_of(self, &all[LOAD]));
+        missing_part_note(self, "brokers that --admin-url does not name",
+                          load ? "none is registered" : failure_of(self, &all[LOAD]));
     exchanges_fini(all);
-    brokers_add(self, load, known);
+    registered_broker_urls_add(self, load, known);
     json_decref(load);
     json_decref(known);
 }
@@ -236,7 +237,7 @@ static void cluster_add(struct bundle *self) {
 // SERVERS
 
 // Appends the lines of a metric without its name. Returns whether there are any.
-static bool series_append(struct rt_bytes metrics, const char *start, struct rt_buf *out) {
+static bool metric_series_append(struct rt_bytes metrics, const char *start, struct rt_buf *out) {
     const size_t before = out->size, skipped = strlen(start) - 1;
     const char *at = (const char *)metrics.data, *end = at + metrics.size;
     while (at < end && (at = memmem(at, (size_t)(end - at), start, skipped + 1))) {
@@ -252,28 +253,28 @@ static void metrics_add(struct bundle *self, const char *folder,
     struct rt_arena *arena = &self->arena;
     struct rt_buf metrics = {0}, text = {0};
     if (!has_succeeded(exchange))
-        return missing_record(self,
-                              rt_arena_print(arena, "%s/ version, metrics and warnings", folder),
-                              failure_of(self, exchange));
+        return missing_part_note(self,
+                                 rt_arena_print(arena, "%s/ version, metrics and warnings", folder),
+                                 failure_of(self, exchange));
     rt_buf_print(&metrics, "\n");  // so that each line follows a line feed
     bundle_mask_metrics(rt_buf_bytes(&exchange->answer.response.body), &metrics);
     const struct rt_bytes all = rt_buf_bytes(&metrics);
     file_add(self, rt_arena_print(arena, "%s/metrics.txt", folder),
              RT_BYTES(all.data + 1, all.size - 1));
     const char *name = rt_arena_print(arena, "%s/version.txt", folder);
-    if (series_append(all, "\ngeminga_build_info{", &text))
+    if (metric_series_append(all, "\ngeminga_build_info{", &text))
         file_add(self, name, rt_buf_bytes(&text));
     else
-        missing_record(self, name, "the metrics do not tell it");
+        missing_part_note(self, name, "the metrics do not tell it");
     rt_buf_clear(&text);
     name = rt_arena_print(arena, "%s/warnings.txt", folder);
     rt_buf_print(&text, "# Events, and when each was last logged, in seconds since 1970.\n");
-    series_append(all, "\ngeminga_log_event_time_seconds{", &text);
+    metric_series_append(all, "\ngeminga_log_event_time_seconds{", &text);
     if (memmem(all.data, all.size, "\ngeminga_log_warnings_total ",
                strlen("\ngeminga_log_warnings_total ")))
         file_add(self, name, rt_buf_bytes(&text));
     else
-        missing_record(self, name, "this release does not tell them");
+        missing_part_note(self, name, "this release does not tell them");
     rt_buf_fini(&text);
     rt_buf_fini(&metrics);
 }
@@ -288,7 +289,7 @@ static const char *folder_of(struct bundle *self, size_t number, const char *url
 }
 
 // The kind of a server is not known, so it is asked for the configuration of each kind.
-static void servers_add(struct bundle *self) {
+static void configs_and_metrics_collect(struct bundle *self) {
     enum { METRICS, BROKER, BOOKIE, METADATA, TARGETS };
     static const char *const targets[TARGETS] = {
         "/metrics", "/admin/v2/brokers/configuration/runtime", "/api/v1/config/server_config",
@@ -305,15 +306,16 @@ static void servers_add(struct bundle *self) {
         metrics_add(self, folder, &at[METRICS]);
     }
     if (!json_object_size(self->others) && !self->is_standalone)
-        missing_record(self, "bookies and metadata servers, unless they are part of a standalone",
-                       "--servers does not name them");
+        missing_part_note(self,
+                          "bookies and metadata servers, unless they are part of a standalone",
+                          "--servers does not name them");
     exchanges_fini(all);
     json_decref(urls);
 }
 
 // THE ARCHIVE
 
-static int file_fail(const char *path, rt_err err) {
+static int file_write_error(const char *path, rt_err err) {
     pulsar_complain(command_name, "%s is not written: %s%s", path, rt_err_text(err),
                     err == RT_EEXIST ? "; remove it, or choose another name" : "");
     return CLI_FAILED;
@@ -349,15 +351,15 @@ static int request_check(struct bundle *self) {
     rt_err err = file_write(self->session.machine, path, RT_BYTES("", 0));
     if (!err) err = rt_path_remove_now(self->session.machine, path);
     admin_session_close(&self->session);
-    return err ? file_fail(path, err) : CLI_OK;
+    return err ? file_write_error(path, err) : CLI_OK;
 }
 
-static void login_build(struct bundle *self) {
+static void auth_headers_build(struct bundle *self) {
     struct rt_buf headers = {0};
     struct rt_why why = {{0}};
     if (http_credentials_print(self->session.credentials, &headers, &why)) {
         pulsar_complain(command_name, "%s", why.text);
-        missing_record(self, "the login", "no token could be had");
+        missing_part_note(self, "the login", "no token could be had");
     }
     self->login = rt_arena_text(&self->arena, rt_buf_bytes(&headers));
     rt_buf_fini(&headers);
@@ -369,13 +371,13 @@ static int archive_write(struct bundle *self) {
     rt_child_start(&doctor, (unsigned)self->access.timeout_s * COMMAND_REQUESTS,
                    self->request->examine, self->request->argument);
     command_start(self, &cli_command_status, &status);
-    command_start(self, region_status(), &region);
+    command_start(self, region_status_command(), &region);
     int result = admin_session_open(&self->session, command_name, &self->access);
     if (!result) {
         self->time_s = rt_machine_wall_ns(self->session.machine) / RT_NS_PER_S;
-        login_build(self);
-        cluster_add(self);
-        servers_add(self);
+        auth_headers_build(self);
+        cluster_info_collect(self);
+        configs_and_metrics_collect(self);
     }
     command_add(self, "doctor.txt", &doctor);
     command_add(self, "status.json", &status);
@@ -385,7 +387,7 @@ static int archive_write(struct bundle *self) {
     bundle_tar_end(&self->tar);
     rt_err err = file_write(self->session.machine, path, rt_buf_bytes(&self->tar));
     admin_session_close(&self->session);
-    if (err) return file_fail(path, err);
+    if (err) return file_write_error(path, err);
     printf("%s is written. It names servers, users, topics and clients.\n", path);
     if (self->missing.size)
         printf("Missing:\n%.*s", (int)self->missing.size, (const char *)self->missing.data);

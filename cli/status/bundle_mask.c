@@ -66,7 +66,7 @@ static bool is_secret_name(const char *name) {
 }
 
 // Whether a setting is only off, on or unset.
-static bool is_switch(const json_t *value) {
+static bool is_boolean_or_unset(const json_t *value) {
     const char *text = json_string_value(value);
     return text ? !text[0] || strcmp(text, "true") == 0 || strcmp(text, "false") == 0
                 : json_is_null(value) || json_is_boolean(value);
@@ -99,7 +99,7 @@ json_t *bundle_mask_json(json_t *value) {
     json_t *copy = json_is_array(value) ? json_array() : json_object();
     json_array_foreach(value, i, item) json_array_append_new(copy, bundle_mask_json(item));
     json_object_foreach(value, name, item) {
-        const bool is_secret = is_secret_name(name) && !is_switch(item);
+        const bool is_secret = is_secret_name(name) && !is_boolean_or_unset(item);
         json_object_set_new(copy, name, is_secret ? json_string(MASK) : bundle_mask_json(item));
     }
     return copy;

@@ -66,7 +66,7 @@ static void show_program(void) {
     doctor_fact_print("CRC32C", "%s", rt_crc32c_implementation());
 }
 
-static int examine(const struct doctor_config *config, bool has_node) {
+static int all_checks_run(const struct doctor_config *config, bool has_node) {
     struct doctor doctor = {.warnings = 0};
     struct rt_why why = {{0}};
     rt_err err = cli_machine_open(&doctor.machine, &why);
@@ -85,7 +85,7 @@ static int examine(const struct doctor_config *config, bool has_node) {
 }
 
 static int examine_host(const void *config) {
-    return examine(config, false);
+    return all_checks_run(config, false);
 }
 
 static int run_doctor(const struct cli_call *call) {
@@ -107,7 +107,7 @@ static int run_doctor(const struct cli_call *call) {
         pulsar_complain("doctor", "the name of the archive is missing: give --bundle FILE");
         status = CLI_USAGE;
     } else {
-        status = examine(&config, has_node);
+        status = all_checks_run(&config, has_node);
     }
     rt_config_fini(&table, &config);
     return status;

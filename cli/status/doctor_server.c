@@ -9,7 +9,7 @@
 
 enum { LOOPS_MAX = 256 };
 
-static bool plain_value(const char *text, const char *name, double *value) {
+static bool unlabeled_metric_value(const char *text, const char *name, double *value) {
     char start[128];
     int size = snprintf(start, sizeof(start), "\n%s ", name);
     const char *line = strstr(text, start);
@@ -18,19 +18,19 @@ static bool plain_value(const char *text, const char *name, double *value) {
     return true;
 }
 
-static bool loop_value(const char *text, const char *name, unsigned loop, double *value) {
+static bool loop_metric_value(const char *text, const char *name, unsigned loop, double *value) {
     char series[120];
     snprintf(series, sizeof(series), "%s{loop=\"%u\"}", name, loop);
-    return plain_value(text, series, value);
+    return unlabeled_metric_value(text, series, value);
 }
 
 static bool show_loop(struct doctor *doctor, const char *text, unsigned loop) {
     double turns = 0, tasks = 0, busy_s = 0, slow = 0, longest_s = 0;
-    bool there = loop_value(text, "geminga_loop_turns_total", loop, &turns) &&
-                 loop_value(text, "geminga_loop_tasks_total", loop, &tasks) &&
-                 loop_value(text, "geminga_loop_busy_seconds_total", loop, &busy_s) &&
-                 loop_value(text, "geminga_loop_slow_callbacks_total", loop, &slow) &&
-                 loop_value(text, "geminga_loop_longest_callback_seconds", loop, &longest_s);
+    bool there = loop_metric_value(text, "geminga_loop_turns_total", loop, &turns) &&
+                 loop_metric_value(text, "geminga_loop_tasks_total", loop, &tasks) &&
+                 loop_metric_value(text, "geminga_loop_busy_seconds_total", loop, &busy_s) &&
+                 loop_metric_value(text, "geminga_loop_slow_callbacks_total", loop, &slow) &&
+                 loop_metric_value(text, "geminga_loop_longest_callback_seconds", loop, &longest_s);
     if (!there) return false;
     char name[32];
     snprintf(name, sizeof(name), "loop %u", loop);
@@ -45,11 +45,11 @@ static bool show_loop(struct doctor *doctor, const char *text, unsigned loop) {
 
 static int show_metrics(struct doctor *doctor, const char *text) {
     double resident = 0, used = 0, limit = 0;
-    if (plain_value(text, "process_resident_memory_bytes", &resident)) {
+    if (unlabeled_metric_value(text, "process_resident_memory_bytes", &resident)) {
         doctor_fact_print("resident", "%.1f MiB", resident / (1 << 20));
     }
-    if (plain_value(text, "geminga_memory_budget_used_bytes", &used) &&
-        plain_value(text, "geminga_memory_budget_limit_bytes", &limit)) {
+    if (unlabeled_metric_value(text, "geminga_memory_budget_used_bytes", &used) &&
+        unlabeled_metric_value(text, "geminga_memory_budget_limit_bytes", &limit)) {
         doctor_fact_print("payload memory", "%.1f of %.1f MiB", used / (1 << 20),
                           limit / (1 << 20));
         if (used > limit * 0.9) doctor_warn(doctor, "the node's payload memory is nearly used up");

@@ -26,7 +26,7 @@ static const char *relayed_path(const struct health_request *request, struct rt_
     return text;
 }
 
-static void queries_relay(struct admin_session *session, struct health_survey *survey) {
+static void queries_send_via_broker(struct admin_session *session, struct health_survey *survey) {
     struct rt_arena arena = {0};
     struct admin_request *asked = rt_arena_zero(&arena, survey->count, sizeof(*asked));
     if (survey->pause_ms) cli_pause_now(session->machine, survey->pause_ms);
@@ -69,7 +69,7 @@ static json_t *report_fetch(struct admin_session *session) {
     if (!probe) return NULL;
     json_decref(probe);
     health_survey_init(&survey, NULL);
-    while (health_survey_next(&survey)) queries_relay(session, &survey);
+    while (health_survey_next(&survey)) queries_send_via_broker(session, &survey);
     return health_survey_end(&survey, rt_machine_wall_ns(session->machine) / RT_NS_PER_MS);
 }
 
@@ -77,7 +77,7 @@ static json_t *report_fetch(struct admin_session *session) {
 
 // Returns a broker's URL, or NULL if it has no usable one. A session with TLS never gets a plain
 // address.
-static const char *url_of(const struct admin_session *session, const json_t *load) {
+static const char *broker_url_of(const struct admin_session *session, const json_t *load) {
     const char *plain = rt_json_text_of(load, "webServiceUrl");
     const char *secure = rt_json_text_of(load, "webServiceUrlTls");
     if (strncmp(session->access->url, "https:", 6) != 0 && plain[0]) return plain;
@@ -86,14 +86,15 @@ static const char *url_of(const struct admin_session *session, const json_t *loa
 
 // Returns the URL of the broker that sees the fewest faults, if it sees fewer than the broker that
 // made the report.
-static const char *better_url(const struct admin_session *session, const json_t *report) {
+static const char *best_connected_broker_url(const struct admin_session *session,
+                                             const json_t *report) {
     const json_t *facts = json_object_get(report, "facts");
     const json_t *loads = json_object_get(json_object_get(facts, "load"), "brokers");
     const char *id = health_text_of(json_object_get(facts, "config"), "brokerId"), *best = NULL;
     json_t *views = json_object_get(facts, "views"), *view;
     size_t fewest = health_view_fault_score(json_object_get(views, id));
     json_object_foreach(views, id, view) {
-        const char *url = url_of(session, json_object_get(loads, id));
+        const char *url = broker_url_of(session, json_object_get(loads, id));
         if (!url || json_object_size(view) == 0 || health_view_fault_score(view) >= fewest)
             continue;
         fewest = health_view_fault_score(view);
@@ -104,11 +105,12 @@ static const char *better_url(const struct admin_session *session, const json_t 
 
 // Replaces the report by that of a broker with a better view, if it answers: its address may be
 // valid only within the cluster.
-static json_t *report_improve(struct admin_session *session, json_t *report) {
-    struct admin_request second = {.url = better_url(session, report), .path = HEALTH_PATH};
+static json_t *report_refetch_from_best(struct admin_session *session, json_t *report) {
+    struct admin_request second = {.url = best_connected_broker_url(session, report),
+                                   .path = HEALTH_PATH};
     if (second.url) admin_get_all(session, &second, 1, SURVEY_S * 1000);
     if (!second.answer) return report;
-    admin_session_move(session, second.url);
+    admin_session_set_url(session, second.url);
     json_decref(report);
     return second.answer;
 }
@@ -133,7 +135,7 @@ static void refusal_explain(struct admin_session *session, json_t *problems) {
     json_decref(health);
 }
 
-static void addresses_check(const json_t *silent, json_t *problems) {
+static void silent_brokers_report(const json_t *silent, json_t *problems) {
     const json_t *item;
     size_t i = 0;
     json_array_foreach(silent, i, item) {
@@ -154,9 +156,9 @@ void status_ask(struct admin_session *session, struct health_facts *facts,
     json_t *silent = admin_silent_hosts(session);
     session->status = 0;
     json_t *report = report_fetch(session);
-    if (report) report = report_improve(session, report);
+    if (report) report = report_refetch_from_best(session, report);
     if (!health_report_read(report, facts, findings)) refusal_explain(session, findings->problems);
-    addresses_check(silent, findings->problems);
+    silent_brokers_report(silent, findings->problems);
     health_findings_describe(findings);
     json_decref(report);
     json_decref(silent);

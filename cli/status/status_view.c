@@ -5,7 +5,8 @@
 #include "cli/status/status.h"
 #include "runtime/escape.h"
 
-static void scaled_print(double value, double step, const char *const *units, struct rt_buf *out) {
+static void number_with_unit_print(double value, double step, const char *const *units,
+                                   struct rt_buf *out) {
     while (units[1] && value >= step) {
         value /= step;
         units++;
@@ -16,12 +17,12 @@ static void scaled_print(double value, double step, const char *const *units, st
 
 void status_size_print(double bytes, struct rt_buf *out) {
     static const char *const units[] = {" B", " KiB", " MiB", " GiB", " TiB", NULL};
-    scaled_print(bytes, 1024, units, out);
+    number_with_unit_print(bytes, 1024, units, out);
 }
 
 void status_number_print(double number, struct rt_buf *out) {
     static const char *const units[] = {"", "k", "M", "G", NULL};
-    scaled_print(number, 1000, units, out);
+    number_with_unit_print(number, 1000, units, out);
 }
 
 struct rt_bytes status_version_of(const char *text) {
@@ -66,7 +67,7 @@ static void metadata_print(const struct health_facts *facts, struct rt_buf *out)
     if (!facts->servers) rt_buf_print(out, "  not known: the broker gave no answer\n");
 }
 
-static void share_print(const json_t *report, const char *key, struct rt_buf *out) {
+static void percent_used_print(const json_t *report, const char *key, struct rt_buf *out) {
     rt_buf_print(out, "  %s %.0f%%", key, health_percent_used(report, key));
 }
 
@@ -78,8 +79,8 @@ static void brokers_print(const struct health_facts *facts, struct rt_buf *out) 
         bool leads = strcmp(id, health_text_of(facts->leader, "brokerId")) == 0;
         rt_buf_print(out, "  %-28s  %-10s", id, leads ? "leader" : "");
         version_print(health_text_of(report, "brokerVersionString"), out);
-        share_print(report, "cpu", out);
-        share_print(report, "memory", out);
+        percent_used_print(report, "cpu", out);
+        percent_used_print(report, "memory", out);
         rt_buf_print(out, "  in ");
         status_number_print(health_number_of(report, "msgRateIn"), out);
         rt_buf_print(out, "/s  out ");
@@ -164,8 +165,8 @@ void status_servers_print(const struct health_facts *facts, struct rt_buf *out) 
 
 static const double SHOWN_BYTES_MIN = 1 << 20;
 
-static void sizes_print(const json_t *object, const char *before, const char *key,
-                        const char *limit_key, struct rt_buf *out) {
+static void size_and_limit_print(const json_t *object, const char *before, const char *key,
+                                 const char *limit_key, struct rt_buf *out) {
     rt_buf_print(out, "  %s ", before);
     status_size_print(health_number_of(object, key), out);
     if (!json_object_get(object, limit_key)) return;
@@ -176,8 +177,8 @@ static void sizes_print(const json_t *object, const char *before, const char *ke
 static void pools_print(const json_t *object, struct rt_buf *out) {
     double waiting =
         health_number_of(object, "waitingForMemory") + health_number_of(object, "waitingForTurn");
-    sizes_print(object, "in flight", "flightBytes", "flightLimitBytes", out);
-    sizes_print(object, "state", "stateBytes", "stateLimitBytes", out);
+    size_and_limit_print(object, "in flight", "flightBytes", "flightLimitBytes", out);
+    size_and_limit_print(object, "state", "stateBytes", "stateLimitBytes", out);
     if (waiting > 0)
         rt_buf_print(out, "  waiting: %.0f for memory, %.0f for their turn",
                      health_number_of(object, "waitingForMemory"),

@@ -32,7 +32,7 @@ static int groups_list(struct view *view) {
 
 // Adds the group's topics in other namespaces, since the fan-out query covers only its own
 // namespace.
-static void foreign_topics_add(struct view *view, json_t *group, const json_t *rows) {
+static void other_namespace_topics_add(struct view *view, json_t *group, const json_t *rows) {
     json_t *topics = json_object_get(group, "topics");
     const char *prefix = group_kind_of(group) == GROUP_KAFKA
                              ? broker_mirror_traits(BROKER_MIRRORS_OF_KAFKA)->prefix
@@ -67,7 +67,7 @@ static void kafka_describe(struct view *view, json_t *group) {
         json_object_set(row, "lag", json_null());
         failed++;
     }
-    foreign_topics_add(view, group, rows);
+    other_namespace_topics_add(view, group, rows);
     if (!answer) view_note_unknown(view, "the offsets and members of the group");
     if (failed) view_note_unknown(view, "the ends of %zu partitions", failed);
     if (json_is_false(json_object_get(answer, "complete")))
@@ -81,7 +81,7 @@ static void kafka_describe(struct view *view, json_t *group) {
     json_decref(answer);
 }
 
-static void cursors_describe(json_t *group) {
+static void partition_lags_add(json_t *group) {
     json_t *rows = json_array();
     const json_t *cursor;
     size_t i = 0;
@@ -101,7 +101,7 @@ static void cursors_describe(json_t *group) {
 }
 
 // One request for each topic gives the reasons of all its partitions.
-static void reasons_describe(struct view *view, json_t *group) {
+static void blocked_reasons_fetch(struct view *view, json_t *group) {
     const json_t *cursors = json_object_get(group, "cursors"), *cursor;
     struct admin_request *whys =
         rt_arena_zero(&view->arena, json_array_size(cursors) + 1, sizeof(*whys));
@@ -175,8 +175,8 @@ static int group_describe(struct view *view) {
     if (group_is_of_kafka(group))
         kafka_describe(view, group);
     else
-        cursors_describe(group);
-    reasons_describe(view, group);
+        partition_lags_add(group);
+    blocked_reasons_fetch(view, group);
     json_object_del(group, "cursors");
     if (view->flags.is_json)
         view_json_print(view, json_incref(group));

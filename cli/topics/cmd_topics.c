@@ -10,7 +10,7 @@ enum { HOLDERS_SHOWN = 2 };
 
 // THE ROW OF A TOPIC
 
-static void holder_add(json_t *holders, const json_t *cursor) {
+static void backlog_holder_add(json_t *holders, const json_t *cursor) {
     const enum group_kind kind = group_kind_of_cursor(cursor);
     const char *key = rt_json_text_of(cursor, "subscription");
     if (!json_is_true(json_object_get(cursor, "holds")) ||
@@ -21,11 +21,12 @@ static void holder_add(json_t *holders, const json_t *cursor) {
                             json_pack("{s:s, s:s}", "kind",
                                       kind == GROUP_ANY ? "broker" : group_kinds[kind], "name",
                                       rt_json_text_of(cursor, "name")));
-    view_add(json_object_get(holders, key), "bytes", rt_json_integer_of(cursor, "backlogSize"));
+    view_number_add(json_object_get(holders, key), "bytes",
+                    rt_json_integer_of(cursor, "backlogSize"));
 }
 
 // Returns what keeps the topic's data: subscriptions, the largest first, and then retention rules.
-static json_t *holders_of(const json_t *topic, json_t *groups) {
+static json_t *backlog_holders_of(const json_t *topic, json_t *groups) {
     json_t *holders = json_object();
     const json_t *row, *retaining = NULL;
     const char *part;
@@ -35,7 +36,7 @@ static json_t *holders_of(const json_t *topic, json_t *groups) {
         const json_t *cursors = json_object_get(details, "cursors");
         for (size_t i = 0; i < json_array_size(cursors); i++) {
             const json_t *cursor = json_array_get(cursors, i);
-            holder_add(holders, cursor);
+            backlog_holder_add(holders, cursor);
             if (group_kind_of_cursor(cursor) != GROUP_ANY)
                 json_object_set(groups, rt_json_text_of(cursor, "subscription"), json_true());
         }
@@ -68,8 +69,8 @@ static json_t *row_of(const json_t *topic) {
     json_t *out = json_pack(
         "{s:O, s:O*, s:I, s:I, s:I, s:f, s:o}", "topic", json_object_get(topic, "topic"),
         "partitions", json_object_get(topic, "partitions"), "bytes", all, "bookieBytes", on_bookies,
-        "bucketBytes", in_bucket, "msgRateIn", rate, "heldBy", holders_of(topic, groups));
-    view_add(out, "groupCount", (json_int_t)json_object_size(groups));
+        "bucketBytes", in_bucket, "msgRateIn", rate, "heldBy", backlog_holders_of(topic, groups));
+    view_number_add(out, "groupCount", (json_int_t)json_object_size(groups));
     json_decref(groups);
     if (survey_topic_is_known(topic)) return out;
     static const char *const stats[] = {"bytes",  "bookieBytes", "bucketBytes", "msgRateIn",
@@ -90,7 +91,7 @@ static void duration_print(json_int_t ms, struct rt_buf *out) {
     rt_buf_print(out, " %lld%s", (long long)(ms / units[i].ms), units[i].name);
 }
 
-static void holder_print(struct view *view, const json_t *holder, struct rt_buf *out) {
+static void backlog_holder_print(struct view *view, const json_t *holder, struct rt_buf *out) {
     const char *kind = rt_json_text_of(holder, "kind");
     const json_int_t ms = rt_json_integer_of(holder, "limitMs"),
                      bytes = rt_json_integer_of(holder, "limitBytes");
@@ -103,14 +104,14 @@ static void holder_print(struct view *view, const json_t *holder, struct rt_buf 
     if (ms < 0 && bytes < 0) rt_buf_print(out, " for ever");
 }
 
-static json_t *holders_cell(struct view *view, const json_t *row, size_t shown) {
+static json_t *backlog_holders_cell(struct view *view, const json_t *row, size_t shown) {
     const json_t *holders = json_object_get(row, "heldBy"), *holder;
     struct rt_buf text = {0};
     size_t i = 0;
     if (json_is_null(holders)) return view_cell(row, "heldBy");
     json_array_foreach(holders, i, holder) {
         if (i < shown || !json_object_get(holder, "name"))
-            holder_print(view, holder, &text);
+            backlog_holder_print(view, holder, &text);
         else if (i == shown)
             rt_buf_print(&text, ", further groups");
     }
@@ -140,7 +141,7 @@ static void topics_print(struct view *view, const char *first, const json_t *top
                            is_plain ? NULL : view_cell(row, "partitions"),
                            view_size_cell(view, row, "bookieBytes"),
                            view_size_cell(view, row, "bucketBytes"), rate_cell(row),
-                           view_cell(row, "groupCount"), holders_cell(view, row, holders)));
+                           view_cell(row, "groupCount"), backlog_holders_cell(view, row, holders)));
     }
     view_table_print(headings, rows);
 }
@@ -176,7 +177,7 @@ static json_t *partitions_of(const json_t *topic) {
     json_object_foreach(json_object_get(topic, "parts"), part, stats) {
         json_t *alone = json_pack("{s:s, s:{s:O}}", "topic", part, "parts", part, stats);
         json_t *row = row_of(alone);
-        view_add(row, "order", -(json_int_t)strlen(part));
+        view_number_add(row, "order", -(json_int_t)strlen(part));
         json_array_append_new(rows, row);
         json_decref(alone);
     }

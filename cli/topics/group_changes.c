@@ -48,7 +48,7 @@ struct target {
     const char *value;  // "": none
 };
 
-static bool target_read(struct view *view, struct target *target) {
+static bool reset_target_parse(struct view *view, struct target *target) {
     const struct view_flags *flags = &view->flags;
     uint64_t ms = 0;
     if (view_is_given(flags->to) + view_is_given(flags->to_offset) +
@@ -101,12 +101,12 @@ static json_t *kafka_reset(struct view *view, const json_t *group, const struct 
 }
 
 // Returns the bytes that are published from a time on, or NULL after printing an error.
-static json_t *bytes_since(struct view *view, const char *full, const char *time_ms) {
+static json_t *bytes_published_since(struct view *view, const char *full, const char *time_ms) {
     const char *path = view_topic_path(view, full);
     json_t *id =
         view_ask(view, "GET", rt_arena_print(&view->arena, "%s/messageid/%s", path, time_ms), NULL);
     if (!id) return NULL;
-    view_add(id, "entryId", -1);  // the route counts the messages behind an id
+    view_number_add(id, "entryId", -1);  // the route counts the messages behind an id
     return view_ask(view, "PUT", rt_arena_print(&view->arena, "%s/backlogSize", path), id);
 }
 
@@ -118,7 +118,7 @@ static json_t *cursors_reset(struct view *view, const json_t *group, const struc
     size_t i = 0;
     json_array_foreach(json_object_get(group, "cursors"), i, cursor) {
         const char *part = rt_json_text_of(cursor, "partition");
-        json_t *after = skips_all ? json_integer(0) : bytes_since(view, part, time_ms);
+        json_t *after = skips_all ? json_integer(0) : bytes_published_since(view, part, time_ms);
         if (!after) break;
         json_array_append_new(rows, json_pack("{s:s, s:I, s:o}", "topic", part, "bytes",
                                               rt_json_integer_of(cursor, "backlogSize"), "newBytes",
@@ -172,7 +172,7 @@ static void reset_print(struct view *view, const json_t *partitions, bool has_of
 }
 
 // Returns why the group cannot be reset like this, or NULL.
-static const char *reset_obstacle(const struct view *view, const json_t *group) {
+static const char *reset_refusal_reason(const struct view *view, const json_t *group) {
     const struct view_flags *flags = &view->flags;
     if (group_is_of_kafka(group)) return NULL;
     if (group_kind_of(group) == GROUP_ROCKETMQ)
@@ -186,10 +186,10 @@ static const char *reset_obstacle(const struct view *view, const json_t *group) 
 
 static int group_reset(struct view *view) {
     struct target target = {.to = NULL};
-    if (!target_read(view, &target)) return CLI_USAGE;
+    if (!reset_target_parse(view, &target)) return CLI_USAGE;
     json_t *groups = known_groups_fetch(view), *rows = NULL;
     const json_t *group = groups ? group_choose(view, groups, view->words[0]) : NULL;
-    const char *obstacle = group ? reset_obstacle(view, group) : NULL;
+    const char *obstacle = group ? reset_refusal_reason(view, group) : NULL;
     if (obstacle)
         pulsar_complain(view->session.command, "%s", obstacle);
     else if (group)
@@ -207,7 +207,7 @@ static int group_reset(struct view *view) {
 
 // DELETING
 
-static const char *deletion_obstacle(const struct view *view, const json_t *group) {
+static const char *deletion_refusal_reason(const struct view *view, const json_t *group) {
     const enum group_kind kind = group_kind_of(group);
     const bool is_active = strcmp(rt_json_text_of(group, "state"), "active") == 0;
     if (kind == GROUP_ROCKETMQ || kind == GROUP_ROCKETMQ_POP)
@@ -237,7 +237,7 @@ static bool group_delete(struct view *view, const json_t *group) {
                        NULL);
 }
 
-static int chosen_delete(struct view *view, const json_t *chosen) {
+static int chosen_groups_delete(struct view *view, const json_t *chosen) {
     const struct view_flags *flags = &view->flags;
     json_t *deleted = json_array(), *group;
     size_t i = 0;
@@ -248,7 +248,7 @@ static int chosen_delete(struct view *view, const json_t *chosen) {
             rt_arena_print(&view->arena, "%s %s%s%s", rt_json_text_of(group, "kind"),
                            rt_json_text_of(group, "name"), has_topic ? " of " : "",
                            has_topic ? view_topic_short(rt_json_text_of(cursor, "topic")) : "");
-        const char *obstacle = deletion_obstacle(view, group);
+        const char *obstacle = deletion_refusal_reason(view, group);
         if (!obstacle && !flags->is_dry && !group_delete(view, group))
             obstacle = "the request has failed";
         if (obstacle) {
@@ -281,7 +281,7 @@ static int groups_delete(struct view *view) {
     }
     if (is_chosen && !json_array_size(chosen))
         pulsar_complain(view->session.command, "no group matches");
-    const int status = is_chosen ? chosen_delete(view, chosen) : CLI_FAILED;
+    const int status = is_chosen ? chosen_groups_delete(view, chosen) : CLI_FAILED;
     json_decref(chosen);
     json_decref(groups);
     rt_pattern_free(pattern);

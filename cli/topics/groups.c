@@ -35,21 +35,21 @@ bool group_is_of_kafka(const json_t *group) {
     return group_kind_of(group) == GROUP_KAFKA || group_kind_of(group) == GROUP_KAFKA_SHARE;
 }
 
-static bool is_wanted(const struct view *view, enum group_kind kind) {
+static bool matches_kind_filter(const struct view *view, enum group_kind kind) {
     return kind != GROUP_ANY && (view->flags.kind == GROUP_ANY || view->flags.kind == (int)kind);
 }
 
 // COLLECTING. `groups` is an object keyed by kind, place and name. A subscription's place is its
 // topic; any other group's is its namespace.
 
-static const char *key_of(struct view *view, enum group_kind kind, const char *place,
-                          const char *name) {
+static const char *group_key_of(struct view *view, enum group_kind kind, const char *place,
+                                const char *name) {
     return rt_arena_print(&view->arena, "%d %zu %s %s", (int)kind, strlen(place), place, name);
 }
 
 static json_t *group_add(struct view *view, json_t *groups, enum group_kind kind, const char *place,
                          const char *name) {
-    const char *key = key_of(view, kind, place, name);
+    const char *key = group_key_of(view, kind, place, name);
     json_t *group = json_object_get(groups, key);
     if (group) return group;
     group =
@@ -95,17 +95,18 @@ static void queues_add(struct view *view, json_t *groups, const struct admin_req
     }
 }
 
-static void listeners_query(struct view *view, const struct survey *survey, json_t *groups) {
+static void kafka_groups_and_queues_fetch(struct view *view, const struct survey *survey,
+                                          json_t *groups) {
     struct admin_request *lists =
         rt_arena_zero(&view->arena, 2 * json_object_size(survey->spaces) + 1, sizeof(*lists));
     const char *space;
     const json_t *unused;
     size_t count = 0;
     json_object_foreach(survey->spaces, space, unused) {
-        if (is_wanted(view, GROUP_KAFKA) || is_wanted(view, GROUP_KAFKA_SHARE))
+        if (matches_kind_filter(view, GROUP_KAFKA) || matches_kind_filter(view, GROUP_KAFKA_SHARE))
             lists[count++] = (struct admin_request){
                 .name = space, .path = view_listener_path(view, "kafka", space, "group-list")};
-        if (is_wanted(view, GROUP_QUEUE) &&
+        if (matches_kind_filter(view, GROUP_QUEUE) &&
             (!survey->topic || strstr(survey->topic, "/" BROKER_QUEUE_NAME_PREFIX)))
             lists[count++] = (struct admin_request){
                 .name = space, .path = view_listener_path(view, "amqp", space, "queues")};
@@ -132,9 +133,9 @@ static json_t *group_of_cursor(struct view *view, json_t *groups, const char *fu
     const char *slash = strchr(name, '/');
     slash = slash ? strchr(slash + 1, '/') : NULL;
     if (slash && (kind == GROUP_KAFKA || kind == GROUP_KAFKA_SHARE) &&
-        !json_object_get(groups, key_of(view, kind, place, name))) {
+        !json_object_get(groups, group_key_of(view, kind, place, name))) {
         const char *space = rt_arena_text(&view->arena, RT_BYTES(name, (size_t)(slash - name)));
-        json_t *group = json_object_get(groups, key_of(view, kind, space, slash + 1));
+        json_t *group = json_object_get(groups, group_key_of(view, kind, space, slash + 1));
         if (group) return group;
     }
     return group_add(view, groups, kind, place, name);
@@ -161,7 +162,7 @@ static void topic_groups_add(struct view *view, json_t *groups, const json_t *to
         const json_t *cursors = json_object_get(json_object_get(row, "details"), "cursors");
         for (size_t i = 0; i < json_array_size(cursors); i++) {
             json_t *cursor = json_array_get(cursors, i);
-            if (is_wanted(view, group_kind_of_cursor(cursor)))
+            if (matches_kind_filter(view, group_kind_of_cursor(cursor)))
                 cursor_add(group_of_cursor(view, groups, full, cursor), topic, part, cursor);
         }
     }
@@ -176,11 +177,11 @@ static void lag_add(json_t *group, const json_t *cursor) {
     else if (rt_json_integer_of(cursor, "lag") &&
              strcmp(unit, rt_json_text_of(group, "lagUnit")) != 0)
         json_object_set_new(group, "lagUnit", json_string("estimatedMessages"));
-    view_add(group, "lag", rt_json_integer_of(cursor, "lag"));
+    view_number_add(group, "lag", rt_json_integer_of(cursor, "lag"));
 }
 
 // Sums up the group's cursors. `doubts` has the topics without statistics, and their namespaces.
-static void group_sum_up(json_t *group, const json_t *doubts) {
+static void group_lag_and_state_compute(json_t *group, const json_t *doubts) {
     const json_t *cursors = json_object_get(group, "cursors");
     const enum group_kind kind = group_kind_of(group);
     const bool is_listed = json_object_get(group, "state") != NULL;
@@ -215,7 +216,7 @@ json_t *groups_of(struct view *view, const struct survey *survey) {
     const char *key;
     void *next;
     size_t i = 0;
-    listeners_query(view, survey, groups);
+    kafka_groups_and_queues_fetch(view, survey, groups);
     json_array_foreach(topics, i, topic) {
         const char *full = rt_json_text_of(topic, "topic");
         topic_groups_add(view, groups, topic);
@@ -224,8 +225,8 @@ json_t *groups_of(struct view *view, const struct survey *survey) {
         json_object_set_new(doubts, view_topic_space(view, full), json_true());
     }
     json_object_foreach_safe(groups, next, key, group) {
-        group_sum_up(group, doubts);
-        if (!is_wanted(view, group_kind_of(group)) ||
+        group_lag_and_state_compute(group, doubts);
+        if (!matches_kind_filter(view, group_kind_of(group)) ||
             (survey->topic && !json_array_size(json_object_get(group, "topics"))))
             json_object_del(groups, key);
     }

@@ -62,7 +62,8 @@ static json_t *namespaces_fetch(struct view *view) {
 }
 
 // The lists of partitioned topics come first, so that each partition can be assigned to its topic.
-static void lists_prepare(struct view *view, const char *space, struct admin_request *lists) {
+static void topic_list_requests_build(struct view *view, const char *space,
+                                      struct admin_request *lists) {
     for (size_t i = 0; i < LISTS; i++)
         lists[i] = (struct admin_request){
             .name = space,
@@ -72,8 +73,8 @@ static void lists_prepare(struct view *view, const char *space, struct admin_req
                                    view->flags.has_internal ? "true" : "false")};
 }
 
-static void lists_merge(struct view *view, struct survey *survey,
-                        const struct admin_request *lists) {
+static void topic_lists_merge(struct view *view, struct survey *survey,
+                              const struct admin_request *lists) {
     for (size_t i = 0; i < LISTS; i++) {
         if (json_is_array(lists[i].answer)) continue;
         view_note_unknown(view, "the topics of namespace %s: %s", lists[i].name,
@@ -100,14 +101,15 @@ bool survey_list(struct view *view, struct survey *survey) {
     struct admin_request *lists = rt_arena_zero(&view->arena, count + 1, sizeof(*lists));
     for (size_t i = 0; i < count; i += LISTS) {
         const char *space = json_string_value(json_array_get(spaces, i / LISTS));
-        lists_prepare(view, space ? space : "", &lists[i]);
+        topic_list_requests_build(view, space ? space : "", &lists[i]);
     }
     // Sends one request alone first, so that a cluster or namespace that cannot be queried gets its
     // error printed.
     const bool is_reached =
         spaces && (!survey->space || view_change(view, "GET", lists->path, NULL));
     if (is_reached) view_get_all(view, lists, count);
-    for (size_t i = 0; is_reached && i < count; i += LISTS) lists_merge(view, survey, &lists[i]);
+    for (size_t i = 0; is_reached && i < count; i += LISTS)
+        topic_lists_merge(view, survey, &lists[i]);
     for (size_t i = 0; i < count; i++) json_decref(lists[i].answer);
     json_decref(spaces);
     return is_reached;
@@ -210,7 +212,7 @@ static void partitions_load(struct view *view, const json_t *missing) {
 
 // Sets the partition counts. Loaded partitions report their topic's count. For a topic without any
 // used partition, the broker is asked.
-static void counts_set(struct view *view, struct survey *survey) {
+static void partition_counts_set(struct view *view, struct survey *survey) {
     struct admin_request *unused =
         rt_arena_zero(&view->arena, json_object_size(survey->topics) + 1, sizeof(*unused));
     size_t count = 0;
@@ -219,7 +221,7 @@ static void counts_set(struct view *view, struct survey *survey) {
     json_object_foreach(survey->topics, full, topic) {
         json_t *parts = json_object_get(topic, "parts"), *stated = json_null();
         if (!json_is_true(json_object_get(topic, "isPartitioned"))) {
-            view_add(topic, "partitions", 0);
+            view_number_add(topic, "partitions", 0);
             continue;
         }
         json_object_foreach(parts, part, row) {
@@ -266,7 +268,7 @@ bool survey_collect(struct view *view, struct survey *survey) {
         json_decref(missing);
         missing = missing_partitions(survey);
     }
-    counts_set(view, survey);
+    partition_counts_set(view, survey);
     // Only the brokers know non-persistent topics.
     const bool is_listed = survey->topic && survey->topic[0] == 'p';
     if (json_array_size(missing) || !is_listed) json_array_extend(view->unknown, failures);

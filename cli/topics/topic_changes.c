@@ -18,7 +18,8 @@ struct request {
 
 // FLAGS. All are checked before the first change.
 
-static bool refuse(struct view *view, const char *flag, const char *text, const char *expected) {
+static bool invalid_flag_error(struct view *view, const char *flag, const char *text,
+                               const char *expected) {
     pulsar_complain(view->session.command, "%s '%s' is not %s", flag, text, expected);
     return false;
 }
@@ -34,9 +35,9 @@ static bool limit_read(struct view *view, const char *flag, const char *text, bo
     const bool lacks_unit = !is_size && value && !text[strspn(text, "0123456789")];
     *limit = (int64_t)value;
     if (!err && !lacks_unit && value <= (is_size ? INT64_MAX / 2 : INT32_MAX)) return true;
-    return refuse(view, flag, text,
-                  is_size ? "a size such as 500M or 10G, or unlimited"
-                          : "a time such as 30m, 2h or 7d, or unlimited");
+    return invalid_flag_error(view, flag, text,
+                              is_size ? "a size such as 500M or 10G, or unlimited"
+                                      : "a time such as 30m, 2h or 7d, or unlimited");
 }
 
 // The route for properties checks no config, so Kafka's checks run here. A value may have commas,
@@ -51,7 +52,8 @@ static bool configs_read(struct view *view, json_t *properties) {
         size = strcspn(text, ",");
         const char *sign = memchr(text, '=', size);
         if (!sign && !count)
-            return refuse(view, "--config", view->flags.configs, "NAME=VALUE[,NAME=VALUE..]");
+            return invalid_flag_error(view, "--config", view->flags.configs,
+                                      "NAME=VALUE[,NAME=VALUE..]");
         if (sign)
             changes[count++] = (struct kafka_config_change){
                 RT_BYTES(text, (size_t)(sign - text)), RT_BYTES(sign + 1, 0), KAFKA_CONFIG_SET};
@@ -72,45 +74,50 @@ static bool request_read(struct view *view, struct request *request) {
     if (!request->full) return false;
     request->path = view_topic_path(view, request->full);
     if (count[strspn(count, "0123456789")] || request->partitions > INT32_MAX)
-        return refuse(view, "--partitions", count, "a number");
+        return invalid_flag_error(view, "--partitions", count, "a number");
     if (!limit_read(view, "--retention", flags->retention, false, &request->retention_s) ||
         !limit_read(view, "--retention-size", flags->retention_size, true,
                     &request->retention_bytes) ||
         !limit_read(view, "--ttl", flags->ttl, false, &request->ttl_s))
         return false;
-    if (!request->ttl_s) return refuse(view, "--ttl", flags->ttl, "a second or more, or unlimited");
+    if (!request->ttl_s)
+        return invalid_flag_error(view, "--ttl", flags->ttl, "a second or more, or unlimited");
     if (request->retention_s != NOT_GIVEN && request->retention_bytes != NOT_GIVEN &&
         !request->retention_s != !request->retention_bytes)
-        return refuse(view, "the retention", "0", "possible for only one of its two limits");
+        return invalid_flag_error(view, "the retention", "0",
+                                  "possible for only one of its two limits");
     return configs_read(view, request->properties);
 }
 
 // CREATING AND CHANGING
 
-static const char *path_of(struct view *view, const struct request *request, const char *last) {
+static const char *topic_subpath(struct view *view, const struct request *request,
+                                 const char *last) {
     return rt_arena_print(&view->arena, "%s/%s", request->path, last);
 }
 
 // Returns the retention limit to set. If it is not given, it is 0 if the `other` limit is 0. Else
 // it keeps its value `now`, or becomes unlimited if that is 0.
-static json_int_t limit_choose(int64_t wanted, int64_t unit, int64_t other, json_int_t now) {
+static json_int_t retention_limit_choose(int64_t wanted, int64_t unit, int64_t other,
+                                         json_int_t now) {
     if (wanted == NOT_GIVEN) return !other ? 0 : now ? now : UNLIMITED;
     return wanted == UNLIMITED ? UNLIMITED : (wanted + unit - 1) / unit;
 }
 
 static bool retention_set(struct view *view, const struct request *request) {
     if (request->retention_s == NOT_GIVEN && request->retention_bytes == NOT_GIVEN) return true;
-    json_t *now = view_ask(view, "GET", path_of(view, request, "retention?applied=true"), NULL);
+    json_t *now =
+        view_ask(view, "GET", topic_subpath(view, request, "retention?applied=true"), NULL);
     if (!now) return false;
     json_t *policy =
         json_pack("{s:I, s:I}", "retentionTimeInMinutes",
-                  limit_choose(request->retention_s, MINUTE_S, request->retention_bytes,
-                               rt_json_integer_of(now, "retentionTimeInMinutes")),
+                  retention_limit_choose(request->retention_s, MINUTE_S, request->retention_bytes,
+                                         rt_json_integer_of(now, "retentionTimeInMinutes")),
                   "retentionSizeInMB",
-                  limit_choose(request->retention_bytes, MIB, request->retention_s,
-                               rt_json_integer_of(now, "retentionSizeInMB")));
+                  retention_limit_choose(request->retention_bytes, MIB, request->retention_s,
+                                         rt_json_integer_of(now, "retentionSizeInMB")));
     json_decref(now);
-    return view_change(view, "POST", path_of(view, request, "retention"), policy);
+    return view_change(view, "POST", topic_subpath(view, request, "retention"), policy);
 }
 
 static bool policies_set(struct view *view, const struct request *request) {
@@ -118,7 +125,7 @@ static bool policies_set(struct view *view, const struct request *request) {
                                      (long long)(request->ttl_s > 0 ? request->ttl_s : 0));
     return retention_set(view, request) &&
            (request->ttl_s == NOT_GIVEN ||
-            view_change(view, "POST", path_of(view, request, ttl), NULL));
+            view_change(view, "POST", topic_subpath(view, request, ttl), NULL));
 }
 
 static int success_report(struct view *view, const char *word, const char *full) {
@@ -129,10 +136,10 @@ static int success_report(struct view *view, const char *word, const char *full)
     return CLI_OK;
 }
 
-static int request_create(struct view *view, const struct request *request) {
+static int topic_create_from_request(struct view *view, const struct request *request) {
     const bool is_created =
         request->partitions > 0
-            ? view_change(view, "PUT", path_of(view, request, "partitions"),
+            ? view_change(view, "PUT", topic_subpath(view, request, "partitions"),
                           json_pack("{s:I, s:O}", "partitions", (json_int_t)request->partitions,
                                     "properties", request->properties))
             : view_change(view, "PUT", request->path, json_incref(request->properties));
@@ -162,7 +169,7 @@ static json_int_t partitions_fetch(struct view *view, const char *full) {
     return -1;
 }
 
-static int request_set(struct view *view, const struct request *request) {
+static int topic_update_from_request(struct view *view, const struct request *request) {
     const bool has_configs = json_object_size(request->properties) > 0;
     if (!has_configs && request->partitions == NOT_GIVEN && request->retention_s == NOT_GIVEN &&
         request->retention_bytes == NOT_GIVEN && request->ttl_s == NOT_GIVEN) {
@@ -181,10 +188,10 @@ static int request_set(struct view *view, const struct request *request) {
     }
     // Partitions are added last, because that cannot be undone.
     const bool is_set =
-        (!has_configs || view_change(view, "PUT", path_of(view, request, "properties"),
+        (!has_configs || view_change(view, "PUT", topic_subpath(view, request, "properties"),
                                      json_incref(request->properties))) &&
         policies_set(view, request) &&
-        (!grows || view_change(view, "POST", path_of(view, request, "partitions"),
+        (!grows || view_change(view, "POST", topic_subpath(view, request, "partitions"),
                                json_integer(request->partitions)));
     return is_set ? success_report(view, "changed", request->full) : CLI_FAILED;
 }
@@ -198,16 +205,16 @@ static int request_run(struct view *view,
 }
 
 static int topic_create(struct view *view) {
-    return request_run(view, request_create);
+    return request_run(view, topic_create_from_request);
 }
 
 static int topic_set(struct view *view) {
-    return request_run(view, request_set);
+    return request_run(view, topic_update_from_request);
 }
 
 // DELETING. `chosen` gets objects with `topic` and `isPartitioned`.
 
-static int matching_choose(struct view *view, json_t *chosen) {
+static int topics_choose_by_pattern(struct view *view, json_t *chosen) {
     struct survey survey = {.space = view_space(view)};
     struct rt_pattern *pattern = NULL;
     json_t *topic;
@@ -225,7 +232,7 @@ static int matching_choose(struct view *view, json_t *chosen) {
     return is_listed ? CLI_OK : CLI_FAILED;
 }
 
-static int named_choose(struct view *view, json_t *chosen) {
+static int topics_choose_by_name(struct view *view, json_t *chosen) {
     for (size_t i = 0; i < view->word_count; i++) {
         const char *full = view_topic_full(view, view->words[i]);
         if (!full) return CLI_USAGE;
@@ -259,7 +266,7 @@ static void deletion_report(void *owner, size_t index, bool is_answered) {
                     flags->is_dry ? "would fail" : "has failed");
 }
 
-static int chosen_delete(struct view *view, const json_t *topics) {
+static int chosen_topics_delete(struct view *view, const json_t *topics) {
     const struct view_flags *flags = &view->flags;
     const size_t count = json_array_size(topics);
     const char **paths = (const char **)rt_arena_zero(&view->arena, count + 1, sizeof(*paths));
@@ -285,10 +292,10 @@ static int chosen_delete(struct view *view, const json_t *topics) {
 
 static int topics_delete(struct view *view) {
     json_t *chosen = json_object();
-    int status =
-        view->flags.is_pattern ? matching_choose(view, chosen) : named_choose(view, chosen);
+    int status = view->flags.is_pattern ? topics_choose_by_pattern(view, chosen)
+                                        : topics_choose_by_name(view, chosen);
     json_t *sorted = admin_sorted(chosen, NULL, "topic", "topic");
-    if (!status) status = chosen_delete(view, sorted);
+    if (!status) status = chosen_topics_delete(view, sorted);
     json_decref(sorted);
     json_decref(chosen);
     return status;

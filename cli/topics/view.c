@@ -185,7 +185,7 @@ bool view_change(struct view *view, const char *method, const char *path, json_t
 
 // OUTPUT
 
-void view_add(json_t *object, const char *key, json_int_t number) {
+void view_number_add(json_t *object, const char *key, json_int_t number) {
     if (!json_is_null(json_object_get(object, key)))
         json_object_set_new(object, key, json_integer(rt_json_integer_of(object, key) + number));
 }

@@ -80,7 +80,7 @@ bool view_change(struct view *view, const char *method, const char *path, json_t
 // OUTPUT. A value is a number, null if it is unknown, or absent if there is none.
 
 // Adds to a statistic. A sum that is unknown stays so.
-void view_add(json_t *object, const char *key, json_int_t number);
+void view_number_add(json_t *object, const char *key, json_int_t number);
 const char *view_size_text(struct view *view, json_int_t bytes);
 // These return a cell for view_table_print(), or NULL for one that is empty.
 json_t *view_cell(const json_t *object, const char *key);

@@ -19,7 +19,7 @@ static void htpasswd_line_import(struct users_import *import, const char *where,
     if (json_object_get(seen, line))
         return users_import_leave_out(import, what, "an earlier line has this name");
     json_object_set_new_nocheck(seen, line, json_true());
-    users_import_user(import, what, json_pack("{s:s,s:s}", "name", line, "hash", hash));
+    users_import_add_user(import, what, json_pack("{s:s,s:s}", "name", line, "hash", hash));
 }
 
 static bool htpasswd_import(struct users_import *import) {

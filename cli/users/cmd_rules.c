@@ -116,7 +116,7 @@ static void acl_print(struct rt_buf *line, const json_t *acl, struct rt_arena *a
     word_print(line, host);
 }
 
-static void form_print(struct rt_buf *line, const char *kind, const json_t *rule) {
+static void rule_words_print(struct rt_buf *line, const char *kind, const json_t *rule) {
     for (const struct form *form = forms; form < forms + FORM_COUNT; form++) {
         bool fits = strcmp(form->kind, kind) == 0;
         for (size_t i = 0; form->members[i]; i++)
@@ -141,7 +141,7 @@ static void rules_print(json_t *rules, struct rt_arena *arena) {
             if (strcmp(kind, "kafka") == 0)
                 acl_print(&line, rule, arena);
             else
-                form_print(&line, kind, rule);
+                rule_words_print(&line, kind, rule);
             printf("%.*s\n", (int)line.size, (const char *)line.data);
         }
     }
@@ -193,7 +193,7 @@ static void resource_parse(struct users_run *run, const char **space, const char
     *name = second + 1;
 }
 
-static int verdict_show(struct users_run *run) {
+static int permission_check_show(struct users_run *run) {
     const struct users_flags *flags = &run->flags;
     const char *space, *kind, *name, *query = "can?";
     resource_parse(run, &space, &kind, &name);
@@ -239,7 +239,7 @@ static int run_remove_rule(const struct cli_call *call) {
 }
 
 static int run_can(const struct cli_call *call) {
-    return users_run(call, 3, 3, verdict_show);
+    return users_run(call, 3, 3, permission_check_show);
 }
 
 #define SPACE_OPTION \

@@ -75,12 +75,12 @@ static void item_add(struct users_import *import, json_t *list, const char *what
     json_array_append_new(import->items, item);
 }
 
-void users_import_user(struct users_import *import, const char *what, json_t *edit) {
+void users_import_add_user(struct users_import *import, const char *what, json_t *edit) {
     item_add(import, import->users, what, edit);
 }
 
-void users_import_rules(struct users_import *import, const char *what, const char *space,
-                        json_t *edit) {
+void users_import_add_rules(struct users_import *import, const char *what, const char *space,
+                            json_t *edit) {
     if (edit && !json_object_get(import->spaces, space))
         json_object_set_new_nocheck(import->spaces, space, json_array());
     item_add(import, json_object_get(import->spaces, space), what, edit);
@@ -119,7 +119,7 @@ static bool items_send(struct users_import *import, const char *path, const json
 }
 
 // Rules go first, so that no user can log in before its denials hold.
-static bool all_send(struct users_import *import, bool is_dry) {
+static bool rules_and_users_send(struct users_import *import, bool is_dry) {
     const char *space;
     json_t *items;
     size_t i;
@@ -194,7 +194,7 @@ static void item_withhold(json_t *item, const char *reason) {
 }
 
 // Whether the item adds a deny rule (if `denies`) or an allow rule (if not).
-static bool item_adds(const json_t *item, bool denies) {
+static bool item_adds_deny_or_allow(const json_t *item, bool denies) {
     json_t *kinds = json_object_get(json_object_get(item, "edit"), "add"), *rules, *rule;
     const char *kind;
     size_t i;
@@ -219,13 +219,14 @@ static const char *item_principal(struct users_import *import, const json_t *ite
 
 // Withholds the users and permissions of principals whose deny rule was left out. Returns the items
 // that may still be sent. Users are withheld too, since they would get the rights of "User:*".
-static json_t *permissions_withhold(struct users_import *import, const json_t *items) {
+static json_t *unsafe_grants_withhold(struct users_import *import, const json_t *items) {
     const bool is_for_all = json_object_get(import->undenied, BROKER_PRINCIPAL_EVERYBODY) != NULL;
     json_t *kept = json_array(), *item;
     size_t i;
     json_array_foreach(items, i, item) {
         const char *principal = item_principal(import, item);
-        if (outcome_of(item) < UNCHANGED && (items == import->users || item_adds(item, false)) &&
+        if (outcome_of(item) < UNCHANGED &&
+            (items == import->users || item_adds_deny_or_allow(item, false)) &&
             (is_for_all || (principal && json_object_get(import->undenied, principal))))
             item_withhold(item, "a denial that holds for it is left out");
         else
@@ -239,20 +240,20 @@ static void lost_denials_propagate(struct users_import *import) {
     json_t *item, *items;
     size_t i;
     json_array_foreach(import->items, i, item) {
-        if (outcome_of(item) == LEFT_OUT && item_adds(item, true))
+        if (outcome_of(item) == LEFT_OUT && item_adds_deny_or_allow(item, true))
             users_import_lose_denial(import, item_principal(import, item));
     }
     if (!json_object_size(import->undenied)) return;
     json_object_foreach(import->spaces, space, items)
-        json_object_set_new_nocheck(import->spaces, space, permissions_withhold(import, items));
-    items = permissions_withhold(import, import->users);
+        json_object_set_new_nocheck(import->spaces, space, unsafe_grants_withhold(import, items));
+    items = unsafe_grants_withhold(import, import->users);
     json_decref(import->users);
     import->users = items;
 }
 
 // Leaves out users that would become superusers or proxies. Many password files have an "admin",
 // who must not get the whole cluster. A proxy's role can read all hashes and act for other roles.
-static bool superusers_spare(struct users_import *import) {
+static bool privileged_users_withhold(struct users_import *import) {
     if (!json_array_size(import->users)) return true;
     json_t *settings = admin_get(&import->session, "brokers/configuration/runtime", true);
     json_t *users =
@@ -289,11 +290,12 @@ static bool superusers_spare(struct users_import *import) {
 
 static int import_finish(struct users_import *import) {
     const struct users_import_flags *flags = import->flags;
-    if (!all_send(import, true) || !superusers_spare(import)) return CLI_FAILED;
+    if (!rules_and_users_send(import, true) || !privileged_users_withhold(import))
+        return CLI_FAILED;
     lost_denials_propagate(import);
     bool is_stopped = has_left_out(import) && !flags->skips_invalid;
     bool is_dry = flags->is_dry_run || is_stopped;
-    bool is_sent = is_dry || all_send(import, false);
+    bool is_sent = is_dry || rules_and_users_send(import, false);
     report_print(import, is_dry    ? "Dry run, nothing was changed"
                          : is_sent ? "Imported"
                                    : "Imported in part");

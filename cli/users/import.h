@@ -43,9 +43,9 @@ bool users_import_read(struct users_import *import, const char *path, struct rt_
 // `what` is the item's name in the report, such as "passwd:3: user ann"; it is copied, may hold any
 // bytes, and has no secret. Both functions take ownership of `edit`. A NULL `edit`, which json_pack
 // returns for invalid UTF-8, is reported as such and left out.
-void users_import_user(struct users_import *import, const char *what, json_t *edit);
-void users_import_rules(struct users_import *import, const char *what, const char *space,
-                        json_t *edit);
+void users_import_add_user(struct users_import *import, const char *what, json_t *edit);
+void users_import_add_rules(struct users_import *import, const char *what, const char *space,
+                            json_t *edit);
 // Reports an item that cannot be imported.
 void users_import_leave_out(struct users_import *import, const char *what, const char *format, ...)
     RT_PRINTF(3, 4);

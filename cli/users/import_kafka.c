@@ -71,8 +71,8 @@ static struct rt_tls tls_of(const json_t *values) {
         .any_name_setting = "an empty ssl.endpoint.identification.algorithm"};
 }
 
-static rt_err source_describe(const json_t *values, struct rt_arena *arena,
-                              struct kafka_source *source, struct rt_why *why) {
+static rt_err connection_settings_parse(const json_t *values, struct rt_arena *arena,
+                                        struct kafka_source *source, struct rt_why *why) {
     const char *protocol = value_of(values, "security.protocol", NULL);
     const char *jaas = value_of(values, "sasl.jaas.config", NULL);
     if (!protocol) protocol = "PLAINTEXT";
@@ -132,8 +132,8 @@ static void acl_import(struct users_import *import, const struct kafka_acl *acl,
     if (err && acl->permission_type != KAFKA_ACL_ALLOW) users_import_lose_denial(import, principal);
     if (err || rule.acl.denies != takes_denials) return;
     broker_rule_print(principal, &rule, &what);
-    users_import_rules(import, rt_arena_text(&import->arena, rt_buf_bytes(&what)),
-                       import->flags->space, kafka_acl_edit("add", acl->principal, &rule));
+    users_import_add_rules(import, rt_arena_text(&import->arena, rt_buf_bytes(&what)),
+                           import->flags->space, kafka_acl_edit("add", acl->principal, &rule));
     rt_buf_fini(&what);
     principal_warn_once(import, principal, noted);
 }
@@ -181,7 +181,7 @@ bool users_import_kafka(struct users_import *import) {
     json_t *values = json_object(), *noted = json_object();
     struct rt_why why;
     if (properties_read(import, values)) {
-        if (source_describe(values, &import->arena, &source, &why))
+        if (connection_settings_parse(values, &import->arena, &source, &why))
             pulsar_complain(import->session.command, "%s: %s", import->flags->command_config,
                             why.text);
         else

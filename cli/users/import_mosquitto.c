@@ -16,8 +16,8 @@ static bool is_word(struct rt_bytes word, const char *text) {
 }
 
 // Returns the user's rule list. Reports and returns NULL if the name cannot be a principal.
-static json_t *list_of_user(struct acls *acls, const struct mosquitto_lines *lines,
-                            struct rt_bytes user) {
+static json_t *user_rule_list_ensure(struct acls *acls, const struct mosquitto_lines *lines,
+                                     struct rt_bytes user) {
     struct users_import *import = acls->import;
     const char *principal =
         rt_arena_print(&import->arena, BROKER_PRINCIPAL_PREFIX "%.*s", (int)user.size, user.data);
@@ -29,7 +29,7 @@ static json_t *list_of_user(struct acls *acls, const struct mosquitto_lines *lin
         fault = "the names * and ANONYMOUS stand for other clients here: rename the user";
     else if (!list && json_object_set_new(acls->lists, principal, list = json_array()))
         fault = "the name of the user is not UTF-8";
-    if (fault) users_import_leave_out(import, mosquitto_lines_place(import, lines), "%s", fault);
+    if (fault) users_import_leave_out(import, mosquitto_lines_location(import, lines), "%s", fault);
     return fault ? NULL : list;
 }
 
@@ -38,7 +38,7 @@ static bool passwords_import(struct acls *acls) {
     struct mosquitto_lines lines;
     if (!mosquitto_lines_open(import, acls->security.password_file, &lines)) return false;
     for (struct rt_bytes hash; mosquitto_lines_next(&lines, &hash);) {
-        const char *place = mosquitto_lines_place(import, &lines);
+        const char *place = mosquitto_lines_location(import, &lines);
         const struct rt_bytes user = mosquitto_word_next(&hash, ':');
         const size_t known = json_object_size(acls->lists);
         if (!rt_bytes_starts_with(hash, RT_BYTES_LITERAL("$"))) {
@@ -46,20 +46,20 @@ static bool passwords_import(struct acls *acls) {
                                    "expected USER:HASH; `mosquitto_passwd -U` hashes passwords");
             continue;
         }
-        if (!list_of_user(acls, &lines, user)) continue;
+        if (!user_rule_list_ensure(acls, &lines, user)) continue;
         place = rt_arena_print(&import->arena, "%s: user %.*s", place, (int)user.size, user.data);
         if (json_object_size(acls->lists) == known)
             users_import_leave_out(import, place, "an earlier line has this user");
         else
-            users_import_user(import, place,
-                              json_pack("{s:s%,s:s%}", "name", user.data, user.size, "hash",
-                                        hash.data, hash.size));
+            users_import_add_user(import, place,
+                                  json_pack("{s:s%,s:s%}", "name", user.data, user.size, "hash",
+                                            hash.data, hash.size));
     }
     return true;
 }
 
 // A single word is the topic, even if it is "read". Returns why the line is invalid, or NULL.
-static const char *line_add(struct acls *acls, json_t *list, struct rt_bytes rest) {
+static const char *acl_line_add(struct acls *acls, json_t *list, struct rt_bytes rest) {
     struct rt_bytes access = mosquitto_word_next(&rest, ' ');
     if (!rest.size) {
         rest = access;
@@ -99,25 +99,25 @@ static bool acl_file_import(struct acls *acls) {
         const struct rt_bytes word = mosquitto_word_next(&rest, ' ');
         const char *fault = NULL;
         if (is_word(word, "user")) {
-            list = list_of_user(acls, &lines, rest);
+            list = user_rule_list_ensure(acls, &lines, rest);
         } else if (is_word(word, "pattern")) {
-            fault = line_add(acls, acls->patterns, rest);
+            fault = acl_line_add(acls, acls->patterns, rest);
             if (fault) invalid_line_record(acls, acls->patterns, rest);
         } else if (is_word(word, "topic")) {
-            fault = list ? line_add(acls, list, rest) : "the user of this line is not known";
+            fault = list ? acl_line_add(acls, list, rest) : "the user of this line is not known";
             if (fault && list) invalid_line_record(acls, list, rest);
         } else {
             fault = "expected user, topic or pattern, and a space";
             list = NULL;  // it may be a misspelled `user`
         }
         if (fault)
-            users_import_leave_out(acls->import, mosquitto_lines_place(acls->import, &lines), "%s",
-                                   fault);
+            users_import_leave_out(acls->import, mosquitto_lines_location(acls->import, &lines),
+                                   "%s", fault);
     }
     return true;
 }
 
-static void access_add(json_t *list, const char *access) {
+static void access_only_rule_add(json_t *list, const char *access) {
     json_array_append_new(list, json_pack("{s:s}", "access", access));
 }
 
@@ -130,7 +130,7 @@ static void rule_lists_import(struct acls *acls) {
     const bool is_open = !security->acl_file && !security->has_plugin;
     // A rule for every role would also admit the roles of other tenants, so it is added only if
     // there is no password file.
-    if (is_open && !security->password_file) access_add(acls->patterns, "readwrite");
+    if (is_open && !security->password_file) access_only_rule_add(acls->patterns, "readwrite");
     if (is_open || json_array_size(acls->patterns))
         users_import_note(import, "%s: %s may use the MQTT topics of %s",
                           is_open ? "there is no acl_file" : "by the pattern lines",
@@ -139,15 +139,15 @@ static void rule_lists_import(struct acls *acls) {
                           import->flags->space);
     if (!security->allows_anonymous) {
         json_array_clear(acls->anonymous);
-        access_add(acls->anonymous, "deny");
+        access_only_rule_add(acls->anonymous, "deny");
     }
     json_object_foreach(acls->lists, principal, list) {
         if (list != acls->patterns && !json_array_size(list) && !json_array_size(acls->patterns))
-            access_add(list, is_open ? "readwrite" : "connect");
-        users_import_rules(import, rt_arena_print(&import->arena, "ACL of %s", principal),
-                           import->flags->space,
-                           json_pack("{s:s,s:[s],s:{s:O}}", "principal", principal, "clear",
-                                     "mosquitto", "add", "mosquitto", list));
+            access_only_rule_add(list, is_open ? "readwrite" : "connect");
+        users_import_add_rules(import, rt_arena_print(&import->arena, "ACL of %s", principal),
+                               import->flags->space,
+                               json_pack("{s:s,s:[s],s:{s:O}}", "principal", principal, "clear",
+                                         "mosquitto", "add", "mosquitto", list));
     }
 }
 

@@ -6,7 +6,7 @@
 #include "cli/users/users.h"
 
 // Returns the import's path. With a non-default --namespace, the file's single vhost goes there.
-static const char *path_of(struct users_import *import) {
+static const char *import_request_path(struct users_import *import) {
     const struct users_import_flags *flags = import->flags;
     const char *last =
         strcmp(flags->space, "public/default") == 0
@@ -20,7 +20,7 @@ static const char *path_of(struct users_import *import) {
 }
 
 bool users_import_rabbitmq(struct users_import *import) {
-    const char *path = path_of(import);
+    const char *path = import_request_path(import);
     struct rt_bytes text;
     json_error_t error;
     if (!path || !users_import_read(import, import->source, &text)) return false;

@@ -72,7 +72,7 @@ static void request_send(struct talk *self, const struct proto_kafka_api *api, c
 
 // ACLS
 
-static void on_acls(struct talk *self, const void *answer) {
+static void on_acls_response(struct talk *self, const void *answer) {
     const struct proto_kafka_describe_acls_response *response = answer;
     if (fail_if_refused(self, response->error_code, response->error_message)) return;
     self->response = response;
@@ -85,7 +85,7 @@ static void acls_request(struct talk *self) {
         .pattern_type_filter = KAFKA_ACL_ANY,
         .operation = KAFKA_ACL_ANY,
         .permission_type = KAFKA_ACL_ANY};
-    request_send(self, &proto_kafka_describe_acls_api, &all, on_acls);
+    request_send(self, &proto_kafka_describe_acls_api, &all, on_acls_response);
 }
 
 // SASL (RFC 4616 and 5802)
@@ -95,7 +95,7 @@ static void sasl_send(struct talk *self, struct rt_bytes message, answer_fn *ans
                  &(struct proto_kafka_sasl_authenticate_request){message}, answered);
 }
 
-static void on_logged_in(struct talk *self, const void *answer) {
+static void on_final_sasl_response(struct talk *self, const void *answer) {
     const struct proto_kafka_sasl_authenticate_response *response = answer;
     if (fail_if_refused(self, response->error_code, response->error_message)) return;
     if (self->scram && !rt_bytes_equal(response->auth_bytes, rt_bytes_of(self->server_last)))
@@ -132,10 +132,10 @@ static void proof_send(struct talk *self, struct rt_bytes server_first, struct r
         self->arena, "v=%s",
         base64_of(self, hmac_of(self, hmac_of(self, salted, "Server Key"), exchange)));
     last = rt_arena_print(self->arena, "%s,p=%s", last, base64_of(self, RT_BYTES(proof, size)));
-    sasl_send(self, rt_bytes_of(last), on_logged_in);
+    sasl_send(self, rt_bytes_of(last), on_final_sasl_response);
 }
 
-static void on_challenge(struct talk *self, const void *answer) {
+static void on_scram_challenge(struct talk *self, const void *answer) {
     const struct proto_kafka_sasl_authenticate_response *response = answer;
     if (fail_if_refused(self, response->error_code, response->error_message)) return;
     struct rt_bytes rest = response->auth_bytes;
@@ -171,7 +171,7 @@ static void scram_begin(struct talk *self, struct rt_buf *message) {
         rt_arena_text(self->arena, rt_bytes_skip(rt_buf_bytes(message), strlen("n,,")));
 }
 
-static void on_handshake(struct talk *self, const void *answer) {
+static void on_sasl_handshake_response(struct talk *self, const void *answer) {
     const struct proto_kafka_sasl_handshake_response *response = answer;
     struct rt_buf message = {0};
     if (fail_if_refused(self, response->error_code, RT_BYTES_LITERAL(""))) return;
@@ -179,7 +179,8 @@ static void on_handshake(struct talk *self, const void *answer) {
         scram_begin(self, &message);
     else
         rt_buf_print(&message, "%c%s%c%s", 0, self->source->user, 0, self->source->password);
-    sasl_send(self, rt_buf_bytes(&message), self->scram ? on_challenge : on_logged_in);
+    sasl_send(self, rt_buf_bytes(&message),
+              self->scram ? on_scram_challenge : on_final_sasl_response);
     rt_buf_fini(&message);
 }
 
@@ -190,7 +191,7 @@ static void on_open(struct rt_conn *conn) {
     if (!self->source->mechanism) return acls_request(self);
     request_send(self, &proto_kafka_sasl_handshake_api,
                  &(struct proto_kafka_sasl_handshake_request){rt_bytes_of(self->source->mechanism)},
-                 on_handshake);
+                 on_sasl_handshake_response);
 }
 
 static void on_frame(struct rt_conn *conn, const struct rt_frame *frame) {
@@ -217,7 +218,7 @@ static void on_closed(struct rt_conn *conn, rt_err why) {
     rt_latch_open(self->done);
 }
 
-static void limit_fire(struct rt_timer *timer) {
+static void on_exchange_timeout(struct rt_timer *timer) {
     rt_conn_close(&rt_container_of(timer, struct talk, limit)->conn, RT_ETIMEDOUT);
 }
 
@@ -227,7 +228,7 @@ static void exchange_start(struct rt_task *task) {
     struct talk *self = rt_container_of(task, struct talk, start);
     const struct rt_stream_options options = {
         .framing = RT_FRAMES_BE32, .frame_size_max = RESPONSE_BYTES_MAX, .tls = self->source->tls};
-    rt_timer_init(&self->limit, self->loop, limit_fire, "kafka.limit");
+    rt_timer_init(&self->limit, self->loop, on_exchange_timeout, "kafka.limit");
     rt_timer_after(&self->limit, self->source->timeout_ms * RT_NS_PER_MS);
     rt_conn_dial(&self->conn, self->loop, self->address, &events, &options);
 }

@@ -102,8 +102,8 @@ bool mosquitto_lines_next(struct mosquitto_lines *lines, struct rt_bytes *line) 
     return false;
 }
 
-const char *mosquitto_lines_place(struct users_import *import,
-                                  const struct mosquitto_lines *lines) {
+const char *mosquitto_lines_location(struct users_import *import,
+                                     const struct mosquitto_lines *lines) {
     return rt_arena_print(&import->arena, "%s:%u", lines->path, lines->number);
 }
 
@@ -231,7 +231,7 @@ static void key_report(struct conf *conf, const char *place, struct rt_bytes key
 // Reads keys up to an include_dir and returns its value, or empty bytes at the end of the file.
 static struct rt_bytes keys_apply(struct conf *conf, struct mosquitto_lines *lines) {
     for (struct rt_bytes value; mosquitto_lines_next(lines, &value);) {
-        const char *place = mosquitto_lines_place(conf->import, lines);
+        const char *place = mosquitto_lines_location(conf->import, lines);
         const struct rt_bytes key = mosquitto_word_next(&value, ' ');
         if (!value.size || memchr(key.data, '\t', key.size) || memchr(key.data, '=', key.size))
             users_import_leave_out(conf->import, place, "expected a key, a space and a value");
@@ -281,7 +281,7 @@ static bool folder_include(struct conf *conf, const char *given) {
 // LISTENERS
 
 // Without any listener Mosquitto serves anonymous clients on the loopback address.
-static struct listener *listeners_complete(struct conf *conf) {
+static struct listener *listener_defaults_apply(struct conf *conf) {
     struct listener *common = &conf->common;
     const bool is_local = !common->next && !common->place && !common->host;
     struct listener *first = is_local || common->place || common->host ? common : common->next;
@@ -312,7 +312,7 @@ static bool securities_equal(const struct mosquitto_security *a,
            a->has_plugin == b->has_plugin && a->names_clients_by_user == b->names_clients_by_user;
 }
 
-static int strictness(const struct mosquitto_security *security) {
+static int strictness_score(const struct mosquitto_security *security) {
     return 4 * (security->acl_file != NULL) + 2 * (security->password_file != NULL) +
            !security->allows_anonymous;
 }
@@ -321,7 +321,8 @@ static const struct listener *listener_choose(const struct listener *first, int6
     const struct listener *chosen = NULL;
     for (const struct listener *at = first; at; at = at->next) {
         if (port && at->port != port) continue;
-        if (!chosen || strictness(&at->security) > strictness(&chosen->security)) chosen = at;
+        if (!chosen || strictness_score(&at->security) > strictness_score(&chosen->security))
+            chosen = at;
     }
     return chosen;
 }
@@ -363,7 +364,7 @@ bool mosquitto_conf_read(struct users_import *import, struct mosquitto_security 
     for (struct rt_bytes folder; (folder = keys_apply(&conf, &lines)).size;) {
         if (!folder_include(&conf, rt_arena_text(&import->arena, folder))) return false;
     }
-    const struct listener *first = listeners_complete(&conf);
+    const struct listener *first = listener_defaults_apply(&conf);
     const struct listener *chosen = listener_choose(first, import->flags->listener);
     if (!chosen) {
         pulsar_complain(import->session.command, "--listener: no listener has this port");

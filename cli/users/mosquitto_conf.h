@@ -26,8 +26,8 @@ struct mosquitto_lines {
 bool mosquitto_lines_open(struct users_import *import, const char *path,
                           struct mosquitto_lines *lines);
 bool mosquitto_lines_next(struct mosquitto_lines *lines, struct rt_bytes *line);
-const char *mosquitto_lines_place(struct users_import *import,
-                                  const struct mosquitto_lines *lines);  // "acl:12"
+const char *mosquitto_lines_location(struct users_import *import,
+                                     const struct mosquitto_lines *lines);  // "acl:12"
 
 // Removes the text before the separator from `rest` and returns it. Both are trimmed of outer
 // blanks.

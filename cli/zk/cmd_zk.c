@@ -157,7 +157,7 @@ static int command_run(struct zk_shell *shell, const char *const *arguments, int
 
 // Returns the index of the first argument after the shell's own flags. The option table lacks the
 // command's flags.
-static int flags_end(const struct cli_call *call) {
+static int command_word_index(const struct cli_call *call) {
     int at = 0;
     while (at < call->argc && strncmp(call->argv[at], "--", 2) == 0) {
         if (call->argv[at][2] == '\0') return at + 1;
@@ -169,7 +169,7 @@ static int flags_end(const struct cli_call *call) {
 
 // A misplaced flag would be taken for data, and the command would go to the default server. Its
 // value is not shown, since it may be a password.
-static bool flags_are_in_place(const struct cli_call *call, int at) {
+static bool flags_precede_command_check(const struct cli_call *call, int at) {
     const char *flag = zk_long_flag_find(call->argv + at, (size_t)(call->argc - at));
     if (!flag) return true;
     fprintf(stderr,
@@ -231,8 +231,8 @@ static bool is_server_given(const struct cli_call *call, int flag_count) {
 static int run_zk(const struct cli_call *call) {
     struct zk_config config;
     struct rt_config_report report = {.errors = 0};
-    int at = flags_end(call);
-    if (!flags_are_in_place(call, at)) return CLI_USAGE;
+    int at = command_word_index(call);
+    if (!flags_precede_command_check(call, at)) return CLI_USAGE;
     struct rt_config_source source = {
         .environment = call->environment, .argc = at, .argv = call->argv};
     rt_err err = rt_config_load(&table, &config, &source, &report, NULL, NULL);

@@ -10,7 +10,7 @@
 
 // ERROR MESSAGES
 
-static int failed(struct zk_shell *shell, const char *about) {
+static int request_failure_report(struct zk_shell *shell, const char *about) {
     const struct zk_answer *answer = &shell->answer;
     const char *text = zk_session_error(&shell->session, answer);
     const char *code =
@@ -27,34 +27,34 @@ static int failed(struct zk_shell *shell, const char *about) {
     return CLI_FAILED;
 }
 
-static int misused(const char *name, const char *fault, const char *usage) {
+static int usage_error(const char *name, const char *fault, const char *usage) {
     fprintf(stderr, "geminga zk: %s: %s; usage: %s %s\n", name, fault, name, usage);
     return CLI_USAGE;
 }
 
-static int not_a_number(const char *text) {
+static int invalid_number_error(const char *text) {
     fprintf(stderr, "geminga zk: '%s' is not a number in range\n", text);
     return CLI_USAGE;
 }
 
 // CALLS
 
-static bool call(struct zk_shell *shell, const struct proto_zk_request *request) {
+static bool request_send_now(struct zk_shell *shell, const struct proto_zk_request *request) {
     zk_session_call(&shell->session, request, NULL, &shell->answer);
     return shell->answer.err == RT_OK;
 }
 
-static bool call_path(struct zk_shell *shell, int32_t opcode, struct rt_bytes path) {
+static bool path_request_send_now(struct zk_shell *shell, int32_t opcode, struct rt_bytes path) {
     struct proto_zk_request request = {.op = {.opcode = opcode, .path = path}};
-    return call(shell, &request);
+    return request_send_now(shell, &request);
 }
 
-static struct rt_bytes path_of(const struct zk_shell *shell) {
+static struct rt_bytes path_argument(const struct zk_shell *shell) {
     return rt_bytes_of(shell->arguments.items[0]);
 }
 
 // Returns the value of -v, or -1, which matches any version.
-static bool version_of(const struct zk_shell *shell, int32_t *version) {
+static bool version_flag_parse(const struct zk_shell *shell, int32_t *version) {
     const char *text = zk_flag(&shell->arguments, 'v');
     int64_t number = -1;
     if (text && (!zk_number_parse(text, &number) || number < -1 || number > INT32_MAX))
@@ -63,7 +63,8 @@ static bool version_of(const struct zk_shell *shell, int32_t *version) {
     return true;
 }
 
-static void show_json(const struct zk_shell *shell, const char *name, struct rt_bytes value) {
+static void show_if_json_mode(const struct zk_shell *shell, const char *name,
+                              struct rt_bytes value) {
     if (!shell->json) return;
     json_t *json = json_object();
     rt_json_set_text(json, name, value);
@@ -71,8 +72,9 @@ static void show_json(const struct zk_shell *shell, const char *name, struct rt_
 }
 
 // In text mode, success prints nothing.
-static int done_quietly(const struct zk_shell *shell, const char *name, struct rt_bytes value) {
-    show_json(shell, name, value);
+static int success_report_if_json(const struct zk_shell *shell, const char *name,
+                                  struct rt_bytes value) {
+    show_if_json_mode(shell, name, value);
     return CLI_OK;
 }
 
@@ -82,7 +84,7 @@ static void show_children(struct zk_shell *shell) {
     const struct proto_zk_body *body = &shell->answer.body;
     if (shell->json) {
         json_t *json = json_object();
-        rt_json_set_text(json, "path", path_of(shell));
+        rt_json_set_text(json, "path", path_argument(shell));
         zk_json_names(json, "children", &body->names);
         if (zk_has_flag(&shell->arguments, 's')) zk_json_stat(json, &body->stat);
         zk_json_print(json);
@@ -125,7 +127,8 @@ static bool subtree_read(struct zk_shell *shell, const char *top, struct subtree
     *tree = (struct subtree){.count = 0};
     subtree_add(tree, top, (struct rt_bytes){0});
     for (size_t at = 0; at < tree->count; at++) {
-        bool ok = call_path(shell, PROTO_ZK_OP_GET_CHILDREN2, rt_bytes_of(tree->paths[at]));
+        bool ok =
+            path_request_send_now(shell, PROTO_ZK_OP_GET_CHILDREN2, rt_bytes_of(tree->paths[at]));
         if (!ok && at > 0 && shell->answer.zk_err == PROTO_ZK_ERR_NONODE) continue;
         if (!ok) return false;
         const struct proto_zk_strings *names = &shell->answer.body.names;
@@ -141,18 +144,18 @@ static int list_subtree(struct zk_shell *shell) {
     bool ok = subtree_read(shell, top, &tree);
     for (size_t i = 0; ok && i < tree.count; i++) {
         if (shell->json)
-            show_json(shell, "path", rt_bytes_of(tree.paths[i]));
+            show_if_json_mode(shell, "path", rt_bytes_of(tree.paths[i]));
         else
             zk_print_line(rt_bytes_of(tree.paths[i]));
     }
     subtree_fini(&tree);
-    return ok ? CLI_OK : failed(shell, top);
+    return ok ? CLI_OK : request_failure_report(shell, top);
 }
 
 static int run_ls(struct zk_shell *shell) {
     if (zk_has_flag(&shell->arguments, 'R')) return list_subtree(shell);
-    if (!call_path(shell, PROTO_ZK_OP_GET_CHILDREN2, path_of(shell)))
-        return failed(shell, shell->arguments.items[0]);
+    if (!path_request_send_now(shell, PROTO_ZK_OP_GET_CHILDREN2, path_argument(shell)))
+        return request_failure_report(shell, shell->arguments.items[0]);
     show_children(shell);
     return CLI_OK;
 }
@@ -161,7 +164,7 @@ static void show_data(struct zk_shell *shell, bool data, bool stat) {
     const struct proto_zk_body *body = &shell->answer.body;
     if (shell->json) {
         json_t *json = json_object();
-        rt_json_set_text(json, "path", path_of(shell));
+        rt_json_set_text(json, "path", path_argument(shell));
         if (data) zk_json_data(json, "data", body->data);
         if (stat) zk_json_stat(json, &body->stat);
         zk_json_print(json);
@@ -172,27 +175,27 @@ static void show_data(struct zk_shell *shell, bool data, bool stat) {
 }
 
 static int run_get(struct zk_shell *shell) {
-    if (!call_path(shell, PROTO_ZK_OP_GET_DATA, path_of(shell)))
-        return failed(shell, shell->arguments.items[0]);
+    if (!path_request_send_now(shell, PROTO_ZK_OP_GET_DATA, path_argument(shell)))
+        return request_failure_report(shell, shell->arguments.items[0]);
     show_data(shell, true, zk_has_flag(&shell->arguments, 's'));
     return CLI_OK;
 }
 
 static int run_stat(struct zk_shell *shell) {
-    if (!call_path(shell, PROTO_ZK_OP_EXISTS, path_of(shell)))
-        return failed(shell, shell->arguments.items[0]);
+    if (!path_request_send_now(shell, PROTO_ZK_OP_EXISTS, path_argument(shell)))
+        return request_failure_report(shell, shell->arguments.items[0]);
     show_data(shell, false, true);
     return CLI_OK;
 }
 
 static int run_get_acl(struct zk_shell *shell) {
-    if (!call_path(shell, PROTO_ZK_OP_GET_ACL, path_of(shell)))
-        return failed(shell, shell->arguments.items[0]);
+    if (!path_request_send_now(shell, PROTO_ZK_OP_GET_ACL, path_argument(shell)))
+        return request_failure_report(shell, shell->arguments.items[0]);
     const struct proto_zk_body *body = &shell->answer.body;
     bool stat = zk_has_flag(&shell->arguments, 's');
     if (shell->json) {
         json_t *json = json_object();
-        rt_json_set_text(json, "path", path_of(shell));
+        rt_json_set_text(json, "path", path_argument(shell));
         zk_json_acl(json, &body->acl);
         if (stat) zk_json_stat(json, &body->stat);
         zk_json_print(json);
@@ -204,14 +207,14 @@ static int run_get_acl(struct zk_shell *shell) {
 }
 
 static int run_sync(struct zk_shell *shell) {
-    if (!call_path(shell, PROTO_ZK_OP_SYNC, path_of(shell)))
-        return failed(shell, shell->arguments.items[0]);
-    return done_quietly(shell, "synced", path_of(shell));
+    if (!path_request_send_now(shell, PROTO_ZK_OP_SYNC, path_argument(shell)))
+        return request_failure_report(shell, shell->arguments.items[0]);
+    return success_report_if_json(shell, "synced", path_argument(shell));
 }
 
 static int run_whoami(struct zk_shell *shell) {
-    if (!call_path(shell, PROTO_ZK_OP_WHO_AM_I, (struct rt_bytes){0}))
-        return failed(shell, "whoami");
+    if (!path_request_send_now(shell, PROTO_ZK_OP_WHO_AM_I, (struct rt_bytes){0}))
+        return request_failure_report(shell, "whoami");
     const struct proto_zk_ids *ids = &shell->answer.body.ids;
     for (size_t i = 0; i < ids->count; i++) {
         const struct proto_zk_id *id = &ids->items[i];
@@ -232,19 +235,22 @@ static int run_whoami(struct zk_shell *shell) {
 
 static int run_set(struct zk_shell *shell) {
     int32_t version = -1;
-    if (!version_of(shell, &version)) return not_a_number(zk_flag(&shell->arguments, 'v'));
+    if (!version_flag_parse(shell, &version))
+        return invalid_number_error(zk_flag(&shell->arguments, 'v'));
     struct proto_zk_request request = {
         .op = {.opcode = PROTO_ZK_OP_SET_DATA,
-               .set_data = {.path = path_of(shell),
+               .set_data = {.path = path_argument(shell),
                             .data = rt_bytes_of(shell->arguments.items[1]),
                             .version = version}}};
-    if (!call(shell, &request)) return failed(shell, shell->arguments.items[0]);
+    if (!request_send_now(shell, &request))
+        return request_failure_report(shell, shell->arguments.items[0]);
     if (shell->json || zk_has_flag(&shell->arguments, 's')) show_data(shell, false, true);
     return CLI_OK;
 }
 
 // Returns false when the flags exclude each other.
-static bool create_mode(const struct zk_arguments *arguments, struct proto_zk_op *op) {
+static bool create_mode_set_from_flags(const struct zk_arguments *arguments,
+                                       struct proto_zk_op *op) {
     bool ephemeral = zk_has_flag(arguments, 'e'), sequential = zk_has_flag(arguments, 's');
     bool container = zk_has_flag(arguments, 'c'), ttl = zk_has_flag(arguments, 't');
     if ((int)ephemeral + (int)container + (int)ttl > 1 || (container && sequential)) return false;
@@ -265,34 +271,37 @@ static bool create_mode(const struct zk_arguments *arguments, struct proto_zk_op
 
 static int run_create(struct zk_shell *shell) {
     const struct zk_arguments *arguments = &shell->arguments;
-    struct proto_zk_request request = {.op = {.create = {.path = path_of(shell)}}};
-    if (!create_mode(arguments, &request.op)) {
+    struct proto_zk_request request = {.op = {.create = {.path = path_argument(shell)}}};
+    if (!create_mode_set_from_flags(arguments, &request.op)) {
         fprintf(stderr, "geminga zk: use only one of -e, -c and -t, and no -s with -c\n");
         return CLI_USAGE;
     }
     const char *ttl = zk_flag(arguments, 't');
-    if (ttl && !zk_number_parse(ttl, &request.op.create.ttl_ms)) return not_a_number(ttl);
+    if (ttl && !zk_number_parse(ttl, &request.op.create.ttl_ms)) return invalid_number_error(ttl);
     request.op.create.data = rt_bytes_of(arguments->count > 1 ? arguments->items[1] : "");
     const char *acl = arguments->count > 2 ? arguments->items[2] : "world:anyone:cdrwa";
     if (!zk_acl_parse(rt_bytes_of(acl), &shell->arena, &request.op.create.acl)) {
         fprintf(stderr, "geminga zk: ACL '%s' is not scheme:id:cdrwa[,..]\n", acl);
         return CLI_USAGE;
     }
-    if (!call(shell, &request)) return failed(shell, arguments->items[0]);
+    if (!request_send_now(shell, &request))
+        return request_failure_report(shell, arguments->items[0]);
     struct rt_bytes path = shell->answer.body.path;
-    if (shell->json) return done_quietly(shell, "created", path);
+    if (shell->json) return success_report_if_json(shell, "created", path);
     zk_print_line(path);
     return CLI_OK;
 }
 
 static int run_rm(struct zk_shell *shell) {
     int32_t version = -1;
-    if (!version_of(shell, &version)) return not_a_number(zk_flag(&shell->arguments, 'v'));
+    if (!version_flag_parse(shell, &version))
+        return invalid_number_error(zk_flag(&shell->arguments, 'v'));
     struct proto_zk_request request = {
         .op = {.opcode = PROTO_ZK_OP_DELETE,
-               .versioned = {.path = path_of(shell), .version = version}}};
-    if (!call(shell, &request)) return failed(shell, shell->arguments.items[0]);
-    return done_quietly(shell, "deleted", path_of(shell));
+               .versioned = {.path = path_argument(shell), .version = version}}};
+    if (!request_send_now(shell, &request))
+        return request_failure_report(shell, shell->arguments.items[0]);
+    return success_report_if_json(shell, "deleted", path_argument(shell));
 }
 
 // Deletes from the end of the list, so that children come before their parents. On an error,
@@ -304,7 +313,8 @@ static bool subtree_delete(struct zk_shell *shell, const struct subtree *tree, s
         struct proto_zk_request request = {
             .op = {.opcode = PROTO_ZK_OP_DELETE,
                    .versioned = {.path = rt_bytes_of(tree->paths[*at]), .version = -1}}};
-        if (!call(shell, &request) && shell->answer.zk_err != PROTO_ZK_ERR_NONODE) return false;
+        if (!request_send_now(shell, &request) && shell->answer.zk_err != PROTO_ZK_ERR_NONODE)
+            return false;
     }
     return true;
 }
@@ -314,12 +324,12 @@ static int run_deleteall(struct zk_shell *shell) {
     struct subtree tree;
     if (!subtree_read(shell, top, &tree)) {
         subtree_fini(&tree);
-        return failed(shell, top);
+        return request_failure_report(shell, top);
     }
     size_t at = 0;
     bool ok = subtree_delete(shell, &tree, &at);
-    int status =
-        ok ? done_quietly(shell, "deleted", rt_bytes_of(top)) : failed(shell, tree.paths[at]);
+    int status = ok ? success_report_if_json(shell, "deleted", rt_bytes_of(top))
+                    : request_failure_report(shell, tree.paths[at]);
     subtree_fini(&tree);
     return status;
 }
@@ -327,14 +337,15 @@ static int run_deleteall(struct zk_shell *shell) {
 static int run_set_acl(struct zk_shell *shell) {
     const char *text = shell->arguments.items[1];
     struct proto_zk_request request = {
-        .op = {.opcode = PROTO_ZK_OP_SET_ACL, .set_acl = {.path = path_of(shell)}}};
-    if (!version_of(shell, &request.op.set_acl.version))
-        return not_a_number(zk_flag(&shell->arguments, 'v'));
+        .op = {.opcode = PROTO_ZK_OP_SET_ACL, .set_acl = {.path = path_argument(shell)}}};
+    if (!version_flag_parse(shell, &request.op.set_acl.version))
+        return invalid_number_error(zk_flag(&shell->arguments, 'v'));
     if (!zk_acl_parse(rt_bytes_of(text), &shell->arena, &request.op.set_acl.acl)) {
         fprintf(stderr, "geminga zk: ACL '%s' is not scheme:id:cdrwa[,..]\n", text);
         return CLI_USAGE;
     }
-    if (!call(shell, &request)) return failed(shell, shell->arguments.items[0]);
+    if (!request_send_now(shell, &request))
+        return request_failure_report(shell, shell->arguments.items[0]);
     if (shell->json || zk_has_flag(&shell->arguments, 's')) show_data(shell, false, true);
     return CLI_OK;
 }
@@ -342,7 +353,7 @@ static int run_set_acl(struct zk_shell *shell) {
 // WATCHING
 
 // Called on the loop while the main thread waits or prints complete lines.
-static void watch_fired(struct meta_client_watch *watch, const struct proto_zk_event *event) {
+static void on_watch_fired(struct meta_client_watch *watch, const struct proto_zk_event *event) {
     const struct zk_shell *shell = rt_container_of(watch, struct zk_shell, watch);
     if (event->type == PROTO_ZK_EVENT_NONE) return;
     if (shell->json) {
@@ -361,12 +372,12 @@ static int run_watch(struct zk_shell *shell) {
     bool recursive = zk_has_flag(&shell->arguments, 'R');
     struct proto_zk_request request = {
         .op = {.opcode = PROTO_ZK_OP_ADD_WATCH,
-               .watch = {.path = path_of(shell),
+               .watch = {.path = path_argument(shell),
                          .type = recursive ? PROTO_ZK_ADD_PERSISTENT_RECURSIVE
                                            : PROTO_ZK_ADD_PERSISTENT}}};
-    shell->watch.fired = watch_fired;
+    shell->watch.fired = on_watch_fired;
     zk_session_call(&shell->session, &request, &shell->watch, &shell->answer);
-    if (shell->answer.err) return failed(shell, shell->arguments.items[0]);
+    if (shell->answer.err) return request_failure_report(shell, shell->arguments.items[0]);
     shell->watched = true;
     return CLI_OK;
 }
@@ -422,7 +433,7 @@ int zk_command_run(struct zk_shell *shell, const struct zk_words *words) {
     unsigned count = shell->arguments.count;
     if (!fault && count < command->arguments_min) fault = "an argument is missing";
     if (!fault && count > command->arguments_max) fault = "too many arguments";
-    int status = fault ? misused(command->name, fault, command->usage) : command->run(shell);
+    int status = fault ? usage_error(command->name, fault, command->usage) : command->run(shell);
     fflush(stdout);
     return status;
 }

@@ -16,7 +16,7 @@ struct geminga_halves {
     geminga_producer *messages, *verdicts;
 };
 
-static int refuse(const char *text, geminga_error *error) {
+static int invalid_argument_error(const char *text, geminga_error *error) {
     struct blocking_call call = {.result = CLIENT_INVALID};
     snprintf(call.text, sizeof(call.text), "%s", text);
     return blocking_answer(&call, error);
@@ -24,7 +24,7 @@ static int refuse(const char *text, geminga_error *error) {
 
 static int id_check(const char *id, geminga_error *error) {
     if (id && *id && strlen(id) <= ID_MAX) return GEMINGA_OK;
-    return refuse("the id of a half message has 1 to 1024 bytes", error);
+    return invalid_argument_error("the id of a half message has 1 to 1024 bytes", error);
 }
 
 static void halves_free(geminga_halves *halves) {
@@ -37,8 +37,8 @@ static void halves_free(geminga_halves *halves) {
 geminga_halves *geminga_halves_open(geminga_client *client, const char *topic, const char *group,
                                     const geminga_producer_options *options, geminga_error *error) {
     if (!*group || strpbrk(group, "./") || (options && options->chunking)) {
-        (void)refuse("a group is a name without dots and slashes, and half messages have no chunks",
-                     error);
+        (void)invalid_argument_error(
+            "a group is a name without dots and slashes, and half messages have no chunks", error);
         return NULL;
     }
     const geminga_producer_options of_verdicts = {
@@ -82,8 +82,8 @@ int geminga_half_prepare(geminga_halves *halves, const char *id, const geminga_p
     return code;
 }
 
-static int verdict_send(geminga_halves *halves, const char *id, bool commits,
-                        geminga_error *error) {
+static int commit_or_rollback_send(geminga_halves *halves, const char *id, bool commits,
+                                   geminga_error *error) {
     const geminga_property properties[] = {{"half.id", id},
                                            {"half.end", commits ? "commit" : "rollback"}};
     const geminga_payload verdict = {.data = "", .properties = properties, .property_count = 2};
@@ -100,11 +100,11 @@ static int verdict_send(geminga_halves *halves, const char *id, bool commits,
 }
 
 int geminga_half_commit(geminga_halves *halves, const char *id, geminga_error *error) {
-    return verdict_send(halves, id, true, error);
+    return commit_or_rollback_send(halves, id, true, error);
 }
 
 int geminga_half_rollback(geminga_halves *halves, const char *id, geminga_error *error) {
-    return verdict_send(halves, id, false, error);
+    return commit_or_rollback_send(halves, id, false, error);
 }
 
 geminga_consumer *geminga_checker_open(geminga_halves *halves, geminga_error *error) {

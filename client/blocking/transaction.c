@@ -12,7 +12,8 @@ struct beginning {
     struct client_txn_beginning begin;
 };
 
-static void on_begun(struct client_txn_beginning *begin, client_result result, const char *why) {
+static void on_txn_begun(struct client_txn_beginning *begin, client_result result,
+                         const char *why) {
     struct beginning *beginning = rt_container_of(begin, struct beginning, begin);
     beginning->transaction->txn = begin->txn;
     blocking_end(&beginning->call, result, why);
@@ -28,7 +29,7 @@ geminga_transaction *geminga_transaction_begin(geminga_client *client, uint32_t 
                                                geminga_error *error) {
     geminga_transaction *transaction = RT_NEW(geminga_transaction);
     struct beginning beginning = {.transaction = transaction,
-                                  .begin = {.done = on_begun, .timeout_ms = timeout_ms}};
+                                  .begin = {.done = on_txn_begun, .timeout_ms = timeout_ms}};
     transaction->client = client;
     blocking_wait(client, &beginning.call, begin_on_loop);
     if (!blocking_answer(&beginning.call, error)) return transaction;
@@ -55,21 +56,22 @@ struct ending {
     bool commits;
 };
 
-static void on_ended(struct client_call *end, client_result result, const char *why) {
+static void on_txn_ended(struct client_call *end, client_result result, const char *why) {
     blocking_end(&rt_container_of(end, struct ending, end)->call, result, why);
 }
 
 static void end_on_loop(struct rt_task *task) {
     struct blocking_call *call = rt_container_of(task, struct blocking_call, task);
     struct ending *ending = rt_container_of(call, struct ending, call);
-    ending->end.done = on_ended;
+    ending->end.done = on_txn_ended;
     if (ending->commits)
         client_txn_commit(ending->transaction->txn, &ending->end);
     else
         client_txn_abort(ending->transaction->txn, &ending->end);
 }
 
-static int end_now(geminga_transaction *transaction, bool commits, geminga_error *error) {
+static int commit_or_abort_now(geminga_transaction *transaction, bool commits,
+                               geminga_error *error) {
     struct ending ending = {.transaction = transaction, .commits = commits};
     blocking_wait(transaction->client, &ending.call, end_on_loop);
     rt_free(transaction);
@@ -77,9 +79,9 @@ static int end_now(geminga_transaction *transaction, bool commits, geminga_error
 }
 
 int geminga_transaction_commit(geminga_transaction *transaction, geminga_error *error) {
-    return end_now(transaction, true, error);
+    return commit_or_abort_now(transaction, true, error);
 }
 
 int geminga_transaction_abort(geminga_transaction *transaction, geminga_error *error) {
-    return end_now(transaction, false, error);
+    return commit_or_abort_now(transaction, false, error);
 }

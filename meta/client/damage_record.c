@@ -7,8 +7,8 @@
 
 enum { PATH_SIZE = 512, NO_RECORD = -1 };
 
-static struct rt_bytes path_of(const struct meta_damage_sender *sender, const char *below,
-                               char path[PATH_SIZE]) {
+static struct rt_bytes path_under_root(const struct meta_damage_sender *sender, const char *below,
+                                       char path[PATH_SIZE]) {
     snprintf(path, PATH_SIZE, "%.400s%s", sender->root, below);
     return rt_bytes_of(path);
 }
@@ -42,7 +42,7 @@ static void on_record_written(struct meta_client_op *op, rt_err err,
     char path[PATH_SIZE];
     (void)reply;
     if (sender->log && op->zk_err == PROTO_ZK_ERR_NONODE)
-        return meta_client_create(op->client, op, path_of(sender, META_DAMAGE_PARENT, path),
+        return meta_client_create(op->client, op, path_under_root(sender, META_DAMAGE_PARENT, path),
                                   (struct rt_bytes){0}, 0, NULL, on_parent_created);
     if (err) return attempt_fail(sender, err);
     sender->sent_version = sender->sending_version;
@@ -55,7 +55,7 @@ static void record_update(struct meta_damage_sender *sender, struct rt_bytes rec
     struct rt_damage_list *list = RT_NEW(struct rt_damage_list);
     struct rt_buf lines = {0};
     char memory[PATH_SIZE];
-    struct rt_bytes path = path_of(sender, META_DAMAGE_PATH, memory);
+    struct rt_bytes path = path_under_root(sender, META_DAMAGE_PATH, memory);
     rt_damage_list_parse(list, record);
     sender->sending_version = rt_damage_log_print(sender->log, &lines);
     bool has_changed = rt_damage_list_merge(list, rt_buf_bytes(&lines));
@@ -88,7 +88,7 @@ static void attempt_start(struct rt_timer *timer) {
     char path[PATH_SIZE];
     if (!client) return attempt_end(sender);
     sender->is_busy = true;
-    meta_client_get(client, &sender->op, path_of(sender, META_DAMAGE_PATH, path), NULL,
+    meta_client_get(client, &sender->op, path_under_root(sender, META_DAMAGE_PATH, path), NULL,
                     on_record_read);
 }
 

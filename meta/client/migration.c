@@ -18,7 +18,7 @@ static void state_read(struct meta_migration *migration);
 // THE RECORD: {"phase":"COPYING","targetUrl":"oxia://..."}
 
 // Returns the text value of a member, or empty bytes.
-static struct rt_bytes member_text(struct meta_migration *migration, const char *name) {
+static struct rt_bytes state_json_field(struct meta_migration *migration, const char *name) {
     const char *text = rt_json_find_member(migration->op.data, name, &migration->arena);
     return rt_bytes_of(text ? text : "");
 }
@@ -36,8 +36,8 @@ static void problem_notify(struct meta_migration *migration, const char *problem
     migration->told(migration, problem);
 }
 
-static void move_notify(struct meta_migration *migration, struct rt_bytes phase,
-                        struct rt_bytes target) {
+static void metadata_move_report(struct meta_migration *migration, struct rt_bytes phase,
+                                 struct rt_bytes target) {
     char text[TEXT_SIZE];
     bool has_moved = rt_bytes_equal(phase, RT_BYTES_LITERAL("COMPLETED"));
     snprintf(text, sizeof(text), "the cluster's metadata %s to %.*s (phase %.*s in %s)",
@@ -49,7 +49,7 @@ static void move_notify(struct meta_migration *migration, struct rt_bytes phase,
 
 // STEPS: read the record, then register below participants.
 
-static bool is_watched(const struct meta_migration *migration) {
+static bool is_watch_registered(const struct meta_migration *migration) {
     const struct rt_list *registrations = &migration->watch.registrations;
     return registrations->next && !rt_list_is_empty(registrations);
 }
@@ -58,7 +58,7 @@ static bool is_watched(const struct meta_migration *migration) {
 // since an ending session still calls its watches.
 static bool close_continue(struct meta_migration *migration) {
     if (!migration->closed) return false;
-    if (migration->is_busy || is_watched(migration)) return true;
+    if (migration->is_busy || is_watch_registered(migration)) return true;
     rt_arena_fini(&migration->arena);
     rt_defer(migration->loop, migration->closed);
     return true;
@@ -83,7 +83,7 @@ static void failure_handle(struct meta_migration *migration, const char *what, r
 
 static void migration_join(struct meta_migration *migration);
 
-static void on_joined(struct meta_record_op *op, rt_err err) {
+static void on_participant_node_created(struct meta_record_op *op, rt_err err) {
     struct meta_migration *migration = rt_container_of(op, struct meta_migration, op);
     migration->is_busy = false;
     if (close_continue(migration)) return;
@@ -104,7 +104,7 @@ static void migration_join(struct meta_migration *migration) {
     snprintf(path, sizeof(path), "%s/id-geminga-%016" PRIx64, participants, number);
     migration->is_busy = true;
     meta_record_create_ephemeral(migration->records, &migration->op, rt_bytes_of(path),
-                                 RT_BYTES_LITERAL(""), on_joined);
+                                 RT_BYTES_LITERAL(""), on_participant_node_created);
 }
 
 static void on_state_read(struct meta_record_op *op, rt_err err) {
@@ -121,9 +121,9 @@ static void on_state_read(struct meta_record_op *op, rt_err err) {
     if (err && err != RT_ENOTFOUND)
         return failure_handle(migration, "the state of a metadata migration cannot be read", err);
     struct rt_bytes phase = {0};
-    if (!err) phase = member_text(migration, "phase");
+    if (!err) phase = state_json_field(migration, "phase");
     if (!err && !may_write(phase))
-        move_notify(migration, phase, member_text(migration, "targetUrl"));
+        metadata_move_report(migration, phase, state_json_field(migration, "targetUrl"));
     else
         migration_join(migration);
 }
@@ -137,7 +137,8 @@ static void state_read(struct meta_migration *migration) {
 }
 
 // Called when the record has changed, or the session that owns the participant node has ended.
-static void on_changed(struct meta_client_watch *watch, const struct proto_zk_event *event) {
+static void on_state_watch_fired(struct meta_client_watch *watch,
+                                 const struct proto_zk_event *event) {
     struct meta_migration *migration = rt_container_of(watch, struct meta_migration, watch);
     (void)event;
     if (close_continue(migration) || migration->is_over) return;
@@ -158,7 +159,7 @@ void meta_migration_open(struct meta_migration *migration, struct rt_loop *loop,
                          struct meta_records *records) {
     migration->loop = loop;
     migration->records = records;
-    migration->watch.fired = on_changed;
+    migration->watch.fired = on_state_watch_fired;
     rt_timer_init(&migration->again, loop, retry_fire, "migration.again");
     state_read(migration);
 }

@@ -36,7 +36,7 @@ struct mirror_call {
     bool is_sent;
 };
 
-static bool is_change(const struct meta_record_arguments *arguments) {
+static bool is_write_op(const struct meta_record_arguments *arguments) {
     return arguments->verb >= META_RECORD_CREATE;
 }
 
@@ -60,8 +60,8 @@ static void names_copy(const struct mirror_node *node, struct meta_record_op *op
     }
 }
 
-static rt_err copy_read(struct meta_mirror *mirror, struct meta_record_op *op,
-                        const struct meta_record_arguments *arguments) {
+static rt_err read_from_local_copy(struct meta_mirror *mirror, struct meta_record_op *op,
+                                   const struct meta_record_arguments *arguments) {
     const struct mirror_node *node = mirror_copy_find(&mirror->copy, arguments->path);
     bool exists = node && node->exists, is_list = arguments->verb == META_RECORD_LIST;
     if (exists && node->err) return node->err;
@@ -86,7 +86,7 @@ static rt_err last_known_read(struct meta_mirror *mirror, struct meta_record_op 
                               const struct meta_record_arguments *arguments) {
     const struct mirror_node *node = mirror_copy_find(&mirror->copy, arguments->path);
     if (node && !node->exists && node->is_announced) return RT_ETIMEDOUT;
-    return copy_read(mirror, op, arguments);
+    return read_from_local_copy(mirror, op, arguments);
 }
 
 // OPERATIONS THAT WAIT
@@ -129,16 +129,16 @@ static struct mirror_call *call_new(struct meta_mirror *mirror, struct meta_reco
     return call;
 }
 
-static void reads_answer(struct meta_mirror *mirror, struct rt_list *waiting, rt_err err) {
+static void waiting_reads_answer(struct meta_mirror *mirror, struct rt_list *waiting, rt_err err) {
     while (!rt_list_is_empty(waiting)) {
         struct mirror_call *call =
             rt_container_of(rt_list_pop_front(waiting), struct mirror_call, waiting);
-        call_end(call, err ? err : copy_read(mirror, call->owner, &call->arguments));
+        call_end(call, err ? err : read_from_local_copy(mirror, call->owner, &call->arguments));
     }
 }
 
-static void on_fetched(struct mirror_copy *copy, struct mirror_fetch *fetch, rt_err err) {
-    reads_answer(rt_container_of(copy, struct meta_mirror, copy), &fetch->waiting, err);
+static void on_node_fetched(struct mirror_copy *copy, struct mirror_fetch *fetch, rt_err err) {
+    waiting_reads_answer(rt_container_of(copy, struct meta_mirror, copy), &fetch->waiting, err);
 }
 
 // Returns the fetch that a read has to wait for, or NULL.
@@ -150,7 +150,7 @@ static struct mirror_fetch *pending_fetch(const struct meta_mirror *mirror,
                                                                     : node->fetch;
 }
 
-static void on_scanned(struct mirror_copy *copy) {
+static void on_tree_scanned(struct mirror_copy *copy) {
     struct meta_mirror *mirror = rt_container_of(copy, struct meta_mirror, copy);
     rt_list_each_safe (link, &mirror->unscanned) {
         struct mirror_call *call = rt_container_of(link, struct mirror_call, waiting);
@@ -159,7 +159,7 @@ static void on_scanned(struct mirror_copy *copy) {
         rt_list_remove(link);
         rt_list_push_back(&fetch->waiting, link);
     }
-    reads_answer(mirror, &mirror->unscanned, RT_OK);
+    waiting_reads_answer(mirror, &mirror->unscanned, RT_OK);
 }
 
 static void read_start(struct meta_mirror *mirror, struct meta_record_op *op,
@@ -173,7 +173,8 @@ static void read_start(struct meta_mirror *mirror, struct meta_record_op *op,
         return rt_list_push_back(&mirror->unscanned, &call_new(mirror, op, arguments)->waiting);
     struct mirror_fetch *fetch = pending_fetch(mirror, arguments);
     if (!fetch && !copy->is_scanned) fetch = mirror_copy_fetch(copy, arguments->path, false);
-    if (!fetch) return meta_record_end(mirror->loop, op, copy_read(mirror, op, arguments));
+    if (!fetch)
+        return meta_record_end(mirror->loop, op, read_from_local_copy(mirror, op, arguments));
     rt_list_push_back(&fetch->waiting, &call_new(mirror, op, arguments)->waiting);
 }
 
@@ -181,7 +182,7 @@ static void read_start(struct meta_mirror *mirror, struct meta_record_op *op,
 
 // Refetches the record even if the change was refused. A refusal shows that the copy is outdated,
 // and the caller will read again.
-static void on_changed(struct meta_record_op *change, rt_err err) {
+static void on_write_done(struct meta_record_op *change, rt_err err) {
     struct mirror_call *call = rt_container_of(change, struct mirror_call, change);
     struct meta_mirror *mirror = call->mirror;
     call->is_sent = false;
@@ -195,7 +196,7 @@ static void on_changed(struct meta_record_op *change, rt_err err) {
 
 static void change_send(struct mirror_call *call) {
     call->is_sent = true;
-    meta_record_change(call->mirror->copy.records, &call->change, &call->arguments, on_changed);
+    meta_record_change(call->mirror->copy.records, &call->change, &call->arguments, on_write_done);
 }
 
 // While the service is unreachable, creating a record that the copy has fails at once with
@@ -211,14 +212,14 @@ static void change_start(struct meta_mirror *mirror, struct meta_record_op *op,
 
 // WHILE THE SERVICE IS AWAY
 
-static void calls_check(struct rt_timer *timer) {
+static void on_pending_calls_timer(struct rt_timer *timer) {
     struct meta_mirror *mirror = rt_container_of(timer, struct meta_mirror, check);
     uint64_t since_ns = 0;
     bool is_away = !meta_records_are_reachable(mirror->copy.records, &since_ns);
     bool is_late = is_away && rt_loop_now(mirror->loop) - since_ns >= TIMEOUT_MS * RT_NS_PER_MS;
     rt_list_each_safe (link, &mirror->calls) {
         struct mirror_call *call = rt_container_of(link, struct mirror_call, link);
-        if (!is_change(&call->arguments)) {
+        if (!is_write_op(&call->arguments)) {
             if (is_away && mirror->copy.was_scanned)
                 call_end(call, last_known_read(mirror, call->owner, &call->arguments));
         } else if (is_late) {
@@ -232,7 +233,7 @@ static void calls_check(struct rt_timer *timer) {
 
 // THE MOUNT
 
-static bool mount_has(const struct meta_records_mount *mount, struct rt_bytes path) {
+static bool mount_covers_path(const struct meta_records_mount *mount, struct rt_bytes path) {
     return rt_container_of(mount, struct meta_mirror, mount)->has(path);
 }
 
@@ -240,7 +241,7 @@ static void mount_start(struct meta_records_mount *mount, struct meta_record_op 
                         const struct meta_record_arguments *arguments) {
     struct meta_mirror *mirror = rt_container_of(mount, struct meta_mirror, mount);
     if (mirror->closed) return meta_record_end(mirror->loop, op, RT_ECANCELED);
-    if (is_change(arguments)) return change_start(mirror, op, arguments);
+    if (is_write_op(arguments)) return change_start(mirror, op, arguments);
     read_start(mirror, op, arguments);
 }
 
@@ -267,11 +268,11 @@ struct meta_records_mount *meta_mirror_mount(struct meta_mirror *mirror) {
 rt_err meta_mirror_open(struct rt_loop *loop, const struct meta_mirror_options *options,
                         struct meta_mirror **opened, struct rt_why *why) {
     struct meta_mirror *mirror = RT_NEW(struct meta_mirror);
-    *mirror =
-        (struct meta_mirror){.mount = {mount_has, mount_start, mount_unwatch, mount_is_current},
-                             .copy = {.fetched = on_fetched, .scanned = on_scanned},
-                             .loop = loop,
-                             .has = options->has};
+    *mirror = (struct meta_mirror){
+        .mount = {mount_covers_path, mount_start, mount_unwatch, mount_is_current},
+        .copy = {.fetched = on_node_fetched, .scanned = on_tree_scanned},
+        .loop = loop,
+        .has = options->has};
     rt_err err = mirror_copy_open(&mirror->copy, loop, options, why);
     if (err) {
         rt_free(mirror);
@@ -279,7 +280,7 @@ rt_err meta_mirror_open(struct rt_loop *loop, const struct meta_mirror_options *
     }
     rt_list_init(&mirror->calls);
     rt_list_init(&mirror->unscanned);
-    rt_timer_init(&mirror->check, loop, calls_check, "mirror.check");
+    rt_timer_init(&mirror->check, loop, on_pending_calls_timer, "mirror.check");
     *opened = mirror;
     return RT_OK;
 }

@@ -131,7 +131,7 @@ static void fetch_free(struct mirror_fetch *fetch) {
     scan_continue(copy);
 }
 
-static void on_children(struct meta_record_op *op, rt_err err) {
+static void on_children_listed(struct meta_record_op *op, rt_err err) {
     struct mirror_fetch *fetch = rt_container_of(op, struct mirror_fetch, op);
     struct rt_buf path = {0};
     if (err && err != RT_ENOTFOUND) scan_abandon(fetch->copy, path_of(fetch->node), err);
@@ -147,7 +147,7 @@ static void on_children(struct meta_record_op *op, rt_err err) {
     fetch_free(fetch);
 }
 
-static void on_record(struct meta_record_op *op, rt_err err) {
+static void on_record_read(struct meta_record_op *op, rt_err err) {
     struct mirror_fetch *fetch = rt_container_of(op, struct mirror_fetch, op);
     struct mirror_copy *copy = fetch->copy;
     struct mirror_node *node = fetch->node;
@@ -164,7 +164,7 @@ static void on_record(struct meta_record_op *op, rt_err err) {
     copy->fetched(copy, fetch, is_answer ? RT_OK : copy->closed ? RT_ECANCELED : err);
     bool may_have_children = is_unreadable || (!err && op->child_count > 0);
     if (!fetch->is_of_scan || !may_have_children || copy->closed) return fetch_free(fetch);
-    meta_record_list(copy->records, op, path_of(node), &fetch->arena, NULL, on_children);
+    meta_record_list(copy->records, op, path_of(node), &fetch->arena, NULL, on_children_listed);
 }
 
 static struct mirror_fetch *fetch_start(struct mirror_copy *copy, struct mirror_node *node) {
@@ -174,7 +174,7 @@ static struct mirror_fetch *fetch_start(struct mirror_copy *copy, struct mirror_
     rt_list_init(&fetch->waiting);
     node->fetch_count++;
     copy->fetch_count++;
-    meta_record_read(copy->records, &fetch->op, path_of(node), &fetch->arena, NULL, on_record);
+    meta_record_read(copy->records, &fetch->op, path_of(node), &fetch->arena, NULL, on_record_read);
     return fetch;
 }
 
@@ -219,7 +219,7 @@ static void scan_begin(struct mirror_copy *copy) {
 
 // THE SESSION
 
-static void on_change(struct meta_client_watch *watch, const struct proto_zk_event *event) {
+static void on_watch_event(struct meta_client_watch *watch, const struct proto_zk_event *event) {
     struct mirror_copy *copy = rt_container_of(watch, struct mirror_copy, changes);
     bool is_change = event->type == PROTO_ZK_EVENT_NODE_CREATED ||
                      event->type == PROTO_ZK_EVENT_NODE_DELETED ||
@@ -235,7 +235,8 @@ static bool is_connected(const struct mirror_copy *copy) {
     return !copy->closed && client && meta_client_state(client) == META_CLIENT_CONNECTED;
 }
 
-static void on_watching(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {
+static void on_watch_added(struct meta_client_op *op, rt_err err,
+                           const struct proto_zk_reply *reply) {
     struct mirror_copy *copy = rt_container_of(op, struct mirror_copy, watching);
     (void)reply;
     copy->is_asking_watch = false;
@@ -250,16 +251,17 @@ static void watch_request(struct rt_timer *retry) {
     if (copy->is_asking_watch || !is_connected(copy)) return;
     copy->is_asking_watch = true;
     meta_client_add_watch(copy->session.client, &copy->watching, rt_bytes_of(copy->options.top),
-                          PROTO_ZK_ADD_PERSISTENT_RECURSIVE, &copy->changes, on_watching);
+                          PROTO_ZK_ADD_PERSISTENT_RECURSIVE, &copy->changes, on_watch_added);
 }
 
-static void on_state(struct meta_session_chain *session, enum meta_client_state state) {
+static void on_session_state_changed(struct meta_session_chain *session,
+                                     enum meta_client_state state) {
     struct mirror_copy *copy = rt_container_of(session, struct mirror_copy, session);
     copy->is_scanning = copy->is_scanned = false;
     if (state == META_CLIENT_CONNECTED) watch_request(&copy->retry);
 }
 
-static void on_replaced(struct meta_session_chain *session, struct meta_client *old) {
+static void on_session_replaced(struct meta_session_chain *session, struct meta_client *old) {
     (void)old;
     meta_records_set_client(rt_container_of(session, struct mirror_copy, session)->records,
                             session->client);
@@ -271,12 +273,13 @@ rt_err mirror_copy_open(struct mirror_copy *copy, struct rt_loop *loop,
                         const struct meta_mirror_options *options, struct rt_why *why) {
     copy->loop = loop;
     copy->options = *options;
-    copy->session = (struct meta_session_chain){.replaced = on_replaced, .on_state = on_state};
+    copy->session = (struct meta_session_chain){.replaced = on_session_replaced,
+                                                .on_state = on_session_state_changed};
     rt_err err =
         meta_session_chain_open(&copy->session, loop, options->name, &options->client, why);
     if (err) return err;
     copy->records = meta_records_open(loop, copy->session.client);
-    copy->changes.fired = on_change;
+    copy->changes.fired = on_watch_event;
     meta_client_watches_init(&copy->watches);
     rt_list_init(&copy->unscanned);
     rt_timer_init(&copy->retry, loop, watch_request, "mirror.retry");

@@ -69,7 +69,7 @@ void meta_client_outage_fini(struct meta_client *client) {
     rt_metric_unregister(&client->outage.lost.metric);
 }
 
-static const char *reason_find(const struct meta_client *client, rt_err err) {
+static const char *connect_failure_reason(const struct meta_client *client, rt_err err) {
     if (err == RT_ETLS) return rt_tls_last_reason();
     if (err == RT_EACCESS && client->outage.login_reason) return client->outage.login_reason;
     return rt_dial_err_text(err);
@@ -78,7 +78,8 @@ static const char *reason_find(const struct meta_client *client, rt_err err) {
 void meta_client_outage_begin(struct meta_client *client, rt_err err) {
     struct meta_client_outage *outage = &client->outage;
     outage->err = err ? err : RT_ECLOSED;
-    snprintf(outage->reason, sizeof(outage->reason), "%s", reason_find(client, outage->err));
+    snprintf(outage->reason, sizeof(outage->reason), "%s",
+             connect_failure_reason(client, outage->err));
     if (outage->since_ns > 0) return;
     outage->since_ns = rt_loop_now(client->loop);
     outage->unheard_ns = 0;

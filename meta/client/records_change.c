@@ -13,8 +13,8 @@ enum { ROUNDS_MAX = 1000 };  // attempts to delete a record while others are cre
 
 static void record_create_send(struct meta_record_request *request);
 
-static void on_compare_reply(struct meta_record_request *request, int32_t zk_err,
-                             const struct proto_zk_reply *reply) {
+static void on_read_back_reply(struct meta_record_request *request, int32_t zk_err,
+                               const struct proto_zk_reply *reply) {
     bool is_create = request->version < 0;
     if (zk_err == PROTO_ZK_ERR_NONODE && is_create)
         return meta_request_go(request, record_create_send);
@@ -31,8 +31,8 @@ static void on_compare_reply(struct meta_record_request *request, int32_t zk_err
     meta_request_end(request, RT_OK);
 }
 
-static void compare_send(struct meta_record_request *request) {
-    request->answered = on_compare_reply;
+static void read_back_send(struct meta_record_request *request) {
+    request->answered = on_read_back_reply;
     if (!meta_retry_op_has_client(&request->retry)) return;
     meta_client_get(request->retry.client, &request->retry.op, rt_buf_bytes(&request->path), NULL,
                     meta_retry_op_replied);
@@ -42,7 +42,7 @@ static void on_sync_reply(struct meta_record_request *request, int32_t zk_err,
                           const struct proto_zk_reply *reply) {
     (void)reply;
     if (zk_err) return meta_request_end(request, meta_err_from_zk(zk_err));
-    meta_request_go(request, compare_send);
+    meta_request_go(request, read_back_send);
 }
 
 // Checks whether the change was made before reporting RT_ETOOBIG, which callers take to mean that
@@ -91,7 +91,7 @@ static void parent_create_send(struct meta_record_request *request) {
 static void on_create_reply(struct meta_record_request *request, int32_t zk_err,
                             const struct proto_zk_reply *reply) {
     if (zk_err == PROTO_ZK_ERR_NODEEXISTS && request->retry.is_uncertain)
-        return meta_request_go(request, compare_send);
+        return meta_request_go(request, read_back_send);
     if (zk_err == PROTO_ZK_ERR_NONODE) {
         const uint8_t *next = memchr(request->path.data + 1, '/', request->path.size - 1);
         if (!next || request->needs_parent) return meta_request_end(request, RT_ENOTFOUND);
@@ -161,7 +161,7 @@ void meta_record_create_ephemeral(struct meta_records *records, struct meta_reco
 static void on_write_reply(struct meta_record_request *request, int32_t zk_err,
                            const struct proto_zk_reply *reply) {
     if (zk_err == PROTO_ZK_ERR_BADVERSION && request->retry.is_uncertain)
-        return meta_request_go(request, compare_send);
+        return meta_request_go(request, read_back_send);
     if (zk_err) return meta_request_end(request, meta_err_from_zk(zk_err));
     request->version = reply->body.stat.version;
     request->made_zxid = reply->body.stat.czxid;
@@ -353,7 +353,7 @@ static void parent_stat_send(struct meta_record_request *request) {
 // Deletes a record that this session owns without counting the parent's children: it stays until
 // the session ends or this process deletes it. After a lost reply the path may hold another record,
 // so a retry does count them.
-static void own_delete_begin(struct meta_record_request *request) {
+static void own_ephemeral_delete_begin(struct meta_record_request *request) {
     if (!meta_retry_op_has_client(&request->retry)) return;
     bool is_own = request->session == meta_client_session_id(request->retry.client);
     if (request->retry.is_uncertain || !is_own) return meta_request_go(request, parent_stat_send);
@@ -367,7 +367,7 @@ void meta_record_delete_read(struct meta_records *records, struct meta_record_op
     request->version = read.version;
     request->session = read.session;
     request->made_zxid = read.made_zxid;
-    meta_request_go(request, own_delete_begin);
+    meta_request_go(request, own_ephemeral_delete_begin);
 }
 
 struct own_deletion {
@@ -376,22 +376,23 @@ struct own_deletion {
     struct rt_buf path;
 };
 
-static void own_deletion_end(struct meta_record_op *op, rt_err err) {
+static void on_own_record_deletion_done(struct meta_record_op *op, rt_err err) {
     struct own_deletion *self = rt_container_of(op, struct own_deletion, op);
     (void)err;
     rt_buf_fini(&self->path);
     rt_free(self);
 }
 
-static void on_own_stat(struct meta_record_op *op, rt_err err) {
+static void on_own_record_stat(struct meta_record_op *op, rt_err err) {
     struct own_deletion *self = rt_container_of(op, struct own_deletion, op);
-    if (err || !op->is_own) return own_deletion_end(op, err);
-    meta_record_delete_read(self->records, op, rt_buf_bytes(&self->path), own_deletion_end);
+    if (err || !op->is_own) return on_own_record_deletion_done(op, err);
+    meta_record_delete_read(self->records, op, rt_buf_bytes(&self->path),
+                            on_own_record_deletion_done);
 }
 
 void meta_records_delete_own(struct meta_records *records, struct rt_bytes path) {
     struct own_deletion *self = RT_NEW(struct own_deletion);
     self->records = records;
     rt_buf_append(&self->path, path);
-    meta_record_stat(records, &self->op, rt_buf_bytes(&self->path), on_own_stat);
+    meta_record_stat(records, &self->op, rt_buf_bytes(&self->path), on_own_record_stat);
 }

@@ -33,7 +33,7 @@ void meta_retry_op_fini(struct meta_retry_op *retry) {
     rt_list_remove(&retry->link);
 }
 
-static void park(struct meta_retry_op *retry) {
+static void retry_op_park(struct meta_retry_op *retry) {
     retry->is_parked = true;
     rt_list_remove(&retry->link);
     rt_list_push_back(&retry->retries->parked, &retry->link);
@@ -41,7 +41,7 @@ static void park(struct meta_retry_op *retry) {
 
 bool meta_retry_op_has_client(struct meta_retry_op *retry) {
     retry->client = retry->retries->client;
-    if (!retry->client) park(retry);
+    if (!retry->client) retry_op_park(retry);
     return retry->client != NULL;
 }
 
@@ -62,7 +62,7 @@ void meta_retry_op_replied(struct meta_client_op *op, rt_err err,
     } else {
         retry->is_uncertain = true;
         if (is_session_over(err) && retry->retries->client == retry->client)
-            park(retry);
+            retry_op_park(retry);
         else
             retry->kind->step(retry);
     }

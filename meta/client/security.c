@@ -86,8 +86,8 @@ static rt_err sasl_read(struct meta_security *security, const struct meta_securi
     return err ? rt_why_prefix(why, err, "java.security.auth.login.config") : RT_OK;
 }
 
-static rt_err protection_fill(struct meta_security *security, const char *ledgers_root,
-                              struct rt_why *why) {
+static rt_err acl_protection_configure(struct meta_security *security, const char *ledgers_root,
+                                       struct rt_why *why) {
     bool has_certificate = security->tls && security->tls->cert_file;
     if (!has_certificate && !security->login && !security->sasl_user)
         return rt_why_set(why, RT_EINVAL,
@@ -104,7 +104,7 @@ static rt_err security_build(const struct meta_security_values *values, const ch
     rt_err err = tls_fill(security, values, why);
     if (!err) err = login_read(security, values->login_file, why);
     if (!err) err = sasl_read(security, values, why);
-    if (!err && values->protects_nodes) err = protection_fill(security, ledgers_root, why);
+    if (!err && values->protects_nodes) err = acl_protection_configure(security, ledgers_root, why);
     if (err) meta_security_free(security);
     *made = err ? NULL : security;
     return err;

@@ -4,7 +4,7 @@
 
 #include "runtime/log.h"
 
-static void on_state(struct meta_client *client, enum meta_client_state state) {
+static void on_client_state_changed(struct meta_client *client, enum meta_client_state state) {
     struct meta_session_chain *session =
         rt_container_of(meta_client_owner(client), struct meta_session_chain, owner);
     if (session->closed) return;
@@ -27,7 +27,7 @@ rt_err meta_session_chain_open(struct meta_session_chain *session, struct rt_loo
                                            .servers = rt_strdup(options->servers),
                                            .owner.name = name};
     session->options.servers = session->servers;
-    session->options.on_state = on_state;
+    session->options.on_state = on_client_state_changed;
     session->options.owner = &session->owner;
     rt_err err = meta_client_open(loop, &session->options, &session->client, why);
     if (err) rt_free(session->servers);

@@ -62,13 +62,13 @@ void meta_size_limit_answered(struct meta_client *client, size_t request_size) {
 
 // Subtracts a margin. Many records grow towards the limit in small steps, and the margin saves each
 // of them its own failed attempt.
-static size_t size_reduced(size_t size) {
+static size_t size_minus_margin(size_t size) {
     return size - size / 16;
 }
 
 static void limit_infer(struct meta_client *client) {
     struct meta_size_limit *limit = &client->size_limit;
-    limit->inferred = size_reduced(limit->suspect);
+    limit->inferred = size_minus_margin(limit->suspect);
     if (limit->accepted > limit->inferred && limit->accepted < limit->suspect)
         limit->inferred = limit->accepted;
     limit->pause_ns = limit->pause_ns ? 2 * limit->pause_ns : TTL_MIN_S * RT_NS_PER_S;
@@ -91,7 +91,7 @@ void meta_size_limit_disconnected(struct meta_client *client, rt_err why) {
     }
     bool is_suspect = !limit->announced && why != RT_ETIMEDOUT && largest > SUSPECT_SIZE_MIN &&
                       largest > limit->accepted_here;
-    if (!is_suspect || largest <= size_reduced(limit->suspect)) limit->strikes = 0;
+    if (!is_suspect || largest <= size_minus_margin(limit->suspect)) limit->strikes = 0;
     if (!is_suspect) return;
     limit->suspect = largest;
     if (++limit->strikes >= STRIKES_MAX) limit_infer(client);

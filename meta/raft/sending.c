@@ -34,7 +34,7 @@ void raft_send_append(struct raft *raft, struct raft_peer *peer, const struct ra
     }
 }
 
-static void load_request(struct raft *raft, struct raft_peer *peer) {
+static void disk_load_request(struct raft *raft, struct raft_peer *peer) {
     struct raft_load *load = RAFT_PUSH(&raft->loads);
     uint64_t behind_cache = raft->log.cached_first - 1;
     uint64_t most = peer->next + raft->options.append_entries_max - 1;
@@ -46,7 +46,7 @@ static void load_request(struct raft *raft, struct raft_peer *peer) {
 }
 
 // Sends entries from `next` on that are in memory, as many as fit one message.
-static void send_cached(struct raft *raft, struct raft_peer *peer) {
+static void cached_entries_send(struct raft *raft, struct raft_peer *peer) {
     size_t count = 0, bytes = 0;
     struct raft_entry *entries = NULL;
     uint64_t room = raft->log.last + 1 - peer->next;
@@ -72,10 +72,10 @@ bool raft_send_one(struct raft *raft, struct raft_peer *peer, bool even_empty) {
     bool has_entries = peer->next <= raft->log.last;
     if (!has_entries && !even_empty && peer->commit_sent >= raft->commit) return false;
     if (has_entries && peer->next < raft->log.cached_first) {
-        load_request(raft, peer);
+        disk_load_request(raft, peer);
         return false;
     }
-    send_cached(raft, peer);
+    cached_entries_send(raft, peer);
     return has_entries;
 }
 

@@ -7,7 +7,7 @@
 // Bit 0 would announce another word of flags, and bit 1 is not assigned to a property.
 enum { UNKNOWN_FLAGS = 3 };
 
-static bool values_read(struct rt_bytes bytes, struct proto_amqp_properties *p) {
+static bool flagged_properties_read(struct rt_bytes bytes, struct proto_amqp_properties *p) {
     struct rt_reader r = rt_reader_over(bytes);
     const uint16_t flags = rt_read_be16(&r);
     *p = (struct proto_amqp_properties){.flags = flags};
@@ -30,13 +30,14 @@ static bool values_read(struct rt_bytes bytes, struct proto_amqp_properties *p) 
 
 rt_err proto_amqp_properties_decode(struct rt_bytes bytes,
                                     struct proto_amqp_properties *properties) {
-    return values_read(bytes, properties) && proto_amqp_table_is_valid(properties->headers)
+    return flagged_properties_read(bytes, properties) &&
+                   proto_amqp_table_is_valid(properties->headers)
                ? RT_OK
                : RT_EPROTO;
 }
 
 void proto_amqp_properties_read(struct rt_bytes bytes, struct proto_amqp_properties *properties) {
-    const bool is_valid = values_read(bytes, properties);
+    const bool is_valid = flagged_properties_read(bytes, properties);
     assert(is_valid);
 }
 

@@ -24,7 +24,7 @@ static void write_long(struct rt_writer *w, int64_t value) {
 
 // REQUESTS
 
-static void add_read(struct rt_reader *r, struct proto_bk_request *request) {
+static void add_request_decode(struct rt_reader *r, struct proto_bk_request *request) {
     request->key = rt_read_bytes(r, PROTO_BK_KEY_SIZE);
     request->flags |= PROTO_BK_HAS_KEY;
     struct rt_reader body = *r;
@@ -40,7 +40,7 @@ static void fence_key_read(struct rt_reader *r, struct proto_bk_request *request
     request->flags |= PROTO_BK_HAS_KEY;
 }
 
-static void read_read(struct rt_reader *r, struct proto_bk_request *request) {
+static void read_request_decode(struct rt_reader *r, struct proto_bk_request *request) {
     request->ledger = read_long(r);
     request->entry = read_long(r);
     if (request->kind == PROTO_BK_BATCH_READ) {
@@ -51,7 +51,7 @@ static void read_read(struct rt_reader *r, struct proto_bk_request *request) {
     fence_key_read(r, request);
 }
 
-static unsigned flags_of_word(enum proto_bk_kind kind, uint32_t word) {
+static unsigned flags_of_header_word(enum proto_bk_kind kind, uint32_t word) {
     unsigned flags = 0;
     if (kind == PROTO_BK_AUTH) return 0;
     if (word & HIGH_PRIORITY) flags |= PROTO_BK_HIGH_PRIORITY;
@@ -70,19 +70,20 @@ rt_err proto_bk_v2_request_decode(struct rt_bytes packet, struct proto_bk_reques
     request->kind = proto_bk_kind_of_opcode(request->operation);
     if (request->kind == PROTO_BK_UNKNOWN) return RT_EPROTO;
     if (request->version > VERSION) return RT_OK;
-    if (request->version > 0) request->flags = flags_of_word(request->kind, word & FLAGS_MASK);
+    if (request->version > 0)
+        request->flags = flags_of_header_word(request->kind, word & FLAGS_MASK);
     if (request->kind == PROTO_BK_AUTH) {
         return proto_bk_auth_decode(rt_read_rest(&r), &request->plugin, &request->auth_payload);
     }
     if (request->kind == PROTO_BK_ADD) {
-        add_read(&r, request);
+        add_request_decode(&r, request);
     } else {
-        read_read(&r, request);
+        read_request_decode(&r, request);
     }
     return rt_reader_failed(&r) ? RT_EPROTO : RT_OK;
 }
 
-static uint32_t word_of(enum proto_bk_kind kind, unsigned flags) {
+static uint32_t header_word_of(enum proto_bk_kind kind, unsigned flags) {
     uint32_t word = (uint32_t)VERSION << 24 | (uint32_t)proto_bk_opcode(kind) << 16;
     if (kind == PROTO_BK_AUTH) return word;
     if (flags & PROTO_BK_HIGH_PRIORITY) word |= HIGH_PRIORITY;
@@ -100,7 +101,7 @@ rt_err proto_bk_v2_request_encode(const struct proto_bk_request *request, struct
     static const unsigned v3_only = PROTO_BK_DEFERRED_SYNC | PROTO_BK_PIGGYBACK |
                                     PROTO_BK_HAS_PREVIOUS_LAC | PROTO_BK_HAS_TIMEOUT;
     if (!proto_bk_opcode(request->kind) || request->flags & v3_only) return RT_EUNSUPPORTED;
-    rt_write_be32(w, word_of(request->kind, request->flags));
+    rt_write_be32(w, header_word_of(request->kind, request->flags));
     if (request->kind == PROTO_BK_AUTH) {
         proto_bk_auth_encode(request->plugin, request->auth_payload, w);
         return RT_OK;
@@ -157,7 +158,7 @@ rt_err proto_bk_v2_response_decode(struct rt_bytes packet, struct proto_bk_respo
 
 void proto_bk_v2_response_encode(const struct proto_bk_response *response, struct rt_writer *w) {
     assert(proto_bk_opcode(response->kind));
-    rt_write_be32(w, word_of(response->kind, 0));
+    rt_write_be32(w, header_word_of(response->kind, 0));
     if (response->kind == PROTO_BK_AUTH) {
         proto_bk_auth_encode(response->plugin, response->auth_payload, w);
         return;

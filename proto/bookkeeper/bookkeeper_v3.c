@@ -28,22 +28,23 @@ void proto_bk_auth_encode(struct rt_bytes plugin, struct rt_bytes payload, struc
 
 // REQUESTS
 
-static bool flag_is(const struct proto_bk_request *request, unsigned flag) {
+static bool request_has_flag(const struct proto_bk_request *request, unsigned flag) {
     return (request->flags & flag) != 0;
 }
 
-static void key_take(struct rt_bytes key, struct proto_bk_request *request) {
+static void master_key_set(struct rt_bytes key, struct proto_bk_request *request) {
     request->key = key;
     request->flags |= PROTO_BK_HAS_KEY;
 }
 
-static bool read_take(const struct bk_request *packet, struct proto_bk_request *request) {
+static bool read_request_from_wire(const struct bk_request *packet,
+                                   struct proto_bk_request *request) {
     const struct bk_read *read = &packet->read;
     request->ledger = read->ledger;
     request->entry = read->entry;
     if (read->flag == READ_FENCE) request->flags |= PROTO_BK_FENCE;
     if (read->flag == READ_PIGGYBACK) request->flags |= PROTO_BK_PIGGYBACK;
-    if (read->has_key) key_take(read->key, request);
+    if (read->has_key) master_key_set(read->key, request);
     if (read->has_previous_lac) request->flags |= PROTO_BK_HAS_PREVIOUS_LAC;
     if (read->has_timeout) request->flags |= PROTO_BK_HAS_TIMEOUT;
     request->previous_lac = read->previous_lac;
@@ -51,35 +52,38 @@ static bool read_take(const struct bk_request *packet, struct proto_bk_request *
     return packet->has_read;
 }
 
-static bool add_take(const struct bk_request *packet, struct proto_bk_request *request) {
+static bool add_request_from_wire(const struct bk_request *packet,
+                                  struct proto_bk_request *request) {
     const struct bk_add *add = &packet->add;
     request->ledger = add->ledger;
     request->entry = add->entry;
     request->body = add->body;
-    key_take(add->key, request);
+    master_key_set(add->key, request);
     if (add->flag == ADD_RECOVERY) request->flags |= PROTO_BK_RECOVERY;
     if (add->write_flags & WRITE_DEFERRED_SYNC) request->flags |= PROTO_BK_DEFERRED_SYNC;
     return packet->has_add;
 }
 
-static bool write_lac_take(const struct bk_request *packet, struct proto_bk_request *request) {
+static bool write_lac_request_from_wire(const struct bk_request *packet,
+                                        struct proto_bk_request *request) {
     request->ledger = packet->write_lac.ledger;
     request->lac = packet->write_lac.lac;
     request->body = packet->write_lac.body;
-    key_take(packet->write_lac.key, request);
+    master_key_set(packet->write_lac.key, request);
     return packet->has_write_lac;
 }
 
 // Returns false if the operation needs its own nested message, and that is missing.
-static bool operation_take(const struct bk_request *packet, struct proto_bk_request *request) {
+static bool request_body_from_wire(const struct bk_request *packet,
+                                   struct proto_bk_request *request) {
     switch (request->kind) {
-    case PROTO_BK_READ: return read_take(packet, request);
-    case PROTO_BK_ADD: return add_take(packet, request);
+    case PROTO_BK_READ: return read_request_from_wire(packet, request);
+    case PROTO_BK_ADD: return add_request_from_wire(packet, request);
     case PROTO_BK_AUTH:
         request->plugin = packet->auth.plugin;
         request->auth_payload = packet->auth.payload;
         return packet->has_auth;
-    case PROTO_BK_WRITE_LAC: return write_lac_take(packet, request);
+    case PROTO_BK_WRITE_LAC: return write_lac_request_from_wire(packet, request);
     case PROTO_BK_READ_LAC: request->ledger = packet->read_lac.ledger; return packet->has_read_lac;
     case PROTO_BK_FORCE_LEDGER: request->ledger = packet->force.ledger; return packet->has_force;
     case PROTO_BK_LIST_ENTRIES: request->ledger = packet->list.ledger; return packet->has_list;
@@ -102,43 +106,45 @@ rt_err proto_bk_v3_request_decode(struct rt_bytes bytes, struct proto_bk_request
     request->kind = proto_bk_kind_of_operation(packet.header.operation);
     request->request_id = packet.header.txn;
     if (packet.header.priority > 0) request->flags |= PROTO_BK_HIGH_PRIORITY;
-    if (!operation_take(&packet, request) && request->version == VERSION) return RT_EPROTO;
+    if (!request_body_from_wire(&packet, request) && request->version == VERSION) return RT_EPROTO;
     return RT_OK;
 }
 
-static void read_give(const struct proto_bk_request *request, struct bk_request *packet) {
+static void read_request_to_wire(const struct proto_bk_request *request,
+                                 struct bk_request *packet) {
     struct bk_read *read = &packet->read;
     packet->has_read = true;
     read->ledger = request->ledger;
     read->entry = request->entry;
-    read->has_key = flag_is(request, PROTO_BK_HAS_KEY);
+    read->has_key = request_has_flag(request, PROTO_BK_HAS_KEY);
     read->key = request->key;
-    read->has_previous_lac = flag_is(request, PROTO_BK_HAS_PREVIOUS_LAC);
+    read->has_previous_lac = request_has_flag(request, PROTO_BK_HAS_PREVIOUS_LAC);
     read->previous_lac = request->previous_lac;
-    read->has_timeout = flag_is(request, PROTO_BK_HAS_TIMEOUT);
+    read->has_timeout = request_has_flag(request, PROTO_BK_HAS_TIMEOUT);
     read->timeout = request->timeout_ms;
-    read->has_flag = flag_is(request, PROTO_BK_FENCE | PROTO_BK_PIGGYBACK);
-    read->flag = flag_is(request, PROTO_BK_FENCE) ? READ_FENCE : READ_PIGGYBACK;
+    read->has_flag = request_has_flag(request, PROTO_BK_FENCE | PROTO_BK_PIGGYBACK);
+    read->flag = request_has_flag(request, PROTO_BK_FENCE) ? READ_FENCE : READ_PIGGYBACK;
 }
 
-static void add_give(const struct proto_bk_request *request, struct bk_request *packet) {
+static void add_request_to_wire(const struct proto_bk_request *request, struct bk_request *packet) {
     struct bk_add *add = &packet->add;
     packet->has_add = true;
     add->ledger = request->ledger;
     add->entry = request->entry;
     add->key = request->key;
     add->body = RT_BYTES(NULL, request->body.size);  // the caller sends the body afterwards
-    add->has_flag = flag_is(request, PROTO_BK_RECOVERY);
+    add->has_flag = request_has_flag(request, PROTO_BK_RECOVERY);
     add->flag = ADD_RECOVERY;
-    add->has_write_flags = flag_is(request, PROTO_BK_DEFERRED_SYNC);
+    add->has_write_flags = request_has_flag(request, PROTO_BK_DEFERRED_SYNC);
     add->write_flags = WRITE_DEFERRED_SYNC;
 }
 
-static void operation_give(const struct proto_bk_request *request, struct bk_request *packet) {
+static void request_body_to_wire(const struct proto_bk_request *request,
+                                 struct bk_request *packet) {
     assert(proto_bk_operation(request->kind));
     switch (request->kind) {
-    case PROTO_BK_READ: read_give(request, packet); break;
-    case PROTO_BK_ADD: add_give(request, packet); break;
+    case PROTO_BK_READ: read_request_to_wire(request, packet); break;
+    case PROTO_BK_ADD: add_request_to_wire(request, packet); break;
     case PROTO_BK_AUTH:
         packet->has_auth = true;
         packet->auth = (struct bk_auth){request->plugin, request->auth_payload};
@@ -176,28 +182,30 @@ static void operation_give(const struct proto_bk_request *request, struct bk_req
 rt_err proto_bk_v3_request_encode(const struct proto_bk_request *request, struct rt_writer *w) {
     if (!proto_bk_operation(request->kind)) return RT_EUNSUPPORTED;
     // A v3 read can have only one flag.
-    if (flag_is(request, PROTO_BK_FENCE) && flag_is(request, PROTO_BK_PIGGYBACK)) {
+    if (request_has_flag(request, PROTO_BK_FENCE) &&
+        request_has_flag(request, PROTO_BK_PIGGYBACK)) {
         return RT_EUNSUPPORTED;
     }
     struct bk_request packet = {.header = {.version = VERSION,
                                            .operation = proto_bk_operation(request->kind),
                                            .txn = request->request_id,
                                            .priority = PRIORITY_HIGH}};
-    packet.header.has_priority = flag_is(request, PROTO_BK_HIGH_PRIORITY);
-    operation_give(request, &packet);
+    packet.header.has_priority = request_has_flag(request, PROTO_BK_HIGH_PRIORITY);
+    request_body_to_wire(request, &packet);
     proto_pb_encode(&bk_request_message, &packet, w);
     return RT_OK;
 }
 
 // RESPONSES
 
-static void ids_take(const struct bk_status *status, struct proto_bk_response *response) {
+static void ledger_and_entry_from_wire(const struct bk_status *status,
+                                       struct proto_bk_response *response) {
     response->ledger = status->ledger;
     response->entry = status->entry;
 }
 
-static void read_response_take(const struct bk_read_response *read,
-                               struct proto_bk_response *response) {
+static void read_response_from_wire(const struct bk_read_response *read,
+                                    struct proto_bk_response *response) {
     response->ledger = read->ledger;
     response->entry = read->entry;
     response->has_body = read->has_body;
@@ -208,8 +216,8 @@ static void read_response_take(const struct bk_read_response *read,
     response->update_time_ms = read->update_time;
 }
 
-static void read_lac_response_take(const struct bk_read_lac_response *lac,
-                                   struct proto_bk_response *response) {
+static void read_lac_response_from_wire(const struct bk_read_lac_response *lac,
+                                        struct proto_bk_response *response) {
     response->ledger = lac->ledger;
     response->has_lac_body = lac->has_lac_body;
     response->lac_body = lac->lac_body;
@@ -217,8 +225,8 @@ static void read_lac_response_take(const struct bk_read_lac_response *lac,
     response->last_entry = lac->last_entry;
 }
 
-static void info_response_take(const struct bk_info_response *info,
-                               struct proto_bk_response *response) {
+static void info_response_from_wire(const struct bk_info_response *info,
+                                    struct proto_bk_response *response) {
     response->has_total = info->has_total;
     response->total_bytes = info->total;
     response->has_free = info->has_free;
@@ -227,40 +235,40 @@ static void info_response_take(const struct bk_info_response *info,
 
 // Takes the result from the operation's own message. *status is unchanged if this message has no
 // status. False: the operation needs the message, and it is missing.
-static bool result_take(const struct bk_response *packet, struct proto_bk_response *response,
-                        int32_t *status) {
+static bool response_body_from_wire(const struct bk_response *packet,
+                                    struct proto_bk_response *response, int32_t *status) {
     bool found = true;
     int32_t inner = *status;
     switch (response->kind) {
     case PROTO_BK_READ:
         found = packet->has_read;
         inner = packet->read.status;
-        read_response_take(&packet->read, response);
+        read_response_from_wire(&packet->read, response);
         break;
     case PROTO_BK_ADD:
         found = packet->has_add;
         inner = packet->add.status;
-        ids_take(&packet->add, response);
+        ledger_and_entry_from_wire(&packet->add, response);
         break;
     case PROTO_BK_WRITE_LAC:
         found = packet->has_write_lac;
         inner = packet->write_lac.status;
-        ids_take(&packet->write_lac, response);
+        ledger_and_entry_from_wire(&packet->write_lac, response);
         break;
     case PROTO_BK_FORCE_LEDGER:
         found = packet->has_force;
         inner = packet->force.status;
-        ids_take(&packet->force, response);
+        ledger_and_entry_from_wire(&packet->force, response);
         break;
     case PROTO_BK_READ_LAC:
         found = packet->has_read_lac;
         inner = packet->read_lac.status;
-        read_lac_response_take(&packet->read_lac, response);
+        read_lac_response_from_wire(&packet->read_lac, response);
         break;
     case PROTO_BK_BOOKIE_INFO:
         found = packet->has_info;
         inner = packet->info.status;
-        info_response_take(&packet->info, response);
+        info_response_from_wire(&packet->info, response);
         break;
     case PROTO_BK_LIST_ENTRIES:
         found = packet->has_list;
@@ -290,7 +298,7 @@ rt_err proto_bk_v3_response_decode(struct rt_bytes bytes, struct proto_bk_respon
     response->kind = proto_bk_kind_of_operation(packet.header.operation);
     response->request_id = packet.header.txn;
     int32_t status = packet.status;
-    bool found = result_take(&packet, response, &status);
+    bool found = response_body_from_wire(&packet, response, &status);
     response->code = proto_bk_code_of(status);
     return found || response->code != PROTO_BK_OK ? RT_OK : RT_EPROTO;
 }
@@ -326,8 +334,8 @@ static struct bk_info_response info_response_of(const struct proto_bk_response *
                                      .free = response->free_bytes};
 }
 
-static void result_give(const struct proto_bk_response *response, size_t body_size,
-                        struct bk_response *packet) {
+static void response_body_to_wire(const struct proto_bk_response *response, size_t body_size,
+                                  struct bk_response *packet) {
     assert(response->kind == PROTO_BK_UNKNOWN || proto_bk_operation(response->kind));
     bool ok = response->code == PROTO_BK_OK;
     struct bk_status status = {packet->status, response->ledger, response->entry};
@@ -380,6 +388,6 @@ void proto_bk_v3_response_encode(const struct proto_bk_response *response, size_
     struct bk_response packet = {
         .header = {.version = VERSION, .operation = operation, .txn = response->request_id},
         .status = proto_bk_code_v3(response->code)};
-    result_give(response, body_size, &packet);
+    response_body_to_wire(response, body_size, &packet);
     proto_pb_encode(&bk_response_message, &packet, w);
 }

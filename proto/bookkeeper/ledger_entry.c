@@ -36,7 +36,8 @@ const char *proto_digest_name(enum proto_digest digest) {
 
 // KEYS: the SHA-1 of a fixed word followed by the password.
 
-static void key_make(struct rt_bytes word, struct rt_bytes password, uint8_t key[RT_SHA1_SIZE]) {
+static void key_derive_from_password(struct rt_bytes word, struct rt_bytes password,
+                                     uint8_t key[RT_SHA1_SIZE]) {
     struct rt_sha1 sha;
     rt_sha1_start(&sha);
     rt_sha1_add(&sha, word);
@@ -47,8 +48,8 @@ static void key_make(struct rt_bytes word, struct rt_bytes password, uint8_t key
 void proto_ledger_keys_make(struct proto_ledger_keys *keys, enum proto_digest digest,
                             struct rt_bytes password) {
     keys->digest = digest;
-    key_make(RT_BYTES_LITERAL("ledger"), password, keys->master);
-    key_make(RT_BYTES_LITERAL("mac"), password, keys->mac);
+    key_derive_from_password(RT_BYTES_LITERAL("ledger"), password, keys->master);
+    key_derive_from_password(RT_BYTES_LITERAL("mac"), password, keys->mac);
 }
 
 void proto_ledger_keys_of(struct proto_ledger_keys *keys,
@@ -108,8 +109,8 @@ static size_t digest_make(const struct proto_ledger_keys *keys, const struct dig
     return proto_digest_size(keys->digest);
 }
 
-static bool digest_fits(const struct proto_ledger_keys *keys, const struct digest_input *input,
-                        const uint8_t *digest) {
+static bool digest_matches(const struct proto_ledger_keys *keys, const struct digest_input *input,
+                           const uint8_t *digest) {
     uint8_t expected[PROTO_ENTRY_DIGEST_MAX];
     size_t size = digest_make(keys, input, expected);
     return rt_bytes_equal(RT_BYTES(expected, size), RT_BYTES(digest, size));
@@ -125,17 +126,18 @@ static void ids_write(const struct proto_entry *entry, uint8_t head[PROTO_ENTRY_
     rt_write_be64(&w, (uint64_t)entry->length);
 }
 
-size_t proto_entry_head(const struct proto_ledger_keys *keys, const struct proto_entry *entry,
-                        const struct rt_bytes *parts, size_t part_count,
-                        uint8_t head[PROTO_ENTRY_HEAD + PROTO_ENTRY_DIGEST_MAX]) {
+size_t proto_entry_head_encode(const struct proto_ledger_keys *keys,
+                               const struct proto_entry *entry, const struct rt_bytes *parts,
+                               size_t part_count,
+                               uint8_t head[PROTO_ENTRY_HEAD + PROTO_ENTRY_DIGEST_MAX]) {
     ids_write(entry, head);
     struct digest_input input = {RT_BYTES(head, PROTO_ENTRY_HEAD), parts, part_count};
     return PROTO_ENTRY_HEAD + digest_make(keys, &input, head + PROTO_ENTRY_HEAD);
 }
 
-size_t proto_entry_head_summed(const struct proto_entry *entry, size_t payload_size,
-                               uint32_t payload_crc32c,
-                               uint8_t head[PROTO_ENTRY_HEAD + PROTO_ENTRY_DIGEST_MAX]) {
+size_t proto_entry_head_encode_with_crc(const struct proto_entry *entry, size_t payload_size,
+                                        uint32_t payload_crc32c,
+                                        uint8_t head[PROTO_ENTRY_HEAD + PROTO_ENTRY_DIGEST_MAX]) {
     ids_write(entry, head);
     uint32_t ids_crc = rt_crc32c(0, RT_BYTES(head, PROTO_ENTRY_HEAD));
     struct rt_writer w = rt_writer_over(head + PROTO_ENTRY_HEAD, PROTO_ENTRY_DIGEST_MAX);
@@ -171,7 +173,7 @@ rt_err proto_entry_open(const struct proto_ledger_keys *keys, struct rt_bytes bo
     rt_err err = proto_entry_decode(keys->digest, body, ledger, entry, out);
     if (err) return err;
     struct digest_input input = {RT_BYTES(body.data, PROTO_ENTRY_HEAD), &out->payload, 1};
-    return digest_fits(keys, &input, body.data + PROTO_ENTRY_HEAD) ? RT_OK : RT_ECORRUPT;
+    return digest_matches(keys, &input, body.data + PROTO_ENTRY_HEAD) ? RT_OK : RT_ECORRUPT;
 }
 
 rt_err proto_entry_ids_read(struct rt_bytes body, struct proto_entry_ids *ids) {
@@ -205,6 +207,6 @@ rt_err proto_explicit_lac_open(const struct proto_ledger_keys *keys, struct rt_b
     int64_t found = (int64_t)rt_read_be64(&r);
     *lac = (int64_t)rt_read_be64(&r);
     struct digest_input input = {.head = RT_BYTES(body.data, LAC_HEAD)};
-    if (!digest_fits(keys, &input, body.data + LAC_HEAD)) return RT_ECORRUPT;
+    if (!digest_matches(keys, &input, body.data + LAC_HEAD)) return RT_ECORRUPT;
     return found == ledger ? RT_OK : RT_ECORRUPT;
 }

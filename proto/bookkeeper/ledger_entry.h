@@ -43,14 +43,15 @@ struct proto_entry {
 
 // Writes the 32 bytes and the digest, which are sent before the payload, and returns their size.
 // The payload may consist of several parts.
-size_t proto_entry_head(const struct proto_ledger_keys *keys, const struct proto_entry *entry,
-                        const struct rt_bytes *parts, size_t part_count,
-                        uint8_t head[PROTO_ENTRY_HEAD + PROTO_ENTRY_DIGEST_MAX]);
-// As proto_entry_head() for a ledger with CRC32C digests, but takes the checksum of the payload
-// instead of reading it.
-size_t proto_entry_head_summed(const struct proto_entry *entry, size_t payload_size,
-                               uint32_t payload_crc32c,
+size_t proto_entry_head_encode(const struct proto_ledger_keys *keys,
+                               const struct proto_entry *entry, const struct rt_bytes *parts,
+                               size_t part_count,
                                uint8_t head[PROTO_ENTRY_HEAD + PROTO_ENTRY_DIGEST_MAX]);
+// As proto_entry_head_encode() for a ledger with CRC32C digests, but takes the checksum of the
+// payload instead of reading it.
+size_t proto_entry_head_encode_with_crc(const struct proto_entry *entry, size_t payload_size,
+                                        uint32_t payload_crc32c,
+                                        uint8_t head[PROTO_ENTRY_HEAD + PROTO_ENTRY_DIGEST_MAX]);
 // Returns the CRC32C of a whole entry without reading its payload. `head` is the part in front of
 // the payload, with a correct CRC32C digest.
 uint32_t proto_entry_crc32c(struct rt_bytes head, size_t payload_size);

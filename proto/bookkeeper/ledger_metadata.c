@@ -91,8 +91,8 @@ static rt_err message_read(struct rt_bytes bytes, struct rt_arena *arena,
     return err ? rt_why_set(why, err, "the message of ledger metadata is malformed") : RT_OK;
 }
 
-static rt_err form_read(int version, struct rt_bytes bytes, struct rt_arena *arena,
-                        struct metadata_form *form, struct rt_why *why) {
+static rt_err wire_metadata_decode(int version, struct rt_bytes bytes, struct rt_arena *arena,
+                                   struct metadata_form *form, struct rt_why *why) {
     if (version == 3) return message_read(bytes, arena, form, why);
     if (version == 1) return metadata_v1_decode(bytes, arena, form, why);
     return proto_pb_text_decode(&metadata_form_message, bytes, arena, form, why);
@@ -146,7 +146,7 @@ static rt_err password_check(const struct metadata_form *form, struct rt_why *wh
                       "a password without a digest type, the reverse, or an unknown digest type");
 }
 
-static rt_err form_check(const struct metadata_form *form, struct rt_why *why) {
+static rt_err wire_metadata_check(const struct metadata_form *form, struct rt_why *why) {
     rt_err err = quorums_check(form, why);
     if (!err) err = segments_check(form, why);
     if (err) return err;
@@ -166,8 +166,8 @@ static const struct proto_ledger_segment *segments_of(const struct metadata_form
     return segments;
 }
 
-static void metadata_take(const struct metadata_form *form, struct rt_arena *arena,
-                          struct proto_ledger_metadata *metadata) {
+static void metadata_from_wire(const struct metadata_form *form, struct rt_arena *arena,
+                               struct proto_ledger_metadata *metadata) {
     bool closed = form->state == PROTO_LEDGER_CLOSED;
     int32_t ack = form->has_ack_quorum ? form->ack_quorum : form->write_quorum;
     metadata->ensemble_size = (uint32_t)form->ensemble_size;
@@ -194,11 +194,11 @@ rt_err proto_ledger_metadata_decode(struct rt_bytes bytes, struct rt_arena *aren
     struct metadata_form form;
     *metadata = (struct proto_ledger_metadata){0};
     rt_err err = header_read(&bytes, &metadata->version, why);
-    if (!err) err = form_read(metadata->version, bytes, arena, &form, why);
-    if (!err) err = form_check(&form, why);
+    if (!err) err = wire_metadata_decode(metadata->version, bytes, arena, &form, why);
+    if (!err) err = wire_metadata_check(&form, why);
     if (!err) err = password_check(&form, why);
     if (err) return err;
-    metadata_take(&form, arena, metadata);
+    metadata_from_wire(&form, arena, metadata);
     return RT_OK;
 }
 
@@ -208,9 +208,9 @@ rt_err proto_ledger_message_decode(struct rt_bytes bytes, struct rt_arena *arena
     *metadata = (struct proto_ledger_metadata){0};
     rt_err err = proto_pb_decode(&metadata_form_message, bytes, arena, &form);
     if (err) return rt_why_set(why, err, "the message of ledger metadata is malformed");
-    err = form_check(&form, why);
+    err = wire_metadata_check(&form, why);
     if (err) return err;
-    metadata_take(&form, arena, metadata);
+    metadata_from_wire(&form, arena, metadata);
     metadata->version = 3;
     return RT_OK;
 }
@@ -233,8 +233,8 @@ const struct proto_ledger_segment *proto_ledger_segment_of(
 // WRITING
 
 // The caller frees *segments with rt_free.
-static struct metadata_form form_of(const struct proto_ledger_metadata *metadata,
-                                    struct metadata_segment **segments) {
+static struct metadata_form metadata_to_wire(const struct proto_ledger_metadata *metadata,
+                                             struct metadata_segment **segments) {
     bool closed = metadata->state == PROTO_LEDGER_CLOSED;
     *segments = rt_alloc_zero(metadata->segment_count, sizeof(**segments));
     for (size_t i = 0; i < metadata->segment_count; i++) {
@@ -270,7 +270,7 @@ void proto_ledger_metadata_encode(const struct proto_ledger_metadata *metadata,
     assert(metadata->version >= 1 && metadata->version <= 3);
     assert(metadata->version > 1 || metadata->ack_quorum == metadata->write_quorum);
     struct metadata_segment *segments;
-    struct metadata_form form = form_of(metadata, &segments);
+    struct metadata_form form = metadata_to_wire(metadata, &segments);
     struct rt_writer w = rt_writer_into(out);
     rt_buf_print(out, HEADER "%d\n", metadata->version);
     if (metadata->version == 3) {
@@ -286,7 +286,7 @@ void proto_ledger_metadata_encode(const struct proto_ledger_metadata *metadata,
 
 void proto_ledger_message_encode(const struct proto_ledger_metadata *metadata, struct rt_buf *out) {
     struct metadata_segment *segments;
-    struct metadata_form form = form_of(metadata, &segments);
+    struct metadata_form form = metadata_to_wire(metadata, &segments);
     struct rt_writer w = rt_writer_into(out);
     form.has_digest = metadata->digest != 0;
     form.has_password = form.has_token = false;

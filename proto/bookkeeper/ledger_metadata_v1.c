@@ -36,7 +36,7 @@ static bool segment_read(struct rt_bytes line, struct rt_arena *arena,
 }
 
 // Reads the line with the last entry. False: it is the line of a segment.
-static bool end_read(struct rt_bytes line, struct metadata_form *form) {
+static bool closed_line_read(struct rt_bytes line, struct metadata_form *form) {
     struct rt_bytes last = proto_text_take(&line, '\t');
     struct rt_bytes word = proto_text_take(&line, '\t');
     if (!rt_bytes_equal(word, RT_BYTES_LITERAL("CLOSED"))) return false;
@@ -60,7 +60,7 @@ rt_err metadata_v1_decode(struct rt_bytes text, struct rt_arena *arena, struct m
     form->segments = segments;
     while (text.size > 0) {
         struct rt_bytes line = proto_text_take(&text, '\n');
-        if (end_read(line, form)) break;
+        if (closed_line_read(line, form)) break;
         if (!segment_read(line, arena, &segments[form->segment_count++])) {
             return rt_why_set(why, RT_EPROTO, "line %zu has no first entry",
                               form->segment_count + 3);

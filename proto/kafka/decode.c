@@ -28,7 +28,8 @@ static bool counts_are_too_high(const struct decoder *d) {
            (d->counts.names > PROTO_KAFKA_NAMES_MAX || d->counts.items > PROTO_KAFKA_ITEMS_MAX);
 }
 
-static void items_count(struct decoder *d, const struct proto_kafka_field *field, size_t count) {
+static void item_totals_add(struct decoder *d, const struct proto_kafka_field *field,
+                            size_t count) {
     enum proto_kafka_kind first = field->table ? field->table->fields[0].kind : field->kind;
     if (first == PROTO_KAFKA_KIND_STRING || first == PROTO_KAFKA_KIND_UUID)
         d->counts.names += count;
@@ -93,7 +94,7 @@ RT_ALWAYS_INLINE void read_item(struct decoder *d, const struct proto_kafka_fiel
 
 // Returns NULL if the items would take too much memory.
 static uint8_t *read_items(struct decoder *d, const struct proto_kafka_field *field, size_t count) {
-    items_count(d, field, count);
+    item_totals_add(d, field, count);
     if (count > d->memory_left / field->item_size || counts_are_too_high(d)) {
         fail_too_big(d);
         return NULL;
@@ -114,7 +115,8 @@ static void read_array(struct decoder *d, const struct proto_kafka_field *field,
     memcpy(member, &array, sizeof(array));
 }
 
-static void read_optional(struct decoder *d, const struct proto_kafka_field *field, void *member) {
+static void read_nullable_struct(struct decoder *d, const struct proto_kafka_field *field,
+                                 void *member) {
     if ((int8_t)rt_read_u8(&d->reader) < 0) return;
     uint8_t *item = read_items(d, field, 1);
     memcpy(member, &item, sizeof(item));
@@ -125,7 +127,7 @@ RT_ALWAYS_INLINE void read_field(struct decoder *d, const struct proto_kafka_fie
     switch (field->shape) {
     case PROTO_KAFKA_SHAPE_ONE: read_item(d, field, value + field->offset); break;
     case PROTO_KAFKA_SHAPE_ARRAY: read_array(d, field, value + field->offset); break;
-    case PROTO_KAFKA_SHAPE_OPTIONAL: read_optional(d, field, value + field->offset); break;
+    case PROTO_KAFKA_SHAPE_OPTIONAL: read_nullable_struct(d, field, value + field->offset); break;
     }
 }
 

@@ -108,8 +108,8 @@ static void write_array(struct encoder *e, const struct proto_kafka_field *field
     }
 }
 
-static void write_optional(struct encoder *e, const struct proto_kafka_table *table,
-                           const uint8_t *value) {
+static void write_nullable_struct(struct encoder *e, const struct proto_kafka_table *table,
+                                  const uint8_t *value) {
     write_integer(e, value ? STRUCT_PRESENT : STRUCT_NULL, 1);
     if (value) write_struct(e, table, value);
 }
@@ -120,7 +120,9 @@ RT_ALWAYS_INLINE void write_field(struct encoder *e, const struct proto_kafka_fi
     switch (field->shape) {
     case PROTO_KAFKA_SHAPE_ONE: write_item(e, field, member); break;
     case PROTO_KAFKA_SHAPE_ARRAY: write_array(e, field, array_at(member)); break;
-    case PROTO_KAFKA_SHAPE_OPTIONAL: write_optional(e, field->table, pointer_at(member)); break;
+    case PROTO_KAFKA_SHAPE_OPTIONAL:
+        write_nullable_struct(e, field->table, pointer_at(member));
+        break;
     }
 }
 

@@ -67,7 +67,7 @@ static void read_id(struct decoder *d) {
     if (!d->packet->id) refuse_protocol_error(d, "the packet id is 0");
 }
 
-static struct rt_bytes read_properties_in(struct decoder *d, unsigned place) {
+static struct rt_bytes read_properties_for(struct decoder *d, unsigned place) {
     if (!is_v5(d)) return RT_BYTES(NULL, 0);
     struct rt_bytes properties = rt_read_bytes(&d->r, proto_mqtt_read_varint(&d->r));
     const char *problem = NULL;
@@ -77,7 +77,7 @@ static struct rt_bytes read_properties_in(struct decoder *d, unsigned place) {
 }
 
 static void read_properties(struct decoder *d) {
-    d->packet->properties = read_properties_in(d, d->packet->type);
+    d->packet->properties = read_properties_for(d, d->packet->type);
 }
 
 static bool has_property(const struct decoder *d, enum proto_mqtt_key key) {
@@ -138,7 +138,7 @@ static void read_connect_flags(struct decoder *d, struct proto_mqtt_connect *con
 }
 
 static void read_will(struct decoder *d, struct proto_mqtt_connect *connect) {
-    connect->will_properties = read_properties_in(d, PROTO_MQTT_IN_WILL);
+    connect->will_properties = read_properties_for(d, PROTO_MQTT_IN_WILL);
     connect->will.topic = read_string(d);
     connect->will.payload = proto_mqtt_read_binary(&d->r);
     if (!proto_mqtt_name_is_valid(connect->will.topic))
@@ -146,7 +146,7 @@ static void read_will(struct decoder *d, struct proto_mqtt_connect *connect) {
 }
 
 // In 3.1 the packet may end before a user name or password that its flags announce.
-static bool login_ends_early(const struct decoder *d) {
+static bool v31_credentials_are_omitted(const struct decoder *d) {
     return d->packet->version == PROTO_MQTT_V31 && !rt_reader_left(&d->r);
 }
 
@@ -157,9 +157,9 @@ static void read_connect(struct decoder *d) {
     read_properties(d);
     connect->client = read_string(d);
     if (connect->has_will) read_will(d, connect);
-    if (login_ends_early(d)) connect->has_user = false;
+    if (v31_credentials_are_omitted(d)) connect->has_user = false;
     if (connect->has_user) connect->user = read_string(d);
-    if (login_ends_early(d)) connect->has_password = false;
+    if (v31_credentials_are_omitted(d)) connect->has_password = false;
     if (connect->has_password) connect->password = proto_mqtt_read_binary(&d->r);
     bool may_be_empty = is_v5(d) || (d->packet->version == PROTO_MQTT_V311 && connect->clean);
     if (rt_reader_done(&d->r) && !connect->client.size && !may_be_empty)
@@ -231,7 +231,7 @@ static void read_ack(struct decoder *d) {
 
 // SUBSCRIBING
 
-static void read_options(struct decoder *d, bool is_shared) {
+static void read_subscription_options(struct decoder *d, bool is_shared) {
     unsigned options = rt_read_u8(&d->r);
     unsigned known = is_v5(d) ? (unsigned)OPTIONS_OF_V5 : (unsigned)PROTO_MQTT_OPTION_QOS;
     if (options & ~known) refuse_malformed(d, "reserved options of a subscription are set");
@@ -251,17 +251,17 @@ static void read_filter(struct decoder *d) {
         else
             refuse_malformed(d, "a filter is empty or has a misplaced wildcard");
     }
-    if (d->packet->type == PROTO_MQTT_SUBSCRIBE) read_options(d, group.size > 0);
+    if (d->packet->type == PROTO_MQTT_SUBSCRIBE) read_subscription_options(d, group.size > 0);
 }
 
-static void read_result(struct decoder *d) {
+static void read_filter_reason_code(struct decoder *d) {
     uint8_t code = rt_read_u8(&d->r);
     check_code(d, code);
     if (!is_v5(d) && code > PROTO_MQTT_UNSPECIFIED_ERROR)
         refuse_protocol_error(d, "the return code is unknown");
 }
 
-static void read_list(struct decoder *d) {
+static void read_filters_or_reason_codes(struct decoder *d) {
     struct proto_mqtt_packet *packet = d->packet;
     read_id(d);
     read_properties(d);
@@ -271,7 +271,7 @@ static void read_list(struct decoder *d) {
         if (d->sender == CLIENT)
             read_filter(d);
         else
-            read_result(d);
+            read_filter_reason_code(d);
     }
     if (!packet->count) refuse_protocol_error(d, "the packet concerns no filter");
 }
@@ -301,10 +301,10 @@ static const struct {
     [PROTO_MQTT_PUBREC] = {CLIENT | SERVER, read_ack},
     [PROTO_MQTT_PUBREL] = {CLIENT | SERVER, read_ack},
     [PROTO_MQTT_PUBCOMP] = {CLIENT | SERVER, read_ack},
-    [PROTO_MQTT_SUBSCRIBE] = {CLIENT, read_list},
-    [PROTO_MQTT_SUBACK] = {SERVER, read_list},
-    [PROTO_MQTT_UNSUBSCRIBE] = {CLIENT, read_list},
-    [PROTO_MQTT_UNSUBACK] = {SERVER, read_list},
+    [PROTO_MQTT_SUBSCRIBE] = {CLIENT, read_filters_or_reason_codes},
+    [PROTO_MQTT_SUBACK] = {SERVER, read_filters_or_reason_codes},
+    [PROTO_MQTT_UNSUBSCRIBE] = {CLIENT, read_filters_or_reason_codes},
+    [PROTO_MQTT_UNSUBACK] = {SERVER, read_filters_or_reason_codes},
     [PROTO_MQTT_PINGREQ] = {CLIENT, NULL},
     [PROTO_MQTT_PINGRESP] = {SERVER, NULL},
     [PROTO_MQTT_DISCONNECT] = {CLIENT | SERVER, read_disconnect},

@@ -37,13 +37,13 @@ bool proto_mqtt_filter_is_valid(struct rt_bytes filter) {
     return true;
 }
 
-static bool is_hidden_from(struct rt_bytes text, struct rt_bytes filter) {
+static bool is_dollar_topic_excluded(struct rt_bytes text, struct rt_bytes filter) {
     return text.size && text.data[0] == '$' && filter.size && filter.data[0] != '$';
 }
 
 // Whether a filter that ends in `#` also matches its parent, as `a/#` matches `a`. `#` and `/#`
 // have no valid parent.
-static bool matches_parent(struct rt_bytes filter) {
+static bool filter_can_match_parent_level(struct rt_bytes filter) {
     return filter.size > strlen("/#");
 }
 
@@ -52,14 +52,15 @@ static bool rest_is_multi_level(const struct proto_mqtt_levels *levels) {
 }
 
 bool proto_mqtt_filter_covers(struct rt_bytes wide, struct rt_bytes narrow) {
-    if (is_hidden_from(narrow, wide)) return false;
+    if (is_dollar_topic_excluded(narrow, wide)) return false;
     struct proto_mqtt_levels wides = {.rest = wide}, narrows = {.rest = narrow};
     for (struct rt_bytes level, other; proto_mqtt_next_level(&wides, &level);) {
         if (proto_mqtt_level_is(level, '#')) return true;
         if (!proto_mqtt_next_level(&narrows, &other)) return false;
         bool takes_any = proto_mqtt_level_is(level, '+');
         if (proto_mqtt_level_is(other, '#'))
-            return takes_any && rest_is_multi_level(&wides) && !matches_parent(narrow);
+            return takes_any && rest_is_multi_level(&wides) &&
+                   !filter_can_match_parent_level(narrow);
         if (!takes_any && !rt_bytes_equal(level, other)) return false;
     }
     return narrows.has_ended;
@@ -71,7 +72,7 @@ bool proto_mqtt_filter_matches(struct rt_bytes filter, struct rt_bytes name) {
 }
 
 bool proto_mqtt_filters_overlap(struct rt_bytes a, struct rt_bytes b) {
-    if (is_hidden_from(a, b) || is_hidden_from(b, a)) return false;
+    if (is_dollar_topic_excluded(a, b) || is_dollar_topic_excluded(b, a)) return false;
     struct proto_mqtt_levels of_a = {.rest = a}, of_b = {.rest = b};
     struct rt_bytes x, y;
     while (!of_b.has_ended && proto_mqtt_next_level(&of_a, &x) &&
@@ -80,8 +81,8 @@ bool proto_mqtt_filters_overlap(struct rt_bytes a, struct rt_bytes b) {
         if (proto_mqtt_level_is(x, '+') || proto_mqtt_level_is(y, '+')) continue;
         if (!rt_bytes_equal(x, y)) return false;
     }
-    if (!of_a.has_ended) return rest_is_multi_level(&of_a) && matches_parent(a);
-    return of_b.has_ended || (rest_is_multi_level(&of_b) && matches_parent(b));
+    if (!of_a.has_ended) return rest_is_multi_level(&of_a) && filter_can_match_parent_level(a);
+    return of_b.has_ended || (rest_is_multi_level(&of_b) && filter_can_match_parent_level(b));
 }
 
 bool proto_mqtt_filter_split(struct rt_bytes text, struct rt_bytes *group,

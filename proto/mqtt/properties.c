@@ -59,7 +59,7 @@ static const struct {
     [PROTO_MQTT_SHARED_AVAILABLE] = {FLAG, CONNACK, 0},
 };
 
-static enum form form_of(unsigned key) {
+static enum form property_type_of(unsigned key) {
     return key < KEY_COUNT ? keys[key].form : UNKNOWN;
 }
 
@@ -68,7 +68,7 @@ static enum form form_of(unsigned key) {
 bool proto_mqtt_next_property(struct rt_reader *r, struct proto_mqtt_property *property) {
     if (!rt_reader_left(r)) return false;
     *property = (struct proto_mqtt_property){.key = rt_read_u8(r)};
-    switch (form_of(property->key)) {
+    switch (property_type_of(property->key)) {
     case UNKNOWN: rt_reader_fail(r); break;
     case FLAG: property->number = rt_read_u8(r); break;
     case TWO_BYTES: property->number = rt_read_be16(r); break;
@@ -109,7 +109,7 @@ struct rt_bytes proto_mqtt_property_bytes(struct rt_bytes properties, enum proto
 }
 
 // Returns the next run of adjacent properties that a server forwards; empty if there are no more.
-static struct rt_bytes next_forwarded_run(struct rt_reader *r) {
+static struct rt_bytes next_forwarded_properties(struct rt_reader *r) {
     struct rt_bytes run = {.data = r->at};
     for (struct proto_mqtt_property property; proto_mqtt_next_property(r, &property);) {
         if (keys[property.key].places & FORWARDED)
@@ -125,12 +125,12 @@ static struct rt_bytes next_forwarded_run(struct rt_reader *r) {
 struct rt_bytes proto_mqtt_forwarded_properties(struct rt_bytes properties,
                                                 struct rt_buf *scratch) {
     struct rt_reader r = rt_reader_over(properties);
-    struct rt_bytes first = next_forwarded_run(&r);
-    struct rt_bytes run = next_forwarded_run(&r);
+    struct rt_bytes first = next_forwarded_properties(&r);
+    struct rt_bytes run = next_forwarded_properties(&r);
     if (!run.size) return first;
     rt_buf_clear(scratch);
     rt_buf_append(scratch, first);
-    for (; run.size; run = next_forwarded_run(&r)) rt_buf_append(scratch, run);
+    for (; run.size; run = next_forwarded_properties(&r)) rt_buf_append(scratch, run);
     return rt_buf_bytes(scratch);
 }
 
@@ -183,7 +183,7 @@ uint8_t proto_mqtt_check_properties(struct rt_bytes properties, unsigned place,
 // WRITING
 
 void proto_mqtt_put_number(struct rt_writer *w, enum proto_mqtt_key key, uint32_t number) {
-    enum form form = form_of(key);
+    enum form form = property_type_of(key);
     rt_write_u8(w, (uint8_t)key);
     if (form == FLAG) {
         assert(number <= 1);
@@ -200,7 +200,7 @@ void proto_mqtt_put_number(struct rt_writer *w, enum proto_mqtt_key key, uint32_
 }
 
 void proto_mqtt_put_bytes(struct rt_writer *w, enum proto_mqtt_key key, struct rt_bytes value) {
-    assert(form_of(key) == STRING || form_of(key) == BINARY);
+    assert(property_type_of(key) == STRING || property_type_of(key) == BINARY);
     rt_write_u8(w, (uint8_t)key);
     proto_mqtt_write_binary(w, value);
 }

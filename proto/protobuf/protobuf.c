@@ -39,7 +39,8 @@ static bool value_is_known(const struct proto_pb_field *field, uint64_t value) {
     return field->type != PROTO_PB_ENUM || proto_pb_name_of(field->names, (int32_t)value);
 }
 
-static bool field_takes(const struct proto_pb_field *field, const struct proto_pb_item *item) {
+static bool field_accepts_item(const struct proto_pb_field *field,
+                               const struct proto_pb_item *item) {
     if (is_packed(field, item)) return true;
     return item->wire == wire_of(field) && value_is_known(field, item->value);
 }
@@ -88,7 +89,7 @@ rt_err proto_pb_decode_within(const struct proto_pb_message *message, struct rt_
     size_t next = 0;
     while (proto_pb_next(&r, &item)) {
         const struct proto_pb_field *field = field_find(message, item.number, &next);
-        if (!field || !field_takes(field, &item)) continue;
+        if (!field || !field_accepts_item(field, &item)) continue;
         rt_err err = field_read(field, &item, arena, arena_max, record);
         if (err) return err;
         seen |= UINT64_C(1) << (field - message->fields);
@@ -105,7 +106,7 @@ size_t proto_pb_varint_size(uint64_t value) {
     return size;
 }
 
-static size_t length_of(const struct proto_pb_field *field, const void *item) {
+static size_t delimited_item_length(const struct proto_pb_field *field, const void *item) {
     if (proto_pb_field_is_bytes(field)) return ((const struct rt_bytes *)item)->size;
     return proto_pb_size(field->message, item);
 }
@@ -115,7 +116,7 @@ static size_t item_size(const struct proto_pb_field *field, const void *item) {
     if (!proto_pb_field_is_length(field)) {
         return proto_pb_varint_size(proto_pb_value_load(field->type, item));
     }
-    size_t size = length_of(field, item);
+    size_t size = delimited_item_length(field, item);
     return proto_pb_varint_size(size) + size;
 }
 
@@ -147,7 +148,7 @@ static void item_write(const struct proto_pb_field *field, const void *item, str
     } else if (!proto_pb_field_is_length(field)) {
         rt_write_varint(w, proto_pb_value_load(field->type, item));
     } else {
-        rt_write_varint(w, length_of(field, item));
+        rt_write_varint(w, delimited_item_length(field, item));
         if (field->type == PROTO_PB_MESSAGE) {
             proto_pb_encode(field->message, item, w);
         } else if (((const struct rt_bytes *)item)->data) {

@@ -5,11 +5,11 @@
 
 static_assert(sizeof(double) == sizeof(uint64_t), "a double is eight bytes on the wire");
 
-static void *member(void *record, uint16_t offset) {
+static void *member_at_offset(void *record, uint16_t offset) {
     return (char *)record + offset;
 }
 
-static const void *member_of(const void *record, uint16_t offset) {
+static const void *const_member_at_offset(const void *record, uint16_t offset) {
     return (const char *)record + offset;
 }
 
@@ -42,8 +42,8 @@ size_t proto_pb_field_item_size(const struct proto_pb_field *field) {
 // The capacity of a list doubles each time the count is a power of two, so it need not be stored.
 static void *list_add(const struct proto_pb_field *field, struct rt_arena *arena, void *record) {
     size_t size = proto_pb_field_item_size(field);
-    size_t *count = member(record, field->has);
-    void **items = member(record, field->offset);
+    size_t *count = member_at_offset(record, field->has);
+    void **items = member_at_offset(record, field->offset);
     if ((*count & (*count - 1)) == 0) {
         void *more = rt_arena_zero(arena, *count ? 2 * *count : 1, size);
         if (*count) memcpy(more, *items, *count * size);
@@ -56,9 +56,9 @@ void *proto_pb_field_take(const struct proto_pb_field *field, struct rt_arena *a
                           void *record) {
     if (field->label == PROTO_PB_REPEATED) return list_add(field, arena, record);
     if (field->label == PROTO_PB_OPTIONAL && field->has != PROTO_PB_NOWHERE) {
-        *(bool *)member(record, field->has) = true;
+        *(bool *)member_at_offset(record, field->has) = true;
     }
-    return member(record, field->offset);
+    return member_at_offset(record, field->offset);
 }
 
 static bool is_number(enum proto_pb_type type) {
@@ -87,7 +87,7 @@ void proto_pb_presets_store(const struct proto_pb_message *message, void *record
         if (!field->preset) continue;
         assert(is_number(field->type) && field->label == PROTO_PB_OPTIONAL);
         proto_pb_value_store(field->type, (uint64_t)(int64_t)field->preset,
-                             member(record, field->offset));
+                             member_at_offset(record, field->offset));
     }
 }
 
@@ -104,14 +104,15 @@ bool proto_pb_has_required(const struct proto_pb_message *message, uint64_t seen
 size_t proto_pb_field_count(const struct proto_pb_field *field, const void *record) {
     switch (field->label) {
     case PROTO_PB_REQUIRED: return 1;
-    case PROTO_PB_REPEATED: return *(const size_t *)member_of(record, field->has);
+    case PROTO_PB_REPEATED: return *(const size_t *)const_member_at_offset(record, field->has);
     case PROTO_PB_OPTIONAL: break;
     }
-    return field->has == PROTO_PB_NOWHERE || *(const bool *)member_of(record, field->has);
+    return field->has == PROTO_PB_NOWHERE ||
+           *(const bool *)const_member_at_offset(record, field->has);
 }
 
 const void *proto_pb_field_items(const struct proto_pb_field *field, const void *record) {
-    const void *at = member_of(record, field->offset);
+    const void *at = const_member_at_offset(record, field->offset);
     return field->label == PROTO_PB_REPEATED ? *(const void *const *)at : at;
 }
 

@@ -157,8 +157,8 @@ static rt_err type_read(struct rt_bytes bytes, uint64_t *type) {
 
 // Fast path for a command with only its type and its body. Handles types below 16, whose tags have
 // one byte.
-static bool usual_form_read(struct rt_bytes bytes, enum proto_pulsar_type *type,
-                            struct rt_bytes *body) {
+static bool command_peek_fast_path(struct rt_bytes bytes, enum proto_pulsar_type *type,
+                                   struct rt_bytes *body) {
     struct rt_reader r = rt_reader_over(bytes);
     if (rt_read_u8(&r) != (TYPE_FIELD << 3 | PROTO_PB_VARINT)) return false;
     unsigned number = rt_read_u8(&r);
@@ -174,7 +174,7 @@ rt_err proto_pulsar_command_peek(struct rt_bytes bytes, enum proto_pulsar_type *
                                  struct rt_bytes *body) {
     uint64_t number;
     bool found = false;
-    if (usual_form_read(bytes, type, body)) return RT_OK;
+    if (command_peek_fast_path(bytes, type, body)) return RT_OK;
     rt_err err = type_read(bytes, &number);
     if (err) return err;
     if (number > INT32_MAX) return RT_EPROTO;

@@ -12,7 +12,7 @@ static uint8_t *number_put(uint8_t *at, unsigned field, uint64_t value) {
 }
 
 // Whether the id has none of the fields that are rare in these commands.
-static bool is_plain(const struct proto_pulsar_id *id) {
+static bool id_has_only_common_fields(const struct proto_pulsar_id *id) {
     return !id->has_batch_index && !id->has_batch_size && !id->has_first_chunk_message_id &&
            !id->ack_set_count;
 }
@@ -43,10 +43,11 @@ static uint8_t *message_put(uint8_t *at, const struct proto_pulsar_message *mess
 
 size_t proto_pulsar_frequent_encode(const struct proto_pulsar_command *command,
                                     uint8_t body[PROTO_PULSAR_FREQUENT_MAX]) {
-    if (command->type == PROTO_PULSAR_SEND_RECEIPT && is_plain(&command->send_receipt.message_id))
+    if (command->type == PROTO_PULSAR_SEND_RECEIPT &&
+        id_has_only_common_fields(&command->send_receipt.message_id))
         return (size_t)(receipt_put(body, &command->send_receipt) - body);
-    if (command->type == PROTO_PULSAR_MESSAGE && is_plain(&command->message.message_id) &&
-        !command->message.ack_set_count)
+    if (command->type == PROTO_PULSAR_MESSAGE &&
+        id_has_only_common_fields(&command->message.message_id) && !command->message.ack_set_count)
         return (size_t)(message_put(body, &command->message) - body);
     return 0;
 }

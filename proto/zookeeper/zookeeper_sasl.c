@@ -90,7 +90,7 @@ static void field_append(struct rt_buf *out, const struct proto_zk_sasl_token *t
 }
 
 // Replaces the text by its MD5 in hexadecimal.
-static void text_hash(struct rt_buf *text) {
+static void text_replace_with_md5_hex(struct rt_buf *text) {
     uint8_t digest[RT_MD5_SIZE];
     rt_md5_of(rt_buf_bytes(text), digest);
     rt_buf_clear(text);
@@ -110,7 +110,7 @@ static void secret_hash(const struct proto_zk_sasl_token *token, const char *pas
     field_append(out, token, PROTO_ZK_SASL_NONCE);
     field_append(out, token, PROTO_ZK_SASL_CNONCE);
     if (token->has[PROTO_ZK_SASL_AUTHZID]) field_append(out, token, PROTO_ZK_SASL_AUTHZID);
-    text_hash(out);
+    text_replace_with_md5_hex(out);
 }
 
 void proto_zk_sasl_proof_append(const struct proto_zk_sasl_token *token, const char *password,
@@ -119,13 +119,13 @@ void proto_zk_sasl_proof_append(const struct proto_zk_sasl_token *token, const c
     secret_hash(token, password, &text);
     rt_buf_print(&place, "%s", method);
     field_append(&place, token, PROTO_ZK_SASL_URI);
-    text_hash(&place);
+    text_replace_with_md5_hex(&place);
     field_append(&text, token, PROTO_ZK_SASL_NONCE);
     field_append(&text, token, PROTO_ZK_SASL_NC);
     field_append(&text, token, PROTO_ZK_SASL_CNONCE);
     rt_buf_print(&text, ":auth:");
     rt_buf_append(&text, rt_buf_bytes(&place));
-    text_hash(&text);
+    text_replace_with_md5_hex(&text);
     rt_buf_append(out, rt_buf_bytes(&text));
     rt_buf_fini(&text);
     rt_buf_fini(&place);

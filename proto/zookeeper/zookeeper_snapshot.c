@@ -28,7 +28,7 @@ static void snapshot_advance(struct proto_zk_snapshot *snapshot, const struct pr
     }
 }
 
-static bool has_seal(const struct proto_zk_item *item) {
+static bool is_followed_by_checksum(const struct proto_zk_item *item) {
     return item->kind == PROTO_ZK_ITEM_END || item->kind == PROTO_ZK_ITEM_DIGEST;
 }
 
@@ -96,7 +96,7 @@ rt_err proto_zk_snapshot_decode(struct proto_zk_snapshot *snapshot, struct rt_by
     memset(item, 0, sizeof(*item));
     item->kind = snapshot->next;
     bool is_valid = fields_read(&r, arena, item);
-    if (has_seal(item)) {
+    if (is_followed_by_checksum(item)) {
         uint32_t adler = proto_zk_adler(snapshot->adler, bytes_before(*input, &r));
         bool is_sealed = rt_read_be64(&r) == adler;
         is_valid = rt_bytes_equal(read_bytes(&r), SLASH) && is_sealed;
@@ -159,7 +159,7 @@ void proto_zk_snapshot_encode(struct proto_zk_snapshot *snapshot, const struct p
     size_t start = output->size;
     struct rt_writer w = rt_writer_into(output);
     fields_write(&w, item);
-    if (has_seal(item)) {
+    if (is_followed_by_checksum(item)) {
         write_long(&w, proto_zk_adler(snapshot->adler, rt_bytes_skip(rt_buf_bytes(output), start)));
         write_bytes(&w, SLASH);
     }

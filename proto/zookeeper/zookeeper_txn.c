@@ -36,7 +36,7 @@ rt_err proto_zk_record_decode(struct rt_bytes bytes, struct rt_bytes *body) {
 enum field { PATH = 1, DATA = 2, ACL = 4, EPHEMERAL = 8, NUMBER = 16, TTL = 32, PATHS = 64 };
 
 // 0: unknown type.
-static unsigned fields_of(int32_t type) {
+static unsigned txn_fields_of_type(int32_t type) {
     switch (type) {
     case PROTO_ZK_OP_CREATE:
     case PROTO_ZK_OP_CREATE2: return PATH | DATA | ACL | EPHEMERAL | NUMBER;
@@ -73,7 +73,7 @@ static struct proto_zk_strings closed_paths_read(struct rt_reader *r, struct rt_
 
 static rt_err change_read(struct rt_reader *r, int32_t type, struct rt_arena *arena,
                           struct proto_zk_change *change) {
-    unsigned fields = fields_of(type);
+    unsigned fields = txn_fields_of_type(type);
     if (!fields) return RT_EUNSUPPORTED;
     change->type = type;
     if (fields & PATH) change->path = read_bytes(r);

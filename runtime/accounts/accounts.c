@@ -5,8 +5,8 @@
 #include "runtime/accounts/accounts_private.h"
 #include "runtime/budget_reserve.h"
 
-static void share_init(struct rt_budget *share, struct rt_budget *whole,
-                       struct rt_account *account) {
+static void budget_share_init(struct rt_budget *share, struct rt_budget *whole,
+                              struct rt_account *account) {
     rt_budget_init(share, whole->name, whole->limit_bytes);
     share->whole = whole;
     share->account = account;
@@ -20,8 +20,8 @@ static struct rt_account *account_new(struct rt_machine *machine, struct rt_byte
     if (name.size) memcpy(account->name, name.data, name.size);
     for (size_t i = 0; i < RT_QUOTA_KINDS; i++)
         atomic_init(&account->quotas[i].limit, RT_QUOTA_NONE);
-    share_init(&account->flight, &machine->budget, account);
-    share_init(&account->state, &machine->state_budget, account);
+    budget_share_init(&account->flight, &machine->budget, account);
+    budget_share_init(&account->state, &machine->state_budget, account);
     for (unsigned i = 0; i < machine->loop_count; i++)
         rt_account_loop_init(&account->loops[i], account, machine->loops[i]);
     HASH_ADD_KEYPTR(hh, machine->accounts.table, account->name, name.size, account);

@@ -38,7 +38,7 @@ static void counter_add(atomic_uint_fast64_t *counter, uint64_t more) {
 // Whether a role's account has done too little work to count as a competitor. Connections use such
 // accounts for their first commands, and monitors for their polls. That must not shorten the time
 // slices of a lone tenant.
-static bool is_negligible(struct rt_account_loop *place, uint64_t now_ns) {
+static bool is_negligible_role_account(struct rt_account_loop *place, uint64_t now_ns) {
     if (!rt_account_name_is_role(place->account->name)) return false;
     uint64_t busy_ns = atomic_load_explicit(&place->busy_ns, memory_order_relaxed);
     bool is_little = busy_ns - place->period_busy_ns < long_work_ns;
@@ -57,7 +57,7 @@ bool rt_account_contends(struct rt_account *account, struct rt_loop *loop,
     if (now_ns < place->uses[resource].next_check_ns) return place->uses[resource].is_contended;
     struct rt_accounts *accounts = &account->machine->accounts;
     struct rt_accounts_use *use = &accounts->uses[resource];
-    bool counts = !is_negligible(place, now_ns);
+    bool counts = !is_negligible_role_account(place, now_ns);
     pthread_mutex_lock(&accounts->lock);
     uint64_t until_ns =
         use->last && use->last != account ? use->last_until_ns : use->other_until_ns;
@@ -120,7 +120,7 @@ bool rt_account_should_yield(struct rt_account *account, struct rt_loop *loop) {
 
 // WAITING
 
-static void timer_advance(struct rt_account_loop *place, uint64_t due_ns) {
+static void timer_arm_no_later_than(struct rt_account_loop *place, uint64_t due_ns) {
     if (rt_timer_is_armed(&place->timer) && place->timer_ns <= due_ns) return;
     place->timer_ns = due_ns;
     rt_timer_at(&place->timer, due_ns);
@@ -128,9 +128,9 @@ static void timer_advance(struct rt_account_loop *place, uint64_t due_ns) {
 
 static void timer_update(struct rt_account_loop *place) {
     if (!rt_list_is_empty(&place->queues[RT_WAITS_TURN]))
-        timer_advance(place, place->paid_ns > credit_ns ? place->paid_ns - credit_ns : 0);
+        timer_arm_no_later_than(place, place->paid_ns > credit_ns ? place->paid_ns - credit_ns : 0);
     else if (!rt_list_is_empty(&place->queues[RT_WAITS_MEMORY]))
-        timer_advance(place, rt_loop_now(place->timer.loop) + memory_poll_ns);
+        timer_arm_no_later_than(place, rt_loop_now(place->timer.loop) + memory_poll_ns);
     else
         rt_timer_cancel(&place->timer);
 }
@@ -146,7 +146,7 @@ void rt_account_wait_cancel(struct rt_account_wait *wait) {
 }
 
 // Work that waits again goes behind the others, and is left for the next turn.
-static void queue_run(struct rt_account_loop *place, enum rt_wait_reason reason) {
+static void waiting_work_run(struct rt_account_loop *place, enum rt_wait_reason reason) {
     struct rt_account *account = place->account;
     struct rt_list *queue = &place->queues[reason];
     const struct rt_budget *budget = account->name[0] ? &account->flight : account->flight.whole;
@@ -174,12 +174,12 @@ static void memory_wait_report(struct rt_account_loop *place) {
                 rt_budget_used(account->flight.whole));
 }
 
-static void queues_fire(struct rt_timer *timer) {
+static void on_wait_queues_timer(struct rt_timer *timer) {
     struct rt_account_loop *place = rt_container_of(timer, struct rt_account_loop, timer);
     struct rt_account *account = rt_account_hold(place->account);
-    queue_run(place, RT_WAITS_MEMORY);
+    waiting_work_run(place, RT_WAITS_MEMORY);
     memory_wait_report(place);
-    queue_run(place, RT_WAITS_TURN);
+    waiting_work_run(place, RT_WAITS_TURN);
     timer_update(place);
     rt_account_drop(account);
 }
@@ -227,7 +227,7 @@ void rt_account_count_waiting(struct rt_account *account, const struct rt_loop *
 void rt_account_loop_init(struct rt_account_loop *place, struct rt_account *account,
                           struct rt_loop *loop) {
     place->account = account;
-    rt_timer_init(&place->timer, loop, queues_fire, "account.turn");
+    rt_timer_init(&place->timer, loop, on_wait_queues_timer, "account.turn");
     rt_list_init(&place->queues[RT_WAITS_MEMORY]);
     rt_list_init(&place->queues[RT_WAITS_TURN]);
 }

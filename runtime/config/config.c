@@ -19,7 +19,7 @@ void rt_config_defaults(const struct rt_option_table *table, void *config) {
     for (size_t i = 0; i < table->count; i++) {
         const struct rt_option *option = &table->options[i];
         if (option->type == RT_OPTION_TEXT) *text_field(option, config) = NULL;
-        text_store(option, config, rt_option_follows(option, "") ? "" : option->fallback);
+        text_store(option, config, rt_option_defaults_to_other(option, "") ? "" : option->fallback);
     }
 }
 
@@ -39,13 +39,14 @@ void rt_config_copy(const struct rt_option_table *table, void *to, const void *f
     }
 }
 
-static void leader_follow(const struct rt_config_loading *loading, size_t index, void *config) {
+static void default_copy_from_other_option(const struct rt_config_loading *loading, size_t index,
+                                           void *config) {
     const struct rt_option *option = &loading->table->options[index];
     const char *text = "";
     for (size_t i = 0; i < loading->given_count; i++) {
         if (loading->given[i].option == (int)index) text = loading->given[i].text;
     }
-    if (!rt_option_follows(option, text)) return;
+    if (!rt_option_defaults_to_other(option, text)) return;
     const struct rt_option *leader = rt_config_option(loading->table, option->fallback);
     if (!leader) rt_panic("option %s: its default names no option", option->name);
     rt_option_store(option, config, rt_option_load(leader, config));
@@ -67,7 +68,8 @@ rt_err rt_config_load(const struct rt_option_table *table, void *config,
         if (given->option == CONFIG_NONE) continue;
         text_store(&table->options[given->option], config, given->text);
     }
-    for (size_t i = 0; good && i < table->count; i++) leader_follow(&loading, i, config);
+    for (size_t i = 0; good && i < table->count; i++)
+        default_copy_from_other_option(&loading, i, config);
     rt_config_loading_fini(&loading);
     return good ? RT_OK : RT_EINVAL;
 }
@@ -86,11 +88,11 @@ void rt_config_reload(const struct rt_option_table *table, void *config, const v
         const char *shown = is_secret ? "***" : text.size ? (const char *)text.data : "";
         if (option->reloadable) {
             rt_option_store(option, config, value);
-            rt_config_say(report, CONFIG_NOTE, table->name, "%s=%.*s took effect", option->name,
-                          size, shown);
+            rt_config_report_add(report, CONFIG_NOTE, table->name, "%s=%.*s took effect",
+                                 option->name, size, shown);
         } else {
-            rt_config_say(report, CONFIG_WARNING, table->name, "%s=%.*s needs a restart",
-                          option->name, size, shown);
+            rt_config_report_add(report, CONFIG_WARNING, table->name, "%s=%.*s needs a restart",
+                                 option->name, size, shown);
         }
         rt_buf_fini(&text);
     }

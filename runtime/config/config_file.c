@@ -19,7 +19,7 @@ bool rt_config_refuse_near_miss(struct rt_config_loading *loading, const char *k
     if (!value[0] || (!rt_config_has_capacity(loading->report) && loading->report->errors))
         return false;
     if (!rt_config_is_near_miss(loading->table, key, &why)) return false;
-    rt_config_say(loading->report, CONFIG_ERROR, where, "%.80s: %s", key, why.text);
+    rt_config_report_add(loading->report, CONFIG_ERROR, where, "%.80s: %s", key, why.text);
     return true;
 }
 
@@ -36,8 +36,8 @@ static void unknown_key_report(struct rt_config_loading *loading, const char *ke
     if (rt_config_has_capacity(loading->report)) {
         rt_config_suggest(table, key, false, &suggestion);
     }
-    rt_config_say(loading->report, CONFIG_WARNING, where, "unknown key %.80s%s", key,
-                  suggestion.text);
+    rt_config_report_add(loading->report, CONFIG_WARNING, where, "unknown key %.80s%s", key,
+                         suggestion.text);
 }
 
 static bool extra_key_offer(struct rt_config_loading *loading, const char *key, const char *value,
@@ -45,7 +45,8 @@ static bool extra_key_offer(struct rt_config_loading *loading, const char *key, 
     struct rt_config_extra *extra = loading->source->extra;
     struct rt_why why = {{0}};
     if (!extra || !extra->take(extra, key, value, &why)) return false;
-    if (why.text[0]) rt_config_say(loading->report, CONFIG_ERROR, where, "%s: %s", key, why.text);
+    if (why.text[0])
+        rt_config_report_add(loading->report, CONFIG_ERROR, where, "%s: %s", key, why.text);
     return true;
 }
 
@@ -58,7 +59,7 @@ void rt_config_apply_key(struct rt_config_loading *loading, const char *key, con
 
 // When several tables are loaded from one file, only the table that has the key warns about its
 // value.
-static bool is_ours(const struct rt_config_loading *loading, const char *key) {
+static bool is_key_of_this_table(const struct rt_config_loading *loading, const char *key) {
     return !loading->source->extra || rt_config_knows(loading->table, key);
 }
 
@@ -71,9 +72,9 @@ char *rt_config_unquote(struct rt_config_loading *loading, const char *key, cons
     char *text = rt_strdup(has_quotes ? value + 1 : value);
     if (!has_quotes) return text;
     text[size - 2] = '\0';
-    if (!is_ours(loading, key)) return text;
-    rt_config_say(loading->report, CONFIG_WARNING, where,
-                  "%s: the quotes around the value are dropped; write it without", key);
+    if (!is_key_of_this_table(loading, key)) return text;
+    rt_config_report_add(loading->report, CONFIG_WARNING, where,
+                         "%s: the quotes around the value are dropped; write it without", key);
     return text;
 }
 
@@ -87,8 +88,8 @@ static void cut_comment(struct rt_config_loading *loading, struct rt_properties 
     size_t size = entry->comment_at;
     while (size > 0 && strchr(" \t", value[size - 1])) size--;
     value[size] = '\0';
-    if (!is_ours(loading, (const char *)entry->key.data)) return;
-    rt_config_say(
+    if (!is_key_of_this_table(loading, (const char *)entry->key.data)) return;
+    rt_config_report_add(
         loading->report, CONFIG_WARNING, where,
         "%s: the text from # on is dropped as a comment; write \\# if it is a part of the "
         "value",
@@ -104,7 +105,7 @@ static void load_text(struct rt_config_loading *loading, const char *path, struc
         char where[WHERE_SIZE];
         snprintf(where, sizeof(where), "%s:%u", path, p.entry_line);
         if (err) {
-            rt_config_say(loading->report, CONFIG_ERROR, where, "%s", p.error);
+            rt_config_report_add(loading->report, CONFIG_ERROR, where, "%s", p.error);
             continue;
         }
         const char *key = (const char *)p.key.data;
@@ -125,8 +126,8 @@ void rt_config_load_file(struct rt_config_loading *loading) {
     if (rt_config_read_file(path, &text, &why)) {
         // Skips the path at the start of `why`, since the report puts it in front, too.
         struct rt_bytes reason = rt_bytes_skip(rt_bytes_of(why.text), strlen(path) + 2);
-        rt_config_say(loading->report, CONFIG_ERROR, path, "%s",
-                      reason.size ? (const char *)reason.data : "cannot be read");
+        rt_config_report_add(loading->report, CONFIG_ERROR, path, "%s",
+                             reason.size ? (const char *)reason.data : "cannot be read");
     } else {
         load_text(loading, path, rt_buf_bytes(&text));
     }

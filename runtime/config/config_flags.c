@@ -41,7 +41,8 @@ static const char *env_spelling(const struct rt_option_table *table, const char 
 // GEMINGA_BOOKIE_SERVICE_PORT_NAME, GEMINGA_BOOKIE_PORT=tcp://10.0.0.5:3181 and
 // GEMINGA_BOOKIE_PORT_3181_TCP. They do not configure anything here.
 
-static bool is_set(const char *const *environment, struct rt_bytes service, const char *rest) {
+static bool is_service_variable_set(const char *const *environment, struct rt_bytes service,
+                                    const char *rest) {
     size_t size = strlen(rest);
     for (; *environment; environment++) {
         const char *end = *environment + service.size;
@@ -63,27 +64,30 @@ static bool is_service_port(const char *const *environment, struct rt_bytes serv
                             const char *port) {
     char url[CONFIG_NAME_SIZE];
     snprintf(url, sizeof(url), "_PORT_%.60s_TCP", port);
-    return !is_set(environment, service, "_PORT") || is_set(environment, service, url);
+    return !is_service_variable_set(environment, service, "_PORT") ||
+           is_service_variable_set(environment, service, url);
 }
 
 // `rest` is what follows the name of the Service in the variable.
-static bool is_of_service(const char *const *environment, struct rt_bytes service, const char *rest,
-                          const char *value) {
+static bool is_k8s_service_port_variable(const char *const *environment, struct rt_bytes service,
+                                         const char *rest, const char *value) {
     static const char port[] = "_PORT", service_port[] = "_SERVICE_PORT";
     const char *more = rest + strlen(port);
     if (strncmp(rest, port, strlen(port)) == 0 && (*more == '=' || *more == '_'))
         return is_service_url(value) || (*more == '_' && more[1] >= '0' && more[1] <= '9');
     more = rest + strlen(service_port);
     return strncmp(rest, service_port, strlen(service_port)) == 0 &&
-           (*more == '=' || *more == '_') && is_set(environment, service, "_SERVICE_HOST") &&
+           (*more == '=' || *more == '_') &&
+           is_service_variable_set(environment, service, "_SERVICE_HOST") &&
            is_service_port(environment, service, value);
 }
 
-static bool is_of_kubernetes(const char *const *environment, const char *variable) {
+static bool is_injected_by_kubernetes(const char *const *environment, const char *variable) {
     const char *equals = strchr(variable, '=');
     for (const char *at = variable; at < equals; at++) {
         struct rt_bytes service = RT_BYTES(variable, (size_t)(at - variable));
-        if (*at == '_' && is_of_service(environment, service, at, equals + 1)) return true;
+        if (*at == '_' && is_k8s_service_port_variable(environment, service, at, equals + 1))
+            return true;
     }
     return false;
 }
@@ -94,8 +98,8 @@ static void unknown_variable_report(struct rt_config_loading *loading, const cha
     struct rt_why suggestion = {{0}};
     rt_config_suggest(loading->table, name, false, &suggestion);
     if (suggestion.text[0] == '\0') return;
-    rt_config_say(loading->report, CONFIG_WARNING, "environment", "unknown variable %s%.80s%s",
-                  env_prefix, name, suggestion.text);
+    rt_config_report_add(loading->report, CONFIG_WARNING, "environment",
+                         "unknown variable %s%.80s%s", env_prefix, name, suggestion.text);
 }
 
 // Notes that a variable is ignored as a Service's. An operator may have set, say,
@@ -104,9 +108,9 @@ static void service_variable_warn(struct rt_config_loading *loading, const char 
                                   const char *value) {
     const char *known = env_spelling(loading->table, name);
     if (known == name || is_service_url(value)) return;
-    rt_config_say(loading->report, CONFIG_NOTE, "environment",
-                  "%s%s has no effect, since Kubernetes sets it for a Service; write %s%s",
-                  env_prefix, name, env_prefix, known);
+    rt_config_report_add(loading->report, CONFIG_NOTE, "environment",
+                         "%s%s has no effect, since Kubernetes sets it for a Service; write %s%s",
+                         env_prefix, name, env_prefix, known);
 }
 
 enum variables { VARIABLES_OF_OTHERS, VARIABLES_OF_IMAGES, VARIABLES_BARE, VARIABLES_OWN };
@@ -125,7 +129,7 @@ static bool variable_name(const char *variable, const char *prefix, char name[CO
 
 // Without a prefix, only names with a capital letter, _ or . are read: `brokerServicePort` is meant
 // for us, but `config` or `port` may belong to another program.
-static bool is_distinctive(const char *name) {
+static bool is_readable_without_prefix(const char *name) {
     return name[strcspn(name, "ABCDEFGHIJKLMNOPQRSTUVWXYZ_.")] != '\0';
 }
 
@@ -141,7 +145,7 @@ static void load_variable(struct rt_config_loading *loading, const char *variabl
     const char *const prefixes[] = {table->env_prefix, image_prefix, "", env_prefix};
     char name[CONFIG_NAME_SIZE], where[WHERE_SIZE];
     if (!prefixes[kind] || !variable_name(variable, prefixes[kind], name)) return;
-    if (is_of_kubernetes(loading->source->environment, variable)) {
+    if (is_injected_by_kubernetes(loading->source->environment, variable)) {
         if (kind == VARIABLES_OWN) service_variable_warn(loading, name, strchr(variable, '=') + 1);
         return;
     }
@@ -150,7 +154,7 @@ static void load_variable(struct rt_config_loading *loading, const char *variabl
     if (kind == VARIABLES_OF_IMAGES || kind == VARIABLES_OF_OTHERS) {
         rt_config_apply_key(loading, name, value, where);
     } else if (kind == VARIABLES_BARE) {
-        if (is_distinctive(name) &&
+        if (is_readable_without_prefix(name) &&
             !rt_config_give(loading, name, value, where, CONFIG_RANK_FILE) &&
             is_written_as_key(name))
             rt_config_refuse_near_miss(loading, name, value, where);
@@ -244,17 +248,18 @@ static void unknown_flag_report(struct rt_config_loading *loading, const char *f
                                 const char *where) {
     struct rt_why suggestion = {{0}};
     rt_config_suggest(loading->table, flag, true, &suggestion);
-    rt_config_say(loading->report, CONFIG_ERROR, where, "unknown flag%s",
-                  suggestion.text[0] ? suggestion.text : "; --help lists the flags");
+    rt_config_report_add(loading->report, CONFIG_ERROR, where, "unknown flag%s",
+                         suggestion.text[0] ? suggestion.text : "; --help lists the flags");
 }
 
 static void unknown_short_flag_report(struct rt_config_loading *loading, const char *argument) {
     struct rt_why suggestion = {{0}};
     rt_config_suggest(loading->table, argument + 1, true, &suggestion);
-    rt_config_say(loading->report, CONFIG_ERROR, "arguments", "unknown flag %.80s%s", argument,
-                  suggestion.text[0] ? suggestion.text
-                                     : "; --help lists the flags, and arguments behind a single "
-                                       "-- are no flags");
+    rt_config_report_add(
+        loading->report, CONFIG_ERROR, "arguments", "unknown flag %.80s%s", argument,
+        suggestion.text[0] ? suggestion.text
+                           : "; --help lists the flags, and arguments behind a single "
+                             "-- are no flags");
 }
 
 // Copies the name of a flag, which may have a value after `=`. Returns that value, or NULL.
@@ -296,18 +301,19 @@ static int load_flag(struct rt_config_loading *loading, const char *argument, co
     if (value) {
         rt_config_give(loading, name, value, where, CONFIG_RANK_FLAG);
     } else {
-        rt_config_say(loading->report, CONFIG_ERROR, where, "needs a value: %s=...", where);
+        rt_config_report_add(loading->report, CONFIG_ERROR, where, "needs a value: %s=...", where);
     }
     return taken;
 }
 
-static void load_rest(struct rt_config_loading *loading, const char *argument, const char **rest,
-                      size_t *rest_count) {
+static void positional_argument_add(struct rt_config_loading *loading, const char *argument,
+                                    const char **rest, size_t *rest_count) {
     if (rest_count) {
         rest[(*rest_count)++] = argument;
         return;
     }
-    rt_config_say(loading->report, CONFIG_ERROR, "arguments", "%.80s is not a flag", argument);
+    rt_config_report_add(loading->report, CONFIG_ERROR, "arguments", "%.80s is not a flag",
+                         argument);
 }
 
 void rt_config_load_flags(struct rt_config_loading *loading, const char **rest,
@@ -329,7 +335,7 @@ void rt_config_load_flags(struct rt_config_loading *loading, const char **rest,
             unknown_short_flag_report(loading, argument);
             i++;
         } else {
-            load_rest(loading, argument, rest, rest_count);
+            positional_argument_add(loading, argument, rest, rest_count);
             i++;
         }
     }

@@ -73,17 +73,18 @@ static bool first_name_loses(const struct rt_option *option, const struct rt_con
            !is_first_name(option, second->name);
 }
 
-static void warn_of_two(struct rt_config_loading *loading, const struct rt_config_given *old,
-                        const char *name, const char *text, const char *where, bool old_counts) {
+static void duplicate_key_warn(struct rt_config_loading *loading, const struct rt_config_given *old,
+                               const char *name, const char *text, const char *where,
+                               bool old_counts) {
     bool differ = old->rank == CONFIG_RANK_FILE && old->text[0] && text[0] &&
                   strcmp(old->text, text) != 0 && !is_unset(old->text) && !is_unset(text);
     if (!differ) return;
     if (old_counts) {
-        rt_config_say(loading->report, CONFIG_WARNING, where, "%s has no effect: %s is set at %s",
-                      name, old->name, old->where);
+        rt_config_report_add(loading->report, CONFIG_WARNING, where,
+                             "%s has no effect: %s is set at %s", name, old->name, old->where);
     } else if (strcmp(old->name, name) == 0) {
-        rt_config_say(loading->report, CONFIG_WARNING, where,
-                      "%s is set again: the value at %s has no effect", name, old->where);
+        rt_config_report_add(loading->report, CONFIG_WARNING, where,
+                             "%s is set again: the value at %s has no effect", name, old->where);
     }
 }
 
@@ -114,7 +115,8 @@ bool rt_config_give(struct rt_config_loading *loading, const char *name, const c
     struct rt_config_given *given = given_find(loading, name, option, foreign);
     if (given) {
         bool old_counts = new_value_loses(loading, given, name, text, rank);
-        if (rank == CONFIG_RANK_FILE) warn_of_two(loading, given, name, text, where, old_counts);
+        if (rank == CONFIG_RANK_FILE)
+            duplicate_key_warn(loading, given, name, text, where, old_counts);
         if (old_counts) return true;
         given_clear(given);
     } else {
@@ -142,20 +144,20 @@ void rt_config_loading_fini(struct rt_config_loading *loading) {
 static void option_check(struct rt_config_loading *loading, const struct rt_config_given *given) {
     const struct rt_option *option = &loading->table->options[given->option];
     if (option->old_name && strcmp(given->name, option->old_name) == 0) {
-        rt_config_say(loading->report, CONFIG_WARNING, given->where, "%s is now called %s",
-                      given->name, option->name);
+        rt_config_report_add(loading->report, CONFIG_WARNING, given->where, "%s is now called %s",
+                             given->name, option->name);
     }
     union rt_option_value value;
     struct rt_why why = {{0}};
     if (!rt_option_parse(option, given->text, &value, &why)) return;
     struct shown shown = value_shown(given);
-    rt_config_say(loading->report, CONFIG_ERROR, given->where, "%s=%.*s%s %s", given->name,
-                  shown.size, shown.text, shown.dots, why.text);
+    rt_config_report_add(loading->report, CONFIG_ERROR, given->where, "%s=%.*s%s %s", given->name,
+                         shown.size, shown.text, shown.dots, why.text);
 }
 
 // `silent` is one accepted value. "false" also accepts no, off and 0, since Java treats everything
 // but "true" as false.
-static bool value_is(const char *text, struct rt_bytes silent) {
+static bool matches_accepted_value(const char *text, struct rt_bytes silent) {
     size_t size = strlen(text);
     if (size == silent.size && strncasecmp(text, (const char *)silent.data, size) == 0) return true;
     static const char *const no[] = {"no", "off", "0"};
@@ -166,12 +168,12 @@ static bool value_is(const char *text, struct rt_bytes silent) {
     return false;
 }
 
-static bool is_silent(const struct rt_foreign_key *key, const char *text) {
+static bool foreign_value_is_accepted(const struct rt_foreign_key *key, const char *text) {
     if (!text[0] || key->fate == RT_FOREIGN_HARMLESS) return true;
     const char *silent = key->silent;
     while (*silent) {
         size_t size = strcspn(silent, "|");
-        if (value_is(text, RT_BYTES(silent, size))) return true;
+        if (matches_accepted_value(text, RT_BYTES(silent, size))) return true;
         silent += size + (silent[size] ? 1 : 0);
     }
     return false;
@@ -180,15 +182,16 @@ static bool is_silent(const struct rt_foreign_key *key, const char *text) {
 static void foreign_key_check(struct rt_config_loading *loading,
                               const struct rt_config_given *given) {
     const struct rt_foreign_key *key = rt_config_foreign(loading->table, (size_t)given->foreign);
-    if (is_silent(key, given->text)) return;
+    if (foreign_value_is_accepted(key, given->text)) return;
     struct shown shown = value_shown(given);
     if (key->fate == RT_FOREIGN_REFUSED) {
-        rt_config_say(loading->report, CONFIG_ERROR, given->where,
-                      "%s=%.*s%s is not supported: %s; remove it to start without", given->name,
-                      shown.size, shown.text, shown.dots, key->missing);
+        rt_config_report_add(loading->report, CONFIG_ERROR, given->where,
+                             "%s=%.*s%s is not supported: %s; remove it to start without",
+                             given->name, shown.size, shown.text, shown.dots, key->missing);
     } else {
-        rt_config_say(loading->report, CONFIG_WARNING, given->where, "%s=%.*s%s has no effect: %s",
-                      given->name, shown.size, shown.text, shown.dots, key->missing);
+        rt_config_report_add(loading->report, CONFIG_WARNING, given->where,
+                             "%s=%.*s%s has no effect: %s", given->name, shown.size, shown.text,
+                             shown.dots, key->missing);
     }
 }
 

@@ -21,7 +21,7 @@ union rt_option_value {
 rt_err rt_option_parse(const struct rt_option *option, const char *text,
                        union rt_option_value *value, struct rt_why *why);
 // Whether this text makes a BOOL take the value of another option, whose name is its `fallback`.
-bool rt_option_follows(const struct rt_option *option, const char *text);
+bool rt_option_defaults_to_other(const struct rt_option *option, const char *text);
 void rt_option_store(const struct rt_option *option, void *config, union rt_option_value value);
 union rt_option_value rt_option_load(const struct rt_option *option, const void *config);
 bool rt_option_equal(const struct rt_option *option, union rt_option_value a,
@@ -57,8 +57,8 @@ struct rt_config_loading {
 
 enum rt_config_severity { CONFIG_NOTE, CONFIG_WARNING, CONFIG_ERROR };
 // Adds "where: error: text". After a hundred lines it only counts errors and warnings.
-void rt_config_say(struct rt_config_report *report, enum rt_config_severity severity,
-                   const char *where, const char *format, ...) RT_PRINTF(4, 5);
+void rt_config_report_add(struct rt_config_report *report, enum rt_config_severity severity,
+                          const char *where, const char *format, ...) RT_PRINTF(4, 5);
 bool rt_config_has_capacity(const struct rt_config_report *report);
 
 // The index of the option with this name (also and old_name included), or CONFIG_NONE.

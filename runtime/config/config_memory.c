@@ -17,7 +17,7 @@ static bool is_given(const struct rt_config_loading *loading, int option) {
 
 // Reads the sources again. The caller drops the report, since the first loading has reported every
 // problem.
-static void load_again(struct rt_config_loading *loading) {
+static void sources_reload(struct rt_config_loading *loading) {
     if (loading->source->file) rt_config_load_file(loading);
     if (loading->source->environment) rt_config_load_environment(loading);
     rt_config_load_flags(loading, NULL, NULL);
@@ -31,7 +31,7 @@ bool rt_config_is_stated(const struct rt_option_table *table, const struct rt_co
     int option = rt_config_find(table, name);
     assert(option != CONFIG_NONE);
     again.extra = NULL;
-    load_again(&loading);
+    sources_reload(&loading);
     bool is_stated = is_given(&loading, option);
     rt_config_loading_fini(&loading);
     rt_config_report_fini(&repeated);
@@ -64,8 +64,9 @@ static void key_list_append(struct rt_buf *list, const struct rt_option *option,
     rt_config_get(option, config, list);
 }
 
-static void key_fit(const struct rt_config_loading *loading, void *config,
-                    const struct rt_memory_key *key, struct rt_memory_plan *plan) {
+static void size_option_fit_to_memory(const struct rt_config_loading *loading, void *config,
+                                      const struct rt_memory_key *key,
+                                      struct rt_memory_plan *plan) {
     int index = rt_config_find(loading->table, key->name);
     assert(index != CONFIG_NONE);
     const struct rt_option *option = &loading->table->options[index];
@@ -87,8 +88,8 @@ void rt_config_fit_memory(const struct rt_option_table *table, void *config,
     struct rt_config_report repeated = {0};
     struct rt_config_loading loading = {.table = table, .source = &again, .report = &repeated};
     again.extra = NULL;
-    load_again(&loading);
-    for (; keys->name; keys++) key_fit(&loading, config, keys, plan);
+    sources_reload(&loading);
+    for (; keys->name; keys++) size_option_fit_to_memory(&loading, config, keys, plan);
     rt_config_loading_fini(&loading);
     rt_config_report_fini(&repeated);
 }
@@ -96,20 +97,22 @@ void rt_config_fit_memory(const struct rt_option_table *table, void *config,
 void rt_memory_plan_finish(struct rt_memory_plan *plan, struct rt_config_report *report) {
     uint64_t limit = plan->limit_bytes, need = plan->bytes + RT_MEMORY_BASE_BYTES;
     if (limit && limit < RT_MEMORY_LEAST_BYTES)
-        rt_config_say(report, CONFIG_WARNING, "memory",
-                      "the limit of %" PRIu64 " MiB is too low: give the server at least %d MiB",
-                      limit >> 20, RT_MEMORY_LEAST_BYTES >> 20);
+        rt_config_report_add(report, CONFIG_WARNING, "memory",
+                             "the limit of %" PRIu64
+                             " MiB is too low: give the server at least %d MiB",
+                             limit >> 20, RT_MEMORY_LEAST_BYTES >> 20);
     else if (limit && need > limit && plan->given.size)
-        rt_config_say(
+        rt_config_report_add(
             report, CONFIG_WARNING, "memory",
             "with %.*s the server may need %" PRIu64 " MiB and be killed at its limit of %" PRIu64
             " MiB: raise the limit, or remove these settings",
             (int)plan->given.size, (const char *)plan->given.data, need >> 20, limit >> 20);
     if (plan->beyond_pool.size)
-        rt_config_say(report, CONFIG_WARNING, "memory",
-                      "clients cannot use %.*s in full, since that does not fit into the server's "
-                      "memory: raise its limit, or lower these settings",
-                      (int)plan->beyond_pool.size, (const char *)plan->beyond_pool.data);
+        rt_config_report_add(
+            report, CONFIG_WARNING, "memory",
+            "clients cannot use %.*s in full, since that does not fit into the server's "
+            "memory: raise its limit, or lower these settings",
+            (int)plan->beyond_pool.size, (const char *)plan->beyond_pool.data);
     rt_buf_fini(&plan->beyond_pool);
     rt_buf_fini(&plan->given);
 }

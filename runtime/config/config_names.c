@@ -32,8 +32,8 @@ static void blank_out_controls(char *text) {
     }
 }
 
-void rt_config_say(struct rt_config_report *report, enum rt_config_severity severity,
-                   const char *where, const char *format, ...) {
+void rt_config_report_add(struct rt_config_report *report, enum rt_config_severity severity,
+                          const char *where, const char *format, ...) {
     bool has_room = rt_config_has_capacity(report);
     report->errors += severity == CONFIG_ERROR;
     report->warnings += severity == CONFIG_WARNING;
@@ -104,7 +104,8 @@ bool rt_config_knows(const struct rt_option_table *table, const char *name) {
            rt_config_find_foreign(table, name) != CONFIG_NONE;
 }
 
-static const char *protecting_key_near(const struct rt_option_table *table, const char *name) {
+static const char *similar_security_key_find(const struct rt_option_table *table,
+                                             const char *name) {
     for (const char *const *key = table->protecting; key && *key; key++) {
         if (rt_names_nearly_equal(name, *key)) return *key;
     }
@@ -119,7 +120,7 @@ static const char *protecting_key_near(const struct rt_option_table *table, cons
 
 bool rt_config_is_near_miss(const struct rt_option_table *table, const char *name,
                             struct rt_why *why) {
-    const char *key = protecting_key_near(table, name);
+    const char *key = similar_security_key_find(table, name);
     if (key)
         RT_IGNORE(rt_why_set(why, RT_EINVAL,
                              "unknown key, and nearly %s, which protects the server: correct or "

@@ -76,7 +76,7 @@ static bool list_has(const char *list, struct rt_bytes key) {
 }
 
 // Leaves out the brackets of blocks and of Erlang's terms: `tls{` and `[{rabbit,`.
-static struct rt_bytes key_word(const char *key) {
+static struct rt_bytes key_without_brackets(const char *key) {
     key += strspn(key, "[{\"");
     return RT_BYTES(key, strcspn(key, "[{\","));
 }
@@ -95,8 +95,8 @@ static bool has_our_spelling(const char *key) {
 }
 
 // Returns the index of the server that has this key, or SERVER_COUNT.
-static size_t server_of(const char *key, bool *is_protecting) {
-    const struct rt_bytes word = key_word(key);
+static size_t server_index_of_key(const char *key, bool *is_protecting) {
+    const struct rt_bytes word = key_without_brackets(key);
     size_t i = 0;
     while (i < SERVER_COUNT && !list_has(servers[i].protecting, word)) i++;
     *is_protecting = i < SERVER_COUNT;
@@ -116,15 +116,15 @@ bool rt_config_refuse_other_server(struct rt_config_report *report, const char *
         if (err) continue;
         const char *key = (const char *)p.key.data;
         bool is_protecting;
-        const size_t index = server_of(key, &is_protecting);
+        const size_t index = server_index_of_key(key, &is_protecting);
         counts[index]++;
         ours += index == SERVER_COUNT && has_our_spelling(key);
         if (!is_protecting || !asks_for_protection(key, (const char *)p.value.data)) continue;
         char where[WHERE_SIZE];
         snprintf(where, sizeof(where), "%s:%u", path, p.entry_line);
-        rt_config_say(report, CONFIG_ERROR, where,
-                      "%.80s is a key of %s, and would not protect this server: %s", key,
-                      servers[index].name, servers[index].advice);
+        rt_config_report_add(report, CONFIG_ERROR, where,
+                             "%.80s is a key of %s, and would not protect this server: %s", key,
+                             servers[index].name, servers[index].advice);
     }
     rt_properties_fini(&p);
     for (size_t i = 0; i < SERVER_COUNT; i++) {
@@ -133,7 +133,7 @@ bool rt_config_refuse_other_server(struct rt_config_report *report, const char *
         if (counts[i] > counts[likeliest]) likeliest = i;
     }
     if (theirs > ours)
-        rt_config_say(report, CONFIG_ERROR, path, "this is a configuration of %s: %s",
-                      servers[likeliest].name, servers[likeliest].advice);
+        rt_config_report_add(report, CONFIG_ERROR, path, "this is a configuration of %s: %s",
+                             servers[likeliest].name, servers[likeliest].advice);
     return report->errors > errors;
 }

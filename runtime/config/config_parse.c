@@ -35,7 +35,7 @@ void rt_properties_fini(struct rt_properties *properties) {
 }
 
 // Removes one natural line from the input and returns it without its end and leading blanks.
-static struct rt_bytes natural_line(struct rt_properties *p) {
+static struct rt_bytes natural_line_read(struct rt_properties *p) {
     size_t size = 0;
     while (size < p->left.size && p->left.data[size] != '\n' && p->left.data[size] != '\r') size++;
     struct rt_bytes line = {p->left.data, size};
@@ -55,17 +55,17 @@ static bool is_continued(struct rt_bytes line) {
 
 // Collects the next entry in p->logical, with escapes unresolved. Returns false at the end of the
 // input.
-static bool logical_line(struct rt_properties *p) {
+static bool logical_line_read(struct rt_properties *p) {
     rt_buf_clear(&p->logical);
     struct rt_bytes line = {NULL, 0};
     while (p->left.size > 0 && (line.size == 0 || line.data[0] == '#' || line.data[0] == '!')) {
         p->entry_line = p->line;
-        line = natural_line(p);
+        line = natural_line_read(p);
     }
     if (line.size == 0 || line.data[0] == '#' || line.data[0] == '!') return false;
     while (is_continued(line)) {
         rt_buf_append(&p->logical, RT_BYTES(line.data, line.size - 1));
-        line = natural_line(p);
+        line = natural_line_read(p);
     }
     rt_buf_append(&p->logical, line);
     return true;
@@ -133,8 +133,8 @@ static struct rt_bytes without_trailing_blanks(struct rt_bytes line) {
 
 // Copies a key (if `comment_at` is NULL) or a whole value, and returns the rest of the text. Sets
 // `comment_at` to the value's first unescaped # after a blank.
-static struct rt_bytes take(struct rt_bytes text, size_t *comment_at, struct rt_buf *out,
-                            const char **error) {
+static struct rt_bytes key_or_value_unescape(struct rt_bytes text, size_t *comment_at,
+                                             struct rt_buf *out, const char **error) {
     bool is_key = !comment_at;
     // A value always has its key before it, so data[-1] is valid.
     bool behind_blank = !is_key && text.size > 0 && is_blank(text.data[-1]);
@@ -156,28 +156,28 @@ static struct rt_bytes take(struct rt_bytes text, size_t *comment_at, struct rt_
     return text;
 }
 
-static void terminate(struct rt_buf *buf) {
+static void nul_terminate(struct rt_buf *buf) {
     rt_buf_reserve(buf, 1);
     buf->data[buf->size] = '\0';
 }
 
 rt_err rt_properties_next(struct rt_properties *properties) {
     struct rt_properties *p = properties;
-    if (!logical_line(p)) return RT_ENOTFOUND;
+    if (!logical_line_read(p)) return RT_ENOTFOUND;
     rt_buf_clear(&p->key);
     rt_buf_clear(&p->value);
     p->error = NULL;
     struct rt_bytes text = without_trailing_blanks(rt_buf_bytes(&p->logical));
     p->comment_at = 0;
-    text = take(text, NULL, &p->key, &p->error);
+    text = key_or_value_unescape(text, NULL, &p->key, &p->error);
     while (text.size > 0 && is_blank(text.data[0])) text = rt_bytes_skip(text, 1);
     if (text.size > 0 && is_separator(text.data[0])) text = rt_bytes_skip(text, 1);
     while (text.size > 0 && is_blank(text.data[0])) text = rt_bytes_skip(text, 1);
     p->has_quote = text.size > 0 && (text.data[0] == '"' || text.data[0] == '\'');
-    if (!p->error) text = take(text, &p->comment_at, &p->value, &p->error);
+    if (!p->error) text = key_or_value_unescape(text, &p->comment_at, &p->value, &p->error);
     if (!p->error && p->key.size == 0) p->error = "the line has no key";
-    terminate(&p->key);
-    terminate(&p->value);
+    nul_terminate(&p->key);
+    nul_terminate(&p->value);
     return p->error ? RT_EPROTO : RT_OK;
 }
 

@@ -7,7 +7,7 @@
 
 enum { HELP_COLUMN = 30, HELP_WIDTH = 96 };
 
-static const char *placeholder(const struct rt_option *option) {
+static const char *value_placeholder(const struct rt_option *option) {
     switch (option->type) {
     case RT_OPTION_BOOL: return "";
     case RT_OPTION_INT: return " N";
@@ -49,9 +49,9 @@ static void print_option(const struct rt_option *option, struct rt_buf *out) {
     rt_config_kebab(option->name, name);
     if (option->also) {
         rt_config_kebab(option->also, also);
-        rt_buf_print(out, "  --%s, --%s%s", also, name, placeholder(option));
+        rt_buf_print(out, "  --%s, --%s%s", also, name, value_placeholder(option));
     } else {
-        rt_buf_print(out, "  --%s%s", name, placeholder(option));
+        rt_buf_print(out, "  --%s%s", name, value_placeholder(option));
     }
     size_t column = out->size - start;
     if (column >= HELP_COLUMN) {

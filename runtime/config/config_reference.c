@@ -102,7 +102,7 @@ static void print_subject(const struct rt_option_table *table,
 // KEYS WITHOUT AN EFFECT
 
 // Every key begins a row, so that programs find all keys of the page by one pattern.
-static void print_foreign(const struct rt_foreign_key *key, struct rt_buf *out) {
+static void print_foreign_key(const struct rt_foreign_key *key, struct rt_buf *out) {
     rt_buf_print(out, "| `%s` |", key->name);
     if (key->fate != RT_FOREIGN_HARMLESS) {
         const char *accepted = key->silent ? key->silent : "";
@@ -115,8 +115,8 @@ static void print_foreign(const struct rt_foreign_key *key, struct rt_buf *out) 
     rt_buf_print(out, "\n");
 }
 
-static void print_fate(const struct rt_option_table *table, enum rt_foreign_fate fate,
-                       struct rt_buf *out) {
+static void print_foreign_keys_by_handling(const struct rt_option_table *table,
+                                           enum rt_foreign_fate fate, struct rt_buf *out) {
     static const char *const heads[] = {
         [RT_FOREIGN_HARMLESS] = "Ignored keys\n\n| key |\n| --- |",
         [RT_FOREIGN_WARNED] =
@@ -132,7 +132,7 @@ static void print_fate(const struct rt_option_table *table, enum rt_foreign_fate
             if (key->fate != fate || rt_config_find(table, key->name) != CONFIG_NONE) continue;
             if (!has_head) rt_buf_print(out, "\n### %s\n", heads[fate]);
             has_head = true;
-            print_foreign(key, out);
+            print_foreign_key(key, out);
         }
     }
 }
@@ -142,7 +142,7 @@ void rt_config_print_subjects(const struct rt_option_table *table,
     print_subject(table, subjects, NULL, out);
     for (const struct rt_config_subject *subject = subjects; subject && subject->title; subject++)
         print_subject(table, subjects, subject, out);
-    print_fate(table, RT_FOREIGN_REFUSED, out);
-    print_fate(table, RT_FOREIGN_WARNED, out);
-    print_fate(table, RT_FOREIGN_HARMLESS, out);
+    print_foreign_keys_by_handling(table, RT_FOREIGN_REFUSED, out);
+    print_foreign_keys_by_handling(table, RT_FOREIGN_WARNED, out);
+    print_foreign_keys_by_handling(table, RT_FOREIGN_HARMLESS, out);
 }

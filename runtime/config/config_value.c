@@ -172,7 +172,7 @@ const char *rt_size_unit_name(uint64_t unit_bytes) {
     }
 }
 
-static rt_err out_of_bounds(const struct rt_option *option, struct rt_why *why) {
+static rt_err out_of_range_error(const struct rt_option *option, struct rt_why *why) {
     struct rt_buf bounds = {0};
     rt_option_format_bounds(option, &bounds);
     rt_err err = rt_why_set(why, RT_EINVAL, "is out of range: %.*s", (int)bounds.size,
@@ -229,23 +229,23 @@ static rt_err integer_parse(const struct rt_option *option, struct rt_bytes text
     if (!is_number) overflow = integer_amount_parse(option, text, &magnitude);
     if (overflow == RT_EINVAL) return integer_refuse(option, why);
     uint64_t most = (uint64_t)INT64_MAX + negative;
-    if (overflow || magnitude > most) return out_of_bounds(option, why);
+    if (overflow || magnitude > most) return out_of_range_error(option, why);
     *integer = (int64_t)(negative ? UINT64_C(0) - magnitude : magnitude);
     bool fits = *integer >= option->min && *integer <= option->max;
-    return fits || is_unbounded(option) ? RT_OK : out_of_bounds(option, why);
+    return fits || is_unbounded(option) ? RT_OK : out_of_range_error(option, why);
 }
 
 static rt_err amount_check(const struct rt_option *option, uint64_t amount, struct rt_why *why) {
     assert(option->min >= 0 && option->max >= 0);
     bool fits = amount >= (uint64_t)option->min && amount <= (uint64_t)option->max;
-    return fits || is_unbounded(option) ? RT_OK : out_of_bounds(option, why);
+    return fits || is_unbounded(option) ? RT_OK : out_of_range_error(option, why);
 }
 
 static rt_err size_parse(const struct rt_option *option, struct rt_bytes text, uint64_t *bytes,
                          struct rt_why *why) {
     rt_err err = rt_parse_size(text, bytes);
     if (err == RT_EINVAL) return rt_why_set(why, err, "is not a size such as 4096, 64K or 1.5G");
-    return err ? out_of_bounds(option, why) : amount_check(option, *bytes, why);
+    return err ? out_of_range_error(option, why) : amount_check(option, *bytes, why);
 }
 
 static rt_err duration_parse(const struct rt_option *option, struct rt_bytes text,
@@ -255,7 +255,7 @@ static rt_err duration_parse(const struct rt_option *option, struct rt_bytes tex
         return rt_why_set(why, err, "is not a duration in whole %s, or such as 5s, 2m, 1h",
                           rt_time_unit_name(option->unit_ns));
     }
-    return err ? out_of_bounds(option, why) : amount_check(option, *in_units, why);
+    return err ? out_of_range_error(option, why) : amount_check(option, *in_units, why);
 }
 
 static rt_err choice_parse(const struct rt_option *option, struct rt_bytes text, int *choice,
@@ -275,12 +275,12 @@ static rt_err choice_parse(const struct rt_option *option, struct rt_bytes text,
 
 // Returns what an empty value stands for. For a port that can be closed that is -1, as in Pulsar's
 // files.
-static const char *empty_meaning(const struct rt_option *option) {
+static const char *empty_value_replacement(const struct rt_option *option) {
     bool is_port = option->type == RT_OPTION_INT && option->min == -1 && option->max == UINT16_MAX;
-    return is_port ? "-1" : rt_option_follows(option, "") ? "false" : option->fallback;
+    return is_port ? "-1" : rt_option_defaults_to_other(option, "") ? "false" : option->fallback;
 }
 
-bool rt_option_follows(const struct rt_option *option, const char *text) {
+bool rt_option_defaults_to_other(const struct rt_option *option, const char *text) {
     bool yes;
     struct rt_why why = {{0}};
     return option->type == RT_OPTION_BOOL && !without_blanks(text).size &&
@@ -290,7 +290,7 @@ bool rt_option_follows(const struct rt_option *option, const char *text) {
 static rt_err value_parse(const struct rt_option *option, const char *text,
                           union rt_option_value *value, struct rt_why *why) {
     struct rt_bytes bytes = without_blanks(text);
-    if (bytes.size == 0) bytes = rt_bytes_of(empty_meaning(option));
+    if (bytes.size == 0) bytes = rt_bytes_of(empty_value_replacement(option));
     switch (option->type) {
     case RT_OPTION_BOOL: return bool_parse(bytes, &value->yes, why);
     case RT_OPTION_INT: return integer_parse(option, bytes, &value->integer, why);

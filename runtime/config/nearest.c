@@ -16,13 +16,13 @@ static unsigned min_of(unsigned a, unsigned b) {
     return a < b ? a : b;
 }
 
-static bool is_swap(const char *a, const char *b, size_t i, size_t j) {
+static bool is_transposition(const char *a, const char *b, size_t i, size_t j) {
     return i > 1 && j > 1 && lower(a[i - 1]) == lower(b[j - 2]) &&
            lower(a[i - 2]) == lower(b[j - 1]);
 }
 
 // Computes the distance matrix row by row; a swap refers to the row two above.
-static unsigned distance(const char *a, size_t a_size, const char *b, size_t b_size) {
+static unsigned edit_distance(const char *a, size_t a_size, const char *b, size_t b_size) {
     assert(a_size <= NAME_SIZE_MAX && b_size <= NAME_SIZE_MAX);
     unsigned rows[3][NAME_SIZE_MAX + 1];
     for (size_t j = 0; j <= b_size; j++) rows[0][j] = (unsigned)j;
@@ -34,7 +34,7 @@ static unsigned distance(const char *a, size_t a_size, const char *b, size_t b_s
         for (size_t j = 1; j <= b_size; j++) {
             unsigned cost = lower(a[i - 1]) != lower(b[j - 1]);
             row[j] = min_of(min_of(above[j], row[j - 1]) + 1, above[j - 1] + cost);
-            if (is_swap(a, b, i, j)) row[j] = min_of(row[j], two_above[j - 2] + 1);
+            if (is_transposition(a, b, i, j)) row[j] = min_of(row[j], two_above[j - 2] + 1);
         }
     }
     return rows[a_size % 3][b_size];
@@ -54,7 +54,7 @@ const char *rt_nearest_name(const char *name, const char *const *names, size_t c
         size_t other = strlen(names[i]);
         size_t gap = other > size ? other - size : size - other;
         if (other > NAME_SIZE_MAX || gap >= best) continue;
-        unsigned far = distance(name, size, names[i], other);
+        unsigned far = edit_distance(name, size, names[i], other);
         if (far >= best || far >= min_of((unsigned)size, (unsigned)other)) continue;
         best = far;
         nearest = names[i];
@@ -73,7 +73,7 @@ const char *rt_suggested_name(const char *word, const char *const *names, size_t
     return best;
 }
 
-static size_t letters_copy(const char *name, char letters[NAME_SIZE_MAX]) {
+static size_t lowercase_alnum_copy(const char *name, char letters[NAME_SIZE_MAX]) {
     size_t size = 0;
     for (; *name && size < NAME_SIZE_MAX; name++) {
         char c = lower(*name);
@@ -84,6 +84,7 @@ static size_t letters_copy(const char *name, char letters[NAME_SIZE_MAX]) {
 
 bool rt_names_nearly_equal(const char *a, const char *b) {
     char a_letters[NAME_SIZE_MAX], b_letters[NAME_SIZE_MAX];
-    size_t a_size = letters_copy(a, a_letters), b_size = letters_copy(b, b_letters);
-    return distance(a_letters, a_size, b_letters, b_size) <= min_of(2, distance_allowed(b_size));
+    size_t a_size = lowercase_alnum_copy(a, a_letters), b_size = lowercase_alnum_copy(b, b_letters);
+    return edit_distance(a_letters, a_size, b_letters, b_size) <=
+           min_of(2, distance_allowed(b_size));
 }

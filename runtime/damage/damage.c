@@ -114,7 +114,7 @@ void rt_damage_list_add(struct rt_damage_list *list, const struct rt_damage *rep
 }
 
 // Finds or adds the entry of a run (one process lifetime). A full table forgets its oldest run.
-static struct rt_damage_seen *seen_of(struct rt_damage_list *list, int64_t run) {
+static struct rt_damage_seen *seen_run_find_or_add(struct rt_damage_list *list, int64_t run) {
     for (unsigned i = 0; i < list->seen_count; i++) {
         if (list->seen[i].run == run) return &list->seen[i];
     }
@@ -125,7 +125,7 @@ static struct rt_damage_seen *seen_of(struct rt_damage_list *list, int64_t run) 
 }
 
 static bool report_merge(struct rt_damage_list *list, const struct rt_damage *report) {
-    struct rt_damage_seen *seen = seen_of(list, report->run);
+    struct rt_damage_seen *seen = seen_run_find_or_add(list, report->run);
     if (report->number <= seen->number) return false;
     omitted_add(list, report->number - seen->number - 1);
     seen->number = report->number;
@@ -155,7 +155,7 @@ void rt_damage_list_parse(struct rt_damage_list *list, struct rt_bytes lines) {
         struct rt_damage_seen seen;
         int64_t omitted = 0;
         if (report_parse(line, &report)) rt_damage_list_add(list, &report);
-        if (seen_parse(line, &seen)) seen_of(list, seen.run)->number = seen.number;
+        if (seen_parse(line, &seen)) seen_run_find_or_add(list, seen.run)->number = seen.number;
         if (omitted_parse(line, &omitted)) omitted_add(list, omitted);
     }
 }

@@ -78,7 +78,7 @@ static rt_err file_replace_now(const struct rt_damage_log *log, struct rt_bytes 
     return err ? err : rt_dir_sync_now(log->machine, log->directory);
 }
 
-static bool is_file_behind(struct rt_damage_log *log) {
+static bool has_unsaved_changes(struct rt_damage_log *log) {
     pthread_mutex_lock(&log->lock);
     bool is_behind = log->directory && log->saved_version < log->version;
     pthread_mutex_unlock(&log->lock);
@@ -87,7 +87,7 @@ static bool is_file_behind(struct rt_damage_log *log) {
 
 static rt_err file_update_now(struct rt_damage_log *log) {
     struct rt_buf lines = {0};
-    if (!is_file_behind(log)) return RT_OK;
+    if (!has_unsaved_changes(log)) return RT_OK;
     pthread_mutex_lock(&log->file_lock);
     uint64_t version = rt_damage_log_print(log, &lines);
     rt_err err = file_replace_now(log, rt_buf_bytes(&lines));
@@ -120,7 +120,7 @@ static void file_load_now(struct rt_damage_log *log) {
 
 // THE LOOP'S PART: saving and closing
 
-static void log_advance(struct rt_damage_log *log);
+static void log_save_or_finish_close(struct rt_damage_log *log);
 
 static void save_work(struct rt_work *work) {
     struct rt_damage_log *log = rt_container_of(work, struct rt_damage_log, save);
@@ -135,7 +135,7 @@ static void on_save_done(struct rt_work *work) {
                     log->directory, rt_err_name(log->save_err));
         rt_timer_retry(&log->retry, RT_RETRY_LONG);
     }
-    log_advance(log);
+    log_save_or_finish_close(log);
 }
 
 static void log_free(struct rt_damage_log *log) {
@@ -147,10 +147,10 @@ static void log_free(struct rt_damage_log *log) {
     rt_free(log);
 }
 
-static void log_advance(struct rt_damage_log *log) {
+static void log_save_or_finish_close(struct rt_damage_log *log) {
     if (log->is_saving) return;
     bool may_save = log->closed ? !log->is_last_save_started : !rt_timer_is_armed(&log->retry);
-    if (may_save && is_file_behind(log)) {
+    if (may_save && has_unsaved_changes(log)) {
         log->is_saving = true;
         log->is_last_save_started = log->closed != NULL;
         rt_work_submit(&log->save, log->loop, save_work, on_save_done, "damage.save");
@@ -161,16 +161,16 @@ static void log_advance(struct rt_damage_log *log) {
 }
 
 static void retry_fire(struct rt_timer *timer) {
-    log_advance(rt_container_of(timer, struct rt_damage_log, retry));
+    log_save_or_finish_close(rt_container_of(timer, struct rt_damage_log, retry));
 }
 
-static void on_notice(struct rt_task *task) {
+static void on_report_added(struct rt_task *task) {
     struct rt_damage_log *log = rt_container_of(task, struct rt_damage_log, notice);
     pthread_mutex_lock(&log->lock);
     log->is_notice_posted = false;
     pthread_mutex_unlock(&log->lock);
     if (log->follower) log->follower->reported(log->follower);
-    log_advance(log);
+    log_save_or_finish_close(log);
 }
 
 struct rt_damage_log *rt_damage_log_open_now(struct rt_machine *machine, struct rt_loop *loop,
@@ -182,7 +182,7 @@ struct rt_damage_log *rt_damage_log_open_now(struct rt_machine *machine, struct 
     rt_damage_text_set(log->server, sizeof(log->server), rt_bytes_of(server));
     pthread_mutex_init(&log->lock, NULL);
     pthread_mutex_init(&log->file_lock, NULL);
-    rt_task_init(&log->notice, on_notice, "damage.notice");
+    rt_task_init(&log->notice, on_report_added, "damage.notice");
     rt_timer_init(&log->retry, loop, retry_fire, "damage.retry");
     if (directory) file_load_now(log);
     return log;
@@ -191,7 +191,7 @@ struct rt_damage_log *rt_damage_log_open_now(struct rt_machine *machine, struct 
 void rt_damage_log_close(struct rt_damage_log *log, struct rt_task *closed) {
     assert(!log->closed && closed);
     log->closed = closed;
-    log_advance(log);
+    log_save_or_finish_close(log);
 }
 
 // REPORTING

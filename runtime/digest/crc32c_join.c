@@ -8,7 +8,7 @@
 #    include <x86intrin.h>
 #endif
 
-// x^(8 * 2^i - 33) modulo the polynomial. The 33 is the factor that multiply() adds.
+// x^(8 * 2^i - 33) modulo the polynomial. The 33 is the factor that crc_polynomial_multiply() adds.
 static const uint32_t powers[32] = {
     0xbf818109, 0x780d5a4d, 0x05ec76f1, 0x00000001, 0x493c7d27, 0xba4fc28e, 0x9e4addf8, 0x0d3b6092,
     0xb9e02b86, 0xdd7e3b0c, 0x170076fa, 0xa51b6135, 0x82f89c77, 0x54a86326, 0x1dc403cc, 0x5ae703ab,
@@ -17,7 +17,7 @@ static const uint32_t powers[32] = {
 };
 
 // Returns a * b * x^33: the 63-bit carry-less product, reduced by taking its CRC.
-static uint32_t multiply(uint32_t a, uint32_t b) {
+static uint32_t crc_polynomial_multiply(uint32_t a, uint32_t b) {
     uint64_t product = 0;
     for (unsigned i = 0; i < 32; i++) product ^= (uint64_t)a << i & -(uint64_t)(b >> i & 1);
     uint8_t bytes[sizeof(product)];
@@ -28,7 +28,7 @@ static uint32_t multiply(uint32_t a, uint32_t b) {
 uint32_t rt_crc32c_join_portable(uint32_t first, uint32_t second, size_t second_size) {
     assert(second_size <= UINT32_MAX);
     for (unsigned i = 0; second_size >> i; i++) {
-        if (second_size >> i & 1) first = multiply(first, powers[i]);
+        if (second_size >> i & 1) first = crc_polynomial_multiply(first, powers[i]);
     }
     return first ^ second;
 }

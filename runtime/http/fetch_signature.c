@@ -33,7 +33,7 @@ static struct target target_parse(const char *url) {
     return target;
 }
 
-static const char *digest_print(struct rt_arena *arena, const uint8_t digest[RT_SHA256_SIZE]) {
+static const char *digest_to_hex(struct rt_arena *arena, const uint8_t digest[RT_SHA256_SIZE]) {
     char *text = rt_arena_alloc(arena, 2 * RT_SHA256_SIZE + 1);
     for (size_t i = 0; i < RT_SHA256_SIZE; i++) snprintf(text + 2 * i, 3, "%02x", digest[i]);
     return text;
@@ -42,7 +42,7 @@ static const char *digest_print(struct rt_arena *arena, const uint8_t digest[RT_
 static const char *sha256_print(struct rt_arena *arena, struct rt_bytes bytes) {
     uint8_t digest[RT_SHA256_SIZE];
     rt_sha256_of(bytes, digest);
-    return digest_print(arena, digest);
+    return digest_to_hex(arena, digest);
 }
 
 static const char *stamp_print(struct rt_arena *arena, uint64_t wall_ns) {
@@ -100,7 +100,7 @@ static const char *signature_print(const struct rt_fetch_signature *signature, c
         rt_hmac_sha256_of(key, rt_bytes_of(chain[i]), digest);
         key = RT_BYTES(digest, RT_SHA256_SIZE);
     }
-    return digest_print(arena, key.data);
+    return digest_to_hex(arena, key.data);
 }
 
 void fetch_sign(const struct rt_fetch *fetch, uint64_t wall_ns, struct rt_arena *arena,

@@ -44,17 +44,17 @@ static struct rt_http_client *client_of(struct rt_conn *conn) {
     return rt_container_of(conn, struct rt_http_client, conn);
 }
 
-static void fail(struct rt_http_client *client, rt_err err) {
+static void client_fail(struct rt_http_client *client, rt_err err) {
     if (!client->failure) client->failure = err;
     rt_conn_close(&client->conn, err);
 }
 
 static void on_deadline(struct rt_timer *timer) {
-    fail(rt_container_of(timer, struct rt_http_client, deadline), RT_ETIMEDOUT);
+    client_fail(rt_container_of(timer, struct rt_http_client, deadline), RT_ETIMEDOUT);
 }
 
-static void on_silence(struct rt_timer *timer) {
-    fail(rt_container_of(timer, struct rt_http_client, silence), RT_ETIMEDOUT);
+static void on_silence_timeout(struct rt_timer *timer) {
+    client_fail(rt_container_of(timer, struct rt_http_client, silence), RT_ETIMEDOUT);
 }
 
 static void silence_restart(struct rt_http_client *client) {
@@ -79,7 +79,7 @@ static void on_frame(struct rt_conn *conn, const struct rt_frame *frame) {
     silence_restart(client);
     rt_err err = rt_http_response_feed(&client->response, rt_frame_bytes(frame, 0, frame->size));
     if (err)
-        fail(client, err);
+        client_fail(client, err);
     else if (client->response.state == RT_HTTP_RESPONSE_COMPLETE)
         rt_conn_finish(conn);
 }
@@ -143,14 +143,14 @@ void rt_http_client_start(struct rt_http_client *client, struct rt_loop *loop,
     rt_buf_print(&client->tail, "Connection: close\r\nContent-Length: %zu\r\n%s\r\n",
                  request->body.size, request->headers ? request->headers : "");
     rt_buf_append(&client->tail, request->body);
-    rt_timer_init(&client->silence, loop, on_silence, "http.silence");
+    rt_timer_init(&client->silence, loop, on_silence_timeout, "http.silence");
     rt_timer_init(&client->deadline, loop, on_deadline, "http.deadline");
     if (request->timeout_ms) rt_timer_after(&client->deadline, request->timeout_ms * RT_NS_PER_MS);
     dial(client);
 }
 
 void rt_http_client_cancel(struct rt_http_client *client) {
-    fail(client, RT_ECANCELED);
+    client_fail(client, RT_ECANCELED);
 }
 
 const char *rt_http_client_server(const struct rt_http_client *client) {

@@ -23,7 +23,8 @@ static struct rt_http_forward *forward_of(struct rt_conn *conn) {
 }
 
 // `status` is for the client, unless its reply has begun.
-static void fail(struct rt_http_forward *forward, rt_err err, int status, const char *problem) {
+static void forward_fail(struct rt_http_forward *forward, rt_err err, int status,
+                         const char *problem) {
     if (forward->failure) return;
     forward->failure = err;
     forward->problem = problem;
@@ -37,9 +38,9 @@ static void silence_restart(struct rt_http_forward *forward) {
 }
 
 // Does not time out while the client is not reading: the HTTP server has its own limit for that.
-static void on_silence(struct rt_timer *timer) {
+static void on_silence_timeout(struct rt_timer *timer) {
     struct rt_http_forward *forward = rt_container_of(timer, struct rt_http_forward, silence);
-    if (!forward->is_client_full) fail(forward, RT_ETIMEDOUT, 504, NULL);
+    if (!forward->is_client_full) forward_fail(forward, RT_ETIMEDOUT, 504, NULL);
 }
 
 // THE BODY OF THE REQUEST
@@ -52,19 +53,19 @@ static struct rt_budget *budget_of(const struct rt_http_forward *forward) {
     return &rt_loop_machine(rt_http_loop(forward->request))->budget;
 }
 
-static void replay_drop(struct rt_http_forward *forward) {
+static void replay_buffer_drop(struct rt_http_forward *forward) {
     if (forward->replay.size) rt_budget_release(budget_of(forward), forward->replay.size);
     rt_buf_fini(&forward->replay);
     forward->is_replay_lost = true;
 }
 
 // Drops the replay buffer if it gets too large, or half of the machine's budget is in use.
-static void replay_add(struct rt_http_forward *forward, struct rt_bytes bytes) {
+static void replay_buffer_append(struct rt_http_forward *forward, struct rt_bytes bytes) {
     struct rt_budget *budget = budget_of(forward);
     if (forward->is_replay_lost) return;
     if (bytes.size > forward->options.replay_size_max - forward->replay.size ||
         rt_budget_used(budget) > budget->limit_bytes / 2)
-        return replay_drop(forward);
+        return replay_buffer_drop(forward);
     rt_budget_charge(budget, bytes.size);
     rt_buf_append(&forward->replay, bytes);
 }
@@ -79,10 +80,10 @@ static void piece_send(struct rt_http_forward *forward, struct rt_bytes bytes) {
     rt_conn_send(&forward->conn, RT_BYTES_LITERAL("\r\n"));
 }
 
-static void on_piece(struct rt_http_body_reader *reader, struct rt_bytes bytes) {
+static void on_request_body_piece(struct rt_http_body_reader *reader, struct rt_bytes bytes) {
     struct rt_http_forward *forward = rt_container_of(reader, struct rt_http_forward, reader);
     assert(forward->is_sending_body && bytes.size);
-    replay_add(forward, bytes);
+    replay_buffer_append(forward, bytes);
     piece_send(forward, bytes);
     silence_restart(forward);
     if (rt_conn_is_full(&forward->conn)) rt_http_body_pause(forward->request);
@@ -91,8 +92,9 @@ static void on_piece(struct rt_http_body_reader *reader, struct rt_bytes bytes) 
 static void on_body_ended(struct rt_http_body_reader *reader, rt_err err) {
     struct rt_http_forward *forward = rt_container_of(reader, struct rt_http_forward, reader);
     if (err == RT_ECLOSED) return;  // on_client_gone follows
-    if (err == RT_ETIMEDOUT) return fail(forward, err, 408, "the body did not arrive in time");
-    if (err) return fail(forward, err, 400, "the chunks of the body are malformed");
+    if (err == RT_ETIMEDOUT)
+        return forward_fail(forward, err, 408, "the body did not arrive in time");
+    if (err) return forward_fail(forward, err, 400, "the chunks of the body are malformed");
     forward->has_body_ended = true;
     piece_send(forward, RT_BYTES(NULL, 0));
 }
@@ -116,7 +118,7 @@ static void body_stop(struct rt_http_forward *forward) {
     rt_http_body_pause(forward->request);
 }
 
-static void on_continue_missed(struct rt_timer *timer) {
+static void on_100_continue_timeout(struct rt_timer *timer) {
     body_start(rt_container_of(timer, struct rt_http_forward, continue_wait));
 }
 
@@ -197,8 +199,8 @@ static void redirect_follow(struct rt_http_forward *forward) {
     if (!problem && forward->is_replay_lost)
         problem = "it came after more of the body than the replay buffer holds";
     if (problem)
-        return fail(forward, RT_EPROTO, 502,
-                    rt_arena_print(arena, "a redirect was not followed: %s", problem));
+        return forward_fail(forward, RT_EPROTO, 502,
+                            rt_arena_print(arena, "a redirect was not followed: %s", problem));
     forward->target = rt_http_url_target(forward->url);
     forward->hosts_tried = 0;
     forward->is_redirected = true;
@@ -207,10 +209,10 @@ static void redirect_follow(struct rt_http_forward *forward) {
 
 static void reply_begin(struct rt_http_forward *forward) {
     const struct rt_http_response *response = &forward->response;
-    if (response->status > 599) return fail(forward, RT_EPROTO, 502, NULL);
+    if (response->status > 599) return forward_fail(forward, RT_EPROTO, 502, NULL);
     forward->is_replying = true;
     forward->status = response->status;
-    replay_drop(forward);
+    replay_buffer_drop(forward);
     http_forward_reply_fields(forward->request, response);
     if (response->status == 101) return upgrade_begin(forward);
     // A server that refuses a request before its body does not want the body.
@@ -245,7 +247,7 @@ static void on_frame(struct rt_conn *conn, const struct rt_frame *frame) {
     if (forward->is_upgraded) return upgraded_bytes_pass(forward, bytes);
     silence_restart(forward);
     rt_err err = rt_http_response_consume(response, &bytes);
-    if (err) return fail(forward, err, 502, "its response is not valid HTTP");
+    if (err) return forward_fail(forward, err, 502, "its response is not valid HTTP");
     if (response->has_continued) body_start(forward);
     if (response->state <= RT_HTTP_RESPONSE_FIELDS) return;
     if (!forward->is_replying && forward->options.follows_redirects &&
@@ -286,7 +288,7 @@ static void forward_finish(struct rt_http_forward *forward, rt_err err) {
     int status = forward->status;
     const char *reason = is_replying ? NULL : failure_text(forward, err);
     rt_timer_cancel(&forward->silence);
-    replay_drop(forward);
+    replay_buffer_drop(forward);
     rt_http_response_fini(&forward->response);
     forward->done(forward, err);
     if (is_upgraded)
@@ -339,7 +341,7 @@ static void dial(struct rt_http_forward *forward) {
 
 // THE FORWARD
 
-static void texts_copy(struct rt_http_forward *forward, const char *path) {
+static void target_and_headers_build(struct rt_http_forward *forward, const char *path) {
     struct rt_arena *arena = rt_http_arena(forward->request);
     const char *query = rt_http_query_text(forward->request);
     struct rt_buf fields = {0};
@@ -366,14 +368,14 @@ void rt_http_forward_start(struct rt_http_forward *forward, struct rt_http_reque
                      .answers_head = strcmp(rt_http_method(request), "HEAD") == 0,
                      .may_upgrade =
                          options->allows_websocket && rt_http_asks_for_websocket(request)},
-        .reader = {.piece = on_piece, .ended = on_body_ended, .gone = on_client_gone},
+        .reader = {.piece = on_request_body_piece, .ended = on_body_ended, .gone = on_client_gone},
         .drain.drained = on_client_drained};
     if (!options->open_timeout_ms) forward->options.open_timeout_ms = OPEN_TIMEOUT_MS;
     if (!options->silence_ms) forward->options.silence_ms = SILENCE_MS;
     if (!options->follows_redirects) forward->options.replay_size_max = 0;
-    rt_timer_init(&forward->silence, loop, on_silence, "http.forward.silence");
-    rt_timer_init(&forward->continue_wait, loop, on_continue_missed, "http.forward.continue");
-    texts_copy(forward, options->path ? options->path : rt_http_path(request));
+    rt_timer_init(&forward->silence, loop, on_silence_timeout, "http.forward.silence");
+    rt_timer_init(&forward->continue_wait, loop, on_100_continue_timeout, "http.forward.continue");
+    target_and_headers_build(forward, options->path ? options->path : rt_http_path(request));
     if (rt_http_path_has_dots(rt_http_path(request), rt_http_arena(request))) {
         forward->failure = RT_EINVAL;
         forward->status = 400;
@@ -386,5 +388,5 @@ void rt_http_forward_start(struct rt_http_forward *forward, struct rt_http_reque
 }
 
 void rt_http_forward_cancel(struct rt_http_forward *forward) {
-    fail(forward, RT_ECANCELED, 503, "the server is stopping");
+    forward_fail(forward, RT_ECANCELED, 503, "the server is stopping");
 }

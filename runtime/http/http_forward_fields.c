@@ -13,7 +13,7 @@ static bool is_among(const char *const *names, const char *name) {
 }
 
 // RFC 9110, 7.6.1. `connection` is the value of the field Connection, which names more such fields.
-static bool is_for_one_hop(const char *name, struct rt_bytes connection) {
+static bool is_hop_by_hop_header(const char *name, struct rt_bytes connection) {
     static const char *const names[] = {
         "Connection",          "Content-Length",   "Keep-Alive", "Proxy-Authenticate",
         "Proxy-Authorization", "Proxy-Connection", "TE",         "Trailer",
@@ -64,7 +64,7 @@ void http_forward_request_fields(const struct rt_http_request *request,
     struct rt_bytes connection = field_bytes(request, "Connection");
     for (unsigned i = 0; i < p->field_count; i++) {
         const char *name = (const char *)p->head.data + p->fields[i].name;
-        if (is_for_one_hop(name, connection) || is_among(replaced, name)) continue;
+        if (is_hop_by_hop_header(name, connection) || is_among(replaced, name)) continue;
         if (is_among(options->dropped, name)) continue;
         rt_buf_print(out, "%s: %s\r\n", name, (const char *)p->head.data + p->fields[i].value);
     }
@@ -89,7 +89,7 @@ void http_forward_reply_fields(struct rt_http_request *request,
         const char *name =
             rt_arena_text(&request->arena, RT_BYTES(rest.data, (size_t)(colon - rest.data)));
         rest = rt_bytes_skip(rest, line.size + 1);
-        if (!rt_http_is_token(name) || is_for_one_hop(name, connection)) continue;
+        if (!rt_http_is_token(name) || is_hop_by_hop_header(name, connection)) continue;
         if (strcasecmp(name, "Date") == 0) continue;
         rt_buf_append(&request->reply_fields, line);
         rt_buf_append(&request->reply_fields, RT_BYTES_LITERAL("\r\n"));

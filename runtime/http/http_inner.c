@@ -15,7 +15,7 @@ struct http_inner_conn {
     struct rt_bytes body;
 };
 
-static void on_answered(struct rt_task *task) {
+static void reply_deliver_and_free(struct rt_task *task) {
     struct http_inner_conn *self = rt_container_of(task, struct http_inner_conn, answered);
     if (self->inner) {
         self->inner->conn = NULL;
@@ -27,11 +27,11 @@ static void on_answered(struct rt_task *task) {
     rt_free(self);
 }
 
-static void on_replied(struct rt_http_request *request, int status, struct rt_bytes body) {
+static void on_handler_replied(struct rt_http_request *request, int status, struct rt_bytes body) {
     struct http_inner_conn *self = rt_container_of(request, struct http_inner_conn, request);
     self->status = status;
     self->body = rt_arena_copy(&request->arena, body);
-    rt_task_init(&self->answered, on_answered, "http inner");
+    rt_task_init(&self->answered, reply_deliver_and_free, "http inner");
     rt_defer(self->shard.loop, &self->answered);
 }
 
@@ -48,7 +48,7 @@ void rt_http_inner_get(struct rt_http_inner *inner, struct rt_http_server *serve
     self->conn.request = request;
     self->conn.gone = true;
     request->conn = &self->conn;
-    request->inner_replied = on_replied;
+    request->inner_replied = on_handler_replied;
     rt_http_parser_init(parser, 0);
     const char *head = rt_arena_print(&request->arena, "GET %s HTTP/1.0\r\n\r\n", target);
     (void)rt_http_parser_feed(parser, rt_bytes_of(head));

@@ -88,7 +88,7 @@ static bool header_is(const char *header, const char *value) {
     return header && strcmp(header, value) == 0;
 }
 
-static bool is_neighbor(const struct site *origin, const struct site *host) {
+static bool is_same_host_or_local_origin(const struct site *origin, const struct site *host) {
     return equals_ignoring_case(origin->name, host->name) || is_localhost(origin->name) ||
            rt_bytes_equal(origin->name, RT_BYTES_LITERAL("127.0.0.1")) ||
            rt_bytes_equal(origin->name, RT_BYTES_LITERAL("[::1]")) ||
@@ -98,12 +98,12 @@ static bool is_neighbor(const struct site *origin, const struct site *host) {
 // Whether the request comes from the server's own page or the user. Behind a proxy that rewrites
 // Host, only Sec-Fetch-Site shows that; pages cannot set it. Images and scripts are fetched without
 // Origin. A link that the user follows has the destination "document" and is allowed.
-static bool is_own_page(const struct rt_http_page *page, const struct site *host,
-                        const struct rt_http_sites *sites) {
+static bool is_request_from_allowed_page(const struct rt_http_page *page, const struct site *host,
+                                         const struct rt_http_sites *sites) {
     const struct site origin = site_parse(rt_bytes_of(page->origin ? page->origin : ""));
     if (header_is(page->fetch_site, "same-origin") || is_listed(sites->allowed, &origin, false))
         return true;
-    if (page->origin && sites->serves_no_pages) return is_neighbor(&origin, host);
+    if (page->origin && sites->serves_no_pages) return is_same_host_or_local_origin(&origin, host);
     if (page->origin) return origin.scheme.size && have_same_authority(&origin, host);
     return !page->fetch_site || header_is(page->fetch_site, "none") ||
            header_is(page->fetch_destination, "document");
@@ -114,7 +114,9 @@ const char *rt_http_page_refusal(const struct rt_http_page *page,
     const struct site host = site_parse(rt_bytes_of(page->host ? page->host : ""));
     if (sites->is_loopback && !is_own_host(&host, sites))
         return "The header Host names another machine";
-    return is_own_page(page, &host, sites) ? NULL : "The request comes from a page of another site";
+    return is_request_from_allowed_page(page, &host, sites)
+               ? NULL
+               : "The request comes from a page of another site";
 }
 
 const char *rt_http_site_refusal(const struct rt_http_request *request,

@@ -398,7 +398,7 @@ static void field_add(struct rt_http_parser *p, struct rt_bytes line) {
     }
 }
 
-static bool fields_agree(struct rt_http_parser *p) {
+static bool header_consistency_check(struct rt_http_parser *p) {
     if (p->host_count > 1 || (p->minor >= 1 && p->host_count == 0)) {
         parser_fail(p, 400, "the request does not have exactly one Host");
     } else if (p->has_coding && (p->has_length || p->minor == 0 || !p->chunked)) {
@@ -412,7 +412,7 @@ static bool fields_agree(struct rt_http_parser *p) {
 }
 
 static void head_end(struct rt_http_parser *p) {
-    if (!fields_agree(p)) return;
+    if (!header_consistency_check(p)) return;
     p->has_head = true;
     p->fields_size = 0;  // the size of the trailers is counted separately
     p->body_left = p->length;

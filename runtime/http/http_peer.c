@@ -17,7 +17,7 @@ static struct rt_bytes last_item_cut(struct rt_bytes *list) {
 // Each proxy appends its own peer's address, and the client may have forged the start of the list.
 // So the list is read from its end, as long as the address reached is a trusted proxy. Returns
 // false if the walk stops within this list.
-static bool list_follow(struct rt_bytes list, const char *trusted, char *peer) {
+static bool forwarded_for_walk(struct rt_bytes list, const char *trusted, char *peer) {
     while (list.size) {
         struct rt_endpoint named = {0};
         const struct rt_bytes item = last_item_cut(&list);
@@ -38,8 +38,8 @@ const char *rt_http_peer(const struct rt_http_request *request) {
     for (unsigned i = parser->field_count; i-- > 0;) {
         const char *head = (const char *)parser->head.data;
         if (strcasecmp(head + parser->fields[i].name, "X-Forwarded-For") != 0) continue;
-        if (!list_follow(rt_bytes_of(head + parser->fields[i].value), proxies->trusted_networks,
-                         peer))
+        if (!forwarded_for_walk(rt_bytes_of(head + parser->fields[i].value),
+                                proxies->trusted_networks, peer))
             break;
     }
     return rt_arena_text(&request->conn->request->arena, rt_bytes_of(peer));

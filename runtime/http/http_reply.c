@@ -70,7 +70,7 @@ static bool is_field_value(const char *text) {
     return true;
 }
 
-static bool is_ours(const char *name) {
+static bool is_server_managed_header(const char *name) {
     static const char *const names[] = {"Connection", "Content-Length", "Content-Type", "Date",
                                         "Transfer-Encoding"};
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
@@ -82,7 +82,7 @@ static bool is_ours(const char *name) {
 void rt_http_reply_header(struct rt_http_request *request, const char *name, const char *value) {
     assert(request->reply == HTTP_REPLY_NONE);
     assert(rt_http_is_token(name));
-    assert(!is_ours(name));
+    assert(!is_server_managed_header(name));
     assert(is_field_value(value));
     rt_buf_print(&request->reply_fields, "%s: %s\r\n", name, value);
 }

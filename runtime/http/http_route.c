@@ -58,7 +58,7 @@ static char *decoded_text(struct rt_bytes raw, bool plus_is_space, struct rt_are
 
 // THE TREE
 
-static struct node *node_fixed(struct node *node, struct rt_bytes segment) {
+static struct node *literal_child_find_or_add(struct node *node, struct rt_bytes segment) {
     for (size_t i = 0; i < node->fixed_count; i++) {
         if (rt_bytes_equal(node->fixed[i]->segment, segment)) return node->fixed[i];
     }
@@ -69,7 +69,7 @@ static struct node *node_fixed(struct node *node, struct rt_bytes segment) {
     return child;
 }
 
-static struct node *node_only(struct node **child) {
+static struct node *child_node_ensure(struct node **child) {
     if (!*child) *child = RT_NEW(struct node);
     return *child;
 }
@@ -90,12 +90,12 @@ static void router_add(struct rt_http_router *router, const struct rt_http_route
         struct rt_bytes segment = segment_take(&left);
         if (segment.size && segment.data[0] == ':') {
             assert(segment.size > 1);
-            node = node_only(&node->param);
+            node = child_node_ensure(&node->param);
         } else if (segment.size == 1 && segment.data[0] == '*') {
             assert(!*left);
-            node = node_only(&node->rest);
+            node = child_node_ensure(&node->rest);
         } else {
-            node = node_fixed(node, segment);
+            node = literal_child_find_or_add(node, segment);
         }
     }
     node->ends = rt_realloc(node->ends, (node->end_count + 1) * sizeof(node->ends[0]));
@@ -141,7 +141,7 @@ static const struct rt_http_route *node_route(const struct node *node, const cha
     return NULL;
 }
 
-static void search_end(struct search *search, const struct node *node) {
+static void search_match_method(struct search *search, const struct node *node) {
     if (search->found || !node || node->end_count == 0) return;
     search->found = node_route(node, search->method);
     if (!search->found && search->is_head) search->found = node_route(node, "GET");
@@ -158,7 +158,7 @@ static void search_end(struct search *search, const struct node *node) {
 // Visits each node at most once, so the cost is bounded by the number of nodes.
 static void search_node(struct search *search, const struct node *node, const char *left) {
     if (!*left) {
-        search_end(search, node);
+        search_match_method(search, node);
         return;
     }
     const char *next = left;
@@ -169,12 +169,12 @@ static void search_node(struct search *search, const struct node *node, const ch
         break;
     }
     if (!search->found && node->param && segment.size) search_node(search, node->param, next);
-    if (!search->found && node->rest) search_end(search, node->rest);
+    if (!search->found && node->rest) search_match_method(search, node->rest);
 }
 
 // Returns the value of Allow: the methods of all routes whose path matched, in the order of
 // methods_known.
-static const char *search_allow(const struct search *search) {
+static const char *allow_header_value(const struct search *search) {
     const char *allow = "";
     bool has[METHODS_KNOWN] = {false};
     for (size_t i = 0; i < METHODS_KNOWN; i++) {
@@ -197,7 +197,7 @@ struct rt_http_match rt_http_router_find(const struct rt_http_router *router, co
     if (*path == '/') search_node(&search, &router->root, path);
     if (search.found) return (struct rt_http_match){.route = search.found, .status = 200};
     if (search.dead_end_count == 0) return (struct rt_http_match){.status = 404};
-    return (struct rt_http_match){.status = 405, .allow = search_allow(&search)};
+    return (struct rt_http_match){.status = 405, .allow = allow_header_value(&search)};
 }
 
 const char *rt_http_route_param(const struct rt_http_route *route, const char *path,

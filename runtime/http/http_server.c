@@ -11,7 +11,7 @@ static struct http_shard *shard_of(struct rt_http_server *server, const struct r
 // Closes the connection that has waited longest for a request, so that idle peers cannot lock out
 // health probes. One with an unsent reply is closed only as a last resort. Returns false if all are
 // being answered.
-static bool oldest_close(struct http_shard *shard) {
+static bool oldest_idle_conn_close(struct http_shard *shard) {
     struct http_conn *chosen = NULL;
     rt_list_each (node, &shard->conns) {
         struct http_conn *conn = rt_container_of(node, struct http_conn, link);
@@ -32,7 +32,8 @@ static void on_incoming(struct rt_listener *listener, struct rt_loop *loop,
     struct http_shard *shard = shard_of(server, loop);
     assert(shard->loop == loop);
     unsigned before = atomic_fetch_add_explicit(&server->conn_count, 1, memory_order_relaxed);
-    if (!shard->closing && (before < server->options.connections_max || oldest_close(shard))) {
+    if (!shard->closing &&
+        (before < server->options.connections_max || oldest_idle_conn_close(shard))) {
         http_conn_accept(shard, incoming);
         return;
     }
@@ -73,7 +74,7 @@ static void on_shard_empty(struct rt_task *task) {
     server_finish(shard->server);
 }
 
-static void shard_report(struct http_shard *shard) {
+static void shard_notify_if_empty(struct http_shard *shard) {
     if (!shard->closing || shard->is_empty || !rt_list_is_empty(&shard->conns)) return;
     shard->is_empty = true;
     rt_post(shard->server->loop, &shard->empty);
@@ -85,7 +86,7 @@ static void on_shard_close(struct rt_task *task) {
     rt_list_each_safe (node, &shard->conns) {
         http_conn_leave(rt_container_of(node, struct http_conn, link));
     }
-    shard_report(shard);
+    shard_notify_if_empty(shard);
 }
 
 void http_server_conn_uncount(struct http_conn *conn) {
@@ -95,7 +96,7 @@ void http_server_conn_uncount(struct http_conn *conn) {
 }
 
 void http_server_conn_freed(struct http_shard *shard) {
-    shard_report(shard);
+    shard_notify_if_empty(shard);
 }
 
 void rt_http_server_close(struct rt_http_server *server, struct rt_http_closing *closing) {

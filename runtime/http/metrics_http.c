@@ -21,9 +21,9 @@ static void reply_end(struct reply *reply) {
     rt_free(reply);
 }
 
-// If rt_http_reply_chunk returns false, the chunk was still accepted; reply_drained continues
+// If rt_http_reply_chunk returns false, the chunk was still accepted; on_reply_drained continues
 // later.
-static void reply_piece(struct rt_task *task) {
+static void next_chunk_send(struct rt_task *task) {
     struct reply *reply = rt_container_of(task, struct reply, task);
     rt_buf_clear(&reply->piece);
     if (reply->more) {
@@ -37,7 +37,7 @@ static void reply_piece(struct rt_task *task) {
     if (has_room) rt_defer(rt_http_loop(reply->request), &reply->task);
 }
 
-static void reply_drained(struct rt_http_drain *drain) {
+static void on_reply_drained(struct rt_http_drain *drain) {
     struct reply *reply = rt_container_of(drain, struct reply, drain);
     rt_defer(rt_http_loop(reply->request), &reply->task);
 }
@@ -48,8 +48,8 @@ void rt_metrics_reply(struct rt_http_request *request) {
     reply->request = request;
     reply->scrape = rt_metrics_scrape_new(rt_loop_machine(loop)->metrics);
     reply->more = true;
-    reply->drain.drained = reply_drained;
-    rt_task_init(&reply->task, reply_piece, "metrics reply");
+    reply->drain.drained = on_reply_drained;
+    rt_task_init(&reply->task, next_chunk_send, "metrics reply");
     rt_http_on_drained(request, &reply->drain);
     rt_http_reply_begin(request, 200, "text/plain; version=0.0.4; charset=utf-8");
     rt_defer(loop, &reply->task);

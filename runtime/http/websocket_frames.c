@@ -17,8 +17,8 @@ void websocket_parser_fini(struct websocket_parser *parser) {
     rt_buf_fini(&parser->message);
 }
 
-static void fail(struct websocket_parser *parser, struct websocket_event *event,
-                 enum websocket_status status, const char *problem) {
+static void parser_fail(struct websocket_parser *parser, struct websocket_event *event,
+                        enum websocket_status status, const char *problem) {
     parser->has_failed = true;
     *event =
         (struct websocket_event){.type = WEBSOCKET_FAILED, .status = status, .problem = problem};
@@ -65,11 +65,11 @@ static bool is_control(const struct websocket_parser *parser) {
 static void header_complete(struct websocket_parser *parser, struct websocket_event *event) {
     const char *problem = header_problem(parser);
     uint64_t size = payload_size(parser);
-    if (problem) return fail(parser, event, WEBSOCKET_PROTOCOL_ERROR, problem);
+    if (problem) return parser_fail(parser, event, WEBSOCKET_PROTOCOL_ERROR, problem);
     if (parser->is_stream && (parser->header[0] & OPCODE) == WEBSOCKET_TEXT)
-        return fail(parser, event, WEBSOCKET_WRONG_TYPE, "only binary frames are accepted");
+        return parser_fail(parser, event, WEBSOCKET_WRONG_TYPE, "only binary frames are accepted");
     if (!is_control(parser) && size > parser->message_size_max - parser->message.size)
-        return fail(parser, event, WEBSOCKET_TOO_BIG, "the message is too large");
+        return parser_fail(parser, event, WEBSOCKET_TOO_BIG, "the message is too large");
     if (!is_control(parser) && !parser->in_message) {
         parser->in_message = true;
         parser->message_opcode = parser->header[0] & OPCODE;
@@ -127,7 +127,7 @@ static void control_complete(struct websocket_parser *parser, struct websocket_e
     event->status = rt_read_be16(&r);
     event->data = rt_read_rest(&r);
     if (rt_reader_failed(&r) || !status_is_valid(event->status))
-        fail(parser, event, WEBSOCKET_PROTOCOL_ERROR, "the close frame has no valid code");
+        parser_fail(parser, event, WEBSOCKET_PROTOCOL_ERROR, "the close frame has no valid code");
 }
 
 static void message_report(struct websocket_parser *parser, struct websocket_event *event) {
@@ -146,7 +146,7 @@ static void frame_complete(struct websocket_parser *parser, struct websocket_eve
     if (!is_last) return;
     parser->in_message = false;
     if (parser->message_opcode == WEBSOCKET_TEXT && rt_utf8_valid_size(data) < data.size)
-        return fail(parser, event, WEBSOCKET_BAD_DATA, "the text is not valid UTF-8");
+        return parser_fail(parser, event, WEBSOCKET_BAD_DATA, "the text is not valid UTF-8");
     message_report(parser, event);
 }
 

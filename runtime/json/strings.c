@@ -19,7 +19,7 @@ static bool needs_escape(uint8_t c) {
 
 // Returns the number of leading bytes that need no escape. The compiler turns the vector type into
 // SSE2 on x86-64 and into NEON on arm64; every processor of these families has them.
-static inline size_t plain_size(struct rt_bytes text) {
+static inline size_t unescaped_prefix_size(struct rt_bytes text) {
     static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "the first byte is the lowest");
     uint8_t block __attribute__((vector_size(16)));
     size_t at = 0;
@@ -38,7 +38,7 @@ static inline size_t plain_size(struct rt_bytes text) {
 bool rt_json_find_literal(struct rt_bytes text, struct rt_json_literal *literal) {
     *literal = (struct rt_json_literal){0};
     for (size_t at = 0; at < text.size; at++) {
-        at += plain_size(RT_BYTES(text.data + at, text.size - at));
+        at += unescaped_prefix_size(RT_BYTES(text.data + at, text.size - at));
         if (at == text.size) break;
         if (text.data[at] == '"') {
             literal->body = RT_BYTES(text.data, at);
@@ -77,7 +77,7 @@ static void escape_print(uint8_t c, struct rt_buf *out) {
 
 static void utf8_print(struct rt_bytes text, struct rt_buf *out) {
     while (text.size) {
-        const size_t plain = plain_size(text);
+        const size_t plain = unescaped_prefix_size(text);
         rt_buf_append(out, RT_BYTES(text.data, plain));
         if (plain == text.size) return;
         escape_print(text.data[plain], out);
@@ -104,7 +104,7 @@ void rt_json_print_number(int64_t number, struct rt_buf *out) {
 // UNESCAPING
 
 // Reads \uXXXX from the start of `rest`.
-static bool unit_read(struct rt_bytes *rest, uint32_t *unit) {
+static bool utf16_unit_read(struct rt_bytes *rest, uint32_t *unit) {
     if (!rt_bytes_starts_with(*rest, RT_BYTES_LITERAL("\\u")) || rest->size < 2 + HEX_DIGITS)
         return false;
     *unit = 0;
@@ -118,10 +118,11 @@ static bool unit_read(struct rt_bytes *rest, uint32_t *unit) {
 }
 
 // Reads the second half of a surrogate pair from the start of `rest`, and joins it with `code`.
-static bool pair_read(struct rt_bytes *rest, uint32_t *code) {
+static bool surrogate_pair_read(struct rt_bytes *rest, uint32_t *code) {
     struct rt_bytes after = *rest;
     uint32_t low = 0;
-    if (*code >= 0xdc00 || !unit_read(&after, &low) || low < 0xdc00 || low > 0xdfff) return false;
+    if (*code >= 0xdc00 || !utf16_unit_read(&after, &low) || low < 0xdc00 || low > 0xdfff)
+        return false;
     *code = 0x10000 + ((*code - 0xd800) << 10) + (low - 0xdc00);
     *rest = after;
     return true;
@@ -136,8 +137,8 @@ static bool escape_read(struct rt_bytes *rest, uint8_t *out, struct rt_json_unes
         *rest = rt_bytes_skip(*rest, 2);
         return true;
     }
-    if (!unit_read(rest, &code)) return false;
-    if (code >= 0xd800 && code <= 0xdfff && !pair_read(rest, &code)) {
+    if (!utf16_unit_read(rest, &code)) return false;
+    if (code >= 0xd800 && code <= 0xdfff && !surrogate_pair_read(rest, &code)) {
         result->has_lone_surrogate = true;
         code = REPLACEMENT;
     }
@@ -152,7 +153,7 @@ struct rt_json_unescaped rt_json_unescape(struct rt_bytes body, uint8_t *out) {
             result.is_valid = escape_read(&body, out, &result);
             continue;
         }
-        const size_t size = 1 + plain_size(rt_bytes_skip(body, 1));
+        const size_t size = 1 + unescaped_prefix_size(rt_bytes_skip(body, 1));
         memcpy(out + result.size, body.data, size);
         result.size += size;
         body = rt_bytes_skip(body, size);

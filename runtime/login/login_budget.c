@@ -83,7 +83,7 @@ static size_t buffer_bytes(const struct rt_conn *conn) {
 }
 
 // Moves the holder to `pool`; NULL: to none.
-static void holder_move(struct holder *self, struct pool *pool, size_t bytes) {
+static void holder_set_pool_and_bytes(struct holder *self, struct pool *pool, size_t bytes) {
     if (self->pool) self->pool->bytes -= self->bytes;
     if (pool) pool->bytes += bytes;
     self->bytes = bytes;
@@ -112,9 +112,9 @@ static void holder_charge(struct holder *self, struct pool *reserved_in) {
     rt_charge_set(&self->charge, login_budget(self->all->loop), bytes);
     bytes += buffer_bytes(self->conn) + buffer_bytes(self->under);
     self->is_reserved = reserved_in != NULL;
-    if (reserved_in) return holder_move(self, reserved_in, bytes);
+    if (reserved_in) return holder_set_pool_and_bytes(self, reserved_in, bytes);
     struct pool *pool = &self->all->pools[bytes > LIGHT_BYTES_MAX ? POOL_HEAVY : POOL_LIGHT];
-    holder_move(self, pool, bytes);
+    holder_set_pool_and_bytes(self, pool, bytes);
     while (pool->bytes > pool->limit_bytes) {
         struct rt_list *oldest = pool->holders.next;
         if (oldest == &self->link) oldest = oldest->next;
@@ -125,7 +125,7 @@ static void holder_charge(struct holder *self, struct pool *reserved_in) {
 
 // A peer that keeps the loop busy gets the account "login/", so all such peers together take turns
 // with the tenants.
-static void holder_recharge(struct rt_conn *conn) {
+static void holder_charge_update(struct rt_conn *conn) {
     struct holder *self = holder_of_conn(conn);
     holder_charge(self, self->is_reserved ? self->pool : NULL);
     if (!conn->account && conn->options.framing != RT_FRAMES_RAW &&
@@ -136,13 +136,13 @@ static void holder_recharge(struct rt_conn *conn) {
 void rt_conn_login_charge(struct rt_conn *conn, size_t bytes) {
     if (!conn->login) return;
     holder_of_conn(conn)->protocol_bytes = bytes;
-    holder_recharge(conn);
+    holder_charge_update(conn);
 }
 
 // RESERVING
 
 // Returns when the pool has to be served again; UINT64_MAX: it has no waiters.
-static uint64_t pool_serve(struct pool *pool, uint64_t now_ns) {
+static uint64_t pool_waiters_grant(struct pool *pool, uint64_t now_ns) {
     for (unsigned grants = 0; !rt_list_is_empty(&pool->waiters);) {
         struct rt_list *next = pool->serves_newest ? pool->waiters.prev : pool->waiters.next;
         struct holder *self = rt_container_of(next, struct holder, waiter);
@@ -166,8 +166,9 @@ static uint64_t pool_serve(struct pool *pool, uint64_t now_ns) {
 static void pools_serve(struct rt_timer *timer) {
     struct rt_login_pools *all = rt_container_of(timer, struct rt_login_pools, serve);
     all->refs++;
-    uint64_t handshakes_ns = pool_serve(&all->pools[POOL_HANDSHAKES], rt_loop_now(all->loop));
-    uint64_t messages_ns = pool_serve(&all->pools[POOL_MESSAGES], rt_loop_now(all->loop));
+    uint64_t handshakes_ns =
+        pool_waiters_grant(&all->pools[POOL_HANDSHAKES], rt_loop_now(all->loop));
+    uint64_t messages_ns = pool_waiters_grant(&all->pools[POOL_MESSAGES], rt_loop_now(all->loop));
     uint64_t next_ns = handshakes_ns < messages_ns ? handshakes_ns : messages_ns;
     if (next_ns != UINT64_MAX && !rt_timer_is_armed(timer)) rt_timer_at(timer, next_ns);
     pools_drop(all);
@@ -226,7 +227,7 @@ static struct rt_login_pools *pools_hold(struct rt_loop *loop) {
     return *slot;
 }
 
-static void holder_leave(struct rt_conn *conn) {
+static void holder_detach_conn(struct rt_conn *conn) {
     struct holder *self = holder_of_conn(conn);
     conn->login = NULL;
     if (conn == self->under) {
@@ -235,7 +236,7 @@ static void holder_leave(struct rt_conn *conn) {
     }
     if (self->under) self->under->login = NULL;
     rt_list_remove(&self->waiter);
-    holder_move(self, NULL, 0);
+    holder_set_pool_and_bytes(self, NULL, 0);
     rt_charge_end(&self->charge);
     pools_drop(self->all);
     rt_free(self);
@@ -244,7 +245,7 @@ static void holder_leave(struct rt_conn *conn) {
 void rt_conn_await_login(struct rt_conn *conn) {
     if (conn->login || conn->account || conn->state >= CONN_CLOSING) return;
     struct holder *self = RT_NEW(struct holder);
-    self->hooks = (struct rt_login_wait){holder_recharge, holder_leave};
+    self->hooks = (struct rt_login_wait){holder_charge_update, holder_detach_conn};
     self->all = pools_hold(conn->loop);
     self->conn = conn;
     self->under = conn->transport->under ? conn->transport->under(conn) : NULL;

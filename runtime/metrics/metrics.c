@@ -61,7 +61,7 @@ void rt_metrics_free(struct rt_metrics *metrics) {
 }
 
 // Returns the index of the first family whose name is not less than `name`.
-static size_t family_place(const struct rt_metrics *metrics, const char *name) {
+static size_t family_lower_bound(const struct rt_metrics *metrics, const char *name) {
     size_t low = 0;
     size_t high = metrics->family_count;
     while (low < high) {
@@ -117,7 +117,7 @@ static void metric_register(struct rt_metric *metric, struct rt_metrics *metrics
     metric->labels = rt_strdup(labels ? labels : "");
     metric->metrics = metrics;
     pthread_mutex_lock(&metrics->lock);
-    size_t place = family_place(metrics, metric->name);
+    size_t place = family_lower_bound(metrics, metric->name);
     struct family *family = family_at(metrics, place, metric->name);
     if (!family) family = family_insert(metrics, place);
     assert(family->count == 0 || family->shown_as == shown_as);
@@ -133,7 +133,7 @@ void rt_metric_unregister(struct rt_metric *metric) {
     struct rt_metrics *metrics = metric->metrics;
     if (!metrics) return;
     pthread_mutex_lock(&metrics->lock);
-    size_t place = family_place(metrics, metric->name);
+    size_t place = family_lower_bound(metrics, metric->name);
     struct family *family = family_at(metrics, place, metric->name);
     assert(family && family->count > 0);
     family->count--;
@@ -232,7 +232,7 @@ static int64_t value_of(struct rt_metric *metric) {
 int64_t rt_metrics_sum(struct rt_metrics *metrics, const char *name) {
     int64_t sum = 0;
     pthread_mutex_lock(&metrics->lock);
-    struct family *family = family_at(metrics, family_place(metrics, name), name);
+    struct family *family = family_at(metrics, family_lower_bound(metrics, name), name);
     for (struct rt_metric *metric = family ? metric_after(family, &family->members) : NULL; metric;
          metric = metric_after(family, &metric->link))
         sum += value_of(metric);

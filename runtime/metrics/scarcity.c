@@ -4,7 +4,8 @@
 
 enum { SAMPLE_S = 5, LASTING_S = 20 };
 
-static bool is_full(struct rt_metrics *metrics, const char *used, const char *limit, int percent) {
+static bool usage_reaches_percent(struct rt_metrics *metrics, const char *used, const char *limit,
+                                  int percent) {
     const double most = (double)rt_metrics_sum(metrics, limit);
     return most > 0 && 100 * (double)rt_metrics_sum(metrics, used) >= percent * most;
 }
@@ -15,10 +16,10 @@ bool rt_scarcity_update(struct rt_scarcity *self, struct rt_metrics *metrics, ui
     if (now_ns < self->next_ns) return false;
     self->next_ns = now_ns + SAMPLE_S * RT_NS_PER_S;
     const bool is_memory_full =
-        is_full(metrics, "geminga_memory_budget_used_bytes", "geminga_memory_budget_limit_bytes",
-                RT_MEMORY_FULL_PERCENT);
-    const bool lacks_files =
-        is_full(metrics, "process_open_fds", "process_max_fds", RT_FILES_FULL_PERCENT);
+        usage_reaches_percent(metrics, "geminga_memory_budget_used_bytes",
+                              "geminga_memory_budget_limit_bytes", RT_MEMORY_FULL_PERCENT);
+    const bool lacks_files = usage_reaches_percent(metrics, "process_open_fds", "process_max_fds",
+                                                   RT_FILES_FULL_PERCENT);
     self->full_samples = is_memory_full ? self->full_samples + 1 : 0;
     self->text = texts[self->full_samples > LASTING_S / SAMPLE_S][lacks_files];
     return self->text != former;

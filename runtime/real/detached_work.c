@@ -25,7 +25,7 @@ struct call {
     struct rt_list link;
 };
 
-static void call_run(void *argument) {
+static void work_thread_main(void *argument) {
     struct call *call = argument;
     struct real_detached *all = call->all;
     rt_machine_enter(all->machine);
@@ -41,7 +41,7 @@ static void call_run(void *argument) {
 
 // Called under the lock. These threads are past their last use of it, so joining them takes no
 // time.
-static void ended_join(struct real_detached *all) {
+static void finished_threads_join(struct real_detached *all) {
     while (!rt_list_is_empty(&all->ended)) {
         struct call *call = rt_container_of(rt_list_pop_front(&all->ended), struct call, link);
         real_thread_join(call->thread);
@@ -54,9 +54,9 @@ void real_detached_submit(struct real_detached *all, struct rt_work *work) {
     call->all = all;
     call->work = work;
     pthread_mutex_lock(&all->lock);
-    ended_join(all);
+    finished_threads_join(all);
     all->running++;
-    call->thread = real_thread_start("detached", call_run, call);
+    call->thread = real_thread_start("detached", work_thread_main, call);
     pthread_mutex_unlock(&all->lock);
 }
 
@@ -78,7 +78,7 @@ bool real_detached_free(struct real_detached *all) {
     while (all->running && code != ETIMEDOUT)
         code = pthread_cond_timedwait(&all->changed, &all->lock, &end);
     all->is_closed = true;
-    ended_join(all);
+    finished_threads_join(all);
     bool is_idle = all->running == 0;
     pthread_mutex_unlock(&all->lock);
     if (!is_idle) return false;

@@ -54,7 +54,7 @@ static void error_record(struct real_dial *dial, int code) {
 
 // Detects a TCP self-connection: a socket that dials an unused local port may get that port as its
 // own.
-static bool is_own_end(int fd, const union real_address *peer) {
+static bool is_connected_to_self(int fd, const union real_address *peer) {
     union real_address own;
     socklen_t size = sizeof(own);
     if (getsockname(fd, &own.any, &size) != 0 || own.any.sa_family != peer->any.sa_family)
@@ -67,12 +67,12 @@ static bool is_own_end(int fd, const union real_address *peer) {
 }
 
 // Returns 0 if the socket is connected, or its errno.
-static int result_of(const struct real_dial *dial, int fd) {
+static int connect_errno_of(const struct real_dial *dial, int fd) {
     int code = 0;
     socklen_t size = sizeof(code);
     if (getsockopt(fd, SOL_SOCKET, SO_ERROR, &code, &size) != 0) return errno;
     if (code) return code;
-    return is_own_end(fd, &dial->addresses.at[dial->tried - 1]) ? ECONNREFUSED : 0;
+    return is_connected_to_self(fd, &dial->addresses.at[dial->tried - 1]) ? ECONNREFUSED : 0;
 }
 
 static rt_err attempt_watch(struct real_dial *dial) {
@@ -112,7 +112,7 @@ static void dial_continue(struct real_dial *dial) {
             dial->fd = -1;
             if (!dial->err) dial->err = err;
         } else {
-            if (!code) code = result_of(dial, fd);
+            if (!code) code = connect_errno_of(dial, fd);
             if (!code) return dial_finish(dial, fd);
             error_record(dial, code);
         }
@@ -124,7 +124,7 @@ static void dial_continue(struct real_dial *dial) {
 static void on_attempt_ready(struct real_source *source, uint32_t events) {
     struct real_dial *dial = rt_container_of(source, struct real_dial, source);
     (void)events;
-    int fd = dial->fd, code = result_of(dial, fd);
+    int fd = dial->fd, code = connect_errno_of(dial, fd);
     if (!code) {
         attempt_end(dial);
         dial_finish(dial, fd);

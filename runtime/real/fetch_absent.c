@@ -2,16 +2,17 @@
 // library.
 #include "runtime/real/fetch_curl.h"
 
-static void start_refused(struct rt_fetch *fetch) {
+static void fetch_start_unsupported(struct rt_fetch *fetch) {
     rt_fetch_finished(fetch, rt_why_set(&fetch->why, RT_EUNSUPPORTED, "no HTTP client"));
 }
 
-static void cancel_refused(struct rt_fetch *fetch) {
+static void fetch_cancel_unsupported(struct rt_fetch *fetch) {
     (void)fetch;
 }
 
 const struct rt_fetch_backend *real_fetch_backend(void) {
-    static const struct rt_fetch_backend backend = {start_refused, cancel_refused};
+    static const struct rt_fetch_backend backend = {fetch_start_unsupported,
+                                                    fetch_cancel_unsupported};
     return &backend;
 }
 

@@ -251,7 +251,7 @@ static void finished_transfers_end(struct client *client) {
     }
 }
 
-static void canceled_end(struct client *client) {
+static void canceled_transfers_end(struct client *client) {
     rt_list_each_safe (link, &client->transfers) {
         struct transfer *transfer = rt_container_of(link, struct transfer, link);
         pthread_mutex_lock(&client->lock);
@@ -274,7 +274,7 @@ static bool is_stalled(struct transfer *transfer, uint64_t now_ns) {
     return now_ns - transfer->moved_ns >= stall_ms * RT_NS_PER_MS;
 }
 
-static void stalled_end(struct client *client) {
+static void stalled_transfers_end(struct client *client) {
     uint64_t now_ns = real_mono_ns();
     if (now_ns - client->stalls_checked_ns < POLL_MS / 2 * RT_NS_PER_MS) return;
     client->stalls_checked_ns = now_ns;
@@ -303,7 +303,7 @@ static bool queued_fetches_begin(struct client *client) {
         }
         fetch = next;
     }
-    if (has_canceled) canceled_end(client);
+    if (has_canceled) canceled_transfers_end(client);
     return goes_on;
 }
 
@@ -338,7 +338,7 @@ static void multi_await(struct client *client) {
 }
 
 // Without libcurl the thread waits on the condition instead.
-static void started_await(struct client *client) {
+static void work_await(struct client *client) {
     if (client->multi) return multi_await(client);
     pthread_mutex_lock(&client->lock);
     while (!client->first && !client->stopping) pthread_cond_wait(&client->changed, &client->lock);
@@ -354,9 +354,9 @@ static void client_run(void *argument) {
         if (client->multi) {
             client->curl.multi_perform(client->multi, &running);
             finished_transfers_end(client);
-            stalled_end(client);
+            stalled_transfers_end(client);
         }
-        started_await(client);
+        work_await(client);
     }
     assert(rt_list_is_empty(&client->transfers));
     if (client->multi) client->curl.multi_cleanup(client->multi);

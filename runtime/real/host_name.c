@@ -81,7 +81,7 @@ static const struct ifaddrs *interface_find(const struct ifaddrs *all, const cha
     return NULL;
 }
 
-static rt_err unknown_error(const char *name, struct rt_why *why) {
+static rt_err unknown_interface_error(const char *name, struct rt_why *why) {
     struct rt_buf names = {0};
     struct if_nameindex *all = if_nameindex();
     for (const struct if_nameindex *at = all; at && at->if_name; at++)
@@ -106,7 +106,7 @@ rt_err rt_host_listen_address(const char *name, char address[RT_HOST_TEXT_SIZE],
                              : resolve(name, AF_UNSPEC, &resolved, &size) &&
                                    address_print((const struct sockaddr *)&resolved, address);
     if (all) freeifaddrs(all);
-    return has_address ? RT_OK : unknown_error(name, why);
+    return has_address ? RT_OK : unknown_interface_error(name, why);
 }
 
 bool rt_host_has_address(const char *address) {

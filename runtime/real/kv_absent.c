@@ -2,9 +2,9 @@
 // with the client library. Opening a store fails.
 #include "runtime/real/kv_rocksdb.h"
 
-static rt_err open_refused(struct rt_machine *machine, const char *path,
-                           const struct rt_kv_options *options, struct rt_kv **kv,
-                           struct rt_why *why) {
+static rt_err kv_open_unsupported(struct rt_machine *machine, const char *path,
+                                  const struct rt_kv_options *options, struct rt_kv **kv,
+                                  struct rt_why *why) {
     (void)machine;
     (void)options;
     (void)kv;
@@ -12,6 +12,6 @@ static rt_err open_refused(struct rt_machine *machine, const char *path,
 }
 
 const struct rt_kv_backend *real_kv_backend(void) {
-    static const struct rt_kv_backend backend = {.open = open_refused};
+    static const struct rt_kv_backend backend = {.open = kv_open_unsupported};
     return &backend;
 }

@@ -163,7 +163,7 @@ static rt_err host_open(struct tcp_door *door, const struct rt_address *address)
     return socket_open(door, &found.at[0]);
 }
 
-static rt_err door_bind(struct tcp_door *door, const char *text, struct rt_why *why) {
+static rt_err listen_socket_bind(struct tcp_door *door, const char *text, struct rt_why *why) {
     struct rt_address address;
     rt_err err = rt_address_parse(text, &address, why);
     if (err) return err;
@@ -186,7 +186,7 @@ rt_err real_tcp_listen(struct rt_listener *listener, const char *address, struct
         .listener = listener, .loop = listener->loop, .source.ready = on_acceptable};
     if (listener->transport == &real_ipc) door->path = listener->address + strlen("ipc://");
     rt_err err = door->path ? real_socket_file_listen(door->path, &door->fd, why)
-                            : door_bind(door, address, why);
+                            : listen_socket_bind(door, address, why);
     if (!err) {
         err = real_poller_add(real_loop_poller(door->loop), &door->source, door->fd, EPOLLIN);
         if (err) close(door->fd);

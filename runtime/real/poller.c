@@ -134,8 +134,8 @@ static void deferred_events_run(struct rt_task *task) {
 
 // Whether to defer an event of a peer that connects or disconnects. `end_ns` is the end of the
 // batch's time slice for these; 0 until its first such event.
-static bool event_is_put_off(const struct real_poller *poller, const struct real_source *source,
-                             uint32_t events, uint64_t *end_ns) {
+static bool should_defer_event(const struct real_poller *poller, const struct real_source *source,
+                               uint32_t events, uint64_t *end_ns) {
     if (source->put_off_events) return true;
     if (!source->is_new && !(events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR))) return false;
     if (!rt_list_is_empty(&poller->put_off)) return true;
@@ -146,7 +146,7 @@ static bool event_is_put_off(const struct real_poller *poller, const struct real
 
 static void event_handle(struct real_poller *poller, struct real_source *source, uint32_t events,
                          uint64_t *end_ns) {
-    const bool is_put_off = event_is_put_off(poller, source, events, end_ns);
+    const bool is_put_off = should_defer_event(poller, source, events, end_ns);
     source->is_new = false;
     if (!is_put_off) return source->ready(source, events);
     if (!source->put_off_events) rt_list_push_back(&poller->put_off, &source->put_off);
@@ -182,22 +182,22 @@ bool real_poller_is_full(const struct real_poller *poller) {
 
 // WAITING
 
-static int coarse_wait(const struct real_poller *poller, struct epoll_event *events,
-                       uint64_t wait_ns) {
+static int epoll_wait_in_ms(const struct real_poller *poller, struct epoll_event *events,
+                            uint64_t wait_ns) {
     uint64_t wait_ms = wait_ns / RT_NS_PER_MS + (wait_ns % RT_NS_PER_MS != 0);
     int limit = wait_ns == UINT64_MAX ? -1 : wait_ms > INT32_MAX ? INT32_MAX : (int)wait_ms;
     return epoll_wait(poller->epoll_fd, events, BATCH_EVENTS, limit);
 }
 
 static int events_fetch(struct real_poller *poller, struct epoll_event *events, uint64_t wait_ns) {
-    if (poller->is_coarse || wait_ns == 0) return coarse_wait(poller, events, wait_ns);
+    if (poller->is_coarse || wait_ns == 0) return epoll_wait_in_ms(poller, events, wait_ns);
     struct timespec wait = {.tv_sec = (time_t)(wait_ns / RT_NS_PER_S),
                             .tv_nsec = (long)(wait_ns % RT_NS_PER_S)};
     long count = syscall(SYS_epoll_pwait2, poller->epoll_fd, events, BATCH_EVENTS,
                          wait_ns == UINT64_MAX ? NULL : &wait, NULL, 0);
     if (count >= 0 || errno == EINTR) return (int)count;
     poller->is_coarse = true;  // ENOSYS before Linux 5.11; EPERM in some containers
-    return coarse_wait(poller, events, wait_ns);
+    return epoll_wait_in_ms(poller, events, wait_ns);
 }
 
 void real_poller_wait(struct real_poller *poller, uint64_t until_ns) {

@@ -42,8 +42,8 @@ static void address_add(struct real_addresses *addresses, const struct addrinfo 
     memcpy(&addresses->at[addresses->count++], info->ai_addr, info->ai_addrlen);
 }
 
-static rt_err look_up(const char *host, uint16_t port, int flags,
-                      struct real_addresses *addresses) {
+static rt_err addresses_look_up(const char *host, uint16_t port, int flags,
+                                struct real_addresses *addresses) {
     const struct addrinfo hints = {.ai_family = AF_UNSPEC,
                                    .ai_socktype = SOCK_STREAM,
                                    .ai_protocol = IPPROTO_TCP,
@@ -67,7 +67,7 @@ bool real_is_localhost(const char *host) {
 }
 
 bool real_resolve_at_once(const char *host, uint16_t port, struct real_addresses *addresses) {
-    if (!real_is_localhost(host)) return !look_up(host, port, AI_NUMERICHOST, addresses);
+    if (!real_is_localhost(host)) return !addresses_look_up(host, port, AI_NUMERICHOST, addresses);
     addresses->count = 2;
     addresses->at[0].in = (struct sockaddr_in){
         .sin_family = AF_INET, .sin_port = htons(port), .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
@@ -78,7 +78,7 @@ bool real_resolve_at_once(const char *host, uint16_t port, struct real_addresses
 
 rt_err real_resolve_now(const char *host, uint16_t port, struct real_addresses *addresses) {
     if (real_resolve_at_once(host, port, addresses)) return RT_OK;
-    return look_up(host, port, 0, addresses);
+    return addresses_look_up(host, port, 0, addresses);
 }
 
 // LOOKUPS
@@ -103,7 +103,7 @@ static void lookup_finish(struct real_lookup *lookup) {
     rt_post(lookup->loop, lookup->task);
 }
 
-static void *lookups_run(void *argument) {
+static void *resolver_thread_main(void *argument) {
     (void)argument;
     prctl(PR_SET_NAME, "resolver");
     pthread_mutex_lock(&lock);
@@ -126,7 +126,7 @@ static bool thread_start(void) {
     pthread_t thread;
     pthread_attr_init(&attributes);
     pthread_attr_setdetachstate(&attributes, PTHREAD_CREATE_DETACHED);
-    bool started = pthread_create(&thread, &attributes, lookups_run, NULL) == 0;
+    bool started = pthread_create(&thread, &attributes, resolver_thread_main, NULL) == 0;
     pthread_attr_destroy(&attributes);
     if (started) thread_count++;
     return started;

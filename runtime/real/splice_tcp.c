@@ -33,7 +33,7 @@ bool real_splice_is_possible(const struct rt_splice *route, const struct rt_conn
 
 // Moves the rest from the pipe to the destination's queue. Bytes that stayed in the pipe would
 // reach the next connection that uses it.
-static void rest_queue(const struct rt_splice *route, size_t size) {
+static void pipe_drain_to_send_queue(const struct rt_splice *route, size_t size) {
     struct rt_conn *to = route->to;
     while (size) {
         size_t part = size < RT_SLAB_256K ? size : RT_SLAB_256K;
@@ -57,6 +57,6 @@ ssize_t real_splice_move(const struct rt_splice *route, int from_fd, int to_fd, 
     ssize_t sent = splice(fds[0], NULL, to_fd, NULL, (size_t)size, SPLICE_F_NONBLOCK);
     if (sent < 0) sent = 0;
     *written += (uint64_t)sent;
-    rest_queue(route, (size_t)(size - sent));
+    pipe_drain_to_send_queue(route, (size_t)(size - sent));
     return size;
 }

@@ -185,7 +185,7 @@ static void worker_receive_begin(struct tcp_link *link) {
 
 static void receive_now(struct tcp_link *link);
 
-static void on_turn(struct rt_account_wait *turn) {
+static void on_account_turn(struct rt_account_wait *turn) {
     struct tcp_link *link = rt_container_of(turn, struct tcp_link, turn);
     if (link->memory && link->readable) receive_now(link);
 }
@@ -195,7 +195,7 @@ static void receive_now(struct tcp_link *link) {
     struct rt_account *account = link->capacity > TURN_BYTES ? link->conn->account : NULL;
     if (!rt_account_contends(account, link->loop, RT_RESOURCE_LOOPS)) account = NULL;
     if (!rt_account_work_begin(account, link->loop))
-        return rt_account_await_turn(account, link->loop, &link->turn, on_turn);
+        return rt_account_await_turn(account, link->loop, &link->turn, on_account_turn);
     if (account) link->capacity = TURN_BYTES;
     link->readable = false;
     ssize_t size = recv(link->fd, link->memory, link->capacity, 0);
@@ -266,7 +266,7 @@ static void link_send(struct rt_conn *conn, const struct rt_slice *pieces, unsig
 
 // The last time at which data was both sent and acknowledged. Either alone proves nothing: data is
 // retransmitted to a dead peer, and a peer that does not read still acknowledges window probes.
-static uint64_t exchanged_ns(const struct tcp_link *link) {
+static uint64_t last_acked_send_ns(const struct tcp_link *link) {
     struct tcp_info info = {0};
     socklen_t size = sizeof(info);
     uint64_t now_ns = rt_loop_now(link->loop);
@@ -285,7 +285,8 @@ static uint64_t link_read_ns(struct rt_conn *conn) {
     if (ioctl(link->fd, SIOCOUTQ, &unacknowledged) || ioctl(link->fd, SIOCOUTQNSD, &unsent))
         return link->read_ns;
     uint64_t taken = link->written - (uint64_t)unacknowledged;
-    if (taken > link->taken && (link->had_backlog || unsent)) link->read_ns = exchanged_ns(link);
+    if (taken > link->taken && (link->had_backlog || unsent))
+        link->read_ns = last_acked_send_ns(link);
     link->taken = taken;
     link->had_backlog = unsent > 0;
     return link->read_ns;
@@ -293,7 +294,7 @@ static uint64_t link_read_ns(struct rt_conn *conn) {
 
 // EVENTS
 
-static void link_ready(struct real_source *source, uint32_t events) {
+static void on_socket_ready(struct real_source *source, uint32_t events) {
     struct tcp_link *link = rt_container_of(source, struct tcp_link, source);
     if (link->closing) return;
     if (events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR)) link->hung_up = true;
@@ -314,14 +315,14 @@ static void socket_close(struct tcp_link *link) {
     link->fd = -1;
 }
 
-static void link_gone(struct tcp_link *link) {
+static void link_free_and_notify(struct tcp_link *link) {
     struct rt_conn *conn = link->conn;
     rt_err failed = link->failed;
     rt_free(link);
     rt_conn_detached(conn, failed);
 }
 
-static void report_canceled(struct tcp_link *link) {
+static void pending_io_report_canceled(struct tcp_link *link) {
     if (link->memory || link->awaits_input) report_received(link, 0, RT_ECANCELED);
     if (!link->sending) return;
     link->sending = false;
@@ -334,8 +335,8 @@ static void link_advance(struct rt_task *task) {
     if (link->aside) return;
     if (link->closing || link->failed) {
         socket_close(link);
-        report_canceled(link);
-        link_gone(link);
+        pending_io_report_canceled(link);
+        link_free_and_notify(link);
     } else if (!link->opened) {
         link->opened = true;
         rt_conn_opened(link->conn);
@@ -351,7 +352,7 @@ static struct tcp_link *link_new(struct rt_conn *conn) {
     link->conn = conn;
     link->loop = conn->loop;
     link->fd = -1;
-    link->source.ready = link_ready;
+    link->source.ready = on_socket_ready;
     rt_task_init(&link->step, link_advance, conn->events->name);
     conn->transport_state = link;
     return link;
@@ -366,7 +367,7 @@ static void link_watch(struct tcp_link *link, int fd) {
         link->fd = fd;
 }
 
-static void link_dialed(void *context, int fd, rt_err err) {
+static void on_dial_done(void *context, int fd, rt_err err) {
     struct tcp_link *link = context;
     link->dial = NULL;
     link->failed = err;
@@ -377,10 +378,10 @@ static void link_dialed(void *context, int fd, rt_err err) {
 static void link_dial(struct rt_conn *conn, const char *address) {
     struct tcp_link *link = link_new(conn);
     link->dial =
-        real_dial_start(conn->loop, address, conn->options.open_timeout_ms, link_dialed, link);
+        real_dial_start(conn->loop, address, conn->options.open_timeout_ms, on_dial_done, link);
 }
 
-static void link_dial_refuse(struct rt_conn *conn, const char *address) {
+static void link_dial_unsupported(struct rt_conn *conn, const char *address) {
     struct tcp_link *link = link_new(conn);
     (void)address;
     link->failed = RT_EADDRESS;
@@ -430,7 +431,7 @@ const struct rt_transport real_tcp = {
 
 const struct rt_transport real_ipc = {
     .scheme = "ipc",
-    .dial = link_dial_refuse,
+    .dial = link_dial_unsupported,
     .accept = link_accept,
     .refuse = real_tcp_refuse,
     .receive = link_receive,

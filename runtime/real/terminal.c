@@ -21,7 +21,7 @@ static struct guard {
 } output, errors;
 
 // Returns the number of bytes at the end that begin a character and do not complete it.
-static size_t unfinished_size(struct rt_bytes text) {
+static size_t incomplete_utf8_tail_size(struct rt_bytes text) {
     for (size_t size = 1; size < RT_UTF8_SIZE_MAX && size <= text.size; size++) {
         uint8_t c = text.data[text.size - size];
         size_t needed = c >= 0xf0 ? 4 : c >= 0xe0 ? 3 : c >= 0xc0 ? 2 : 1;
@@ -30,13 +30,13 @@ static size_t unfinished_size(struct rt_bytes text) {
     return 0;
 }
 
-static ssize_t guard_write(void *cookie, const char *bytes, size_t size) {
+static ssize_t escaping_stream_write(void *cookie, const char *bytes, size_t size) {
     struct guard *guard = cookie;
     struct rt_buf text = {0}, shown = {0};
     if (size == 0) return 0;
     rt_buf_append(&text, RT_BYTES(guard->held, guard->held_size));
     rt_buf_append(&text, RT_BYTES(bytes, size));
-    guard->held_size = unfinished_size(rt_buf_bytes(&text));
+    guard->held_size = incomplete_utf8_tail_size(rt_buf_bytes(&text));
     text.size -= guard->held_size;
     memcpy(guard->held, text.data + text.size, guard->held_size);
     rt_escape_text(&shown, rt_buf_bytes(&text), true);
@@ -49,7 +49,8 @@ static ssize_t guard_write(void *cookie, const char *bytes, size_t size) {
 static FILE *guard_open(struct guard *guard, FILE *stream, int buffering) {
     if (isatty(fileno(stream)) != 1) return stream;
     guard->terminal = stream;
-    guard->stream = fopencookie(guard, "w", (cookie_io_functions_t){.write = guard_write});
+    guard->stream =
+        fopencookie(guard, "w", (cookie_io_functions_t){.write = escaping_stream_write});
     if (!guard->stream) rt_panic("out of memory for the output");
     setvbuf(guard->terminal, NULL, _IONBF, 0);
     setvbuf(guard->stream, NULL, buffering, BUFSIZ);

@@ -67,7 +67,7 @@ static void fetch_complete(struct sim_fetch *job) {
     fetch_free(job);
 }
 
-static void event_run(struct sim_event *event) {
+static void on_fetch_event(struct sim_event *event) {
     struct sim_fetch *job = rt_container_of(event, struct sim_fetch, event);
     struct rt_sim *sim = event->sim;
     if (job->answered) {
@@ -90,7 +90,7 @@ static void fetch_start(struct rt_fetch *fetch) {
     struct rt_sim_node *node = sim_node_of(rt_loop_machine(fetch->loop));
     struct rt_heap *inside = sim_world_enter();
     struct sim_fetch *job = RT_NEW(struct sim_fetch);
-    sim_event_init(&job->event, node->sim, node, SIM_FETCH, event_run);
+    sim_event_init(&job->event, node->sim, node, SIM_FETCH, on_fetch_event);
     job->fetch = fetch;
     fetch->transfer = job;
     rt_list_push_back(&node->fetches, &job->link);

@@ -48,7 +48,7 @@ static struct matching *matching_new(const struct rt_pattern *pattern) {
 }
 
 // Adds a step, or the steps that can be reached from it without reading a character.
-static void place_add(struct matching *m, struct places *places, size_t first) {
+static void reachable_steps_add(struct matching *m, struct places *places, size_t first) {
     size_t depth = 0;
     m->stack[depth++] = (uint16_t)first;
     while (depth) {
@@ -68,7 +68,7 @@ static void place_add(struct matching *m, struct places *places, size_t first) {
     }
 }
 
-static void round_begin(struct matching *m, struct places *places, uint32_t facts) {
+static void step_set_begin(struct matching *m, struct places *places, uint32_t facts) {
     m->round++;
     m->facts = facts;
     places->count = 0;
@@ -86,8 +86,8 @@ static bool step_accepts(const struct rt_pattern *pattern, const struct step *st
 
 static void matching_begin(struct matching *m, struct rt_bytes name) {
     m->rest = name;
-    round_begin(m, &m->places[m->now], name.size ? AT_BEGIN : AT_BEGIN | AT_END);
-    place_add(m, &m->places[m->now], 0);
+    step_set_begin(m, &m->places[m->now], name.size ? AT_BEGIN : AT_BEGIN | AT_END);
+    reachable_steps_add(m, &m->places[m->now], 0);
 }
 
 // `facts` are the AT_* bits of the position after the character.
@@ -95,11 +95,12 @@ static void character_match(const struct rt_pattern *pattern, struct matching *m
                             uint32_t character, uint32_t facts) {
     const struct places *now = &m->places[m->now];
     struct places *next = &m->places[m->now ^= 1];
-    round_begin(m, next, facts);
+    step_set_begin(m, next, facts);
     for (size_t i = 0; i < now->count; i++) {
         size_t at = now->steps[i];
         m->work += 1 + (uint64_t)pattern->steps[at].y;
-        if (step_accepts(pattern, &pattern->steps[at], character)) place_add(m, next, at + 1);
+        if (step_accepts(pattern, &pattern->steps[at], character))
+            reachable_steps_add(m, next, at + 1);
     }
 }
 
@@ -127,7 +128,7 @@ enum rt_pattern_result rt_pattern_continue(const struct rt_pattern *pattern, int
     return matching_continue(pattern->matching, pattern, work);
 }
 
-static bool whole_matches(const struct rt_pattern *pattern, struct rt_bytes name) {
+static bool whole_text_matches(const struct rt_pattern *pattern, struct rt_bytes name) {
     uint64_t seen[STEPS_MAX + 1];
     uint16_t lists[4 * (STEPS_MAX + 1)];
     int64_t work = INT64_MAX;
@@ -162,7 +163,7 @@ static bool is_in_word(struct rt_bytes name, size_t at) {
     return at < name.size && (is_alphanumeric(name.data[at]) || name.data[at] == '_');
 }
 
-static uint32_t facts_at(const struct rt_pattern *pattern, struct rt_bytes name, size_t at) {
+static uint32_t anchor_flags_at(const struct rt_pattern *pattern, struct rt_bytes name, size_t at) {
     uint32_t facts = at ? 0 : AT_BEGIN;
     if (at == name.size) facts |= AT_END | AT_VERY_END;
     if (pattern->is_pcre && at + 1 == name.size && name.data[at] == '\n') facts |= AT_END;
@@ -172,17 +173,17 @@ static uint32_t facts_at(const struct rt_pattern *pattern, struct rt_bytes name,
 
 // Sets `bit` in `facts` (the AT_* bits of each position) wherever a match ends. If `bit` is 0,
 // returns true at the first match.
-static bool program_scan(const struct rt_pattern *pattern, struct rt_bytes name, uint32_t *facts,
-                         uint32_t bit) {
+static bool match_ends_scan(const struct rt_pattern *pattern, struct rt_bytes name, uint32_t *facts,
+                            uint32_t bit) {
     uint64_t seen[STEPS_MAX + 1];
     uint16_t lists[4 * (STEPS_MAX + 1)];
     size_t at = pattern->is_backward ? name.size : 0;
     const size_t end = name.size - at;
     struct matching m;
     matching_init(&m, pattern, seen, lists);
-    round_begin(&m, &m.places[m.now], facts[at]);
+    step_set_begin(&m, &m.places[m.now], facts[at]);
     for (;;) {
-        place_add(&m, &m.places[m.now], 0);
+        reachable_steps_add(&m, &m.places[m.now], 0);
         if (seen[pattern->step_count - 1] == m.round) {
             if (!bit) return true;
             facts[at] |= bit;
@@ -194,12 +195,12 @@ static bool program_scan(const struct rt_pattern *pattern, struct rt_bytes name,
 }
 
 bool rt_pattern_matches(const struct rt_pattern *pattern, struct rt_bytes name) {
-    if (!pattern->is_search) return whole_matches(pattern, name);
+    if (!pattern->is_search) return whole_text_matches(pattern, name);
     uint32_t *facts = rt_alloc((name.size + 1) * sizeof(*facts));
-    for (size_t at = 0; at <= name.size; at++) facts[at] = facts_at(pattern, name, at);
+    for (size_t at = 0; at <= name.size; at++) facts[at] = anchor_flags_at(pattern, name, at);
     for (size_t n = 0; n < pattern->lookaround_count; n++)
-        program_scan(pattern->lookarounds[n], name, facts, (uint32_t)AT_LOOKAROUND << n);
-    const bool matches = program_scan(pattern, name, facts, 0);
+        match_ends_scan(pattern->lookarounds[n], name, facts, (uint32_t)AT_LOOKAROUND << n);
+    const bool matches = match_ends_scan(pattern, name, facts, 0);
     rt_free(facts);
     return matches;
 }

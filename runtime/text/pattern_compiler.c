@@ -68,7 +68,7 @@ static bool prefix_skip(struct parser *p, const char *wanted) {
 }
 
 // Inserts a step at an index and moves the later steps.
-static void step_put(struct parser *p, size_t at, enum step_kind kind, size_t x, size_t y) {
+static void step_insert(struct parser *p, size_t at, enum step_kind kind, size_t x, size_t y) {
     struct rt_pattern *pattern = p->pattern;
     if (pattern->step_count == STEPS_MAX) return fail(p, RT_ETOOBIG);
     struct step *step = &pattern->steps[at];
@@ -94,18 +94,18 @@ static void other_case_add(struct parser *p, struct range range, uint32_t a) {
 }
 
 // Adds one step for the ranges that were added since `begin`.
-static void ranges_end(struct parser *p, size_t begin, bool is_negated) {
+static void char_set_step_add(struct parser *p, size_t begin, bool is_negated) {
     struct rt_pattern *pattern = p->pattern;
     for (size_t i = begin, end = pattern->range_count; p->flags & IGNORES_CASE && i < end; i++) {
         other_case_add(p, pattern->ranges[i], 'a');
         other_case_add(p, pattern->ranges[i], 'A');
     }
-    step_put(p, pattern->step_count, is_negated ? STEP_OTHERS : STEP_RANGES, begin,
-             pattern->range_count - begin);
+    step_insert(p, pattern->step_count, is_negated ? STEP_OTHERS : STEP_RANGES, begin,
+                pattern->range_count - begin);
 }
 
 static void assertion_add(struct parser *p, uint32_t bit, bool is_wanted) {
-    step_put(p, p->pattern->step_count, STEP_ASSERT, bit, is_wanted);
+    step_insert(p, p->pattern->step_count, STEP_ASSERT, bit, is_wanted);
 }
 
 static void steps_reverse(struct step *steps, size_t begin, size_t end) {
@@ -192,13 +192,13 @@ static void set_parse(struct parser *p) {
         range_add(p, first, last);
     }
     (void)prefix_skip(p, "]");
-    ranges_end(p, begin, is_negated);
+    char_set_step_add(p, begin, is_negated);
 }
 
 static void alternation_parse(struct parser *p);
 
 // Parses up to the closing bracket, where the flags become `outer_flags` again.
-static void enclosed_parse(struct parser *p, unsigned outer_flags) {
+static void group_body_parse(struct parser *p, unsigned outer_flags) {
     if (++p->depth > DEPTH_MAX) return fail(p, RT_ETOOBIG);
     alternation_parse(p);
     p->depth--;
@@ -211,7 +211,7 @@ static void lookaround_compile(struct parser *p, bool is_ahead) {
     const struct rt_bytes text = p->rest;
     own->is_backward = is_ahead;
     p->pattern = own;
-    enclosed_parse(p, p->flags);
+    group_body_parse(p, p->flags);
     p->pattern = outer;
     p->lookaround_steps += own->step_count;
     if (whole->lookaround_count == LOOKAROUNDS_MAX) fail(p, RT_ETOOBIG);
@@ -251,7 +251,7 @@ static bool flags_parse(struct parser *p) {
 static void group_parse(struct parser *p) {
     static const char *const lookarounds[] = {"=", "!", "<=", "<!"};
     const unsigned outer_flags = p->flags;
-    if (!prefix_skip(p, "?")) return enclosed_parse(p, outer_flags);
+    if (!prefix_skip(p, "?")) return group_body_parse(p, outer_flags);
     for (size_t i = 0; p->whole->is_search && i < sizeof(lookarounds) / sizeof(*lookarounds); i++) {
         if (prefix_skip(p, lookarounds[i]))
             return lookaround_parse(p, lookarounds[i][0] != '<', !strchr(lookarounds[i], '!'));
@@ -262,7 +262,7 @@ static void group_parse(struct parser *p) {
     // Such flags hold up to the end of the enclosing group.
     if (!has_name && p->whole->is_search && flags_parse(p) && prefix_skip(p, ")")) return;
     if (!has_name && !prefix_skip(p, ":")) return fail(p, RT_EUNSUPPORTED);
-    enclosed_parse(p, outer_flags);
+    group_body_parse(p, outer_flags);
 }
 
 static bool anchor_parse(struct parser *p) {
@@ -300,10 +300,10 @@ static void atom_parse(struct parser *p) {
     if (is_meant && (found == '*' || found == '+' || found == '?')) return fail(p, RT_EINVAL);
     if (is_meant && found == '.') {
         if (!(p->flags & DOT_TAKES_ALL)) range_add(p, '\n', '\n');
-        return ranges_end(p, begin, true);
+        return char_set_step_add(p, begin, true);
     }
     if (!is_meant || found != '\\' || !escape_parse(p, &found)) range_add(p, found, found);
-    ranges_end(p, begin, false);
+    char_set_step_add(p, begin, false);
 }
 
 static bool number_parse(struct parser *p, unsigned *number) {
@@ -376,14 +376,14 @@ static void quantified_parse(struct parser *p) {
     if (low) atom_repeat(p, text, atom_size);
     if (!high) {  // no upper limit: a loop
         size_t size = p->pattern->step_count - begin;
-        step_put(p, begin, STEP_FORK, 1, size + 2);
-        step_put(p, p->pattern->step_count, STEP_JUMP, -(size + 1), 0);
+        step_insert(p, begin, STEP_FORK, 1, size + 2);
+        step_insert(p, p->pattern->step_count, STEP_JUMP, -(size + 1), 0);
         return;
     }
     for (unsigned i = low; i < high && !p->err; i++) {  // each remaining repetition is optional
         if (i > low) begin = p->pattern->step_count;
         if (i > low) atom_repeat(p, text, atom_size);
-        step_put(p, begin, STEP_FORK, 1, p->pattern->step_count - begin + 1);
+        step_insert(p, begin, STEP_FORK, 1, p->pattern->step_count - begin + 1);
     }
 }
 
@@ -395,16 +395,16 @@ static void alternation_parse(struct parser *p) {
         if (p->pattern->is_backward) steps_rotate(p->pattern, begin, middle);
     }
     if (!prefix_skip(p, "|")) return;
-    step_put(p, begin, STEP_FORK, 1, p->pattern->step_count - begin + 2);
+    step_insert(p, begin, STEP_FORK, 1, p->pattern->step_count - begin + 2);
     size_t jump = p->pattern->step_count;
-    step_put(p, jump, STEP_JUMP, 0, 0);
+    step_insert(p, jump, STEP_JUMP, 0, 0);
     if (++p->depth > DEPTH_MAX) return fail(p, RT_ETOOBIG);
     alternation_parse(p);
     p->depth--;
     if (!p->err) p->pattern->steps[jump].x = (int32_t)(p->pattern->step_count - jump);
 }
 
-static const char *fault_of(const struct parser *p) {
+static const char *parse_error_text(const struct parser *p) {
     if (p->err == RT_EUNSUPPORTED) return "it has an unsupported construct";
     if (p->err != RT_ETOOBIG) return "it is no regular expression";
     return p->whole->lookaround_count ? "it has too many repetitions or lookarounds"
@@ -420,7 +420,7 @@ struct rt_pattern *rt_pattern_compile(struct rt_bytes text, bool is_search, bool
     if (p.rest.size) fail(&p, RT_EINVAL);  // unmatched closing bracket
     if (p.lookaround_steps + pattern->step_count > ALL_STEPS_MAX) fail(&p, RT_ETOOBIG);
     if (p.err) {
-        *fault = fault_of(&p);
+        *fault = parse_error_text(&p);
         rt_pattern_free(pattern);
         return NULL;
     }

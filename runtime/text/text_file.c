@@ -51,7 +51,7 @@ static unsigned line_at(struct rt_bytes text, size_t size) {
 }
 
 // Drops the mark of UTF-8 and the CR of each CRLF, and terminates the text.
-static void normalize(struct rt_buf *text) {
+static void bom_and_cr_strip(struct rt_buf *text) {
     const struct rt_bytes given = rt_buf_bytes(text);
     size_t at = rt_bytes_starts_with(given, UTF8_MARK) ? UTF8_MARK.size : 0;
     for (text->size = 0; at < given.size;) {
@@ -84,13 +84,13 @@ rt_err rt_text_decode(struct rt_buf *text, struct rt_why *why) {
         rt_buf_fini(text);
         *text = converted;
     }
-    normalize(text);
+    bom_and_cr_strip(text);
     return RT_OK;
 }
 
 rt_err rt_text_decode_payloads(struct rt_buf *lines, struct rt_why *why) {
     if (is_utf16(rt_buf_bytes(lines))) return rt_text_decode(lines, why);
-    normalize(lines);
+    bom_and_cr_strip(lines);
     return RT_OK;
 }
 

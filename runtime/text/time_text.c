@@ -38,13 +38,13 @@ static uint64_t number_read(struct rt_reader *r, unsigned digits, uint64_t least
     return rt_reader_failed(r) ? least : value;
 }
 
-static void expect(struct rt_reader *r, uint8_t c) {
+static void char_expect(struct rt_reader *r, uint8_t c) {
     if (rt_read_u8(r) != c) rt_reader_fail(r);
 }
 
-static bool skip(struct rt_reader *r, uint8_t c) {
+static bool char_skip_if_next(struct rt_reader *r, uint8_t c) {
     if (!rt_reader_left(r) || *r->at != c) return false;
-    expect(r, c);
+    char_expect(r, c);
     return true;
 }
 
@@ -57,9 +57,9 @@ static uint64_t month_days(uint64_t year, uint64_t month) {
 // Returns the number of days since 1970.
 static uint64_t date_read_days(struct rt_reader *r) {
     uint64_t year = number_read(r, 4, 1970, 9999);
-    expect(r, '-');
+    char_expect(r, '-');
     uint64_t month = number_read(r, 2, 1, 12);
-    expect(r, '-');
+    char_expect(r, '-');
     uint64_t day = number_read(r, 2, 1, month_days(year, month));
     uint64_t march_year = month > 2 ? year : year - 1;
     uint64_t march_month = month > 2 ? month - 3 : month + 9;
@@ -69,7 +69,7 @@ static uint64_t date_read_days(struct rt_reader *r) {
 
 static uint64_t hours_and_minutes_read(struct rt_reader *r, uint64_t hours_max) {
     uint64_t hours = number_read(r, 2, 0, hours_max);
-    expect(r, ':');
+    char_expect(r, ':');
     return (60 * hours + number_read(r, 2, 0, 59)) * 60000;
 }
 
@@ -83,13 +83,13 @@ static uint64_t fraction_ms(struct rt_reader *r) {
 rt_err rt_time_parse(struct rt_bytes text, uint64_t *ms) {
     struct rt_reader r = rt_reader_over(text);
     uint64_t days = date_read_days(&r);
-    expect(&r, 'T');
+    char_expect(&r, 'T');
     uint64_t time = days * DAY_MS + hours_and_minutes_read(&r, 23);
-    if (skip(&r, ':')) time += 1000 * number_read(&r, 2, 0, 59);
-    if (skip(&r, '.')) time += fraction_ms(&r);
-    if (!skip(&r, 'Z')) {
-        bool is_east = skip(&r, '+');
-        if (!is_east) expect(&r, '-');
+    if (char_skip_if_next(&r, ':')) time += 1000 * number_read(&r, 2, 0, 59);
+    if (char_skip_if_next(&r, '.')) time += fraction_ms(&r);
+    if (!char_skip_if_next(&r, 'Z')) {
+        bool is_east = char_skip_if_next(&r, '+');
+        if (!is_east) char_expect(&r, '-');
         uint64_t offset = hours_and_minutes_read(&r, 18);
         if (is_east && offset > time) return RT_EINVAL;
         time = is_east ? time - offset : time + offset;

@@ -76,7 +76,7 @@ static int verify_mode(const struct rt_tls *tls, bool server) {
 
 // Sessions are not resumed by default. A ticket that a client has not read when it closes turns its
 // close into a reset, and our connections live long.
-static void rules_set(SSL_CTX *ssl) {
+static void default_ssl_options_set(SSL_CTX *ssl) {
     SSL_CTX_set_options(ssl, SSL_OP_NO_TICKET | SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION |
                                  SSL_OP_CIPHER_SERVER_PREFERENCE);
     SSL_CTX_set_session_cache_mode(ssl, SSL_SESS_CACHE_OFF);
@@ -105,7 +105,7 @@ static void tickets_allow(SSL_CTX *ssl) {
         rt_panic("TLS tickets cannot be switched on");
 }
 
-static int64_t end_of(const X509 *cert) {
+static int64_t cert_expiry_s(const X509 *cert) {
     struct tm end;
     int64_t end_s = ASN1_TIME_to_tm(X509_get0_notAfter(cert), &end) ? timegm(&end) : 0;
     return end_s > 0 ? end_s : 0;
@@ -116,31 +116,31 @@ static X509 *issuer_find(STACK_OF(X509) * chain, const X509 *cert) {
     for (int i = 0; i < sk_X509_num(chain); i++) {
         X509 *other = sk_X509_value(chain, i);
         if (X509_NAME_cmp(X509_get_subject_name(other), X509_get_issuer_name(cert)) == 0 &&
-            (!found || end_of(other) > end_of(found)))
+            (!found || cert_expiry_s(other) > cert_expiry_s(found)))
             found = other;
     }
     return found;
 }
 
 // Returns the earliest expiry in our own chain. Skips unrelated certificates of a key store.
-static int64_t own_end_find(SSL_CTX *ssl) {
+static int64_t own_chain_earliest_expiry(SSL_CTX *ssl) {
     STACK_OF(X509) *chain = NULL;
     const X509 *cert = SSL_CTX_get0_certificate(ssl);
     if (!cert) return 0;
-    int64_t end_s = end_of(cert);
+    int64_t end_s = cert_expiry_s(cert);
     SSL_CTX_get0_chain_certs(ssl, (void *)&chain);
     for (int i = 0; i < sk_X509_num(chain) && (cert = issuer_find(chain, cert)); i++) {
-        if (end_of(cert) < end_s) end_s = end_of(cert);
+        if (cert_expiry_s(cert) < end_s) end_s = cert_expiry_s(cert);
     }
     return end_s;
 }
 
-static int64_t trust_end_find(const SSL_CTX *ssl) {
+static int64_t trust_store_latest_expiry(const SSL_CTX *ssl) {
     STACK_OF(X509_OBJECT) *trusted = X509_STORE_get0_objects(SSL_CTX_get_cert_store(ssl));
     int64_t end_s = 0;
     for (int i = 0; i < sk_X509_OBJECT_num(trusted); i++) {
         const X509 *cert = X509_OBJECT_get0_X509(sk_X509_OBJECT_value(trusted, i));
-        if (cert && end_of(cert) > end_s) end_s = end_of(cert);
+        if (cert && cert_expiry_s(cert) > end_s) end_s = cert_expiry_s(cert);
     }
     return end_s;
 }
@@ -149,7 +149,7 @@ rt_err rt_tls_make(const struct rt_tls *tls, bool server, struct rt_tls_made **m
                    struct rt_why *why) {
     SSL_CTX *ssl = SSL_CTX_new(server ? TLS_server_method() : TLS_client_method());
     if (!ssl) rt_panic("TLS: out of memory");
-    rules_set(ssl);
+    default_ssl_options_set(ssl);
     if (server && tls->resumes_sessions) tickets_allow(ssl);
     SSL_CTX_set_verify(ssl, verify_mode(tls, server), NULL);
     rt_err err = rt_tls_rules_set(ssl, tls, why);
@@ -161,8 +161,8 @@ rt_err rt_tls_make(const struct rt_tls *tls, bool server, struct rt_tls_made **m
     }
     *made = RT_NEW(struct rt_tls_made);
     (*made)->ssl = ssl;
-    (*made)->own_end_s = own_end_find(ssl);
-    (*made)->trust_end_s = trust_end_find(ssl);
+    (*made)->own_end_s = own_chain_earliest_expiry(ssl);
+    (*made)->trust_end_s = trust_store_latest_expiry(ssl);
     return RT_OK;
 }
 
@@ -176,7 +176,7 @@ void rt_tls_made_free(struct rt_tls_made *made) {
 }
 
 // Returns the text options one by one; a context owns copies of them.
-static const char **text_of(struct rt_tls *tls, size_t index) {
+static const char **string_option_at(struct rt_tls *tls, size_t index) {
     const char **const texts[] = {
         &tls->cert_file,   &tls->key_file,          &tls->key_password,     &tls->ca_file,
         &tls->ca_password, &tls->key_password_file, &tls->ca_password_file, &tls->server_name,
@@ -192,7 +192,7 @@ rt_err rt_tls_context_open(const struct rt_tls *tls, bool server, struct rt_tls_
     rt_err err = tls_check(tls, server, why);
     if (err) return err;
     // Called before the files are read, so that a change during reading is noticed later.
-    rt_tls_files_see(tls, seen);
+    rt_tls_files_stat(tls, seen);
     err = rt_tls_make(tls, server, &made, why);
     if (err) return err;
     struct rt_tls_context *self = RT_NEW(struct rt_tls_context);
@@ -202,8 +202,8 @@ rt_err rt_tls_context_open(const struct rt_tls *tls, bool server, struct rt_tls_
     atomic_init(&self->looking, false);
     memcpy(self->seen, seen, sizeof(seen));
     self->options = *tls;
-    for (size_t i = 0; text_of(&self->options, i); i++) {
-        const char **text = text_of(&self->options, i);
+    for (size_t i = 0; string_option_at(&self->options, i); i++) {
+        const char **text = string_option_at(&self->options, i);
         if (*text) *text = rt_strdup(*text);
     }
     self->server = server;
@@ -223,8 +223,8 @@ struct rt_tls_context *rt_tls_context_hold(struct rt_tls_context *context) {
 void rt_tls_context_free(struct rt_tls_context *context) {
     if (atomic_fetch_sub_explicit(&context->refs, 1, memory_order_acq_rel) != 1) return;
     rt_tls_made_free(atomic_load(&context->made));
-    for (size_t i = 0; text_of(&context->options, i); i++)
-        rt_free((void *)(uintptr_t)*text_of(&context->options, i));
+    for (size_t i = 0; string_option_at(&context->options, i); i++)
+        rt_free((void *)(uintptr_t)*string_option_at(&context->options, i));
     BIO_meth_free(context->bio);
     rt_free(context);
 }

@@ -11,7 +11,7 @@ enum { SERIAL_BITS = 127, NAME_SIZE = 256, CLOCK_SKEW_S = 24 * 3600 };
 
 // PEM
 
-static void written_append(BIO *pem, struct rt_buf *out) {
+static void bio_contents_append(BIO *pem, struct rt_buf *out) {
     char *data = NULL;
     long size = BIO_get_mem_data(pem, &data);
     rt_buf_append(out, RT_BYTES(data, (size_t)size));
@@ -37,7 +37,7 @@ rt_err rt_certificate_key_generate(struct rt_buf *key, struct rt_why *why) {
     EVP_PKEY *made = EVP_EC_gen("P-256");
     BIO *pem = BIO_new(BIO_s_mem());
     bool is_made = made && pem && PEM_write_bio_PrivateKey(pem, made, NULL, NULL, 0, NULL, NULL);
-    if (is_made) written_append(pem, key);
+    if (is_made) bio_contents_append(pem, key);
     BIO_free(pem);
     EVP_PKEY_free(made);
     return is_made ? RT_OK : rt_why_set(why, RT_EIO, "OpenSSL cannot make a key");
@@ -99,7 +99,7 @@ struct parts {
     EVP_PKEY *key, *issuer_key;
 };
 
-static bool authority_complete(const struct parts *parts) {
+static bool ca_certificate_sign(const struct parts *parts) {
     X509 *made = parts->made;
     return X509_set_issuer_name(made, X509_get_subject_name(made)) &&
            extension_add(made, made, NID_basic_constraints, "critical,CA:TRUE,pathlen:0") &&
@@ -108,7 +108,8 @@ static bool authority_complete(const struct parts *parts) {
            X509_sign(made, parts->key, EVP_sha256());
 }
 
-static bool leaf_complete(const struct parts *parts, const struct rt_certificate_order *order) {
+static bool leaf_certificate_sign(const struct parts *parts,
+                                  const struct rt_certificate_order *order) {
     X509 *made = parts->made, *issuer = parts->issuer;
     return X509_set_issuer_name(made, X509_get_subject_name(issuer)) &&
            extension_add(made, issuer, NID_basic_constraints, "critical,CA:FALSE") &&
@@ -122,7 +123,8 @@ static bool leaf_complete(const struct parts *parts, const struct rt_certificate
 }
 
 // Returns why the certificate cannot be made, or NULL if it can.
-static const char *fault_of(const struct parts *parts, const struct rt_certificate_order *order) {
+static const char *issue_refusal_reason(const struct parts *parts,
+                                        const struct rt_certificate_order *order) {
     if (!parts->key) return "its key is not PEM without a password";
     if (!order->issuer.size) return NULL;
     if (!parts->issuer || !parts->issuer_key ||
@@ -142,11 +144,12 @@ rt_err rt_certificate_issue(const struct rt_certificate_order *order, struct rt_
                                 certificate_read(order->former), key_read(order->key),
                                 key_read(order->issuer_key)};
     BIO *pem = BIO_new(BIO_s_mem());
-    const char *fault = fault_of(&parts, order);
-    bool is_made = !fault && parts.made && pem && subject_set(parts.made, order, parts.key) &&
-                   (parts.issuer ? leaf_complete(&parts, order) : authority_complete(&parts)) &&
-                   PEM_write_bio_X509(pem, parts.made);
-    if (is_made) written_append(pem, certificate);
+    const char *fault = issue_refusal_reason(&parts, order);
+    bool is_made =
+        !fault && parts.made && pem && subject_set(parts.made, order, parts.key) &&
+        (parts.issuer ? leaf_certificate_sign(&parts, order) : ca_certificate_sign(&parts)) &&
+        PEM_write_bio_X509(pem, parts.made);
+    if (is_made) bio_contents_append(pem, certificate);
     BIO_free(pem);
     X509_free(parts.made);
     X509_free(parts.issuer);

@@ -56,7 +56,7 @@ static void digest_compute(const struct jks *jks, struct rt_bytes first, struct 
 }
 
 // Returns NULL if the password is wrong or the key is damaged. `sealed` is salt, key and digest.
-static EVP_PKEY *key_open(const struct jks *jks, struct rt_bytes sealed) {
+static EVP_PKEY *private_key_decrypt(const struct jks *jks, struct rt_bytes sealed) {
     if (sealed.size < 2 * RT_SHA1_SIZE) return NULL;
     uint8_t digest[RT_SHA1_SIZE];
     memcpy(digest, sealed.data, sizeof(digest));
@@ -89,7 +89,7 @@ static EVP_PKEY *key_read(struct jks *jks) {
     X509_SIG_get0(sealed, &algorithm, &content);
     OBJ_obj2txt(name, sizeof(name), algorithm->algorithm, 1);
     if (strcmp(name, key_protection) == 0)
-        key = key_open(
+        key = private_key_decrypt(
             jks, RT_BYTES(ASN1_STRING_get0_data(content), (size_t)ASN1_STRING_length(content)));
     X509_SIG_free(sealed);
     return key;

@@ -40,8 +40,9 @@ struct rt_tls_context {
 struct rt_tls_context *rt_tls_context_hold(struct rt_tls_context *context);
 void rt_tls_expiry_register(struct rt_tls_context *context);  // real/tls/expiry.c
 // tls_renew.c
-void rt_tls_files_look(struct rt_tls_context *context, uint64_t now_ns);  // renews, if it is time
-void rt_tls_files_see(const struct rt_tls *tls, uint64_t seen[RT_TLS_FILES][3]);
+void rt_tls_files_reload_if_due(struct rt_tls_context *context,
+                                uint64_t now_ns);  // renews, if it is time
+void rt_tls_files_stat(const struct rt_tls *tls, uint64_t seen[RT_TLS_FILES][3]);
 void rt_tls_made_free(struct rt_tls_made *made);  // also frees the older versions; NULL is allowed
 SSL *rt_tls_session_new(struct rt_tls_context *context, uint64_t now_ns);  // NULL: out of memory
 rt_err rt_tls_make(const struct rt_tls *tls, bool server, struct rt_tls_made **made,

@@ -10,7 +10,7 @@
 
 enum { RENEW_MS = 10000 };
 
-void rt_tls_files_see(const struct rt_tls *tls, uint64_t seen[RT_TLS_FILES][3]) {
+void rt_tls_files_stat(const struct rt_tls *tls, uint64_t seen[RT_TLS_FILES][3]) {
     const char *const files[RT_TLS_FILES] = {tls->cert_file, tls->key_file, tls->ca_file,
                                              tls->key_password_file, tls->ca_password_file};
     memset(seen, 0, sizeof(seen[0]) * RT_TLS_FILES);
@@ -25,13 +25,13 @@ void rt_tls_files_see(const struct rt_tls *tls, uint64_t seen[RT_TLS_FILES][3]) 
     }
 }
 
-static void renew(struct rt_tls_context *context) {
+static void certificates_reload_if_changed(struct rt_tls_context *context) {
     uint64_t seen[RT_TLS_FILES][3];
     struct rt_tls_made *made;
     struct rt_why why = {{0}};
     const char *file =
         context->options.cert_file ? context->options.cert_file : context->options.ca_file;
-    rt_tls_files_see(&context->options, seen);
+    rt_tls_files_stat(&context->options, seen);
     if (memcmp(seen, context->seen, sizeof(seen)) == 0) return;
     memcpy(context->seen, seen, sizeof(seen));
     rt_err err = rt_tls_make(&context->options, context->server, &made, &why);
@@ -50,17 +50,17 @@ static void renew(struct rt_tls_context *context) {
     rt_log_info("tls", "certificates were renewed file=%s", file);
 }
 
-void rt_tls_files_look(struct rt_tls_context *context, uint64_t now_ns) {
+void rt_tls_files_reload_if_due(struct rt_tls_context *context, uint64_t now_ns) {
     uint64_t every_ms = context->options.renew_ms ? context->options.renew_ms : RENEW_MS;
     if (atomic_exchange(&context->looking, true)) return;  // another loop is checking
     bool is_due = context->looked_ns && now_ns - context->looked_ns >= every_ms * RT_NS_PER_MS;
-    if (is_due) renew(context);
+    if (is_due) certificates_reload_if_changed(context);
     if (is_due || !context->looked_ns) context->looked_ns = now_ns;
     atomic_store(&context->looking, false);
 }
 
 SSL *rt_tls_session_new(struct rt_tls_context *context, uint64_t now_ns) {
-    rt_tls_files_look(context, now_ns);
+    rt_tls_files_reload_if_due(context, now_ns);
     atomic_fetch_add(&context->readers, 1);
     SSL *ssl = SSL_new(atomic_load(&context->made)->ssl);
     atomic_fetch_sub(&context->readers, 1);

@@ -8,7 +8,7 @@
 
 enum { NAME_SIZE = 80, LIST_SIZE = 4096 };
 
-static bool is_listed(const char *list) {
+static bool list_has_items(const char *list) {
     return list && list[strspn(list, " ,")] != '\0';
 }
 
@@ -41,9 +41,9 @@ static int version_of(const char *name) {
 
 static rt_err versions_set(SSL_CTX *ssl, const char *list, struct rt_why *why) {
     int oldest = TLS1_2_VERSION, newest = 0;
-    if (is_listed(list)) oldest = TLS1_3_VERSION;
+    if (list_has_items(list)) oldest = TLS1_3_VERSION;
     char name[NAME_SIZE];
-    for (const char *rest = list; is_listed(rest) && name_next(&rest, name);) {
+    for (const char *rest = list; list_has_items(rest) && name_next(&rest, name);) {
         int version = version_of(name);
         if (!version)
             return rt_why_set(why, RT_EINVAL, "%s: the TLS versions are TLSv1.2 and TLSv1.3", name);
@@ -83,7 +83,8 @@ static bool suite_add(const SSL_CTX *ssl, struct suites *suites, const char *nam
     return false;
 }
 
-static void suites_sort(const SSL_CTX *ssl, const char *list, struct suites *suites) {
+static void suites_split_by_tls_version(const SSL_CTX *ssl, const char *list,
+                                        struct suites *suites) {
     char name[NAME_SIZE];
     while (name_next(&list, name)) {
         if (!suite_add(ssl, suites, name))
@@ -94,7 +95,7 @@ static void suites_sort(const SSL_CTX *ssl, const char *list, struct suites *sui
 
 // OpenSSL prefers AES-256, which takes a sixth more time than AES-128. Only the order changes, so a
 // suite that the system's openssl.cnf forbids is not offered.
-static void suites_order(SSL_CTX *ssl) {
+static void suites_prefer_aes_128(SSL_CTX *ssl) {
     static const char first[] = "TLS_AES_128_GCM_SHA256";
     struct suites suites = {"", ""};
     if (!suite_add(ssl, &suites, first)) return;
@@ -109,7 +110,7 @@ static void suites_order(SSL_CTX *ssl) {
 // A version without a suite in the list is not offered.
 static rt_err suites_set(SSL_CTX *ssl, const char *list, struct rt_why *why) {
     struct suites suites = {"", ""};
-    suites_sort(ssl, list, &suites);
+    suites_split_by_tls_version(ssl, list, &suites);
     bool offers_old = suites.old[0] && SSL_CTX_get_min_proto_version(ssl) <= TLS1_2_VERSION;
     bool offers_new = suites.new[0] && SSL_CTX_get_max_proto_version(ssl) != TLS1_2_VERSION;
     if (!offers_old && !offers_new)
@@ -125,7 +126,7 @@ static rt_err suites_set(SSL_CTX *ssl, const char *list, struct rt_why *why) {
 rt_err rt_tls_rules_set(SSL_CTX *ssl, const struct rt_tls *tls, struct rt_why *why) {
     rt_err err = versions_set(ssl, tls->versions, why);
     if (err) return err;
-    if (is_listed(tls->ciphers)) return suites_set(ssl, tls->ciphers, why);
-    suites_order(ssl);
+    if (list_has_items(tls->ciphers)) return suites_set(ssl, tls->ciphers, why);
+    suites_prefer_aes_128(ssl);
     return RT_OK;
 }

@@ -33,7 +33,7 @@ static rt_err file_read(const char *path, struct rt_buf *content, struct rt_why 
 
 // Passes the configured password to OpenSSL. Without this callback OpenSSL would ask at the
 // terminal.
-static int password_give(char *to, int capacity, int writing, void *argument) {
+static int pem_password_callback(char *to, int capacity, int writing, void *argument) {
     (void)writing;
     const char *password = argument;
     size_t size = password ? strlen(password) : 0;
@@ -60,14 +60,14 @@ static rt_err pem_read(struct rt_bytes content, const char *path, const char *pa
     if (!bio) rt_panic("TLS: out of memory");
     // OpenSSL's callback argument is not const; our callback only reads it.
     void *argument = (void *)(uintptr_t)password;
-    for (X509 *cert; (cert = PEM_read_bio_X509_AUX(bio, NULL, password_give, argument));)
+    for (X509 *cert; (cert = PEM_read_bio_X509_AUX(bio, NULL, pem_password_callback, argument));)
         rt_tls_cert_add(store, cert);
     ERR_clear_error();  // OpenSSL reports the end of the file as an error
     BIO_free(bio);
     if (memmem(content.data, content.size, "PRIVATE KEY-----", 16)) {
         bio = BIO_new_mem_buf(content.data, (int)content.size);
         if (!bio) rt_panic("TLS: out of memory");
-        store->key = PEM_read_bio_PrivateKey(bio, NULL, password_give, argument);
+        store->key = PEM_read_bio_PrivateKey(bio, NULL, pem_password_callback, argument);
         BIO_free(bio);
         ERR_clear_error();
         if (!store->key)

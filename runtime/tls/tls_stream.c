@@ -42,7 +42,7 @@ struct tls_link {
     size_t encrypted;  // bytes of the send in flight that were encrypted
     struct rt_task step;
     rt_err failed;
-    bool step_queued, advancing, upgraded, connected, under_closed, closing;
+    bool step_queued, advancing, upgraded, connected, on_underlying_closed, closing;
     bool receiving, unreceiving, sending;
     bool has_asked_for_room, has_room;  // for the handshake of a peer without a login
     bool shaken;                        // the handshake is complete
@@ -54,11 +54,11 @@ struct tls_link {
 
 static const struct rt_transport tls;
 
-static struct tls_link *link_under(struct rt_conn *under) {
+static struct tls_link *link_of_underlying(struct rt_conn *under) {
     return rt_container_of(under, struct tls_link, under);
 }
 
-static void step_later(struct tls_link *link) {
+static void link_advance_later(struct tls_link *link) {
     if (link->step_queued || link->advancing) return;
     link->step_queued = true;
     rt_defer(link->conn->loop, &link->step);
@@ -112,7 +112,7 @@ BIO_METHOD *rt_tls_bio_method(void) {
 // ENDING
 
 // Sends the remaining output (such as an alert), for a limited time, and closes.
-static void under_finish(struct tls_link *link) {
+static void underlying_conn_finish(struct tls_link *link) {
     struct rt_conn *under = &link->under;
     under->options.stall_timeout_ms = LAST_WORDS_MS;
     if (under->sending) rt_limits_watch(under, rt_loop_now(under->loop), LAST_WORDS_MS);
@@ -154,26 +154,26 @@ static void log_failure(struct tls_link *link) {
                  link->shaken ? "open" : "handshake", reason ? last_failure.reason : "unknown");
 }
 
-static void break_off(struct tls_link *link) {
+static void link_fail_with_tls_error(struct tls_link *link) {
     log_failure(link);
     ERR_clear_error();
     link->broken = true;
     link->failed = RT_ETLS;
-    under_finish(link);  // OpenSSL may have queued an alert
+    underlying_conn_finish(link);  // OpenSSL may have queued an alert
 }
 
 // Determines the error of a closed connection. With TLS 1.3 a server may reject the client's
 // certificate after the client considers the connection open, and its alert may be lost when it
 // closes. So an unexpected end is reported as RT_ETLS during the handshake, and also later if the
 // server requested a certificate and has sent nothing yet.
-static rt_err end_err(const struct tls_link *link, rt_err why) {
+static rt_err close_error_classify(const struct tls_link *link, rt_err why) {
     if (!link->connected) return why ? why : RT_ERESET;
     if (why != RT_OK && why != RT_ERESET && why != RT_EIO) return why;
     bool turned_away = link->cert_wanted && link->conn->stats.in_bytes == 0;
     return !link->shaken || turned_away ? RT_ETLS : RT_ERESET;
 }
 
-static void link_gone(struct tls_link *link) {
+static void link_free_and_notify(struct tls_link *link) {
     struct rt_conn *conn = link->conn;
     rt_err failed = link->failed;
     SSL_free(link->ssl);
@@ -185,10 +185,10 @@ static void link_gone(struct tls_link *link) {
 
 // PROGRESS
 
-static void on_handshake_room(struct rt_conn *conn) {
+static void on_handshake_memory_reserved(struct rt_conn *conn) {
     struct tls_link *link = conn->transport_state;
     link->has_room = true;
-    step_later(link);
+    link_advance_later(link);
 }
 
 // Reserves the handshake's memory only once the peer has sent data, so a silent peer takes none.
@@ -196,7 +196,7 @@ static bool may_shake_hands(struct tls_link *link) {
     if (link->has_room || !rt_conn_awaits_login(link->conn)) return true;
     if (link->in.size && !link->has_asked_for_room) {
         link->has_asked_for_room = true;
-        rt_conn_login_reserve_handshake(link->conn, on_handshake_room);
+        rt_conn_login_reserve_handshake(link->conn, on_handshake_memory_reserved);
     }
     return false;
 }
@@ -210,7 +210,7 @@ static void shake_hands(struct tls_link *link) {
         rt_conn_login_unreserve(link->conn);
         rt_conn_opened(link->conn);
     } else if (SSL_get_error(link->ssl, done) != SSL_ERROR_WANT_READ) {
-        break_off(link);
+        link_fail_with_tls_error(link);
     }
 }
 
@@ -225,7 +225,7 @@ static size_t decrypt(struct tls_link *link) {
         int code = SSL_get_error(link->ssl, done);
         if (code == SSL_ERROR_WANT_READ) break;
         link->ended = code == SSL_ERROR_ZERO_RETURN;
-        if (!link->ended) break_off(link);
+        if (!link->ended) link_fail_with_tls_error(link);
     }
     return size;
 }
@@ -255,7 +255,7 @@ static void report_end(struct tls_link *link, rt_err err) {
 }
 
 // Reads ciphertext only while it is needed.
-static void steer_under(struct tls_link *link) {
+static void underlying_pause_or_resume(struct tls_link *link) {
     if (link->under_closed) return;
     bool wanted = link->shaken ? link->receiving : !link->broken;
     if (wanted && link->in.size == 0)
@@ -264,7 +264,7 @@ static void steer_under(struct tls_link *link) {
         rt_conn_pause(&link->under);
 }
 
-static void advance(struct tls_link *link) {
+static void link_advance(struct tls_link *link) {
     if (link->advancing) return;  // a caller further up the stack continues
     link->advancing = true;
     if (link->connected && !link->shaken && !link->failed && !link->closing) shake_hands(link);
@@ -275,62 +275,62 @@ static void advance(struct tls_link *link) {
     else if (link->failed)
         report_end(link, link->failed);
     link->advancing = false;
-    steer_under(link);
+    underlying_pause_or_resume(link);
     if (link->under_closed && !link->step_queued && (link->closing || !link->shaken))
-        link_gone(link);
+        link_free_and_notify(link);
 }
 
-static void step_run(struct rt_task *task) {
+static void on_deferred_advance(struct rt_task *task) {
     struct tls_link *link = rt_container_of(task, struct tls_link, step);
     link->step_queued = false;
     if (link->upgraded) {
         link->in = rt_input_take(link->conn);
         link->upgraded = false;
     }
-    advance(link);
+    link_advance(link);
 }
 
 // THE LOWER CONNECTION
 
-static void under_opened(struct rt_conn *under) {
-    struct tls_link *link = link_under(under);
+static void on_underlying_opened(struct rt_conn *under) {
+    struct tls_link *link = link_of_underlying(under);
     link->connected = true;
-    advance(link);
+    link_advance(link);
 }
 
-static void under_frame(struct rt_conn *under, const struct rt_frame *frame) {
-    struct tls_link *link = link_under(under);
+static void on_underlying_frame(struct rt_conn *under, const struct rt_frame *frame) {
+    struct tls_link *link = link_of_underlying(under);
     assert(link->in.size == 0);
     link->in = rt_frame_slice(frame, 0, frame->size);
-    advance(link);
+    link_advance(link);
 }
 
 // The thresholds are set so that this is called when the output queue is empty.
-static void under_drained(struct rt_conn *under) {
-    struct tls_link *link = link_under(under);
+static void on_underlying_drained(struct rt_conn *under) {
+    struct tls_link *link = link_of_underlying(under);
     if (!link->sending || link->closing || link->failed) return;
     link->sending = false;
     rt_conn_sent(link->conn, link->encrypted, RT_OK);
 }
 
-static void under_closed(struct rt_conn *under, rt_err why) {
-    struct tls_link *link = link_under(under);
+static void on_underlying_closed(struct rt_conn *under, rt_err why) {
+    struct tls_link *link = link_of_underlying(under);
     link->under_closed = true;
     if (!link->failed) {
-        link->failed = end_err(link, why);
+        link->failed = close_error_classify(link, why);
         if (link->failed == RT_ETLS) last_failure = (struct rt_tls_failure){0};
     }
-    advance(link);
+    link_advance(link);
 }
 
 static const struct rt_conn_events under_events = {.name = "tls",
-                                                   .on_open = under_opened,
-                                                   .on_frame = under_frame,
-                                                   .on_closed = under_closed,
-                                                   .on_drained = under_drained};
+                                                   .on_open = on_underlying_opened,
+                                                   .on_frame = on_underlying_frame,
+                                                   .on_closed = on_underlying_closed,
+                                                   .on_drained = on_underlying_drained};
 
 // Time limits are disabled here, since the upper connection knows what it waits for.
-static struct rt_stream_options under_options(const struct rt_conn *conn) {
+static struct rt_stream_options underlying_conn_options(const struct rt_conn *conn) {
     return (struct rt_stream_options){.framing = RT_FRAMES_RAW,
                                       .frame_size_max = IN_BYTES,
                                       .out_high_bytes = 1,
@@ -344,7 +344,7 @@ static struct rt_stream_options under_options(const struct rt_conn *conn) {
 
 // OPENING
 
-static int cert_asked(SSL *ssl, void *argument) {
+static int on_client_cert_requested(SSL *ssl, void *argument) {
     (void)ssl;
     struct tls_link *link = argument;
     link->cert_wanted = true;
@@ -354,13 +354,13 @@ static int cert_asked(SSL *ssl, void *argument) {
 static struct tls_link *link_new(struct rt_conn *conn) {
     struct tls_link *link = RT_NEW(struct tls_link);
     link->conn = conn;
-    rt_task_init(&link->step, step_run, "tls");
+    rt_task_init(&link->step, on_deferred_advance, "tls");
     return link;
 }
 
 // SNI does not allow IP addresses; an address is verified against the IP addresses in the
 // certificate.
-static void name_set(struct tls_link *link, const char *host) {
+static void server_name_set(struct tls_link *link, const char *host) {
     const char *name =
         link->context->options.server_name ? link->context->options.server_name : host;
     if (!name || !name[0]) return;
@@ -388,8 +388,8 @@ static void session_start(struct tls_link *link, struct rt_tls_context *context,
         return;
     }
     SSL_set_connect_state(link->ssl);
-    SSL_set_cert_cb(link->ssl, cert_asked, link);
-    name_set(link, host);
+    SSL_set_cert_cb(link->ssl, on_client_cert_requested, link);
+    server_name_set(link, host);
 }
 
 static rt_err dial_prepare(struct tls_link *link, const char *text) {
@@ -416,14 +416,14 @@ static void tls_dial(struct rt_conn *conn, const char *address) {
     link->failed = dial_prepare(link, address);
     if (link->failed) {
         link->under_closed = true;
-        step_later(link);
+        link_advance_later(link);
         return;
     }
-    struct rt_stream_options options = under_options(conn);
+    struct rt_stream_options options = underlying_conn_options(conn);
     rt_conn_dial(&link->under, conn->loop, address + strlen("tls+"), &under_events, &options);
 }
 
-static const struct rt_transport *plain_of(struct rt_loop *loop) {
+static const struct rt_transport *tcp_transport_of(struct rt_loop *loop) {
     return rt_transport_of(rt_loop_machine(loop), RT_BYTES_LITERAL("tcp"));
 }
 
@@ -432,14 +432,14 @@ static void tls_accept(struct rt_conn *conn, struct rt_incoming *incoming) {
     conn->transport_state = link;
     session_start(link, rt_tls_context_hold(incoming->listener->tls_context), NULL);
     link->connected = true;
-    incoming->transport = plain_of(conn->loop);
+    incoming->transport = tcp_transport_of(conn->loop);
     incoming->taken = false;  // set by `conn`, which passes it on
-    struct rt_stream_options options = under_options(conn);
+    struct rt_stream_options options = underlying_conn_options(conn);
     rt_conn_accept(&link->under, conn->loop, incoming, &under_events, &options);
 }
 
 static void tls_refuse(struct rt_incoming *incoming) {
-    plain_of(incoming->loop)->refuse(incoming);
+    tcp_transport_of(incoming->loop)->refuse(incoming);
 }
 
 void rt_conn_start_tls(struct rt_conn *conn, struct rt_tls_context *context, const char *host) {
@@ -450,15 +450,15 @@ void rt_conn_start_tls(struct rt_conn *conn, struct rt_tls_context *context, con
         return;
     }
     struct tls_link *link = link_new(conn);
-    struct rt_stream_options options = under_options(conn);
+    struct rt_stream_options options = underlying_conn_options(conn);
     rt_conn_slide_under(conn, &link->under, &under_events, &options);
-    // Paused until step_run has taken the bytes received after the last plain frame.
+    // Paused until on_deferred_advance has taken the bytes received after the last plain frame.
     rt_conn_pause(&link->under);
     conn->transport = &tls;
     conn->transport_state = link;
     link->connected = link->upgraded = true;
     session_start(link, rt_tls_context_hold(context), host);
-    step_later(link);
+    link_advance_later(link);
 }
 
 void rt_conn_continue_as_tls(struct rt_conn *conn, struct rt_tls_context *context) {
@@ -474,13 +474,13 @@ static void tls_receive(struct rt_conn *conn, uint8_t *memory, size_t capacity) 
     link->memory = memory;
     link->memory_size = capacity;
     link->receiving = true;
-    step_later(link);
+    link_advance_later(link);
 }
 
 static void tls_unreceive(struct rt_conn *conn) {
     struct tls_link *link = conn->transport_state;
     link->unreceiving = true;
-    step_later(link);
+    link_advance_later(link);
 }
 
 static size_t send_size(const struct rt_conn *conn, const struct rt_slice *pieces, unsigned count) {
@@ -499,10 +499,10 @@ static void tls_send(struct rt_conn *conn, const struct rt_slice *pieces, unsign
         size_t size = pieces[i].size, room = total - link->encrypted, written = 0;
         ERR_clear_error();
         if (SSL_write_ex(link->ssl, pieces[i].data, size < room ? size : room, &written) != 1)
-            break_off(link);
+            link_fail_with_tls_error(link);
         link->encrypted += written;
     }
-    if (link->failed) step_later(link);
+    if (link->failed) link_advance_later(link);
 }
 
 static uint64_t tls_read_ns(struct rt_conn *conn) {
@@ -513,7 +513,7 @@ static uint64_t tls_read_ns(struct rt_conn *conn) {
 static void tls_close(struct rt_conn *conn) {
     struct tls_link *link = conn->transport_state;
     link->closing = true;
-    step_later(link);
+    link_advance_later(link);
     if (link->under_closed) return;
     bool idle = link->shaken && !link->sending && !link->failed;
     // If queued output is dropped, no close_notify is sent: the peer must not take what it received
@@ -524,7 +524,7 @@ static void tls_close(struct rt_conn *conn) {
         ERR_clear_error();
     }
     if (idle || link->broken)
-        under_finish(link);
+        underlying_conn_finish(link);
     else
         rt_conn_close(&link->under, RT_ECANCELED);
 }
@@ -535,7 +535,7 @@ static rt_err tls_listen(struct rt_listener *listener, const char *address, stru
     if (!listener->tls) return rt_why_set(why, RT_EINVAL, "no certificate is configured");
     rt_err err = rt_tls_context_open(listener->tls, true, &listener->tls_context, why);
     if (err) return err;
-    err = plain_of(listener->loop)->listen(listener, address + strlen("tls+"), why);
+    err = tcp_transport_of(listener->loop)->listen(listener, address + strlen("tls+"), why);
     if (!err) return RT_OK;
     rt_tls_context_free(listener->tls_context);
     listener->tls_context = NULL;
@@ -543,10 +543,10 @@ static rt_err tls_listen(struct rt_listener *listener, const char *address, stru
 }
 
 static void tls_unlisten(struct rt_listener *listener) {
-    plain_of(listener->loop)->unlisten(listener);
+    tcp_transport_of(listener->loop)->unlisten(listener);
 }
 
-static struct rt_conn *tls_under(struct rt_conn *conn) {
+static struct rt_conn *tls_underlying_conn(struct rt_conn *conn) {
     struct tls_link *link = conn->transport_state;
     return link && link->under.state && !link->under_closed ? &link->under : NULL;
 }
@@ -560,7 +560,7 @@ static const struct rt_transport tls = {
     .unreceive = tls_unreceive,
     .send = tls_send,
     .read_ns = tls_read_ns,
-    .under = tls_under,
+    .under = tls_underlying_conn,
     .close = tls_close,
     .listen = tls_listen,
     .unlisten = tls_unlisten,

@@ -51,7 +51,8 @@ static void value_print(const ASN1_STRING *value, struct rt_buf *out) {
     OPENSSL_free(text);
 }
 
-static void unknown_print(const ASN1_OBJECT *type, const ASN1_STRING *value, struct rt_buf *out) {
+static void unknown_attribute_print(const ASN1_OBJECT *type, const ASN1_STRING *value,
+                                    struct rt_buf *out) {
     char number[128];
     int size = OBJ_obj2txt(number, sizeof(number), type, 1);
     if (size <= 0 || (size_t)size >= sizeof(number)) return;
@@ -73,7 +74,7 @@ static void entry_print(const X509_NAME_ENTRY *entry, struct rt_buf *out) {
     const ASN1_STRING *value = X509_NAME_ENTRY_get_data(entry);
     const char *keyword = keyword_of(type);
     if (!keyword) {
-        unknown_print(type, value, out);
+        unknown_attribute_print(type, value, out);
         return;
     }
     rt_buf_print(out, "%s=", keyword);

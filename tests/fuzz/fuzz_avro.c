@@ -38,7 +38,7 @@ static void rules_check(struct rt_bytes one, struct rt_bytes other) {
         struct broker_schema b = a;
         b.definition = other;
         RT_IGNORE(broker_schema_validate(&a, NULL));  // any result is allowed
-        RT_IGNORE(broker_schema_fits(&a, &b, BROKER_SCHEMA_FULL, true, NULL));
+        RT_IGNORE(broker_schema_check_compatibility(&a, &b, BROKER_SCHEMA_FULL, true, NULL));
         assert(broker_schema_same(&a, &a));
     }
 }

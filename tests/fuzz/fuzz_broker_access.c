@@ -126,10 +126,10 @@ static void delays_check(struct rt_bytes full) {
     struct broker_name name, target;
     struct rt_buf target_full = {0}, again = {0};
     if (broker_name_parse(full, &name) || !broker_name_holds_delays(&name)) return;
-    broker_delays_target(&name, &target_full);
+    broker_delays_target_name(&name, &target_full);
     rt_err err = broker_name_parse(rt_buf_bytes(&target_full), &target);
     assert(!err);
-    broker_delays_staging(&target, 0, &again);
+    broker_delays_staging_name(&target, 0, &again);
     assert(again.size == full.size && memcmp(again.data, full.data, full.size - TAG_DIGITS) == 0);
     rt_buf_fini(&target_full);
     rt_buf_fini(&again);

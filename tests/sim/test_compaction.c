@@ -375,12 +375,12 @@ Test(sim_compaction, a_ledger_that_cannot_be_opened_is_not_taken_for_an_empty_on
     compacted_restart(&world);
     step(compacted_step(nothing));
     uint64_t end = broker_ledger_list_last(managed_ledger_spans(world.topic->log));
-    cr_expect(!broker_compaction_last(world.topic, end, &last, &index));
+    cr_expect(!broker_compaction_find_last_message(world.topic, end, &last, &index));
     cr_expect(broker_compaction_is_unreadable(world.topic));
     away = 0;
     check_keys(0);
-    cr_expect(broker_compaction_last(world.topic, end, &last, &index));
-    cr_expect_not(broker_compaction_last(world.topic, end + 1, &last, &index));
+    cr_expect(broker_compaction_find_last_message(world.topic, end, &last, &index));
+    cr_expect_not(broker_compaction_find_last_message(world.topic, end + 1, &last, &index));
     cr_expect(!broker_compaction_is_unreadable(world.topic));
     rt_sim_free(world.base.sim);
 }

@@ -50,7 +50,7 @@ static void measure_act(struct process *broker) {
     struct broker_load_stats stats[STAGE_BUNDLES] = {{.topics = 0}};
     struct rt_arena arena = {0};
     size_t count = 0;
-    const char **names = broker_owners_held(broker->owners, &arena, &count);
+    const char **names = broker_owners_list_held_bundles(broker->owners, &arena, &count);
     for (size_t i = 0; i < count; i++) {
         struct broker_range range = {0, 0};
         cr_assert(broker_range_parse(strrchr(names[i], '/') + 1, &range));
@@ -59,7 +59,7 @@ static void measure_act(struct process *broker) {
             .traffic = {.messages_in = load, .bytes_in = 200 * load}, .topics = 6, .work = load};
         usage[0].used += load / 100;
     }
-    broker_owners_measured(broker->owners, usage, names, stats, count, 0);
+    broker_owners_record_load(broker->owners, usage, names, stats, count, 0);
     rt_arena_fini(&arena);
     act.is_done = true;
 }
@@ -262,7 +262,7 @@ Test(sim_load, averages_survive_a_restart_of_all_brokers) {
     run(6000);
     for (unsigned i = 0; i < 2; i++) rt_sim_start(brokers[i].node);
     run(10000);
-    unsigned leader = broker_peers_lead(broker_owners_peers(brokers[1].owners));
+    unsigned leader = broker_peers_is_self_leader(broker_owners_peers(brokers[1].owners));
     for (unsigned i = 0; i < 7; i++)
         cr_expect_float_eq(rate_of(leader, i), steady(i), 0.1 * steady(i));
     cr_expect_eq(record_get(BROKER_AVERAGES "b1:8080"), RT_OK);

@@ -111,7 +111,8 @@ static void report(struct model *model, unsigned index, const struct measurement
         json_array_append_new(names, json_string(taken->names[i]));
     broker_load_report_add(record, taken->usage, taken->names, taken->stats, taken->count);
     for (unsigned i = model->leader; i < VIEWS; i++)
-        broker_load_cluster_report(&model->views[i].cluster, broker->id, record, now_ns(model));
+        broker_load_cluster_apply_report(&model->views[i].cluster, broker->id, record,
+                                         now_ns(model));
     json_decref(record);
     broker->reported = taken->totals;
     broker->report_s = 0;
@@ -181,7 +182,7 @@ static bool is_spreading(const struct model *model) {
 static void move_carry_out(struct model *model, struct broker_load_move *move) {
     struct bundle *bundle = model->bundles;
     while (strcmp(bundle->name, move->bundle->name) != 0) bundle++;
-    broker_load_moved(move, now_ns(model));
+    broker_load_record_move(move, now_ns(model));
     if (model->now_s < SHIFTING_S && below(model, 20) == 0) {
         struct broker *to = &model->brokers[broker_of(model, move->to)];
         if (model->now_s < to->new_until_s) to->new_until_s = model->now_s + RETRY_S + SPREADING_S;

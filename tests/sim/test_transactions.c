@@ -203,8 +203,8 @@ static void http_open(struct rt_conn *conn) {
     rt_buf_print(&request,
                  "POST /admin/v3/transactions/abortTransaction/%llu/%llu HTTP/1.1\r\n"
                  "Host: x\r\nContent-Length: 0\r\n\r\n",
-                 (unsigned long long)client_txn_most(admin.beginning.txn),
-                 (unsigned long long)client_txn_least(admin.beginning.txn));
+                 (unsigned long long)client_txn_id_most_bits(admin.beginning.txn),
+                 (unsigned long long)client_txn_id_least_bits(admin.beginning.txn));
     rt_conn_send(conn, rt_buf_bytes(&request));
     rt_buf_fini(&request);
 }

@@ -6,7 +6,7 @@
 
 enum { SOON_MS = 50, COUNT_MS = 1000, COUNT_FACTOR = 2 };
 
-static void record_read(struct drain *drain);
+static void drains_record_read(struct drain *drain);
 
 const char *drain_state_name(enum drain_state state) {
     static const char *const names[] = {"writable", "draining", "drained", "refused"};
@@ -22,14 +22,14 @@ static void drain_end(struct drain *drain, rt_err err) {
 
 // WHETHER THE BOOKIE CAN LEAVE
 
-static void refuse(struct drain *drain) {
+static void drain_refuse(struct drain *drain) {
     drain->state = DRAIN_REFUSED;
     drain_end(drain, RT_OK);
 }
 
 // Fills `candidates` with the bookies that stay and, if `is_here`, also the one to be drained.
-static size_t candidates_fill(const struct drain *drain, bool is_here,
-                              struct placement_bookie *candidates) {
+static size_t placement_candidates_list(const struct drain *drain, bool is_here,
+                                        struct placement_bookie *candidates) {
     const struct bookie_registry *registry = drain->access->registry;
     struct ledger_topology *topology = &drain->access->racks.topology;
     size_t count = 0;
@@ -60,9 +60,9 @@ static bool can_place(const struct drain *drain, const struct ledger_shape *shap
 
 // Returns whether the remaining bookies suffice for `shape`. A rack rule that is already violated
 // does not keep a bookie from leaving.
-static bool shape_fits(struct drain *drain, const struct ledger_shape *shape,
-                       const struct placement_bookie *with, size_t with_count,
-                       const struct placement_bookie *without, size_t count) {
+static bool remaining_bookies_suffice(struct drain *drain, const struct ledger_shape *shape,
+                                      const struct placement_bookie *with, size_t with_count,
+                                      const struct placement_bookie *without, size_t count) {
     if (count < shape->ensemble_size) {
         rt_why_write(&drain->why,
                      "too few writable bookies would remain: %zu, and ledgers in use need %u",
@@ -88,7 +88,8 @@ struct drain_isolation {
     const char *groups, *secondary;
 };
 
-static void isolation_record(struct drain *drain, const struct proto_ledger_metadata *metadata) {
+static void isolation_groups_collect(struct drain *drain,
+                                     const struct proto_ledger_metadata *metadata) {
     for (size_t i = 0; i < metadata->custom_count; i++) {
         const struct proto_ledger_custom *custom = &metadata->custom[i];
         struct drain_isolation *known = drain->isolations;
@@ -127,9 +128,9 @@ static bool isolation_has_capacity(const struct drain *drain,
     return usable >= isolation->ensemble_size;
 }
 
-static bool isolations_fit(struct drain *drain, const struct placement_bookie *with,
-                           size_t with_count, const struct placement_bookie *without,
-                           size_t count) {
+static bool isolation_groups_keep_capacity(struct drain *drain, const struct placement_bookie *with,
+                                           size_t with_count,
+                                           const struct placement_bookie *without, size_t count) {
     for (const struct drain_isolation *one = drain->isolations; one; one = one->next) {
         if (!one->groups || isolation_has_capacity(drain, one, without, count) ||
             !isolation_has_capacity(drain, one, with, with_count))
@@ -143,17 +144,17 @@ static bool isolations_fit(struct drain *drain, const struct placement_bookie *w
     return true;
 }
 
-static bool can_leave(struct drain *drain) {
+static bool can_bookie_leave(struct drain *drain) {
     size_t most = bookie_registry_count(drain->access->registry) + 1;
     struct placement_bookie *with = rt_alloc_zero(2 * most, sizeof(*with)), *without = with + most;
-    size_t with_count = candidates_fill(drain, true, with);
-    size_t count = candidates_fill(drain, false, without);
-    bool fits = isolations_fit(drain, with, with_count, without, count);
+    size_t with_count = placement_candidates_list(drain, true, with);
+    size_t count = placement_candidates_list(drain, false, without);
+    bool fits = isolation_groups_keep_capacity(drain, with, with_count, without, count);
     for (unsigned size = LEDGER_ENSEMBLE_MAX; size > 0 && fits; size--) {
         for (unsigned quorum = 1; quorum <= size && fits; quorum++) {
             const struct ledger_shape shape = {size, quorum, quorum};
             if (drain->is_used[size][quorum])
-                fits = shape_fits(drain, &shape, with, with_count, without, count);
+                fits = remaining_bookies_suffice(drain, &shape, with, with_count, without, count);
         }
     }
     rt_free(with);
@@ -163,9 +164,10 @@ static bool can_leave(struct drain *drain) {
 // CHANGING THE RECORD. Writes check its version, so if two drains begin at the same time, the
 // second is checked against the first.
 
-static void record_written(struct meta_record_op *op, rt_err err) {
+static void on_drains_record_written(struct meta_record_op *op, rt_err err) {
     struct drain *drain = rt_container_of(op, struct drain, op);
-    if (err == RT_EAGAIN || err == RT_EEXIST || err == RT_ENOTFOUND) return record_read(drain);
+    if (err == RT_EAGAIN || err == RT_EEXIST || err == RT_ENOTFOUND)
+        return drains_record_read(drain);
     if (err) {
         rt_why_write(&drain->why, "the record of drains cannot be written: %s", rt_err_text(err));
         return drain_end(drain, err);
@@ -173,18 +175,18 @@ static void record_written(struct meta_record_op *op, rt_err err) {
     drain->has_started = true;
     drain->state = drain->action == DRAIN_CANCEL ? DRAIN_NONE : DRAIN_DRAINING;
     if (drain->action == DRAIN_CANCEL || !drain->waits) return drain_end(drain, RT_OK);
-    record_read(drain);
+    drains_record_read(drain);
 }
 
-static void record_write(struct drain *drain, bool is_drained) {
+static void drains_record_write(struct drain *drain, bool is_drained) {
     rt_buf_clear(&drain->text);
     proto_drains_change(drain->record, rt_bytes_of(drain->bookie), is_drained, &drain->text);
     if (drain->has_record)
         meta_record_write(drain->access->records, &drain->op, rt_buf_bytes(&drain->path),
-                          rt_buf_bytes(&drain->text), drain->version, record_written);
+                          rt_buf_bytes(&drain->text), drain->version, on_drains_record_written);
     else
         meta_record_create(drain->access->records, &drain->op, rt_buf_bytes(&drain->path),
-                           rt_buf_bytes(&drain->text), record_written);
+                           rt_buf_bytes(&drain->text), on_drains_record_written);
 }
 
 // COUNTING THE LEDGERS on the bookie
@@ -199,8 +201,8 @@ static uint64_t segment_bytes(const struct proto_ledger_metadata *metadata, size
                       metadata->ensemble_size);
 }
 
-static void ledger_found(struct ledger_scan *scan, int64_t ledger,
-                         const struct proto_ledger_metadata *metadata) {
+static void on_ledger_scanned(struct ledger_scan *scan, int64_t ledger,
+                              const struct proto_ledger_metadata *metadata) {
     struct drain *drain = rt_container_of(scan, struct drain, scan);
     struct rt_bytes id = rt_bytes_of(drain->bookie);
     bool is_named = false;
@@ -217,7 +219,7 @@ static void ledger_found(struct ledger_scan *scan, int64_t ledger,
         metadata->ensemble_size > LEDGER_ENSEMBLE_MAX)
         return;
     drain->is_used[metadata->ensemble_size][metadata->write_quorum] = true;
-    isolation_record(drain, metadata);
+    isolation_groups_collect(drain, metadata);
 }
 
 static bool is_read_only(const struct drain *drain) {
@@ -228,7 +230,7 @@ static bool is_read_only(const struct drain *drain) {
 
 // Derives the drain's state from the count. The bookie counts as drained only if it was read-only
 // before the count began; otherwise it may have received a ledger that was not counted.
-static void status_decide(struct drain *drain) {
+static void drain_state_update(struct drain *drain) {
     drain->is_read_only = drain->was_read_only && is_read_only(drain);
     drain->state = !drain->is_drained                       ? DRAIN_NONE
                    : drain->ledgers || !drain->is_read_only ? DRAIN_DRAINING
@@ -248,20 +250,20 @@ static void on_scan_done(struct ledger_scan *scan, rt_err err) {
         return drain_end(drain, err ? err : RT_EIO);
     }
     if (drain->is_drained || drain->action == DRAIN_STATUS || drain->has_started)
-        return status_decide(drain);
+        return drain_state_update(drain);
     if (!bookie_registry_find(drain->access->registry, rt_bytes_of(drain->bookie))) {
         rt_why_write(
             &drain->why,
             "the bookie does not run: auto-recovery replicates its ledgers without a drain");
-        return refuse(drain);
+        return drain_refuse(drain);
     }
-    if (!can_leave(drain)) return refuse(drain);
-    record_write(drain, true);
+    if (!can_bookie_leave(drain)) return drain_refuse(drain);
+    drains_record_write(drain, true);
 }
 
 // READING THE RECORD
 
-static void record_was_read(struct meta_record_op *op, rt_err err) {
+static void on_drains_record_read(struct meta_record_op *op, rt_err err) {
     struct drain *drain = rt_container_of(op, struct drain, op);
     if (err && err != RT_ENOTFOUND) {
         rt_why_write(&drain->why, "the record of drains cannot be read: %s", rt_err_text(err));
@@ -273,7 +275,7 @@ static void record_was_read(struct meta_record_op *op, rt_err err) {
     drain->is_drained = proto_drains_have(drain->record, rt_bytes_of(drain->bookie));
     if (drain->action == DRAIN_CANCEL) {
         drain->state = DRAIN_NONE;
-        return drain->is_drained ? record_write(drain, false) : drain_end(drain, RT_OK);
+        return drain->is_drained ? drains_record_write(drain, false) : drain_end(drain, RT_OK);
     }
     drain->ledgers = drain->bytes = 0;
     drain->isolations = NULL;
@@ -282,22 +284,22 @@ static void record_was_read(struct meta_record_op *op, rt_err err) {
     ledger_scan_start(&drain->scan, drain->access->store);
 }
 
-static void record_read(struct drain *drain) {
+static void drains_record_read(struct drain *drain) {
     rt_arena_clear(&drain->arena);
     meta_record_read(drain->access->records, &drain->op, rt_buf_bytes(&drain->path), &drain->arena,
-                     NULL, record_was_read);
+                     NULL, on_drains_record_read);
 }
 
 static void retry_fire(struct rt_timer *timer) {
     struct drain *drain = rt_container_of(timer, struct drain, again);
     struct ledger_topology *topology = &drain->access->racks.topology;
     if (bookie_registry_is_ready(drain->access->registry) && topology->is_ready(topology))
-        return record_read(drain);
+        return drains_record_read(drain);
     rt_timer_after(timer, SOON_MS * RT_NS_PER_MS);
 }
 
 void drain_start(struct drain *drain) {
-    drain->scan.found = ledger_found;
+    drain->scan.found = on_ledger_scanned;
     drain->scan.done = on_scan_done;
     rt_buf_print(&drain->path, "%s" PROTO_DRAINS_PATH, drain->access->root);
     rt_timer_init(&drain->again, drain->access->loop, retry_fire, "drain");

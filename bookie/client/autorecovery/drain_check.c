@@ -21,7 +21,7 @@ static struct rt_bytes path_print(struct drain_check *check, const char *name) {
     return rt_buf_bytes(&check->path);
 }
 
-static void maybe_closed(struct drain_check *check) {
+static void close_finish_if_idle(struct drain_check *check) {
     if (!check->closed || check->is_reading || check->is_searching) return;
     rt_timer_cancel(&check->tick);
     mark_pool_fini(&check->marks);
@@ -45,10 +45,10 @@ bool drain_check_is_leaving(const struct drain_check *check, struct rt_bytes boo
 static void search_end(struct drain_check *check, uint64_t pause_ns) {
     check->due_ns = rt_loop_now(check->access->loop) + pause_ns;
     check->is_searching = false;
-    maybe_closed(check);
+    close_finish_if_idle(check);
 }
 
-static void all_marked(struct mark_pool *pool) {
+static void on_all_ledgers_marked(struct mark_pool *pool) {
     struct drain_check *check = rt_container_of(pool, struct drain_check, marks);
     uint64_t pause_ns = check->took_ns * INTERVAL_FACTOR;
     if (pause_ns < INTERVAL_MIN_MS * RT_NS_PER_MS) pause_ns = INTERVAL_MIN_MS * RT_NS_PER_MS;
@@ -64,18 +64,18 @@ static void all_marked(struct mark_pool *pool) {
     search_end(check, pause_ns);
 }
 
-static void mark_next(struct mark_pool *pool) {
+static void ledger_mark_next(struct mark_pool *pool) {
     struct drain_check *check = rt_container_of(pool, struct drain_check, marks);
     if (check->found_at == check->found_count || !may_continue(check))
-        return mark_pool_flush(pool, all_marked);
+        return mark_pool_flush(pool, on_all_ledgers_marked);
     // If the mark cannot be written, the next search finds the ledger again.
-    mark_pool_add(pool, check->found[check->found_at++], RT_BYTES(NULL, 0), mark_next);
+    mark_pool_add(pool, check->found[check->found_at++], RT_BYTES(NULL, 0), ledger_mark_next);
 }
 
 // SEARCHING
 
-static void ledger_found(struct ledger_scan *scan, int64_t ledger,
-                         const struct proto_ledger_metadata *metadata) {
+static void on_ledger_scanned(struct ledger_scan *scan, int64_t ledger,
+                              const struct proto_ledger_metadata *metadata) {
     struct drain_check *check = rt_container_of(scan, struct drain_check, scan);
     size_t places = metadata->segment_count * metadata->ensemble_size;
     if (!may_continue(check)) return ledger_scan_stop(scan);
@@ -94,10 +94,10 @@ static void on_scan_done(struct ledger_scan *scan, rt_err err) {
     // An error or an unread ledger is no proof that all replicas have moved.
     check->left += err || scan->unread;
     check->took_ns = rt_loop_now(check->access->loop) - check->since_ns;
-    mark_next(&check->marks);
+    ledger_mark_next(&check->marks);
 }
 
-static void search(struct drain_check *check) {
+static void search_start(struct drain_check *check) {
     check->since_ns = rt_loop_now(check->access->loop);
     check->found = rt_alloc_zero(DRAIN_CHECK_MARKS, sizeof(*check->found));
     check->found_count = check->found_at = 0;
@@ -109,15 +109,15 @@ static void on_lock_result(struct meta_record_op *op, rt_err err) {
     struct drain_check *check = rt_container_of(op, struct drain_check, lock);
     check->has_lock = !err;
     if (!may_continue(check)) return search_end(check, INTERVAL_MIN_MS * RT_NS_PER_MS);
-    search(check);
+    search_start(check);
 }
 
-static void maybe_search(struct drain_check *check) {
+static void search_start_if_due(struct drain_check *check) {
     if (check->is_searching || !check->leaving || !check->settings->is_enabled ||
         rt_loop_now(check->access->loop) < check->due_ns)
         return;
     check->is_searching = true;
-    if (check->has_lock) return search(check);
+    if (check->has_lock) return search_start(check);
     meta_record_create_ephemeral(check->access->records, &check->lock,
                                  path_print(check, "/underreplication/drainlock"),
                                  RT_BYTES(NULL, 0), on_lock_result);
@@ -136,7 +136,7 @@ static unsigned leaving_count(const struct drain_check *check) {
 static void on_record_read(struct meta_record_op *op, rt_err err) {
     struct drain_check *check = rt_container_of(op, struct drain_check, op);
     check->is_reading = false;
-    if (check->closed) return maybe_closed(check);
+    if (check->closed) return close_finish_if_idle(check);
     rt_timer_after(&check->tick, TICK_MS * RT_NS_PER_MS);
     if (err && err != RT_ENOTFOUND) return;
     struct rt_bytes record = err ? RT_BYTES(NULL, 0) : op->data;
@@ -146,10 +146,10 @@ static void on_record_read(struct meta_record_op *op, rt_err err) {
     unsigned leaving = leaving_count(check);
     if (is_new || leaving != check->leaving) check->due_ns = check->clean = 0;
     check->leaving = leaving;
-    maybe_search(check);
+    search_start_if_due(check);
 }
 
-static void poll_fire(struct rt_timer *timer) {
+static void drains_poll_fire(struct rt_timer *timer) {
     struct drain_check *check = rt_container_of(timer, struct drain_check, tick);
     struct rt_arena *arena = &check->arenas[1 - check->arena];
     if (!check->settings->is_allowed || !bookie_registry_is_ready(check->access->registry))
@@ -166,9 +166,9 @@ void drain_check_open(struct drain_check *check, struct ledger_access *access,
                       const struct recovery_settings *settings) {
     *check = (struct drain_check){.access = access,
                                   .settings = settings,
-                                  .scan = {.found = ledger_found, .done = on_scan_done}};
+                                  .scan = {.found = on_ledger_scanned, .done = on_scan_done}};
     mark_pool_open(&check->marks, access);
-    rt_timer_init(&check->tick, access->loop, poll_fire, "autorecovery.drain_check");
+    rt_timer_init(&check->tick, access->loop, drains_poll_fire, "autorecovery.drain_check");
     rt_timer_after(&check->tick, 0);
 }
 
@@ -180,5 +180,5 @@ void drain_check_close(struct drain_check *check, struct rt_task *closed) {
     assert(!check->closed && closed);
     check->closed = closed;
     ledger_scan_stop(&check->scan);
-    maybe_closed(check);
+    close_finish_if_idle(check);
 }

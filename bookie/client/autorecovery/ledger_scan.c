@@ -1,6 +1,6 @@
 #include "bookie/client/autorecovery/ledger_scan.h"
 
-static void page_list(struct ledger_scan *scan, int64_t after);
+static void ledger_page_list(struct ledger_scan *scan, int64_t after);
 
 static void scan_end(struct ledger_scan *scan, rt_err err) {
     for (unsigned i = 0; i < LEDGER_SCAN_READS; i++) rt_arena_fini(&scan->reads[i].arena);
@@ -9,7 +9,7 @@ static void scan_end(struct ledger_scan *scan, rt_err err) {
 
 static void on_metadata_read(struct ledger_store_op *op, rt_err err);
 
-static void read_next(struct ledger_scan *scan, struct ledger_scan_read *read) {
+static void metadata_read_next(struct ledger_scan *scan, struct ledger_scan_read *read) {
     if (scan->at == scan->count || scan->is_stopped) return;
     scan->busy++;
     rt_arena_clear(&read->arena);
@@ -18,10 +18,10 @@ static void read_next(struct ledger_scan *scan, struct ledger_scan_read *read) {
 }
 
 // Lists the next page, or ends the scan, once all reads of the current page have ended.
-static void page_continue(struct ledger_scan *scan) {
+static void page_list_next_if_read(struct ledger_scan *scan) {
     if (scan->busy) return;
     if (scan->count < LEDGER_SCAN_PAGE || scan->is_stopped) return scan_end(scan, RT_OK);
-    page_list(scan, scan->ids[scan->count - 1]);
+    ledger_page_list(scan, scan->ids[scan->count - 1]);
 }
 
 static void on_metadata_read(struct ledger_store_op *op, rt_err err) {
@@ -31,21 +31,22 @@ static void on_metadata_read(struct ledger_store_op *op, rt_err err) {
     scan->unread += err && err != RT_ENOTFOUND;  // not found: deleted meanwhile
     scan->ledgers += !err;
     if (!err) scan->found(scan, read->ledger, op->metadata);
-    read_next(scan, read);
-    page_continue(scan);
+    metadata_read_next(scan, read);
+    page_list_next_if_read(scan);
 }
 
-static void page_listed(struct ledger_store_op *op, rt_err err) {
+static void on_ledger_page_listed(struct ledger_store_op *op, rt_err err) {
     struct ledger_scan *scan = rt_container_of(op, struct ledger_scan, list);
     if (err) return scan_end(scan, err);
     scan->count = op->count;
     scan->at = 0;
-    for (unsigned i = 0; i < LEDGER_SCAN_READS; i++) read_next(scan, &scan->reads[i]);
-    page_continue(scan);
+    for (unsigned i = 0; i < LEDGER_SCAN_READS; i++) metadata_read_next(scan, &scan->reads[i]);
+    page_list_next_if_read(scan);
 }
 
-static void page_list(struct ledger_scan *scan, int64_t after) {
-    ledger_store_list(scan->store, &scan->list, after, scan->ids, LEDGER_SCAN_PAGE, page_listed);
+static void ledger_page_list(struct ledger_scan *scan, int64_t after) {
+    ledger_store_list(scan->store, &scan->list, after, scan->ids, LEDGER_SCAN_PAGE,
+                      on_ledger_page_listed);
 }
 
 void ledger_scan_start(struct ledger_scan *scan, struct ledger_store *store) {
@@ -55,7 +56,7 @@ void ledger_scan_start(struct ledger_scan *scan, struct ledger_store *store) {
     scan->is_stopped = false;
     for (unsigned i = 0; i < LEDGER_SCAN_READS; i++)
         scan->reads[i] = (struct ledger_scan_read){.scan = scan};
-    page_list(scan, -1);
+    ledger_page_list(scan, -1);
 }
 
 void ledger_scan_stop(struct ledger_scan *scan) {

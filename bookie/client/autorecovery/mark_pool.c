@@ -10,7 +10,7 @@ static void continuation_call(struct rt_task *task) {
     next(pool);
 }
 
-static void maybe_continue(struct mark_pool *pool) {
+static void continuation_schedule_if_ready(struct mark_pool *pool) {
     if (!pool->next || pool->busy >= (pool->waits_for_all ? 1 : MARK_POOL_SIZE)) return;
     if (!pool->is_due) rt_defer(pool->loop, &pool->task);
     pool->is_due = true;
@@ -21,10 +21,10 @@ static void on_mark_done(struct mark_op *op, rt_err err) {
     slot->pool->failures += err != RT_OK;
     slot->pool->busy--;
     slot->is_busy = false;
-    maybe_continue(slot->pool);
+    continuation_schedule_if_ready(slot->pool);
 }
 
-static void mark_was_read(struct mark_op *op, rt_err err) {
+static void on_existing_mark_read(struct mark_op *op, rt_err err) {
     struct mark_pool_slot *slot = rt_container_of(op, struct mark_pool_slot, op);
     if (err != RT_ENOTFOUND) return on_mark_done(op, err);
     mark_add(op, slot->ledger, rt_buf_bytes(&slot->bookie), on_mark_done);
@@ -45,15 +45,15 @@ void mark_pool_add(struct mark_pool *pool, int64_t ledger, struct rt_bytes booki
     if (bookie.size)
         mark_add(&slot->op, ledger, rt_buf_bytes(&slot->bookie), on_mark_done);
     else
-        mark_read(&slot->op, ledger, mark_was_read);
-    maybe_continue(pool);
+        mark_read(&slot->op, ledger, on_existing_mark_read);
+    continuation_schedule_if_ready(pool);
 }
 
 void mark_pool_flush(struct mark_pool *pool, mark_pool_fn *next) {
     assert(!pool->next);
     pool->next = next;
     pool->waits_for_all = true;
-    maybe_continue(pool);
+    continuation_schedule_if_ready(pool);
 }
 
 void mark_pool_open(struct mark_pool *pool, struct ledger_access *access) {

@@ -8,8 +8,8 @@
 
 enum { NOT_READY_MS = 1000, TIME_MAX_MS = 3600000 };
 
-static void page_list(struct placement_check *check, int64_t after);
-static void ledger_next(struct placement_check *check);
+static void ledger_page_list(struct placement_check *check, int64_t after);
+static void ledger_check_next(struct placement_check *check);
 
 static bool may_continue(const struct placement_check *check) {
     return check->auditor->election.is_elected && check->auditor->settings->is_enabled &&
@@ -22,7 +22,7 @@ static uint64_t wall_ms(const struct placement_check *check) {
 
 // THE END OF A CHECK
 
-static void maybe_closed(struct placement_check *check) {
+static void close_finish_if_idle(struct placement_check *check) {
     if (!check->closed || check->is_checking) return;
     rt_timer_cancel(&check->due);
     mark_pool_fini(&check->marks);
@@ -32,11 +32,11 @@ static void maybe_closed(struct placement_check *check) {
     rt_defer(check->access->loop, check->closed);
 }
 
-static void check_ended(struct mark_pool *pool) {
+static void on_check_ended(struct mark_pool *pool) {
     struct placement_check *check = rt_container_of(pool, struct placement_check, marks);
     uint64_t pause_ms = check->pause_ms;
     check->is_checking = false;
-    if (check->closed) return maybe_closed(check);
+    if (check->closed) return close_finish_if_idle(check);
     // Caps the pause, so that a new auditor soon reads the time of the last check.
     if (pause_ms > TIME_MAX_MS) pause_ms = TIME_MAX_MS;
     rt_timer_after(&check->due, pause_ms * RT_NS_PER_MS);
@@ -45,18 +45,18 @@ static void check_ended(struct mark_pool *pool) {
 // Waits for the marks that are being written.
 static void check_end(struct placement_check *check, uint64_t pause_ms) {
     check->pause_ms = pause_ms;
-    mark_pool_flush(&check->marks, check_ended);
+    mark_pool_flush(&check->marks, on_check_ended);
 }
 
-static void time_written(struct meta_record_op *op, rt_err err) {
+static void on_check_result_written(struct meta_record_op *op, rt_err err) {
     struct placement_check *check = rt_container_of(op, struct placement_check, record);
     if (err != RT_ENOTFOUND)
         return check_end(check, err ? NOT_READY_MS : check->options.interval_ms);
     meta_record_create(check->access->records, op, rt_buf_bytes(&check->record_path),
-                       rt_buf_bytes(&check->record_data), time_written);
+                       rt_buf_bytes(&check->record_data), on_check_result_written);
 }
 
-static void all_marked(struct mark_pool *pool) {
+static void on_all_ledgers_marked(struct mark_pool *pool) {
     struct placement_check *check = rt_container_of(pool, struct placement_check, marks);
     if (pool->failures) return check_end(check, NOT_READY_MS);
     check->stats.checks++;
@@ -72,7 +72,7 @@ static void all_marked(struct mark_pool *pool) {
                                             .valid_to_ms = (int64_t)(wall_ms(check) + valid_ms)};
     proto_rack_check_encode(&result, &check->record_data);
     meta_record_write(check->access->records, &check->record, rt_buf_bytes(&check->record_path),
-                      rt_buf_bytes(&check->record_data), -1, time_written);
+                      rt_buf_bytes(&check->record_data), -1, on_check_result_written);
 }
 
 // ONE LEDGER
@@ -81,10 +81,10 @@ static void on_mark_queued(struct mark_pool *pool) {
     struct placement_check *check = rt_container_of(pool, struct placement_check, marks);
     if (!may_continue(check)) return check_end(check, NOT_READY_MS);
     check->marked++;
-    ledger_next(check);
+    ledger_check_next(check);
 }
 
-static void ledger_was_read(struct ledger_store_op *op, rt_err err) {
+static void on_ledger_metadata_read(struct ledger_store_op *op, rt_err err) {
     struct placement_check *check = rt_container_of(op, struct placement_check, store);
     struct ledger_client *client = check->access->ledgers;
     const struct proto_ledger_metadata *metadata = op->metadata;
@@ -94,7 +94,7 @@ static void ledger_was_read(struct ledger_store_op *op, rt_err err) {
     // error may be permanent. The auditor logs it.
     if (err || metadata->state != PROTO_LEDGER_CLOSED || ledger_is_archived(metadata) ||
         metadata->ensemble_size > LEDGER_ENSEMBLE_MAX)
-        return ledger_next(check);
+        return ledger_check_next(check);
     const struct ledger_shape shape = ledger_shape_of(metadata);
     for (size_t i = 0; i < metadata->segment_count; i++) {
         struct rt_bytes chosen[LEDGER_ENSEMBLE_MAX];
@@ -103,39 +103,39 @@ static void ledger_was_read(struct ledger_store_op *op, rt_err err) {
         can_move |= ledger_place_spread(client, metadata, &shape, bookies, chosen) != 0;
     }
     check->ledgers += !is_spread;
-    if (!can_move || !check->options.repairs) return ledger_next(check);
+    if (!can_move || !check->options.repairs) return ledger_check_next(check);
     mark_pool_add(&check->marks, check->ids[check->id_at - 1], RT_BYTES(NULL, 0), on_mark_queued);
 }
 
-static void ledger_next(struct placement_check *check) {
+static void ledger_check_next(struct placement_check *check) {
     if (check->id_at == check->id_count) {
         if (check->id_count < PLACEMENT_CHECK_PAGE)
-            return mark_pool_flush(&check->marks, all_marked);
-        return page_list(check, check->ids[check->id_count - 1]);
+            return mark_pool_flush(&check->marks, on_all_ledgers_marked);
+        return ledger_page_list(check, check->ids[check->id_count - 1]);
     }
     rt_arena_clear(&check->arena);
     ledger_store_read(check->access->store, &check->store, check->ids[check->id_at++],
-                      &check->arena, NULL, ledger_was_read);
+                      &check->arena, NULL, on_ledger_metadata_read);
 }
 
 // ALL LEDGERS
 
-static void page_listed(struct ledger_store_op *op, rt_err err) {
+static void on_ledger_page_listed(struct ledger_store_op *op, rt_err err) {
     struct placement_check *check = rt_container_of(op, struct placement_check, store);
     if (err || !may_continue(check)) return check_end(check, NOT_READY_MS);
     check->id_count = op->count;
     check->id_at = 0;
-    ledger_next(check);
+    ledger_check_next(check);
 }
 
-static void page_list(struct placement_check *check, int64_t after) {
+static void ledger_page_list(struct placement_check *check, int64_t after) {
     ledger_store_list(check->access->store, &check->store, after, check->ids, PLACEMENT_CHECK_PAGE,
-                      page_listed);
+                      on_ledger_page_listed);
 }
 
 // START
 
-static void on_last_time_read(struct meta_record_op *op, rt_err err) {
+static void on_last_check_time_read(struct meta_record_op *op, rt_err err) {
     struct placement_check *check = rt_container_of(op, struct placement_check, record);
     if ((err && err != RT_ENOTFOUND) || !may_continue(check)) return check_end(check, NOT_READY_MS);
     int64_t time_ms = err ? 0 : proto_rack_check_decode(op->data).time_ms;
@@ -145,7 +145,7 @@ static void on_last_time_read(struct meta_record_op *op, rt_err err) {
     if (is_past && due_ms > now_ms) return check_end(check, due_ms - now_ms);
     check->ledgers = check->marked = check->marks.failures = 0;
     check->since_ns = rt_loop_now(check->access->loop);
-    page_list(check, -1);
+    ledger_page_list(check, -1);
 }
 
 static void check_fire(struct rt_timer *timer) {
@@ -157,7 +157,7 @@ static void check_fire(struct rt_timer *timer) {
     check->is_checking = true;
     rt_arena_clear(&check->arena);
     meta_record_read(check->access->records, &check->record, rt_buf_bytes(&check->record_path),
-                     &check->arena, NULL, on_last_time_read);
+                     &check->arena, NULL, on_last_check_time_read);
 }
 
 void placement_check_open(struct placement_check *check, struct ledger_access *access,
@@ -173,5 +173,5 @@ void placement_check_open(struct placement_check *check, struct ledger_access *a
 void placement_check_close(struct placement_check *check, struct rt_task *closed) {
     assert(!check->closed && closed);
     check->closed = closed;
-    maybe_closed(check);
+    close_finish_if_idle(check);
 }

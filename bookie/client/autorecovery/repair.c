@@ -32,14 +32,14 @@ static void repair_fail(struct ledger_repair *repair, rt_err err, const char *wh
 
 // SKIPPED REPLICAS. The repair continues with the ledger's other segments and slots.
 
-static void skipped_add(struct ledger_repair *repair, int64_t first, int64_t last) {
+static void skipped_range_add(struct ledger_repair *repair, int64_t first, int64_t last) {
     const struct skipped skipped = {first, last, repair->copy.slot};
     rt_buf_append(&repair->skipped, RT_BYTES(&skipped, sizeof(skipped)));
 }
 
 // Returns those of `slots` that have not been skipped in the segment.
-static uint64_t slots_unskipped(const struct ledger_repair *repair, size_t segment,
-                                uint64_t slots) {
+static uint64_t slots_without_skipped(const struct ledger_repair *repair, size_t segment,
+                                      uint64_t slots) {
     const struct skipped *all = (const void *)repair->skipped.data;
     int64_t first = repair->metadata->segments[segment].first_entry;
     for (size_t i = 0; i < repair->skipped.size / sizeof(*all); i++)
@@ -49,7 +49,7 @@ static uint64_t slots_unskipped(const struct ledger_repair *repair, size_t segme
 
 // AN OPEN LEDGER
 
-static void on_recovered(struct ledger_open *open, rt_err err) {
+static void on_ledger_recovered(struct ledger_open *open, rt_err err) {
     struct ledger_repair *repair = rt_container_of(open, struct ledger_repair, open);
     if (err) return repair_fail(repair, err, open->why.text);
     ledger_free(open->ledger);
@@ -67,7 +67,7 @@ static bool may_recover(const struct ledger_repair *repair) {
 
 // Recovers an open ledger whose last segment lacks copies, once the writer's grace period is over.
 // `lacking`: slots whose bookies lack entries.
-static void open_ledger_recover(struct ledger_repair *repair, uint64_t lacking) {
+static void unclosed_ledger_recover(struct ledger_repair *repair, uint64_t lacking) {
     const struct proto_ledger_metadata *metadata = repair->metadata;
     const struct rt_bytes *ensemble = metadata->segments[metadata->segment_count - 1].bookies;
     struct rt_bytes forgetful[LEDGER_ENSEMBLE_MAX];
@@ -79,19 +79,19 @@ static void open_ledger_recover(struct ledger_repair *repair, uint64_t lacking) 
                 "recovering an open ledger whose bookie is lost or drained ledger=%lld",
                 (long long)repair->ledger);
     ledger_recover_without(repair->access->ledgers, &repair->open, repair->ledger,
-                           metadata->password, forgetful, count, on_recovered);
+                           metadata->password, forgetful, count, on_ledger_recovered);
 }
 
 // COPYING A SEGMENT
 
-static void metadata_written(struct ledger_store_op *op, rt_err err) {
+static void on_metadata_written(struct ledger_store_op *op, rt_err err) {
     struct ledger_repair *repair = rt_container_of(op, struct ledger_repair, store);
     if (err && err != RT_EAGAIN) return repair_fail(repair, err, "its metadata cannot be written");
     if (!err) repair->stats->segments++;
     metadata_read(repair);
 }
 
-static void copy_log(const struct ledger_repair *repair) {
+static void segment_copy_log(const struct ledger_repair *repair) {
     const struct segment_copy *copy = &repair->copy;
     const struct rt_bytes from = copy->ensemble[copy->slot];
     uint64_t took_ns = rt_loop_now(copy->loop) - copy->started_ns;
@@ -133,17 +133,17 @@ static void metadata_write(struct ledger_repair *repair) {
     next.segments = segments;
     next.segment_count = count;
     ledger_store_write(repair->access->store, &repair->store, repair->ledger, &next,
-                       repair->version, metadata_written);
+                       repair->version, on_metadata_written);
 }
 
 static void segment_skip(struct ledger_repair *repair) {
-    skipped_add(repair, repair->copy.first, repair->copy.last);
+    skipped_range_add(repair, repair->copy.first, repair->copy.last);
     metadata_read(repair);
 }
 
 // Reports the gaps as damage. An entry counts as lost only if the bookie that is being replaced was
 // asked for it, too.
-static void gaps_report(const struct ledger_repair *repair) {
+static void entry_gaps_report(const struct ledger_repair *repair) {
     const struct copy_gaps *gaps = &repair->gaps;
     for (const struct copy_gap *gap = gaps->items; gap < gaps->items + gaps->count; gap++) {
         const struct rt_damage_entries entries = {repair->ledger, gap->first, gap->last};
@@ -160,17 +160,17 @@ static void gaps_report(const struct ledger_repair *repair) {
 
 // Accepts the gaps only if the metadata are unchanged, because bookies also answer "no such entry"
 // for a ledger that has been deleted or moved meanwhile.
-static void gaps_confirmed(struct ledger_store_op *op, rt_err err) {
+static void on_metadata_reread_for_gaps(struct ledger_store_op *op, rt_err err) {
     struct ledger_repair *repair = rt_container_of(op, struct ledger_repair, store);
     const struct segment_copy *copy = &repair->copy;
     const struct copy_gaps *gaps = &repair->gaps;
     if (err || op->version != repair->version || repair->is_stopped) return metadata_read(repair);
-    gaps_report(repair);
+    entry_gaps_report(repair);
     bool is_all = gaps->items[0].first == copy->first && gaps->items[0].last == copy->last;
     if (is_all) return segment_skip(repair);
     for (unsigned i = 0; i < gaps->count; i++)
-        skipped_add(repair, gaps->items[i].first, gaps->items[i].last);
-    copy_log(repair);
+        skipped_range_add(repair, gaps->items[i].first, gaps->items[i].last);
+    segment_copy_log(repair);
     metadata_write(repair);
 }
 
@@ -188,12 +188,12 @@ static void on_copy_done(struct segment_copy *copy, rt_err err) {
         return repair_fail(repair, err, "its entries cannot be copied");
     if (repair->gaps.count)
         return ledger_store_read(repair->access->store, &repair->store, repair->ledger,
-                                 &repair->arena, NULL, gaps_confirmed);
-    copy_log(repair);
+                                 &repair->arena, NULL, on_metadata_reread_for_gaps);
+    segment_copy_log(repair);
     metadata_write(repair);
 }
 
-static uint64_t slots_registered(const struct ledger_repair *repair, size_t segment) {
+static uint64_t slots_of_registered_bookies(const struct ledger_repair *repair, size_t segment) {
     const struct proto_ledger_metadata *metadata = repair->metadata;
     uint64_t registered = 0;
     for (unsigned i = 0; i < metadata->ensemble_size; i++) {
@@ -203,8 +203,8 @@ static uint64_t slots_registered(const struct ledger_repair *repair, size_t segm
     return registered;
 }
 
-static bool gaps_fit_metadata(const struct proto_ledger_metadata *metadata,
-                              struct rt_bytes target) {
+static bool has_metadata_room_for_gaps(const struct proto_ledger_metadata *metadata,
+                                       struct rt_bytes target) {
     size_t longest = target.size;
     for (size_t i = 0; i < metadata->segment_count * metadata->ensemble_size; i++) {
         const size_t size = metadata->segments[i / metadata->ensemble_size]
@@ -220,8 +220,8 @@ static bool gaps_fit_metadata(const struct proto_ledger_metadata *metadata,
 // Copies the entries of `slot` to another bookie. `lacking` has the slots whose bookies lack
 // entries. These bookies, including the one in `slot`, are still read from, but last: two replicas
 // may each lack entries that the other has.
-static void copy_begin(struct ledger_repair *repair, size_t segment, unsigned slot,
-                       struct rt_bytes target, uint64_t lacking) {
+static void slot_copy_start(struct ledger_repair *repair, size_t segment, unsigned slot,
+                            struct rt_bytes target, uint64_t lacking) {
     const struct proto_ledger_metadata *metadata = repair->metadata;
     struct segment_copy *copy = &repair->copy;
     if (repair->copies++ > 2 * metadata->segment_count * metadata->ensemble_size)
@@ -229,31 +229,32 @@ static void copy_begin(struct ledger_repair *repair, size_t segment, unsigned sl
                            "entries that were copied to bookies are missing again");
     // Continues past unreadable entries (gaps) only if the metadata have room for a segment per
     // gap. Otherwise each attempt would copy the later entries in vain.
-    bool may_divide = gaps_fit_metadata(metadata, target);
+    bool may_divide = has_metadata_room_for_gaps(metadata, target);
     repair->segment = segment;
-    *copy =
-        (struct segment_copy){.bookies = repair->access->bookies,
-                              .ledger = repair->ledger,
-                              .first = metadata->segments[segment].first_entry,
-                              .last = segment_last(metadata, segment),
-                              .shape = ledger_shape_of(metadata),
-                              .ensemble = metadata->segments[segment].bookies,
-                              .sources = slots_registered(repair, segment),
-                              .doubtful = lacking,
-                              .slot = slot,
-                              .is_moved = slots_registered(repair, segment) & ledger_slot_bit(slot),
-                              .target = target,
-                              .pace = repair->pace,
-                              .gaps = may_divide ? &repair->gaps : NULL,
-                              .done = on_copy_done};
+    *copy = (struct segment_copy){.bookies = repair->access->bookies,
+                                  .ledger = repair->ledger,
+                                  .first = metadata->segments[segment].first_entry,
+                                  .last = segment_last(metadata, segment),
+                                  .shape = ledger_shape_of(metadata),
+                                  .ensemble = metadata->segments[segment].bookies,
+                                  .sources = slots_of_registered_bookies(repair, segment),
+                                  .doubtful = lacking,
+                                  .slot = slot,
+                                  .is_moved = slots_of_registered_bookies(repair, segment) &
+                                              ledger_slot_bit(slot),
+                                  .target = target,
+                                  .pace = repair->pace,
+                                  .gaps = may_divide ? &repair->gaps : NULL,
+                                  .done = on_copy_done};
     proto_ledger_keys_of(&copy->keys, metadata);
     segment_copy_start(copy, repair->access->loop);
 }
 
 // Chooses new bookies for `slots` or, if that is 0, for the slots that are in too few racks.
 // Returns the slots that have new bookies.
-static uint64_t successors_choose(struct ledger_repair *repair, size_t segment, uint64_t slots,
-                                  struct rt_bytes *chosen, struct rt_why *why) {
+static uint64_t replacement_bookies_choose(struct ledger_repair *repair, size_t segment,
+                                           uint64_t slots, struct rt_bytes *chosen,
+                                           struct rt_why *why) {
     const struct proto_ledger_metadata *metadata = repair->metadata;
     const struct rt_bytes *ensemble = metadata->segments[segment].bookies;
     const struct ledger_shape shape = ledger_shape_of(metadata);
@@ -264,32 +265,34 @@ static uint64_t successors_choose(struct ledger_repair *repair, size_t segment, 
 
 // Restores the copies of the first slot in `lacking` that is not skipped: on a new bookie, or else
 // on the bookie that has lost them.
-static void copy_start(struct ledger_repair *repair, size_t segment, uint64_t lacking) {
+static void lacking_replica_restore(struct ledger_repair *repair, size_t segment,
+                                    uint64_t lacking) {
     const struct proto_ledger_metadata *metadata = repair->metadata;
     const struct rt_bytes *ensemble = metadata->segments[segment].bookies;
     struct rt_bytes chosen[LEDGER_ENSEMBLE_MAX];
     struct rt_why why = {{0}};
-    unsigned slot = ledger_slot_lowest(slots_unskipped(repair, segment, lacking));
+    unsigned slot = ledger_slot_lowest(slots_without_skipped(repair, segment, lacking));
     struct rt_bytes target = ensemble[slot];
-    if (successors_choose(repair, segment, ledger_slot_bit(slot), chosen, &why))
+    if (replacement_bookies_choose(repair, segment, ledger_slot_bit(slot), chosen, &why))
         target = rt_arena_copy(&repair->arena, chosen[slot]);
     else if (!bookie_registry_find(repair->access->registry, target))
         return repair_fail(repair, RT_EUNREACHABLE, why.text);
-    copy_begin(repair, segment, slot, target, lacking);
+    slot_copy_start(repair, segment, slot, target, lacking);
 }
 
 // MOVING replicas of a closed ledger to other racks
 
-static void replicas_spread(struct ledger_repair *repair) {
+static void replicas_spread_over_racks(struct ledger_repair *repair) {
     const struct proto_ledger_metadata *metadata = repair->metadata;
     bool is_closed = metadata->state == PROTO_LEDGER_CLOSED;
     for (size_t i = 0; i < metadata->segment_count && is_closed && repair->spreads; i++) {
         struct rt_bytes chosen[LEDGER_ENSEMBLE_MAX];
-        uint64_t slots = slots_unskipped(repair, i, successors_choose(repair, i, 0, chosen, NULL));
+        uint64_t slots = slots_without_skipped(
+            repair, i, replacement_bookies_choose(repair, i, 0, chosen, NULL));
         if (!slots) continue;
         unsigned slot = ledger_slot_lowest(slots);
         repair->has_moved = true;
-        return copy_begin(repair, i, slot, rt_arena_copy(&repair->arena, chosen[slot]), 0);
+        return slot_copy_start(repair, i, slot, rt_arena_copy(&repair->arena, chosen[slot]), 0);
     }
     if (repair->skipped.size)
         return repair_fail(repair, RT_EUNREACHABLE, "some of its entries cannot be copied");
@@ -299,7 +302,7 @@ static void replicas_spread(struct ledger_repair *repair) {
 
 // DRAINING: moving replicas off bookies that an operator drains
 
-static uint64_t slots_drained(const struct ledger_repair *repair, size_t segment) {
+static uint64_t slots_of_drained_bookies(const struct ledger_repair *repair, size_t segment) {
     const struct proto_ledger_metadata *metadata = repair->metadata;
     uint64_t drained = 0;
     for (unsigned i = 0; i < metadata->ensemble_size && repair->drains; i++)
@@ -308,59 +311,59 @@ static uint64_t slots_drained(const struct ledger_repair *repair, size_t segment
     return drained;
 }
 
-static void replica_drain(struct ledger_repair *repair, size_t segment, unsigned slot) {
+static void drained_replica_move(struct ledger_repair *repair, size_t segment, unsigned slot) {
     struct rt_bytes chosen[LEDGER_ENSEMBLE_MAX];
     struct rt_why why = {{0}};
-    if (!successors_choose(repair, segment, ledger_slot_bit(slot), chosen, &why))
+    if (!replacement_bookies_choose(repair, segment, ledger_slot_bit(slot), chosen, &why))
         return repair_fail(repair, RT_EUNREACHABLE, why.text);
-    copy_begin(repair, segment, slot, rt_arena_copy(&repair->arena, chosen[slot]), 0);
+    slot_copy_start(repair, segment, slot, rt_arena_copy(&repair->arena, chosen[slot]), 0);
 }
 
 // Moves replicas off drained bookies. The last segment of an open ledger comes last: its writer
 // replaces a read-only bookie with its next entry. If the writer is idle or gone, the ledger is
 // recovered after the grace period.
-static void replicas_drain(struct ledger_repair *repair) {
+static void drained_replicas_move_next(struct ledger_repair *repair) {
     const struct proto_ledger_metadata *metadata = repair->metadata;
     for (size_t i = 0; i < metadata->segment_count; i++) {
-        uint64_t drained = slots_unskipped(repair, i, slots_drained(repair, i));
+        uint64_t drained = slots_without_skipped(repair, i, slots_of_drained_bookies(repair, i));
         if (!drained) continue;
         bool is_open = metadata->state != PROTO_LEDGER_CLOSED && i + 1 == metadata->segment_count;
-        if (is_open) return open_ledger_recover(repair, 0);
-        return replica_drain(repair, i, ledger_slot_lowest(drained));
+        if (is_open) return unclosed_ledger_recover(repair, 0);
+        return drained_replica_move(repair, i, ledger_slot_lowest(drained));
     }
-    replicas_spread(repair);
+    replicas_spread_over_racks(repair);
 }
 
 // CHECKING the entries, if all bookies are registered
 
-static void segment_checked(struct segment_check *check);
+static void on_segment_checked(struct segment_check *check);
 
 static void segment_check_next(struct ledger_repair *repair, size_t segment) {
     const struct proto_ledger_metadata *metadata = repair->metadata;
-    if (segment == metadata->segment_count) return replicas_drain(repair);
+    if (segment == metadata->segment_count) return drained_replicas_move_next(repair);
     repair->segment = segment;
     segment_check_start(&repair->check, repair->access, repair->ledger, metadata, segment,
-                        segment_checked);
+                        on_segment_checked);
 }
 
-static void segment_checked(struct segment_check *check) {
+static void on_segment_checked(struct segment_check *check) {
     struct ledger_repair *repair = rt_container_of(check, struct ledger_repair, check);
     if (repair->is_stopped) return repair_end(repair, REPAIR_STOPPED);
     if (check->err == RT_ENOTFOUND) return metadata_read(repair);  // deleted meanwhile
     if (repair->lost && !check->is_inconclusive)
-        return open_ledger_recover(repair, check->lacking | repair->lost);
+        return unclosed_ledger_recover(repair, check->lacking | repair->lost);
     if (check->err)
         return repair_fail(repair, check->err,
                            "its last entry is unknown, because too few of its bookies answer");
-    if (!slots_unskipped(repair, repair->segment, check->lacking))
+    if (!slots_without_skipped(repair, repair->segment, check->lacking))
         return segment_check_next(repair, repair->segment + 1);
-    if (check->is_open) return open_ledger_recover(repair, check->lacking);
-    copy_start(repair, repair->segment, check->lacking);
+    if (check->is_open) return unclosed_ledger_recover(repair, check->lacking);
+    lacking_replica_restore(repair, repair->segment, check->lacking);
 }
 
 // START, also repeated after each change of the metadata
 
-static void metadata_was_read(struct ledger_store_op *op, rt_err err) {
+static void on_metadata_read(struct ledger_store_op *op, rt_err err) {
     struct ledger_repair *repair = rt_container_of(op, struct ledger_repair, store);
     const struct proto_ledger_metadata *metadata = repair->metadata = op->metadata;
     repair->version = op->version;
@@ -373,10 +376,10 @@ static void metadata_was_read(struct ledger_store_op *op, rt_err err) {
         return repair_fail(repair, RT_EUNSUPPORTED, "its ensemble is too large");
     const struct ledger_shape shape = ledger_shape_of(metadata);
     for (size_t i = 0; i < metadata->segment_count; i++) {
-        uint64_t lost = ledger_slots_all(&shape) & ~slots_registered(repair, i);
-        if (!slots_unskipped(repair, i, lost)) continue;
+        uint64_t lost = ledger_slots_all(&shape) & ~slots_of_registered_bookies(repair, i);
+        if (!slots_without_skipped(repair, i, lost)) continue;
         bool is_open = metadata->state != PROTO_LEDGER_CLOSED && i + 1 == metadata->segment_count;
-        if (!is_open) return copy_start(repair, i, lost);
+        if (!is_open) return lacking_replica_restore(repair, i, lost);
         if (!may_recover(repair)) return repair_end(repair, REPAIR_OPEN);
         // Checks the other bookies first, because a recovery must not trust "no such entry" from a
         // bookie that has lost its entries.
@@ -389,7 +392,7 @@ static void metadata_was_read(struct ledger_store_op *op, rt_err err) {
 static void metadata_read(struct ledger_repair *repair) {
     rt_arena_clear(&repair->arena);
     ledger_store_read(repair->access->store, &repair->store, repair->ledger, &repair->arena, NULL,
-                      metadata_was_read);
+                      on_metadata_read);
 }
 
 void ledger_repair_start(struct ledger_repair *repair) {

@@ -13,7 +13,7 @@ static struct rt_bytes path_print(const struct recovery_settings *settings, stru
     return rt_buf_bytes(buf);
 }
 
-static void round_end(struct recovery_settings *settings) {
+static void settings_poll_end(struct recovery_settings *settings) {
     settings->is_busy = false;
     if (!settings->closed) return rt_timer_after(&settings->timer, EVERY_MS * RT_NS_PER_MS);
     rt_arena_fini(&settings->arena);
@@ -34,9 +34,9 @@ static bool delay_parse(struct rt_bytes text, uint64_t *delay_ms) {
     return true;
 }
 
-static void delay_stored(struct meta_record_op *op, rt_err err) {
+static void on_delay_stored(struct meta_record_op *op, rt_err err) {
     (void)err;  // the next round reads the current value
-    round_end(rt_container_of(op, struct recovery_settings, op));
+    settings_poll_end(rt_container_of(op, struct recovery_settings, op));
 }
 
 // Stores the delay. `exists` means that the record exists and is still at its first version.
@@ -46,9 +46,9 @@ static void delay_store(struct recovery_settings *settings, uint64_t delay_ms, b
     const struct rt_bytes at = path_print(settings, &path, "lostBookieRecoveryDelay");
     rt_buf_print(&text, "%" PRIu64, delay_ms / 1000);
     if (exists)
-        meta_record_write(records, &settings->op, at, rt_buf_bytes(&text), 0, delay_stored);
+        meta_record_write(records, &settings->op, at, rt_buf_bytes(&text), 0, on_delay_stored);
     else
-        meta_record_create(records, &settings->op, at, rt_buf_bytes(&text), delay_stored);
+        meta_record_create(records, &settings->op, at, rt_buf_bytes(&text), on_delay_stored);
     rt_buf_fini(&path);
     rt_buf_fini(&text);
 }
@@ -56,11 +56,11 @@ static void delay_store(struct recovery_settings *settings, uint64_t delay_ms, b
 static void on_delay_read(struct meta_record_op *op, rt_err err) {
     struct recovery_settings *settings = rt_container_of(op, struct recovery_settings, op);
     uint64_t before_ms = settings->lost_delay_ms;
-    if (settings->closed) return round_end(settings);
+    if (settings->closed) return settings_poll_end(settings);
     if (err == RT_ENOTFOUND) return delay_store(settings, settings->lost_delay_ms, false);
     bool is_new = !settings->is_delay_known || op->version != settings->delay_version ||
                   op->made_ms != settings->delay_made_ms;
-    if (err || !is_new) return round_end(settings);
+    if (err || !is_new) return settings_poll_end(settings);
     bool was_known = settings->is_delay_known;
     settings->is_delay_known = true;
     settings->delay_version = op->version;
@@ -79,7 +79,7 @@ static void on_delay_read(struct meta_record_op *op, rt_err err) {
     if (op->version == 0 && settings->lost_delay_ms == RECOVERY_DELAY_DEFAULT_MS &&
         settings->configured_delay_ms != RECOVERY_DELAY_DEFAULT_MS)
         return delay_store(settings, settings->configured_delay_ms, true);
-    round_end(settings);
+    settings_poll_end(settings);
 }
 
 // WHETHER AUTO-RECOVERY IS DISABLED
@@ -87,7 +87,7 @@ static void on_delay_read(struct meta_record_op *op, rt_err err) {
 static void on_disable_flag_read(struct meta_record_op *op, rt_err err) {
     struct recovery_settings *settings = rt_container_of(op, struct recovery_settings, op);
     struct rt_buf path = {0};
-    if (settings->closed || (err && err != RT_ENOTFOUND)) return round_end(settings);
+    if (settings->closed || (err && err != RT_ENOTFOUND)) return settings_poll_end(settings);
     bool is_enabled = err == RT_ENOTFOUND;
     if (settings->is_known ? settings->is_enabled != is_enabled : !is_enabled)
         rt_log_info("autorecovery", is_enabled
@@ -102,12 +102,12 @@ static void on_disable_flag_read(struct meta_record_op *op, rt_err err) {
     rt_buf_fini(&path);
 }
 
-static void round_begin(struct rt_timer *timer) {
+static void settings_poll_begin(struct rt_timer *timer) {
     struct recovery_settings *settings = rt_container_of(timer, struct recovery_settings, timer);
     struct rt_buf path = {0};
     // Waits until the cluster exists, because nothing may be created below its root before that.
     if (!settings->is_allowed || !bookie_registry_is_ready(settings->access->registry))
-        return round_end(settings);
+        return settings_poll_end(settings);
     settings->is_busy = true;
     rt_arena_clear(&settings->arena);
     meta_record_read(settings->access->records, &settings->op,
@@ -122,7 +122,7 @@ void recovery_settings_open(struct recovery_settings *settings, struct ledger_ac
                             uint64_t lost_delay_ms) {
     settings->access = access;
     settings->lost_delay_ms = settings->configured_delay_ms = lost_delay_ms;
-    rt_timer_init(&settings->timer, access->loop, round_begin, "autorecovery.settings");
+    rt_timer_init(&settings->timer, access->loop, settings_poll_begin, "autorecovery.settings");
     rt_timer_after(&settings->timer, 0);
 }
 
@@ -130,5 +130,5 @@ void recovery_settings_close(struct recovery_settings *settings, struct rt_task 
     assert(!settings->closed && closed);
     settings->closed = closed;
     rt_timer_cancel(&settings->timer);
-    if (!settings->is_busy) round_end(settings);
+    if (!settings->is_busy) settings_poll_end(settings);
 }

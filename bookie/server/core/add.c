@@ -58,7 +58,7 @@ static enum proto_bk_code add_verdict(struct bookie_call *call) {
         !core->read_only || (core->room_for_recovery && (flags & (unsigned)PROTO_BK_HIGH_PRIORITY));
     if (core->has_failed) return PROTO_BK_IO;
     if (!may_write) return PROTO_BK_READ_ONLY;
-    if (!bookie_key_fits(ledger, call->request.key)) return PROTO_BK_UNAUTHORIZED;
+    if (!bookie_key_is_accepted(ledger, call->request.key)) return PROTO_BK_UNAUTHORIZED;
     if (flags & (unsigned)PROTO_BK_RECOVERY)
         return is_suspect(core, ledger->id) ? PROTO_BK_IO : PROTO_BK_OK;
     if (ledger->fenced || was_fenced_and_deleted(core, ledger)) return PROTO_BK_FENCED;
@@ -205,7 +205,7 @@ void bookie_add_run(struct bookie_call *call) {
     struct rt_list *parked = parking_of(call);
     bool gives_way = core->is_retry_due && !rt_list_is_empty(&core->parked_large);
     if (rt_list_is_empty(parked) && !gives_way && add_try_in_order(call, parked)) return;
-    if (!bookie_call_try_keep(call)) {
+    if (!bookie_call_try_hold_frame(call)) {
         bookie_call_finish(call, PROTO_BK_TOO_MANY_REQUESTS);
         return;
     }

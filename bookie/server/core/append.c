@@ -161,7 +161,8 @@ static uint64_t add_delay_ns(const struct bookie_call *call) {
     if (flags & (unsigned)PROTO_BK_DEFERRED_SYNC) return 0;
     bool is_copy =
         (flags & (unsigned)PROTO_BK_RECOVERY) && !(flags & (unsigned)PROTO_BK_HIGH_PRIORITY);
-    return bookie_store_pace_add(call->core->options.store, now_ns - call->appended_ns, is_copy);
+    return bookie_store_record_add_latency(call->core->options.store, now_ns - call->appended_ns,
+                                           is_copy);
 }
 
 static void append_ended(struct bookie_journal_op *op, rt_err err) {
@@ -279,7 +280,7 @@ void bookie_append_start(struct bookie_call *call) {
         &core->journals[bookie_journal_index(core, call->request.ledger)].appends;
     call->state = CALL_APPENDING;
     if (rt_list_is_empty(waiting) && append_try(call)) return;
-    bookie_call_keep(call);
+    bookie_call_hold_frame(call);
     rt_list_push_back(waiting, &call->link);
     bookie_core_update_congestion(core);
 }

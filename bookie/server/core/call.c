@@ -8,33 +8,33 @@ enum { PARKED_CHARGE_MIN = 512 };
 
 // RECEIVED PACKETS THAT WAITING CALLS HOLD
 
-static size_t frame_charge(const struct bookie_call *call) {
+static size_t parked_bytes_of(const struct bookie_call *call) {
     size_t size = call->frame.size + call->payload.size;
     if (size > BOOKIE_LARGE_BYTES) return 0;  // limited by the server, for each connection
     return size > PARKED_CHARGE_MIN ? size : PARKED_CHARGE_MIN;
 }
 
-void bookie_call_keep(struct bookie_call *call) {
+void bookie_call_hold_frame(struct bookie_call *call) {
     if (call->holds_frame) return;
     call->frame = rt_slice_hold(call->frame);
     call->payload = rt_slice_hold(call->payload);
     call->holds_frame = true;
-    call->core->stats.parked_bytes += frame_charge(call);
+    call->core->stats.parked_bytes += parked_bytes_of(call);
     call->core->stats.parked++;
 }
 
-bool bookie_call_try_keep(struct bookie_call *call) {
+bool bookie_call_try_hold_frame(struct bookie_call *call) {
     struct bookie_core *core = call->core;
     if (!call->holds_frame &&
-        core->stats.parked_bytes + frame_charge(call) > core->options.parked_bytes_max)
+        core->stats.parked_bytes + parked_bytes_of(call) > core->options.parked_bytes_max)
         return false;
-    bookie_call_keep(call);
+    bookie_call_hold_frame(call);
     return true;
 }
 
 void bookie_call_release_frame(struct bookie_call *call) {
     if (!call->holds_frame) return;
-    call->core->stats.parked_bytes -= frame_charge(call);
+    call->core->stats.parked_bytes -= parked_bytes_of(call);
     call->core->stats.parked--;
     call->holds_frame = false;
     rt_slice_drop(&call->frame);
@@ -43,7 +43,7 @@ void bookie_call_release_frame(struct bookie_call *call) {
 
 // ANSWERS
 
-static void answer_count(struct bookie_call *call, enum proto_bk_code code) {
+static void answer_stats_record(struct bookie_call *call, enum proto_bk_code code) {
     struct bookie_core *core = call->core;
     struct bookie_core_kind_stats *kind = &core->stats.kinds[call->request.kind];
     uint64_t now = rt_loop_now(core->loop);
@@ -57,7 +57,7 @@ static void answer_count(struct bookie_call *call, enum proto_bk_code code) {
     core->stats.rejected += code == PROTO_BK_TOO_MANY_REQUESTS;
 }
 
-static void bodies_drop(struct bookie_call *call) {
+static void entry_bodies_drop(struct bookie_call *call) {
     for (unsigned i = 0; i < call->body_count; i++) rt_slice_drop(&call->bodies[i]);
     call->bodies = NULL;
     call->body_count = 0;
@@ -66,7 +66,7 @@ static void bodies_drop(struct bookie_call *call) {
 
 void bookie_call_fini(struct bookie_call *call) {
     assert(call->state == CALL_IDLE);
-    bodies_drop(call);
+    entry_bodies_drop(call);
     rt_free(call->body_array);
     call->body_array = NULL;
     call->body_capacity = 0;
@@ -76,10 +76,10 @@ void bookie_call_fini(struct bookie_call *call) {
 void bookie_call_finish(struct bookie_call *call, enum proto_bk_code code) {
     struct bookie_core *core = call->core;
     assert(call->state != CALL_IDLE);
-    answer_count(call, code);
+    answer_stats_record(call, code);
     if (call->is_counted) core->stats.adds_in_progress--;
     call->is_counted = false;
-    if (code != PROTO_BK_OK) bodies_drop(call);
+    if (code != PROTO_BK_OK) entry_bodies_drop(call);
     bookie_call_release_frame(call);
     if (call->ledger) bookie_ledger_release(core->options.store, call->ledger);
     call->ledger = NULL;

@@ -64,7 +64,7 @@ static void loaded(struct bookie_ledger_op *op, rt_err err, struct bookie_ledger
 }
 
 static void load_wait(struct bookie_call *call, struct core_load *load) {
-    if (!bookie_call_try_keep(call)) {
+    if (!bookie_call_try_hold_frame(call)) {
         bookie_call_finish(call, PROTO_BK_TOO_MANY_REQUESTS);
         return;
     }

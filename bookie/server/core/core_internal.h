@@ -101,15 +101,15 @@ void bookie_call_finish(struct bookie_call *call, enum proto_bk_code code);
 // Takes a reference to the packet, because the call has to wait and still needs it. Returns false
 // if parked_bytes_max would be exceeded.
 [[nodiscard]]
-bool bookie_call_try_keep(struct bookie_call *call);
-void bookie_call_keep(struct bookie_call *call);
+bool bookie_call_try_hold_frame(struct bookie_call *call);
+void bookie_call_hold_frame(struct bookie_call *call);
 void bookie_call_release_frame(struct bookie_call *call);
 void bookie_core_run_later(struct bookie_core *core);
 void bookie_core_maybe_closed(struct bookie_core *core);
 void bookie_core_update_congestion(struct bookie_core *core);
 
 // core_ledger.c
-bool bookie_key_fits(const struct bookie_ledger *ledger, struct rt_bytes key);
+bool bookie_key_is_accepted(const struct bookie_ledger *ledger, struct rt_bytes key);
 // Whether a key that fits is the first non-zero key of the ledger.
 bool bookie_key_is_new(const struct bookie_ledger *ledger, struct rt_bytes key);
 // Stores the first non-zero key of a ledger, or any key if the ledger is new. Returns true if the

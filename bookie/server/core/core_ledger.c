@@ -7,7 +7,7 @@
 
 // MASTER KEYS
 
-static bool is_unset(struct rt_bytes key) {
+static bool is_key_unset(struct rt_bytes key) {
     for (size_t i = 0; i < key.size; i++) {
         if (key.data[i]) return false;
     }
@@ -18,19 +18,19 @@ static struct rt_bytes key_of(const struct bookie_ledger *ledger) {
     return RT_BYTES(ledger->key, ledger->key_size);
 }
 
-bool bookie_key_fits(const struct bookie_ledger *ledger, struct rt_bytes key) {
+bool bookie_key_is_accepted(const struct bookie_ledger *ledger, struct rt_bytes key) {
     if (key.size > BOOKIE_KEY_MAX) return false;
     if (rt_bytes_equal(key_of(ledger), key)) return true;
-    return is_unset(key_of(ledger));
+    return is_key_unset(key_of(ledger));
 }
 
 bool bookie_key_is_new(const struct bookie_ledger *ledger, struct rt_bytes key) {
-    return !is_unset(key) && !rt_bytes_equal(key_of(ledger), key);
+    return !is_key_unset(key) && !rt_bytes_equal(key_of(ledger), key);
 }
 
 bool bookie_key_adopt(struct bookie_core *core, struct bookie_ledger *ledger, struct rt_bytes key,
                       bool is_new) {
-    assert(bookie_key_fits(ledger, key));
+    assert(bookie_key_is_accepted(ledger, key));
     if (!is_new && !bookie_key_is_new(ledger, key)) return false;
     if (key.size) memcpy(ledger->key, key.data, key.size);
     ledger->key_size = (uint8_t)key.size;

@@ -40,7 +40,7 @@ void bookie_fence_run(struct bookie_call *call) {
         bookie_call_finish(call, PROTO_BK_IO);
         return;
     }
-    if (!bookie_key_fits(ledger, call->request.key)) {
+    if (!bookie_key_is_accepted(ledger, call->request.key)) {
         bookie_call_finish(call, PROTO_BK_UNAUTHORIZED);
         return;
     }

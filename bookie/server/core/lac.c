@@ -32,7 +32,7 @@ static enum proto_bk_code write_verdict(struct bookie_call *call) {
     if (!ledger->exists &&
         bookie_recently_deleted_has(&core->deleted_fenced, ledger->id, rt_loop_now(core->loop)))
         return PROTO_BK_NO_LEDGER;
-    return bookie_key_fits(ledger, call->request.key) ? PROTO_BK_OK : PROTO_BK_UNAUTHORIZED;
+    return bookie_key_is_accepted(ledger, call->request.key) ? PROTO_BK_OK : PROTO_BK_UNAUTHORIZED;
 }
 
 // The LAC is set in memory before it is in the journal, as with entries. A key record is always

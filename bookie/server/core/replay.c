@@ -11,7 +11,7 @@ static void key_replay(struct bookie_core *core, struct bookie_ledger *ledger,
     bool is_new = !ledger->exists;
     ledger->exists = true;
     if (is_new) bookie_ledger_changed(core->options.store, ledger);
-    if (bookie_key_fits(ledger, key)) bookie_key_adopt(core, ledger, key, is_new);
+    if (bookie_key_is_accepted(ledger, key)) bookie_key_adopt(core, ledger, key, is_new);
 }
 
 static void fence_replay(struct bookie_core *core, struct bookie_ledger *ledger,

@@ -53,7 +53,7 @@ static void walk_continue(struct bookie_loss_check *loss_check);
 
 // ENDING THE CHECK
 
-static void maybe_ended(struct bookie_loss_check *loss_check) {
+static void check_end_if_idle(struct bookie_loss_check *loss_check) {
     if (!loss_check->is_client_closed || loss_check->pending > 0) return;
     struct bookie_loss_check_events *events = loss_check->options.events;
     struct rt_why why = loss_check->why;
@@ -75,28 +75,28 @@ static void maybe_ended(struct bookie_loss_check *loss_check) {
     events->done(events, err, why.text);
 }
 
-static void client_closed(struct rt_task *task) {
+static void on_meta_client_closed(struct rt_task *task) {
     struct bookie_loss_check *loss_check = rt_container_of(task, struct bookie_loss_check, closed);
     loss_check->is_client_closed = true;
-    maybe_ended(loss_check);
+    check_end_if_idle(loss_check);
 }
 
-static void finish(struct bookie_loss_check *loss_check, rt_err err) {
+static void check_finish(struct bookie_loss_check *loss_check, rt_err err) {
     if (loss_check->is_closing) return;
     loss_check->is_closing = true;
     loss_check->err = err;
     rt_timer_cancel(&loss_check->again);
-    rt_task_init(&loss_check->closed, client_closed, "bookie.loss_checked");
+    rt_task_init(&loss_check->closed, on_meta_client_closed, "bookie.loss_checked");
     meta_client_close(loss_check->client, &loss_check->closed);
 }
 
-static void item_end(struct loss_check_item *item) {
+static void ledger_check_end(struct loss_check_item *item) {
     struct bookie_loss_check *loss_check = item->loss_check;
     item->is_used = false;
     rt_arena_fini(&item->arena);
     loss_check->pending--;
     if (loss_check->is_closing)
-        maybe_ended(loss_check);
+        check_end_if_idle(loss_check);
     else
         walk_continue(loss_check);
 }
@@ -113,10 +113,10 @@ static void on_report_done(struct bookie_loss_report *report, rt_err err) {
         bookie_loss_report_start(
             rt_container_of(loss_check->reports.next, struct bookie_loss_report, link));
     if (err)
-        finish(loss_check,
-               rt_why_set(&loss_check->why, err, "the entries of ledger %" PRId64 ": %s",
-                          item->ledger, rt_err_text(err)));
-    item_end(item);
+        check_finish(loss_check,
+                     rt_why_set(&loss_check->why, err, "the entries of ledger %" PRId64 ": %s",
+                                item->ledger, rt_err_text(err)));
+    ledger_check_end(item);
 }
 
 // Queues the ledger's loss report. Reports run one at a time, because the list of a ledger's
@@ -139,15 +139,16 @@ static bool lacks_last_entries(const struct loss_check_item *item,
            metadata->last_entry - metadata->ensemble_size >= ledger->last_entry;
 }
 
-static void on_acquired(struct bookie_ledger_op *acquire, rt_err err,
-                        struct bookie_ledger *ledger) {
+static void on_ledger_acquired(struct bookie_ledger_op *acquire, rt_err err,
+                               struct bookie_ledger *ledger) {
     struct loss_check_item *item = rt_container_of(acquire, struct loss_check_item, acquire);
     struct bookie_loss_check *loss_check = item->loss_check;
     struct bookie_store *store = loss_check->options.store;
     if (err)
-        finish(loss_check, rt_why_set(&loss_check->why, err, "the record of ledger %" PRId64 ": %s",
-                                      item->ledger, rt_err_text(err)));
-    if (!ledger) return item_end(item);
+        check_finish(loss_check,
+                     rt_why_set(&loss_check->why, err, "the record of ledger %" PRId64 ": %s",
+                                item->ledger, rt_err_text(err)));
+    if (!ledger) return ledger_check_end(item);
     if (item->is_ours || ledger->exists) {
         bool is_new = !ledger->exists || (item->is_fenced && !ledger->fenced) ||
                       (item->is_doubted && !ledger->limbo);
@@ -164,9 +165,9 @@ static void on_acquired(struct bookie_ledger_op *acquire, rt_err err,
         return report_queue(item, ledger);
     bool may_be_final = is_only || loss_check->options.is_behind;
     if (may_be_final && item->is_last && item->metadata.state != PROTO_LEDGER_CLOSED)
-        bookie_loss_report_open_end(ledger, &item->metadata);
+        bookie_loss_log_open_ledger_end(ledger, &item->metadata);
     bookie_ledger_release(store, ledger);
-    item_end(item);
+    ledger_check_end(item);
 }
 
 static bool is_in_ensemble(const struct proto_ledger_metadata *metadata, size_t segment,
@@ -206,8 +207,8 @@ static void on_metadata_read(struct meta_client_op *op, rt_err err,
     bool is_gone = err == RT_EREFUSED && op->zk_err == PROTO_ZK_ERR_NONODE;
     loss_check->is_broken |= err && !is_gone;
     if (err || loss_check->is_closing || !ledger_classify(item, reply->body.data))
-        return item_end(item);
-    item->acquire.done = on_acquired;
+        return ledger_check_end(item);
+    item->acquire.done = on_ledger_acquired;
     bookie_ledger_acquire(loss_check->options.store, &item->acquire, item->ledger);
 }
 
@@ -217,7 +218,7 @@ static struct rt_bytes full_path_print(const struct bookie_loss_check *loss_chec
     return rt_bytes_of(whole);
 }
 
-static void item_start(struct bookie_loss_check *loss_check, int64_t ledger) {
+static void ledger_check_start(struct bookie_loss_check *loss_check, int64_t ledger) {
     char whole[PATH_SIZE];
     struct loss_check_item *item = loss_check->items;
     if (bookie_shard_of(loss_check->options.rule, ledger) != loss_check->options.shard) return;
@@ -290,18 +291,18 @@ static void walk_continue(struct bookie_loss_check *loss_check) {
         switch (bookie_ledger_walk_next(&loss_check->walk, loss_check->path, &ledger)) {
         case BOOKIE_LEDGER_WALK_OVER: loss_check->is_walked = true; break;
         case BOOKIE_LEDGER_WALK_NAMES: children_list(loss_check); break;
-        case BOOKIE_LEDGER_WALK_LEDGER: item_start(loss_check, ledger); break;
+        case BOOKIE_LEDGER_WALK_LEDGER: ledger_check_start(loss_check, ledger); break;
         }
     }
     if (loss_check->is_broken)
         walk_retry(loss_check);
     else if (loss_check->is_walked && loss_check->pending == 0)
-        finish(loss_check, RT_OK);
+        check_finish(loss_check, RT_OK);
 }
 
 // START AND STOP
 
-static void on_state(struct meta_client *client, enum meta_client_state state) {
+static void on_session_state(struct meta_client *client, enum meta_client_state state) {
     struct bookie_loss_check *loss_check =
         rt_container_of(meta_client_owner(client), struct bookie_loss_check, owner);
     if (state == META_CLIENT_DISCONNECTED && !loss_check->has_waited && !loss_check->is_closing) {
@@ -310,9 +311,9 @@ static void on_state(struct meta_client *client, enum meta_client_state state) {
                     loss_check->options.servers);
     }
     if (state == META_CLIENT_EXPIRED || state == META_CLIENT_AUTH_FAILED)
-        finish(loss_check,
-               rt_why_set(&loss_check->why, RT_EACCESS, "metadata at %s: the session has ended",
-                          loss_check->options.servers));
+        check_finish(loss_check, rt_why_set(&loss_check->why, RT_EACCESS,
+                                            "metadata at %s: the session has ended",
+                                            loss_check->options.servers));
 }
 
 rt_err bookie_loss_check_start(struct rt_loop *loop,
@@ -328,7 +329,7 @@ rt_err bookie_loss_check_start(struct rt_loop *loop,
                                                .security = options->security,
                                                .session_timeout_ms =
                                                    (int32_t)options->session_timeout_ms,
-                                               .on_state = on_state,
+                                               .on_state = on_session_state,
                                                .owner = &self->owner};
     rt_err err = meta_client_open(loop, &client, &self->client, why);
     if (err) {
@@ -350,5 +351,5 @@ rt_err bookie_loss_check_start(struct rt_loop *loop,
 }
 
 void bookie_loss_check_stop(struct bookie_loss_check *loss_check) {
-    finish(loss_check, RT_ECLOSED);
+    check_finish(loss_check, RT_ECLOSED);
 }

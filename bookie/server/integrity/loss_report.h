@@ -27,7 +27,7 @@ struct bookie_loss_report {
 
 void bookie_loss_report_start(struct bookie_loss_report *report);
 // Logs where an open ledger ends. This does not report a loss.
-void bookie_loss_report_open_end(const struct bookie_ledger *ledger,
-                                 const struct proto_ledger_metadata *metadata);
+void bookie_loss_log_open_ledger_end(const struct bookie_ledger *ledger,
+                                     const struct proto_ledger_metadata *metadata);
 
 #endif

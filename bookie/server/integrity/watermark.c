@@ -138,7 +138,7 @@ static void failure_log(const char *path, rt_err err) {
                 path, rt_err_name(err));
 }
 
-static void on_written(struct rt_file_op *op, rt_err err) {
+static void on_slot_written(struct rt_file_op *op, rt_err err) {
     struct bookie_watermark_writer *writer =
         rt_container_of(op, struct bookie_watermark_writer, op);
     writer->is_writing = false;
@@ -148,7 +148,7 @@ static void on_written(struct rt_file_op *op, rt_err err) {
     write_schedule(writer);
 }
 
-static struct rt_bytes sector_seal(struct bookie_watermark_writer *writer) {
+static struct rt_bytes sector_stamp_and_checksum(struct bookie_watermark_writer *writer) {
     memcpy(writer->written, writer->latest, SECTOR);
     struct rt_writer w = rt_writer_over(writer->written + SEQUENCE_AT, SECTOR - SEQUENCE_AT);
     rt_write_be64(&w, writer->sequence);
@@ -157,7 +157,7 @@ static struct rt_bytes sector_seal(struct bookie_watermark_writer *writer) {
     return RT_BYTES(writer->written, SECTOR);
 }
 
-static void write_start(struct rt_timer *timer) {
+static void slot_write_start(struct rt_timer *timer) {
     struct bookie_watermark_writer *writer =
         rt_container_of(timer, struct bookie_watermark_writer, timer);
     uint64_t now_ns = rt_loop_now(writer->loop);
@@ -170,9 +170,9 @@ static void write_start(struct rt_timer *timer) {
     writer->written_ns = now_ns;
     if (syncs) writer->synced_ns = now_ns;
     writer->sequence++;
-    writer->part = sector_seal(writer);
+    writer->part = sector_stamp_and_checksum(writer);
     rt_file_write(&writer->op, writer->file, offset_of(writer->slot), &writer->part, 1, syncs,
-                  on_written);
+                  on_slot_written);
 }
 
 static void writer_free(struct bookie_watermark_writer *writer) {
@@ -180,7 +180,7 @@ static void writer_free(struct bookie_watermark_writer *writer) {
     rt_free(writer);
 }
 
-static void on_closed(struct rt_file_op *op, rt_err err) {
+static void on_file_closed(struct rt_file_op *op, rt_err err) {
     (void)err;
     writer_free(rt_container_of(op, struct bookie_watermark_writer, op));
 }
@@ -190,24 +190,25 @@ static void write_schedule(struct bookie_watermark_writer *writer) {
     if (writer->is_writing) return;
     rt_timer_cancel(&writer->timer);
     if (has_work && writer->closed)
-        write_start(&writer->timer);
+        slot_write_start(&writer->timer);
     else if (has_work)
         rt_timer_at(&writer->timer, writer->is_changed ? writer->written_ns + WRITE_INTERVAL_NS
                                                        : writer->synced_ns + SYNC_INTERVAL_NS);
     else if (writer->closed && writer->file)
-        rt_file_close(&writer->op, writer->file, on_closed);
+        rt_file_close(&writer->op, writer->file, on_file_closed);
     else if (writer->closed)
         writer_free(writer);
 }
 
-// The caller appends the values, then calls value_end().
-static struct rt_writer value_begin(struct bookie_watermark_writer *writer) {
+// The caller appends the values, then calls watermark_encode_end().
+static struct rt_writer watermark_encode_begin(struct bookie_watermark_writer *writer) {
     struct rt_writer w = rt_writer_over(writer->latest + CRC_SIZE, SEQUENCE_AT - CRC_SIZE);
     rt_write_be32(&w, VERSION);
     return w;
 }
 
-static void value_end(struct bookie_watermark_writer *writer, const struct rt_writer *w) {
+static void watermark_encode_end(struct bookie_watermark_writer *writer,
+                                 const struct rt_writer *w) {
     assert(!rt_writer_failed(w) && !writer->closed);
     if (writer->is_changed) return;
     writer->is_changed = true;
@@ -216,30 +217,31 @@ static void value_end(struct bookie_watermark_writer *writer, const struct rt_wr
 
 void bookie_watermark_set_journals(struct bookie_watermark_writer *writer,
                                    const struct bookie_mark marks[static BOOKIE_JOURNALS_MAX]) {
-    struct rt_writer w = value_begin(writer);
+    struct rt_writer w = watermark_encode_begin(writer);
     for (unsigned i = 0; i < BOOKIE_JOURNALS_MAX; i++) {
         rt_write_be64(&w, marks[i].segment);
         rt_write_be64(&w, marks[i].offset);
     }
-    value_end(writer, &w);
+    watermark_encode_end(writer, &w);
 }
 
 void bookie_watermark_set_store(struct bookie_watermark_writer *writer,
                                 const struct bookie_store_watermark *watermark) {
-    struct rt_writer w = value_begin(writer);
+    struct rt_writer w = watermark_encode_begin(writer);
     rt_write_be64(&w, watermark->owner);
     rt_write_be64(&w, watermark->commit);
     for (unsigned i = 0; i <= BOOKIE_DIRECT_FILES_MAX; i++) {
         rt_write_be64(&w, watermark->ends[i].file);
         rt_write_be64(&w, watermark->ends[i].end);
     }
-    value_end(writer, &w);
+    watermark_encode_end(writer, &w);
 }
 
 // OPENING AND CLOSING
 
 static rt_err slot_write_now(struct bookie_watermark_writer *writer, unsigned slot) {
-    rt_err err = rt_file_write_now(writer->file, offset_of(slot), sector_seal(writer));
+    rt_err err =
+        rt_file_write_now(writer->file, offset_of(slot), sector_stamp_and_checksum(writer));
     return err ? err : rt_file_sync_now(writer->file);
 }
 
@@ -249,7 +251,7 @@ static rt_err slots_prepare_now(struct bookie_watermark_writer *writer, const ch
     struct slots slots = {0};
     slots_read_now(writer->file, &slots);
     memcpy(writer->latest, slots.newest, SECTOR);
-    (void)value_begin(writer);
+    (void)watermark_encode_begin(writer);
     writer->sequence = slots.sequence;
     writer->slot = slots.newest_slot ^ 1;
     rt_err err = slot_write_now(writer, slots.newest_slot);
@@ -259,8 +261,8 @@ static rt_err slots_prepare_now(struct bookie_watermark_writer *writer, const ch
 }
 
 // The file has a thread of its own, so that its writes do not queue behind those of a flush.
-static struct bookie_watermark_writer *open_now(struct rt_loop *loop, const char *directory,
-                                                const char *name) {
+static struct bookie_watermark_writer *writer_open_now(struct rt_loop *loop, const char *directory,
+                                                       const char *name) {
     const unsigned flags =
         RT_FILE_READ | RT_FILE_WRITE | RT_FILE_CREATE | RT_FILE_EXISTING | RT_FILE_OWN_THREAD;
     struct bookie_watermark_writer *writer = RT_NEW(struct bookie_watermark_writer);
@@ -268,7 +270,7 @@ static struct bookie_watermark_writer *open_now(struct rt_loop *loop, const char
     char path[PATH_SIZE];
     writer->loop = loop;
     writer->synced_ns = rt_loop_now(loop);
-    rt_timer_init(&writer->timer, loop, write_start, "bookie.watermark");
+    rt_timer_init(&writer->timer, loop, slot_write_start, "bookie.watermark");
     rt_err err =
         rt_file_open_now(machine, path_in(directory, name, path), flags, &writer->file, NULL);
     if (err) writer->file = NULL;
@@ -280,15 +282,15 @@ static struct bookie_watermark_writer *open_now(struct rt_loop *loop, const char
 
 struct bookie_watermark_writer *bookie_watermark_open_journals_now(struct rt_loop *loop,
                                                                    const char *index_dir) {
-    return open_now(loop, index_dir, JOURNAL_NAME);
+    return writer_open_now(loop, index_dir, JOURNAL_NAME);
 }
 
 struct bookie_watermark_writer *bookie_watermark_open_store_now(struct rt_loop *loop,
                                                                 const char *journal_dir) {
-    return open_now(loop, journal_dir, STORE_NAME);
+    return writer_open_now(loop, journal_dir, STORE_NAME);
 }
 
-bool bookie_watermark_is_kept(const struct bookie_watermark_writer *writer) {
+bool bookie_watermark_is_durable(const struct bookie_watermark_writer *writer) {
     return !writer->has_failed;
 }
 

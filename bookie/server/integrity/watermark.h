@@ -47,7 +47,7 @@ struct bookie_watermark_writer *bookie_watermark_open_journals_now(struct rt_loo
 struct bookie_watermark_writer *bookie_watermark_open_store_now(struct rt_loop *loop,
                                                                 const char *journal_dir);
 // Whether the file has a durable slot, and no write has failed.
-bool bookie_watermark_is_kept(const struct bookie_watermark_writer *writer);
+bool bookie_watermark_is_durable(const struct bookie_watermark_writer *writer);
 void bookie_watermark_set_journals(struct bookie_watermark_writer *writer,
                                    const struct bookie_mark marks[static BOOKIE_JOURNALS_MAX]);
 void bookie_watermark_set_store(struct bookie_watermark_writer *writer,

@@ -15,14 +15,14 @@ static uint8_t *aligned_start_of(struct rt_slab *area) {
     return area->data + (0 - (uintptr_t)area->data) % RT_FILE_ALIGN;
 }
 
-static size_t unused_count(const struct journal_areas *areas) {
+static size_t unused_area_count(const struct journal_areas *areas) {
     size_t count = 0;
     for (size_t i = 0; i < areas->count; i++) count += !rt_slab_is_shared(areas->slabs[i]);
     return count;
 }
 
-static void unused_min_track(struct journal_areas *areas) {
-    size_t unused = unused_count(areas);
+static void min_unused_count_update(struct journal_areas *areas) {
+    size_t unused = unused_area_count(areas);
     if (!rt_timer_is_armed(&areas->timer)) {
         areas->unused_min = unused;
         rt_timer_after(&areas->timer, surplus_ns);
@@ -31,7 +31,7 @@ static void unused_min_track(struct journal_areas *areas) {
     }
 }
 
-static void surplus_free(struct rt_timer *timer) {
+static void surplus_areas_free(struct rt_timer *timer) {
     struct journal_areas *areas = rt_container_of(timer, struct journal_areas, timer);
     bool is_busy = areas->has_opened && ++areas->periods < BUSY_PERIODS;
     areas->has_opened = false;
@@ -44,7 +44,7 @@ static void surplus_free(struct rt_timer *timer) {
         areas->unused_min--;
         if (i == 0) areas->used = areas->area_bytes;  // the area that is first now may be full
     }
-    if (areas->count) unused_min_track(areas);
+    if (areas->count) min_unused_count_update(areas);
 }
 
 // Moves a free area, or a new one, to the front. Returns false if there is neither.
@@ -67,19 +67,19 @@ static bool area_open(struct journal_areas *areas) {
     return true;
 }
 
-struct journal_place bookie_journal_areas_place(struct journal_areas *areas, size_t size) {
+struct journal_place bookie_journal_areas_find_place(struct journal_areas *areas, size_t size) {
     if (size > areas->area_bytes) return (struct journal_place){0};
     bool goes_on = areas->count && rt_slab_is_shared(areas->slabs[0]) &&
                    size <= areas->area_bytes - areas->used;
     if (!goes_on && !area_open(areas)) return (struct journal_place){0};
     struct rt_slab *area = rt_slab_hold(areas->slabs[0]);
-    if (!goes_on) unused_min_track(areas);
+    if (!goes_on) min_unused_count_update(areas);
     return (struct journal_place){area, aligned_start_of(area) + areas->used,
                                   areas->area_bytes - areas->used};
 }
 
-void bookie_journal_areas_fill(struct journal_areas *areas, const struct journal_place *place,
-                               size_t size) {
+void bookie_journal_areas_mark_used(struct journal_areas *areas, const struct journal_place *place,
+                                    size_t size) {
     assert(place->area == areas->slabs[0] && size <= place->room);
     areas->used = areas->area_bytes - place->room + (size_t)bookie_journal_page_up(size);
 }
@@ -90,7 +90,7 @@ void bookie_journal_areas_init(struct journal_areas *areas, struct rt_loop *loop
     *areas = (struct journal_areas){.loop = loop,
                                     .area_bytes = area_bytes,
                                     .count_max = bytes_max ? bytes_max / area_bytes + 2 : 0};
-    rt_timer_init(&areas->timer, loop, surplus_free, "journal.areas");
+    rt_timer_init(&areas->timer, loop, surplus_areas_free, "journal.areas");
 }
 
 void bookie_journal_areas_fini(struct journal_areas *areas) {

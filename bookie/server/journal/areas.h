@@ -33,9 +33,9 @@ void bookie_journal_areas_init(struct journal_areas *areas, struct rt_loop *loop
                                size_t bytes_max);
 void bookie_journal_areas_fini(struct journal_areas *areas);
 // Returns a place with room for `size` bytes, or none if all areas are in use.
-struct journal_place bookie_journal_areas_place(struct journal_areas *areas, size_t size);
+struct journal_place bookie_journal_areas_find_place(struct journal_areas *areas, size_t size);
 // Records that `size` bytes were written to the place that was returned last.
-void bookie_journal_areas_fill(struct journal_areas *areas, const struct journal_place *place,
-                               size_t size);
+void bookie_journal_areas_mark_used(struct journal_areas *areas, const struct journal_place *place,
+                                    size_t size);
 
 #endif

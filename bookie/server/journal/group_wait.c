@@ -13,8 +13,8 @@ enum {
     SKIPS = 1024  // keeps the useless waits out of the 99th percentile
 };
 
-uint64_t bookie_group_wait_until(struct bookie_group_wait *wait, uint64_t now_ns, unsigned records,
-                                 size_t bytes) {
+uint64_t bookie_group_wait_deadline(struct bookie_group_wait *wait, uint64_t now_ns,
+                                    unsigned records, size_t bytes) {
     uint64_t due_ns = wait->written_ns + wait->interval_ns;
     uint64_t earliest_ns = due_ns - wait->interval_ns / EARLY_SHARE;
     uint64_t latest_ns = due_ns + wait->interval_ns / LATE_SHARE;

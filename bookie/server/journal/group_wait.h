@@ -23,8 +23,8 @@ struct bookie_group_wait {
 };
 
 // Returns the time until which the next batch waits, or 0 if it is to be written now.
-uint64_t bookie_group_wait_until(struct bookie_group_wait *wait, uint64_t now_ns, unsigned records,
-                                 size_t bytes);
+uint64_t bookie_group_wait_deadline(struct bookie_group_wait *wait, uint64_t now_ns,
+                                    unsigned records, size_t bytes);
 void bookie_group_wait_record_write(struct bookie_group_wait *wait, uint64_t now_ns);
 
 #endif

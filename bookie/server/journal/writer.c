@@ -61,7 +61,7 @@ static size_t larger(size_t a, size_t b) {
 static struct journal_place place_find(struct bookie_journal *journal, struct journal_batch *batch,
                                        size_t size) {
     if (size >= JOURNAL_SHARED_MIN) {
-        struct journal_place place = bookie_journal_areas_place(&journal->areas, size);
+        struct journal_place place = bookie_journal_areas_find_place(&journal->areas, size);
         if (place.area) return place;
     }
     if (batch->own_capacity < batch->capacity) {
@@ -162,7 +162,8 @@ static void batch_put(struct bookie_journal *journal, struct journal_batch *batc
     batch->size += size;
     batch->count++;
     rt_prefetch_next(begin, size, batch->place.room - batch->size);
-    if (batch->place.area) bookie_journal_areas_fill(&journal->areas, &batch->place, batch->size);
+    if (batch->place.area)
+        bookie_journal_areas_mark_used(&journal->areas, &batch->place, batch->size);
     if (batch->size <= journal->batch_bytes)
         journal->expected_size = larger(journal->expected_size, batch->size);
     journal->last_record = (struct rt_slice){batch->place.area, body.data, body.size};
@@ -367,8 +368,8 @@ static void last_prepare(struct bookie_journal *journal, struct journal_batch *b
 
 static bool waits_for_group(struct bookie_journal *journal, const struct journal_batch *batch) {
     if (batch->is_forced || !batch->has_plain || batch->link.next != &journal->queue) return false;
-    uint64_t until_ns = bookie_group_wait_until(&journal->group_wait, rt_loop_now(journal->loop),
-                                                batch->count, batch->size);
+    uint64_t until_ns = bookie_group_wait_deadline(&journal->group_wait, rt_loop_now(journal->loop),
+                                                   batch->count, batch->size);
     if (until_ns && !rt_timer_is_armed(&journal->group_timer))
         rt_timer_at(&journal->group_timer, until_ns);
     return until_ns != 0;

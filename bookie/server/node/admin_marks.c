@@ -25,9 +25,9 @@ struct marks {
     struct rt_buf out;
 };
 
-static void node_next(struct marks *marks);
+static void node_read_next(struct marks *marks);
 
-static void marks_end(struct marks *marks) {
+static void list_reply_send(struct marks *marks) {
     struct rt_http_request *request = marks->request;
     struct rt_buf out = marks->out;
     rt_buf_print(&out, marks->with_bookies ? "\n}" : " ]");
@@ -39,7 +39,7 @@ static void marks_end(struct marks *marks) {
     rt_buf_fini(&out);
 }
 
-static bool names_bookie(const struct proto_underreplicated *mark, const char *bookie) {
+static bool mark_lists_bookie(const struct proto_underreplicated *mark, const char *bookie) {
     for (size_t i = 0; i < mark->bookie_count; i++)
         if (rt_bytes_equal(mark->bookies[i], rt_bytes_of(bookie))) return true;
     return false;
@@ -64,13 +64,13 @@ static void mark_print(struct marks *marks, int64_t ledger,
 
 // Lists the ledger if its mark passes the filters. A ledger with a damaged mark is always listed,
 // because it may lack copies on any bookie.
-static void mark_process(struct marks *marks, int64_t ledger, struct rt_bytes data) {
+static void mark_print_if_matching(struct marks *marks, int64_t ledger, struct rt_bytes data) {
     struct proto_underreplicated mark = {0};
     struct rt_arena arena = {0};
     bool is_damaged = proto_underreplicated_decode(data, &arena, &mark, NULL) != RT_OK;
     if (is_damaged) mark = (struct proto_underreplicated){0};
-    bool is_wanted = (!marks->missing || names_bookie(&mark, marks->missing)) &&
-                     (!marks->excluded || !names_bookie(&mark, marks->excluded));
+    bool is_wanted = (!marks->missing || mark_lists_bookie(&mark, marks->missing)) &&
+                     (!marks->excluded || !mark_lists_bookie(&mark, marks->excluded));
     if (is_damaged || is_wanted) mark_print(marks, ledger, &mark);
     rt_arena_fini(&arena);
 }
@@ -104,14 +104,14 @@ static void on_node_read(struct meta_client_op *op, rt_err err,
     }
     marks->nodes = node->next;
     if (!err && node->ledger < 0) children_add(marks, node->below, &reply->body.names);
-    if (!err && node->ledger >= 0) mark_process(marks, node->ledger, reply->body.data);
-    node_next(marks);
+    if (!err && node->ledger >= 0) mark_print_if_matching(marks, node->ledger, reply->body.data);
+    node_read_next(marks);
 }
 
-static void node_next(struct marks *marks) {
+static void node_read_next(struct marks *marks) {
     const struct mark_node *node = marks->nodes;
     struct rt_buf out = marks->out;
-    if (!node) return marks_end(marks);
+    if (!node) return list_reply_send(marks);
     struct meta_client *client = bookie_admin_metadata(marks->request);
     if (!client) {
         rt_buf_fini(&out);
@@ -133,5 +133,5 @@ void bookie_admin_list_marks(struct rt_http_request *request) {
     marks->nodes = rt_arena_zero(rt_http_arena(request), 1, sizeof(struct mark_node));
     *marks->nodes = (struct mark_node){.below = MARKS_PATH, .ledger = -1};
     rt_buf_print(&marks->out, marks->with_bookies ? "{" : "[");
-    node_next(marks);
+    node_read_next(marks);
 }

@@ -14,7 +14,7 @@ void bookie_admin_get_read_only(struct rt_http_request *request) {
     bookie_admin_reply(request, json);
 }
 
-void bookie_node_mode_changes_reply(struct bookie_node *node) {
+void bookie_node_reply_to_mode_changes(struct bookie_node *node) {
     if (node->phase == BOOKIE_RUNNING && bookie_registrar_is_changing(node->registrar)) return;
     for (struct rt_list *item; (item = rt_list_pop_front(&node->mode_changes));)
         bookie_admin_get_read_only(rt_container_of(item, struct mode_change, in_node)->request);
@@ -37,5 +37,5 @@ void bookie_admin_put_read_only(struct rt_http_request *request) {
     struct mode_change *change = rt_arena_zero(rt_http_arena(request), 1, sizeof(*change));
     change->request = request;
     rt_list_push_back(&node->mode_changes, &change->in_node);
-    bookie_node_mode_changes_reply(node);
+    bookie_node_reply_to_mode_changes(node);
 }

@@ -43,8 +43,8 @@ static void node_read(struct recovery_call *call, meta_client_done_fn *done) {
 
 static void node_write(struct recovery_call *call);
 
-static void node_created(struct meta_client_op *op, rt_err err,
-                         const struct proto_zk_reply *reply) {
+static void on_node_created(struct meta_client_op *op, rt_err err,
+                            const struct proto_zk_reply *reply) {
     struct recovery_call *call = rt_container_of(op, struct recovery_call, op);
     (void)reply;
     bool exists = err == RT_EREFUSED && op->zk_err == PROTO_ZK_ERR_NODEEXISTS;
@@ -66,7 +66,7 @@ static void on_node_set(struct meta_client_op *op, rt_err err, const struct prot
     const char *below = call->is_making_parent ? "/underreplication" : call->below;
     struct rt_bytes data = call->is_making_parent ? (struct rt_bytes){0} : call->data;
     meta_client_create(client, &call->op, bookie_admin_path(call->request, below), data, 0, NULL,
-                       node_created);
+                       on_node_created);
 }
 
 static void node_write(struct recovery_call *call) {
@@ -95,11 +95,12 @@ void bookie_admin_recovery_status(struct rt_http_request *request) {
     node_read(call_new(request, DISABLE_PATH), on_status_read);
 }
 
-static void on_disabled(struct recovery_call *call) {
+static void on_recovery_disabled(struct recovery_call *call) {
     status_reply(call, false);
 }
 
-static void on_enabled(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {
+static void on_recovery_enabled(struct meta_client_op *op, rt_err err,
+                                const struct proto_zk_reply *reply) {
     struct recovery_call *call = rt_container_of(op, struct recovery_call, op);
     (void)reply;
     if (!bookie_admin_is_refused(call->request, op, err)) status_reply(call, true);
@@ -120,11 +121,11 @@ void bookie_admin_recovery_enable(struct rt_http_request *request) {
         return rt_http_reply_reason(request, 400, "the parameter enabled=true|false is missing");
     struct recovery_call *call = call_new(request, DISABLE_PATH);
     struct meta_client *client = bookie_admin_metadata(request);
-    call->written = on_disabled;
+    call->written = on_recovery_disabled;
     if (!client) return;
     if (wanted.value)
         meta_client_delete(client, &call->op, bookie_admin_path(request, DISABLE_PATH), -1,
-                           on_enabled);
+                           on_recovery_enabled);
     else
         node_write(call);
 }
@@ -149,7 +150,7 @@ void bookie_admin_lost_delay(struct rt_http_request *request) {
     node_read(call_new(request, DELAY_PATH), on_delay_read);
 }
 
-static void delay_written(struct recovery_call *call) {
+static void on_delay_written(struct recovery_call *call) {
     text_reply(call, 200,
                rt_arena_print(rt_http_arena(call->request),
                               "Success set lostBookieRecoveryDelay to %.*s", (int)call->data.size,
@@ -164,7 +165,7 @@ void bookie_admin_lost_delay_set(struct rt_http_request *request) {
         return rt_http_reply_reason(request, 400,
                                     "the request body must be {\"delay_seconds\": SECONDS}");
     call->data = rt_bytes_of(rt_arena_print(rt_http_arena(request), "%" PRId32, seconds));
-    call->written = delay_written;
+    call->written = on_delay_written;
     node_write(call);
 }
 
@@ -190,42 +191,42 @@ void bookie_admin_who_is_auditor(struct rt_http_request *request) {
 // check that there is an auditor, read the delay, write it. If no delay is set, the auditor has
 // just started: it is about to write its configured delay, and audits anyway.
 
-static void audit_requested(struct recovery_call *call) {
+static void on_audit_triggered(struct recovery_call *call) {
     text_reply(call, 200, "Success trigger audit.");
 }
 
-static void on_audit_delay_read(struct meta_client_op *op, rt_err err,
-                                const struct proto_zk_reply *reply) {
+static void on_delay_read_for_audit(struct meta_client_op *op, rt_err err,
+                                    const struct proto_zk_reply *reply) {
     struct recovery_call *call = rt_container_of(op, struct recovery_call, op);
     if (bookie_admin_is_refused(call->request, op, err)) return;
     if (err) return delay_missing_reply(call);
     call->data = rt_arena_copy(rt_http_arena(call->request), reply->body.data);
-    call->written = audit_requested;
+    call->written = on_audit_triggered;
     node_write(call);
 }
 
-static void on_audit_auditor_read(struct meta_client_op *op, rt_err err,
-                                  const struct proto_zk_reply *reply) {
+static void on_auditor_read_for_audit(struct meta_client_op *op, rt_err err,
+                                      const struct proto_zk_reply *reply) {
     struct recovery_call *call = rt_container_of(op, struct recovery_call, op);
     if (bookie_admin_is_refused(call->request, op, err)) return;
     if (err || !bookie_admin_auditor(reply->body.data, reply->body.stat.children).size)
         return text_reply(call, 404,
                           "No auditor elected, though Autorecovery is enabled. So giving up.");
     call->below = DELAY_PATH;
-    node_read(call, on_audit_delay_read);
+    node_read(call, on_delay_read_for_audit);
 }
 
-static void on_audit_status_read(struct meta_client_op *op, rt_err err,
-                                 const struct proto_zk_reply *reply) {
+static void on_status_read_for_audit(struct meta_client_op *op, rt_err err,
+                                     const struct proto_zk_reply *reply) {
     struct recovery_call *call = rt_container_of(op, struct recovery_call, op);
     (void)reply;
     if (bookie_admin_is_refused(call->request, op, err)) return;
     if (!err) return text_reply(call, 404, "Autorecovery is disabled. So giving up!");
     call->below = AUDITOR_PATH;
-    node_read(call, on_audit_auditor_read);
+    node_read(call, on_auditor_read_for_audit);
 }
 
 void bookie_admin_trigger_audit(struct rt_http_request *request) {
     if (bookie_admin_may_change(request))
-        node_read(call_new(request, DISABLE_PATH), on_audit_status_read);
+        node_read(call_new(request, DISABLE_PATH), on_status_read_for_audit);
 }

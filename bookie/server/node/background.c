@@ -8,10 +8,10 @@ enum { CLIENT_IDLE_S = 30 };
 
 // THE SESSION
 
-static void client_closed(struct rt_task *task) {
+static void on_meta_client_closed(struct rt_task *task) {
     struct bookie_shard *shard = rt_container_of(task, struct bookie_shard, client_closed);
     shard->is_client_closing = false;
-    bookie_shard_part_ended(shard);
+    bookie_shard_continue_close(shard);
 }
 
 void bookie_shard_client_close(struct bookie_shard *shard) {
@@ -20,13 +20,13 @@ void bookie_shard_client_close(struct bookie_shard *shard) {
     shard->client = NULL;
     shard->is_client_closing = true;
     rt_timer_cancel(&shard->client_idle);
-    rt_task_init(&shard->client_closed, client_closed, "bookie.upkeep_session_closed");
+    rt_task_init(&shard->client_closed, on_meta_client_closed, "bookie.upkeep_session_closed");
     meta_client_close(client, &shard->client_closed);
 }
 
 // Closes the shard's session if it is idle. The upkeep treats a closed session like an expired one,
 // and would end its current garbage collection.
-static void idle_check(struct rt_timer *timer) {
+static void session_close_if_idle(struct rt_timer *timer) {
     struct bookie_shard *shard = rt_container_of(timer, struct bookie_shard, client_idle);
     if (!shard->is_client_used && !bookie_upkeep_status(shard->upkeep).is_collecting)
         return bookie_shard_client_close(shard);
@@ -34,7 +34,7 @@ static void idle_check(struct rt_timer *timer) {
     rt_timer_after(timer, CLIENT_IDLE_S * RT_NS_PER_S);
 }
 
-static void on_state(struct meta_client *client, enum meta_client_state state) {
+static void on_session_state(struct meta_client *client, enum meta_client_state state) {
     struct bookie_shard *shard =
         rt_container_of(meta_client_owner(client), struct bookie_shard, client_owner);
     if (state == META_CLIENT_EXPIRED || state == META_CLIENT_AUTH_FAILED)
@@ -48,13 +48,13 @@ static void client_open(struct bookie_shard *shard) {
                                                 .security = shard->config.security,
                                                 .session_timeout_ms =
                                                     (int32_t)shard->config.values.zk_timeout_ms,
-                                                .on_state = on_state,
+                                                .on_state = on_session_state,
                                                 .owner = &shard->client_owner};
     struct rt_why why = {{0}};
     shard->client_owner.name = "bookie.upkeep";
     rt_err err = meta_client_open(shard->loop, &options, &shard->client, &why);
     if (err) return bookie_shard_fail(shard, err, why.text);
-    rt_timer_init(&shard->client_idle, shard->loop, idle_check, "bookie.upkeep_session");
+    rt_timer_init(&shard->client_idle, shard->loop, session_close_if_idle, "bookie.upkeep_session");
     rt_timer_after(&shard->client_idle, CLIENT_IDLE_S * RT_NS_PER_S);
 }
 

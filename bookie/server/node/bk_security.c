@@ -16,7 +16,7 @@ static const char *value_if_set(const char *text) {
 
 // Configuration files for Java bookies often name unsafe TLS versions beside safe ones. The unsafe
 // ones are left out, unless the list has no other.
-static void old_versions_remove(char *list) {
+static void old_tls_versions_remove(char *list) {
     char *to = list;
     if (!strstr(list, "TLSv1.2") && !strstr(list, "TLSv1.3")) return;
     for (char *at = list, *end; *at; at = end) {
@@ -46,7 +46,7 @@ static struct rt_tls server_tls(const struct bookie_values *values) {
                            .verify_peer = values->tls_client_auth};
 }
 
-static const char *key_type(const struct bookie_values *values) {
+static const char *client_key_store_type(const struct bookie_values *values) {
     return value_if_set(values->client_key_type) ? values->client_key_type : values->tls_key_type;
 }
 
@@ -55,7 +55,8 @@ static const char *key_type(const struct bookie_values *values) {
 static struct rt_tls client_tls(const struct bookie_values *values) {
     struct rt_tls tls = server_tls(values);
     if (value_if_set(values->client_key_store)) {
-        bool is_apart = value_if_set(values->tls_cert) && strcmp(key_type(values), "PEM") == 0;
+        bool is_apart =
+            value_if_set(values->tls_cert) && strcmp(client_key_store_type(values), "PEM") == 0;
         tls.cert_file = is_apart ? values->tls_cert : values->client_key_store;
         tls.key_file = is_apart ? values->client_key_store : NULL;
     }
@@ -80,7 +81,7 @@ static rt_err tls_configure(struct bookie_config *config, struct rt_why *why) {
     if (strcmp(values->tls_factory, tls_factory) != 0)
         return rt_why_set(why, RT_EINVAL, "tlsProviderFactoryClass: only %s is supported",
                           tls_factory);
-    old_versions_remove(values->tls_versions);
+    old_tls_versions_remove(values->tls_versions);
     config->tls = server_tls(values);
     config->client_tls = client_tls(values);
     return RT_OK;

@@ -52,7 +52,7 @@ struct bookie_cookie_check {
 
 static void check_step_start(struct bookie_cookie_check *cookie_check, enum step step);
 
-static void all_closed(struct rt_task *task) {
+static void on_meta_client_closed(struct rt_task *task) {
     struct bookie_cookie_check *cookie_check =
         rt_container_of(task, struct bookie_cookie_check, closed);
     struct bookie_cookie_check_events *events = cookie_check->events;
@@ -64,12 +64,12 @@ static void all_closed(struct rt_task *task) {
     events->done(events, err, why.text);
 }
 
-static void finish(struct bookie_cookie_check *cookie_check, rt_err err) {
+static void check_finish(struct bookie_cookie_check *cookie_check, rt_err err) {
     if (cookie_check->is_closing) return;
     cookie_check->is_closing = true;
     cookie_check->step = STEP_OVER;
     cookie_check->err = err;
-    rt_task_init(&cookie_check->closed, all_closed, "bookie.cookie_checked");
+    rt_task_init(&cookie_check->closed, on_meta_client_closed, "bookie.cookie_checked");
     meta_client_close(cookie_check->client, &cookie_check->closed);
 }
 
@@ -91,27 +91,27 @@ static void retry_fire(struct rt_timer *timer) {
 
 // Handles errors that are not a reply of the server: a lost connection or an ended session. Returns
 // true if the caller has nothing more to do.
-static bool no_reply_handle(struct bookie_cookie_check *cookie_check, rt_err err) {
+static bool connection_error_handle(struct bookie_cookie_check *cookie_check, rt_err err) {
     if (cookie_check->is_closing) return true;
     if (!err || err == RT_EREFUSED) return false;
     cookie_check->step = STEP_IDLE;
     if (err == RT_ERESET)
         rt_timer_retry(&cookie_check->again, RT_RETRY_SHORT);
     else
-        finish(cookie_check, rt_why_set(&cookie_check->why, err, "metadata at %s: %s",
-                                        cookie_check->config->servers, rt_err_text(err)));
+        check_finish(cookie_check, rt_why_set(&cookie_check->why, err, "metadata at %s: %s",
+                                              cookie_check->config->servers, rt_err_text(err)));
     return true;
 }
 
-static void refusal_fail(struct bookie_cookie_check *cookie_check, const char *what,
-                         int32_t zk_err) {
-    finish(cookie_check,
-           rt_why_set(&cookie_check->why, RT_EIO, "metadata at %s: %s: %s",
-                      cookie_check->config->servers, what, proto_zk_err_text(zk_err)));
+static void check_fail_with_zk_error(struct bookie_cookie_check *cookie_check, const char *what,
+                                     int32_t zk_err) {
+    check_finish(cookie_check,
+                 rt_why_set(&cookie_check->why, RT_EIO, "metadata at %s: %s: %s",
+                            cookie_check->config->servers, what, proto_zk_err_text(zk_err)));
 }
 
 // Waits for 'geminga init', so that the servers of a new cluster can be started in any order.
-static void cluster_await(struct bookie_cookie_check *cookie_check) {
+static void cluster_init_await(struct bookie_cookie_check *cookie_check) {
     cookie_check->step = STEP_IDLE;
     if (!cookie_check->has_missed_cluster)
         rt_log_warn(
@@ -124,15 +124,17 @@ static void cluster_await(struct bookie_cookie_check *cookie_check) {
 
 // THE STEPS, last one first
 
-static void create_done(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {
+static void on_cookie_written(struct meta_client_op *op, rt_err err,
+                              const struct proto_zk_reply *reply) {
     struct bookie_cookie_check *cookie_check = rt_container_of(op, struct bookie_cookie_check, op);
     (void)reply;
-    if (no_reply_handle(cookie_check, err)) return;
+    if (connection_error_handle(cookie_check, err)) return;
     // An earlier attempt has written the cookie, but its reply was lost. Compare the cookies again.
     if (err && (op->zk_err == PROTO_ZK_ERR_NODEEXISTS || op->zk_err == PROTO_ZK_ERR_BADVERSION))
         return check_step_start(cookie_check, STEP_INSTANCE);
-    if (err) return refusal_fail(cookie_check, "the cookie cannot be written", op->zk_err);
-    finish(cookie_check, RT_OK);
+    if (err)
+        return check_fail_with_zk_error(cookie_check, "the cookie cannot be written", op->zk_err);
+    check_finish(cookie_check, RT_OK);
 }
 
 static void cookie_create(struct bookie_cookie_check *cookie_check) {
@@ -142,10 +144,10 @@ static void cookie_create(struct bookie_cookie_check *cookie_check) {
     struct rt_bytes name = rt_bytes_of(path_of(cookie_check, path, "cookies/"));
     if (cookie_check->has_remote)
         meta_client_set(cookie_check->client, &cookie_check->op, name, rt_buf_bytes(&text),
-                        cookie_check->version, create_done);
+                        cookie_check->version, on_cookie_written);
     else
         meta_client_create(cookie_check->client, &cookie_check->op, name, rt_buf_bytes(&text), 0,
-                           NULL, create_done);
+                           NULL, on_cookie_written);
     rt_buf_fini(&text);
 }
 
@@ -153,10 +155,10 @@ static void on_parent_created(struct meta_client_op *op, rt_err err,
                               const struct proto_zk_reply *reply) {
     struct bookie_cookie_check *cookie_check = rt_container_of(op, struct bookie_cookie_check, op);
     (void)reply;
-    if (no_reply_handle(cookie_check, err)) return;
-    if (err && op->zk_err == PROTO_ZK_ERR_NONODE) return cluster_await(cookie_check);
+    if (connection_error_handle(cookie_check, err)) return;
+    if (err && op->zk_err == PROTO_ZK_ERR_NONODE) return cluster_init_await(cookie_check);
     if (err && op->zk_err != PROTO_ZK_ERR_NODEEXISTS)
-        return refusal_fail(cookie_check, "cookies cannot be created", op->zk_err);
+        return check_fail_with_zk_error(cookie_check, "cookies cannot be created", op->zk_err);
     check_step_start(cookie_check, STEP_CREATE);
 }
 
@@ -167,18 +169,18 @@ static void parent_create(struct bookie_cookie_check *cookie_check) {
                        NULL, on_parent_created);
 }
 
-static void stamp_run(struct rt_work *work) {
+static void local_cookies_write_run(struct rt_work *work) {
     struct bookie_cookie_check *cookie_check =
         rt_container_of(work, struct bookie_cookie_check, work);
     cookie_check->err = bookie_cookies_stamp_now(cookie_check->machine, cookie_check->cookies,
                                                  &cookie_check->verdict, &cookie_check->why);
 }
 
-static void stamp_done(struct rt_work *work) {
+static void on_local_cookies_written(struct rt_work *work) {
     struct bookie_cookie_check *cookie_check =
         rt_container_of(work, struct bookie_cookie_check, work);
-    if (cookie_check->err) return finish(cookie_check, cookie_check->err);
-    if (!cookie_check->verdict.stamps_remote) return finish(cookie_check, RT_OK);
+    if (cookie_check->err) return check_finish(cookie_check, cookie_check->err);
+    if (!cookie_check->verdict.stamps_remote) return check_finish(cookie_check, RT_OK);
     check_step_start(cookie_check, STEP_PARENT);
 }
 
@@ -190,18 +192,18 @@ static void cookies_verify(struct bookie_cookie_check *cookie_check) {
     rt_err err = bookie_cookies_judge(
         cookie_check->cookies, cookie_check->has_remote ? &cookie_check->remote : NULL,
         cookie_check->instance, allowed, &cookie_check->verdict, &cookie_check->why);
-    if (err) return finish(cookie_check, err);
+    if (err) return check_finish(cookie_check, err);
     if (!cookie_check->verdict.stamps_dirs && !cookie_check->verdict.stamps_remote)
-        return finish(cookie_check, RT_OK);
+        return check_finish(cookie_check, RT_OK);
     check_step_start(cookie_check, STEP_STAMP);
 }
 
 static void on_cookie_read(struct meta_client_op *op, rt_err err,
                            const struct proto_zk_reply *reply) {
     struct bookie_cookie_check *cookie_check = rt_container_of(op, struct bookie_cookie_check, op);
-    if (no_reply_handle(cookie_check, err)) return;
+    if (connection_error_handle(cookie_check, err)) return;
     if (err && op->zk_err != PROTO_ZK_ERR_NONODE)
-        return refusal_fail(cookie_check, "the cookie cannot be read", op->zk_err);
+        return check_fail_with_zk_error(cookie_check, "the cookie cannot be read", op->zk_err);
     cookie_check->has_remote = !err;
     // Ignores an epoch from before the cookie was created: it belongs to an earlier bookie with
     // this id.
@@ -212,8 +214,8 @@ static void on_cookie_read(struct meta_client_op *op, rt_err err,
         err = proto_cookie_decode(text, &cookie_check->arena, &cookie_check->remote,
                                   &cookie_check->why);
         if (err)
-            return finish(cookie_check,
-                          rt_why_prefix(&cookie_check->why, err, "cookie in the metadata"));
+            return check_finish(cookie_check,
+                                rt_why_prefix(&cookie_check->why, err, "cookie in the metadata"));
     }
     cookies_verify(cookie_check);
 }
@@ -221,13 +223,13 @@ static void on_cookie_read(struct meta_client_op *op, rt_err err,
 // Handles the check for the node `available`. Programs that embed BookKeeper, such as
 // LocalBookKeeper, create it but no instance id. A cluster that is being initialised may get its id
 // a moment later, so the id is read once more.
-static void on_available_checked(struct meta_client_op *op, rt_err err,
-                                 const struct proto_zk_reply *reply) {
+static void on_available_node_checked(struct meta_client_op *op, rt_err err,
+                                      const struct proto_zk_reply *reply) {
     struct bookie_cookie_check *cookie_check = rt_container_of(op, struct bookie_cookie_check, op);
     (void)reply;
-    if (no_reply_handle(cookie_check, err)) return;
-    if (err && op->zk_err == PROTO_ZK_ERR_NONODE) return cluster_await(cookie_check);
-    if (err) return refusal_fail(cookie_check, "available cannot be read", op->zk_err);
+    if (connection_error_handle(cookie_check, err)) return;
+    if (err && op->zk_err == PROTO_ZK_ERR_NONODE) return cluster_init_await(cookie_check);
+    if (err) return check_fail_with_zk_error(cookie_check, "available cannot be read", op->zk_err);
     if (cookie_check->has_seen_available) return check_step_start(cookie_check, STEP_COOKIE);
     cookie_check->has_seen_available = true;
     cookie_check->step = STEP_IDLE;
@@ -236,23 +238,23 @@ static void on_available_checked(struct meta_client_op *op, rt_err err,
 
 // The cluster has no instance id. If it has cookies, it is an old cluster, whose cookies have no
 // instance id either.
-static void on_other_cookies(struct meta_client_op *op, rt_err err,
-                             const struct proto_zk_reply *reply) {
+static void on_cookies_node_checked(struct meta_client_op *op, rt_err err,
+                                    const struct proto_zk_reply *reply) {
     struct bookie_cookie_check *cookie_check = rt_container_of(op, struct bookie_cookie_check, op);
     (void)reply;
-    if (no_reply_handle(cookie_check, err)) return;
+    if (connection_error_handle(cookie_check, err)) return;
     if (err && op->zk_err == PROTO_ZK_ERR_NONODE)
         return check_step_start(cookie_check, STEP_AVAILABLE);
-    if (err) return refusal_fail(cookie_check, "cookies cannot be read", op->zk_err);
+    if (err) return check_fail_with_zk_error(cookie_check, "cookies cannot be read", op->zk_err);
     check_step_start(cookie_check, STEP_COOKIE);
 }
 
 static void on_instance_id_read(struct meta_client_op *op, rt_err err,
                                 const struct proto_zk_reply *reply) {
     struct bookie_cookie_check *cookie_check = rt_container_of(op, struct bookie_cookie_check, op);
-    if (no_reply_handle(cookie_check, err)) return;
+    if (connection_error_handle(cookie_check, err)) return;
     if (err && op->zk_err != PROTO_ZK_ERR_NONODE)
-        return refusal_fail(cookie_check, "INSTANCEID cannot be read", op->zk_err);
+        return check_fail_with_zk_error(cookie_check, "INSTANCEID cannot be read", op->zk_err);
     cookie_check->instance =
         err ? (struct rt_bytes){0} : rt_arena_copy(&cookie_check->arena, reply->body.data);
     check_step_start(cookie_check, err && bookie_cookies_are_new(cookie_check->cookies)
@@ -263,9 +265,9 @@ static void on_instance_id_read(struct meta_client_op *op, rt_err err,
 static void on_epoch_read(struct meta_client_op *op, rt_err err,
                           const struct proto_zk_reply *reply) {
     struct bookie_cookie_check *cookie_check = rt_container_of(op, struct bookie_cookie_check, op);
-    if (no_reply_handle(cookie_check, err)) return;
+    if (connection_error_handle(cookie_check, err)) return;
     if (err && op->zk_err != PROTO_ZK_ERR_NONODE)
-        return refusal_fail(cookie_check, "the epoch cannot be read", op->zk_err);
+        return check_fail_with_zk_error(cookie_check, "the epoch cannot be read", op->zk_err);
     cookie_check->epoch_zxid = err ? 0 : reply->body.stat.mzxid;
     cookie_check->events->epoch = err ? 0 : bookie_epoch_parse(reply->body.data);
     check_step_start(cookie_check, STEP_INSTANCE);
@@ -276,14 +278,16 @@ static void on_epoch_read(struct meta_client_op *op, rt_err err,
 static void on_move_record_read(struct meta_client_op *op, rt_err err,
                                 const struct proto_zk_reply *reply) {
     struct bookie_cookie_check *cookie_check = rt_container_of(op, struct bookie_cookie_check, op);
-    if (no_reply_handle(cookie_check, err)) return;
+    if (connection_error_handle(cookie_check, err)) return;
     if (err && op->zk_err != PROTO_ZK_ERR_NONODE)
-        return refusal_fail(cookie_check, BOOKIE_MOVE_PATH " cannot be read", op->zk_err);
+        return check_fail_with_zk_error(cookie_check, BOOKIE_MOVE_PATH " cannot be read",
+                                        op->zk_err);
     if (!err && bookie_metadata_are_moving(reply->body.data))
-        return finish(cookie_check, rt_why_set(&cookie_check->why, RT_EINVAL,
-                                               "metadata at %s: Pulsar is moving it to another "
-                                               "store, or has moved it (" BOOKIE_MOVE_PATH ")",
-                                               cookie_check->config->servers));
+        return check_finish(cookie_check,
+                            rt_why_set(&cookie_check->why, RT_EINVAL,
+                                       "metadata at %s: Pulsar is moving it to another "
+                                       "store, or has moved it (" BOOKIE_MOVE_PATH ")",
+                                       cookie_check->config->servers));
     check_step_start(cookie_check, STEP_EPOCH);
 }
 
@@ -309,20 +313,20 @@ static void check_step_start(struct bookie_cookie_check *cookie_check, enum step
     case STEP_OTHERS:
         meta_client_exists(cookie_check->client, &cookie_check->op,
                            rt_bytes_of(path_of(cookie_check, path, "cookies")), NULL,
-                           on_other_cookies);
+                           on_cookies_node_checked);
         break;
     case STEP_AVAILABLE:
         meta_client_exists(cookie_check->client, &cookie_check->op,
                            rt_bytes_of(path_of(cookie_check, path, "available")), NULL,
-                           on_available_checked);
+                           on_available_node_checked);
         break;
     case STEP_COOKIE:
         meta_client_get(cookie_check->client, &cookie_check->op,
                         rt_bytes_of(path_of(cookie_check, path, "cookies/")), NULL, on_cookie_read);
         break;
     case STEP_STAMP:
-        rt_work_submit(&cookie_check->work, cookie_check->loop, stamp_run, stamp_done,
-                       "bookie.stamp");
+        rt_work_submit(&cookie_check->work, cookie_check->loop, local_cookies_write_run,
+                       on_local_cookies_written, "bookie.stamp");
         break;
     case STEP_PARENT: parent_create(cookie_check); break;
     case STEP_CREATE: cookie_create(cookie_check); break;
@@ -330,7 +334,7 @@ static void check_step_start(struct bookie_cookie_check *cookie_check, enum step
     }
 }
 
-static void on_state(struct meta_client *client, enum meta_client_state state) {
+static void on_session_state(struct meta_client *client, enum meta_client_state state) {
     struct bookie_cookie_check *cookie_check =
         rt_container_of(meta_client_owner(client), struct bookie_cookie_check, owner);
     if (state == META_CLIENT_CONNECTED && cookie_check->step == STEP_IDLE &&
@@ -343,9 +347,9 @@ static void on_state(struct meta_client *client, enum meta_client_state state) {
                     cookie_check->config->servers);
     }
     if (state == META_CLIENT_EXPIRED || state == META_CLIENT_AUTH_FAILED)
-        finish(cookie_check,
-               rt_why_set(&cookie_check->why, RT_EACCESS, "metadata at %s: the session has ended",
-                          cookie_check->config->servers));
+        check_finish(cookie_check, rt_why_set(&cookie_check->why, RT_EACCESS,
+                                              "metadata at %s: the session has ended",
+                                              cookie_check->config->servers));
 }
 
 rt_err bookie_cookie_check_start(struct rt_machine *machine, struct rt_loop *loop,
@@ -364,7 +368,7 @@ rt_err bookie_cookie_check_start(struct rt_machine *machine, struct rt_loop *loo
                                                 .security = config->security,
                                                 .session_timeout_ms =
                                                     (int32_t)config->values.zk_timeout_ms,
-                                                .on_state = on_state,
+                                                .on_state = on_session_state,
                                                 .owner = &self->owner};
     rt_err err = meta_client_open(loop, &options, &self->client, why);
     if (err)
@@ -375,5 +379,5 @@ rt_err bookie_cookie_check_start(struct rt_machine *machine, struct rt_loop *loo
 }
 
 void bookie_cookie_check_stop(struct bookie_cookie_check *cookie_check) {
-    finish(cookie_check, RT_ECLOSED);
+    check_finish(cookie_check, RT_ECLOSED);
 }

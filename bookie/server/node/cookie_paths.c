@@ -12,7 +12,7 @@ bool bookie_cookie_paths_equal(const struct proto_cookie *a, const struct proto_
 }
 
 // The bookies of a standalone are "standalone", "standalone-2" and so on.
-static bool is_of_standalone(struct rt_bytes id) {
+static bool is_standalone_bookie_id(struct rt_bytes id) {
     const struct rt_bytes name = RT_BYTES_LITERAL("standalone");
     if (!rt_bytes_starts_with(id, name)) return false;
     for (size_t i = name.size; i < id.size; i++) {
@@ -27,7 +27,7 @@ static struct rt_bytes path_basename(struct rt_bytes path) {
     return slash ? rt_bytes_skip(path, (size_t)(slash - path.data) + 1) : path;
 }
 
-static bool is_relative_end_of(struct rt_bytes end, struct rt_bytes path) {
+static bool is_relative_suffix_of(struct rt_bytes end, struct rt_bytes path) {
     if (!end.size || end.data[0] == '/') return false;
     while (rt_bytes_starts_with(end, RT_BYTES_LITERAL("./")) ||
            rt_bytes_starts_with(end, RT_BYTES_LITERAL("../")))
@@ -45,8 +45,8 @@ static bool lists_match(struct rt_bytes a, struct rt_bytes b, char separator, bo
         struct rt_bytes one = proto_text_take(&a, separator),
                         other = proto_text_take(&b, separator);
         if (may_move && rt_bytes_equal(path_basename(one), path_basename(other))) continue;
-        if (!rt_bytes_equal(one, other) && !is_relative_end_of(one, other) &&
-            !is_relative_end_of(other, one))
+        if (!rt_bytes_equal(one, other) && !is_relative_suffix_of(one, other) &&
+            !is_relative_suffix_of(other, one))
             return false;
     }
     return !a.size && !b.size;
@@ -55,7 +55,8 @@ static bool lists_match(struct rt_bytes a, struct rt_bytes b, char separator, bo
 bool bookie_cookie_paths_match(const struct proto_cookie *a, const struct proto_cookie *b) {
     // A standalone's directories may move only if it has one of each kind. With more, comparing
     // only the last path components could hide a changed order.
-    bool may_move = is_of_standalone(a->bookie) && !a->has_index_dirs && a->journal_dirs.size &&
+    bool may_move = is_standalone_bookie_id(a->bookie) && !a->has_index_dirs &&
+                    a->journal_dirs.size &&
                     !memchr(a->journal_dirs.data, ',', a->journal_dirs.size) &&
                     rt_bytes_starts_with(a->ledger_dirs, RT_BYTES_LITERAL("1\t"));
     return lists_match(a->journal_dirs, b->journal_dirs, ',', may_move) &&

@@ -76,7 +76,7 @@ static rt_err dir_release_now(struct bookie_disk_reserve *reserve, const char *d
     return err;
 }
 
-void bookie_disk_reserve_use_now(struct bookie_disk_reserve *reserve) {
+void bookie_disk_reserve_release_if_full_now(struct bookie_disk_reserve *reserve) {
     for (unsigned i = 0; i < reserve->count && reserve->bytes > 0; i++) {
         struct rt_disk_space space;
         if (rt_dir_space_now(reserve->machine, reserve->dirs[i], &space)) continue;
@@ -92,11 +92,11 @@ void bookie_disk_reserve_use_now(struct bookie_disk_reserve *reserve) {
 void bookie_disk_reserve_release_now(struct rt_machine *machine,
                                      const struct bookie_config *config) {
     struct bookie_disk_reserve *reserve = bookie_disk_reserve_new(machine, NULL, config, 1, NULL);
-    bookie_disk_reserve_use_now(reserve);
+    bookie_disk_reserve_release_if_full_now(reserve);
     rt_free(reserve);
 }
 
-bool bookie_disk_reserve_is_used(const struct bookie_disk_reserve *reserve) {
+bool bookie_disk_reserve_is_released(const struct bookie_disk_reserve *reserve) {
     return reserve->is_used;
 }
 
@@ -112,7 +112,7 @@ static uint64_t file_size_now(struct bookie_disk_reserve *reserve, const char *p
     return err ? 0 : size;
 }
 
-static void dir_shrink_now(struct bookie_disk_reserve *reserve, const char *dir) {
+static void reserve_file_shrink_now(struct bookie_disk_reserve *reserve, const char *dir) {
     struct rt_disk_space space;
     char path[PATH_SIZE];
     if (rt_dir_space_now(reserve->machine, dir, &space) || space.free_bytes >= DELETION_BYTES)
@@ -131,7 +131,8 @@ static void dir_shrink_now(struct bookie_disk_reserve *reserve, const char *dir)
 static void shrink_run(struct rt_work *work) {
     struct bookie_disk_reserve *reserve = rt_container_of(work, struct bookie_disk_reserve, work);
     reserve->has_shrunk = false;
-    for (unsigned i = 0; i < reserve->count; i++) dir_shrink_now(reserve, reserve->dirs[i]);
+    for (unsigned i = 0; i < reserve->count; i++)
+        reserve_file_shrink_now(reserve, reserve->dirs[i]);
 }
 
 static void on_shrink_done(struct rt_work *work) {
@@ -150,7 +151,7 @@ void bookie_disk_reserve_shrink(struct bookie_disk_reserve *reserve) {
 // CREATING THE RESERVE
 
 // Overwrites the file with bytes that no file system can compress or deduplicate.
-static rt_err noise_write_now(struct bookie_disk_reserve *reserve, struct rt_file *file) {
+static rt_err random_bytes_write_now(struct bookie_disk_reserve *reserve, struct rt_file *file) {
     void *noise = rt_alloc_aligned(RT_FILE_ALIGN, NOISE_BYTES);
     uint64_t seed = 0;
     struct rt_random random;
@@ -174,7 +175,7 @@ static rt_err space_allocate_now(struct bookie_disk_reserve *reserve, const char
     if (!err) err = rt_file_allocate_now(file, reserve->bytes);
     if (!err) err = rt_dir_space_now(reserve->machine, dir, &after);
     if (err || after.free_bytes + reserve->bytes / 2 <= before.free_bytes) return err;
-    return noise_write_now(reserve, file);
+    return random_bytes_write_now(reserve, file);
 }
 
 static rt_err file_create_now(struct bookie_disk_reserve *reserve, const char *dir,
@@ -192,7 +193,7 @@ static rt_err file_create_now(struct bookie_disk_reserve *reserve, const char *d
 
 // The file is created under another name and renamed, so that an existing reserve is always
 // complete.
-static rt_err dir_fill_now(struct bookie_disk_reserve *reserve, const char *dir) {
+static rt_err reserve_file_ensure_now(struct bookie_disk_reserve *reserve, const char *dir) {
     struct rt_disk_space space;
     char path[PATH_SIZE], fresh[PATH_SIZE];
     path_print(path, dir, "");
@@ -211,7 +212,7 @@ static void fill_run(struct rt_work *work) {
     struct bookie_disk_reserve *reserve = rt_container_of(work, struct bookie_disk_reserve, work);
     reserve->err = RT_OK;
     for (unsigned i = 0; i < reserve->count; i++) {
-        rt_err err = dir_fill_now(reserve, reserve->dirs[i]);
+        rt_err err = reserve_file_ensure_now(reserve, reserve->dirs[i]);
         if (err) reserve->err = err;
     }
 }

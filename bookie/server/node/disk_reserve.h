@@ -26,12 +26,12 @@ struct bookie_disk_reserve *bookie_disk_reserve_new(struct rt_machine *machine,
                                                     unsigned shard_count,
                                                     struct bookie_disk_reserve_events *events);
 // Releases the reserve on disks that are full. Blocks; must run before anything else is opened.
-void bookie_disk_reserve_use_now(struct bookie_disk_reserve *reserve);
-// Like bookie_disk_reserve_use_now, for a process that opens other stores on these disks before its
-// bookie.
+void bookie_disk_reserve_release_if_full_now(struct bookie_disk_reserve *reserve);
+// Like bookie_disk_reserve_release_if_full_now, for a process that opens other stores on these
+// disks before its bookie.
 void bookie_disk_reserve_release_now(struct rt_machine *machine,
                                      const struct bookie_config *config);
-bool bookie_disk_reserve_is_used(const struct bookie_disk_reserve *reserve);
+bool bookie_disk_reserve_is_released(const struct bookie_disk_reserve *reserve);
 // Creates missing reserve files. Call it when the disks are not full; it is cheap if nothing is
 // missing.
 void bookie_disk_reserve_fill(struct bookie_disk_reserve *reserve);

@@ -10,7 +10,7 @@
 
 enum { PATH_SIZE = 1024, DIGITS = 16, INTERVAL_S = 5 };
 
-static struct rt_bytes text_print(uint64_t value, char text[static DIGITS + 1]) {
+static struct rt_bytes epoch_print_hex(uint64_t value, char text[static DIGITS + 1]) {
     snprintf(text, DIGITS + 1, "%016" PRIx64, value);
     return RT_BYTES(text, DIGITS);
 }
@@ -47,9 +47,9 @@ bool bookie_epoch_open_now(struct bookie_node *node, uint64_t recorded) {
 
 // SENDING. A failed attempt is retried in the next interval.
 
-static void value_send(struct bookie_node *node, bool creates);
+static void epoch_node_write(struct bookie_node *node, bool creates);
 
-static void round_end(struct bookie_node *node, rt_err err) {
+static void epoch_update_end(struct bookie_node *node, rt_err err) {
     struct bookie_epoch *epoch = &node->epoch;
     epoch->is_sending = false;
     epoch->err = err;
@@ -59,44 +59,44 @@ static void round_end(struct bookie_node *node, rt_err err) {
 static void on_node_created(struct meta_client_op *op, rt_err err,
                             const struct proto_zk_reply *reply) {
     (void)reply;
-    round_end(rt_container_of(op, struct bookie_node, epoch.op), err);
+    epoch_update_end(rt_container_of(op, struct bookie_node, epoch.op), err);
 }
 
-static void parent_created(struct meta_client_op *op, rt_err err,
-                           const struct proto_zk_reply *reply) {
+static void on_parent_created(struct meta_client_op *op, rt_err err,
+                              const struct proto_zk_reply *reply) {
     (void)err, (void)reply;  // the parent usually exists
-    value_send(rt_container_of(op, struct bookie_node, epoch.op), true);
+    epoch_node_write(rt_container_of(op, struct bookie_node, epoch.op), true);
 }
 
 static struct meta_client *client_of(const struct bookie_node *node) {
     return node->registrar ? bookie_registrar_client(node->registrar) : NULL;
 }
 
-static void on_value_sent(struct meta_client_op *op, rt_err err,
-                          const struct proto_zk_reply *reply) {
+static void on_epoch_node_written(struct meta_client_op *op, rt_err err,
+                                  const struct proto_zk_reply *reply) {
     struct bookie_node *node = rt_container_of(op, struct bookie_node, epoch.op);
     char path[PATH_SIZE];
     (void)reply;
     if (err != RT_EREFUSED || op->zk_err != PROTO_ZK_ERR_NONODE || !client_of(node))
-        return round_end(node, err);
+        return epoch_update_end(node, err);
     snprintf(path, sizeof(path), "%.400s/" BOOKIE_EPOCH_PARENT, node->options.config->root);
     meta_client_create(client_of(node), op, rt_bytes_of(path), (struct rt_bytes){0}, 0, NULL,
-                       parent_created);
+                       on_parent_created);
 }
 
-static void value_send(struct bookie_node *node, bool creates) {
+static void epoch_node_write(struct bookie_node *node, bool creates) {
     struct bookie_epoch *epoch = &node->epoch;
     struct meta_client *client = client_of(node);
     char path[PATH_SIZE], digits[DIGITS + 1];
-    if (!client) return round_end(node, RT_EUNREACHABLE);
-    struct rt_bytes text = text_print(epoch->value, digits);
+    if (!client) return epoch_update_end(node, RT_EUNREACHABLE);
+    struct rt_bytes text = epoch_print_hex(epoch->value, digits);
     snprintf(path, sizeof(path), "%.400s/" BOOKIE_EPOCH_PREFIX "%.400s", node->options.config->root,
              node->id);
     epoch->is_sending = true;
     if (creates)
         meta_client_create(client, &epoch->op, rt_bytes_of(path), text, 0, NULL, on_node_created);
     else
-        meta_client_set(client, &epoch->op, rt_bytes_of(path), text, -1, on_value_sent);
+        meta_client_set(client, &epoch->op, rt_bytes_of(path), text, -1, on_epoch_node_written);
 }
 
 // ADVANCING
@@ -106,7 +106,7 @@ static void epoch_file_write(struct rt_work *work) {
     char digits[DIGITS + 1];
     node->epoch.err =
         bookie_file_replace_now(node->machine, node->options.config->journal_dirs[0], "EPOCH",
-                                "EPOCH.new", text_print(node->epoch.value, digits), NULL);
+                                "EPOCH.new", epoch_print_hex(node->epoch.value, digits), NULL);
 }
 
 static void on_file_written(struct rt_work *work) {
@@ -114,9 +114,9 @@ static void on_file_written(struct rt_work *work) {
     struct bookie_epoch *epoch = &node->epoch;
     epoch->is_writing = false;
     if (epoch->err)
-        round_end(node, epoch->err);
+        epoch_update_end(node, epoch->err);
     else
-        value_send(node, false);
+        epoch_node_write(node, false);
     if (epoch->is_closing) rt_defer(node->loop, &node->part_closed);
 }
 
@@ -127,30 +127,32 @@ static void epoch_advance(struct bookie_node *node) {
     rt_work_submit(&epoch->work, node->loop, epoch_file_write, on_file_written, "bookie.epoch");
 }
 
-static void changes_count(struct bookie_visit *visit, struct bookie_shard *shard) {
+static void shard_changes_count(struct bookie_visit *visit, struct bookie_shard *shard) {
     visit->node->epoch.changes +=
         bookie_store_stats(shard->store).puts + bookie_core_stats(shard->core).fences;
 }
 
-static void changes_counted(struct bookie_visit *visit) {
+static void on_changes_counted(struct bookie_visit *visit) {
     struct bookie_epoch *epoch = &visit->node->epoch;
     if (visit->node->closed) return;
-    if (epoch->changes == epoch->changes_seen && !epoch->err) return round_end(visit->node, RT_OK);
+    if (epoch->changes == epoch->changes_seen && !epoch->err)
+        return epoch_update_end(visit->node, RT_OK);
     epoch->changes_seen = epoch->changes;
     epoch_advance(visit->node);
 }
 
-static void on_interval(struct rt_timer *timer) {
+static void on_epoch_timer(struct rt_timer *timer) {
     struct bookie_node *node = rt_container_of(timer, struct bookie_node, epoch.timer);
     if (node->closed || node->has_failed) return;
     node->epoch.changes = 0;
-    node->epoch.visit = (struct bookie_visit){.at_shard = changes_count, .done = changes_counted};
+    node->epoch.visit =
+        (struct bookie_visit){.at_shard = shard_changes_count, .done = on_changes_counted};
     bookie_node_visit(node, &node->epoch.visit);
 }
 
 void bookie_epoch_start(struct bookie_node *node) {
     node->epoch.is_started = true;
-    rt_timer_init(&node->epoch.timer, node->loop, on_interval, "bookie.epoch");
+    rt_timer_init(&node->epoch.timer, node->loop, on_epoch_timer, "bookie.epoch");
     epoch_advance(node);
 }
 

@@ -46,7 +46,7 @@ static bool is_address_id(struct rt_bytes id, int64_t port) {
 
 // Earlier versions ignored useHostNameAsBookieID and used the address as the id. Existing ledgers
 // contain that id, so it is kept. Clients find the host in the registration, whatever the id is.
-void bookie_node_keep_identity(struct bookie_node *node) {
+void bookie_node_keep_cookie_id(struct bookie_node *node) {
     const struct bookie_values *values = &node->options.config->values;
     struct bookie_cookies *cookies = &node->cookies;
     if (!values->use_host_name || values->bookie_id[0] || values->advertised_address[0]) return;

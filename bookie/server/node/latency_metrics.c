@@ -61,7 +61,7 @@ static int64_t quantile_read(struct rt_metric_read *metric) {
     return (int64_t)rt_histogram_quantile(&all, self->value);
 }
 
-static void window_end(struct rt_timer *timer) {
+static void latency_window_rotate(struct rt_timer *timer) {
     struct bookie_latency_metrics *self =
         rt_container_of(timer, struct bookie_latency_metrics, timer);
     for (int i = 0; i < LATENCIES; i++) {
@@ -107,7 +107,7 @@ struct bookie_latency_metrics *bookie_latency_metrics_new(struct rt_loop *loop,
     struct bookie_latency_metrics *self =
         rt_alloc_zero(1, sizeof(*self) + shard_count * sizeof(self->current[0]));
     self->shard_count = shard_count;
-    rt_timer_init(&self->timer, loop, window_end, "bookie.latencies");
+    rt_timer_init(&self->timer, loop, latency_window_rotate, "bookie.latencies");
     for (int i = 0; i < LATENCIES; i++) latency_register(self, i, labels);
     rt_timer_after(&self->timer, WINDOW_MS * RT_NS_PER_MS);
     return self;

@@ -16,7 +16,7 @@ static void join_start(struct bookie_migration *migration);
 
 // Returns true if the caller should run the next step. A lost connection or a change restarts the
 // steps; any other error means that the session is over.
-static bool reply_accept(struct bookie_migration *migration, rt_err err) {
+static bool reply_accept_or_restart(struct bookie_migration *migration, rt_err err) {
     bool has_reply = !err || err == RT_EREFUSED;
     migration->is_busy = false;
     if (has_reply && !migration->starts_again) return true;
@@ -46,55 +46,58 @@ static void move_state_log(struct bookie_migration *migration, struct rt_bytes r
 static void on_state_read(struct meta_client_op *op, rt_err err,
                           const struct proto_zk_reply *reply) {
     struct bookie_migration *migration = rt_container_of(op, struct bookie_migration, op);
-    if (reply_accept(migration, err) && !err) move_state_log(migration, reply->body.data);
+    if (reply_accept_or_restart(migration, err) && !err)
+        move_state_log(migration, reply->body.data);
 }
 
-static void state_found(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {
+static void on_state_existence_checked(struct meta_client_op *op, rt_err err,
+                                       const struct proto_zk_reply *reply) {
     struct bookie_migration *migration = rt_container_of(op, struct bookie_migration, op);
     (void)reply;
-    if (!reply_accept(migration, err) || err) return;
+    if (!reply_accept_or_restart(migration, err) || err) return;
     migration->is_busy = true;
     meta_client_get(migration->client, op, RT_BYTES_LITERAL(BOOKIE_MOVE_PATH), NULL, on_state_read);
 }
 
-static void state_find(struct bookie_migration *migration) {
+static void state_check_and_watch(struct bookie_migration *migration) {
     migration->is_busy = true;
     meta_client_exists(migration->client, &migration->op, RT_BYTES_LITERAL(BOOKIE_MOVE_PATH),
-                       &migration->watch, state_found);
+                       &migration->watch, on_state_existence_checked);
 }
 
-static void on_joined(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {
+static void on_participant_created(struct meta_client_op *op, rt_err err,
+                                   const struct proto_zk_reply *reply) {
     struct bookie_migration *migration = rt_container_of(op, struct bookie_migration, op);
     (void)reply;
     migration->has_joined = !err;
-    if (!reply_accept(migration, err)) return;
+    if (!reply_accept_or_restart(migration, err)) return;
     if (err)
         rt_log_warn("bookie",
                     "cannot take part in migrations of the metadata path=%s reason=\"%s\"",
                     PARTICIPANTS, proto_zk_err_text(op->zk_err));
-    state_find(migration);
+    state_check_and_watch(migration);
 }
 
 // If the parent does not exist, no broker with support for migrations has started yet. The watch
 // fires when one does.
-static void parent_found(struct meta_client_op *op, rt_err err,
-                         const struct proto_zk_reply *reply) {
+static void on_participants_node_checked(struct meta_client_op *op, rt_err err,
+                                         const struct proto_zk_reply *reply) {
     struct bookie_migration *migration = rt_container_of(op, struct bookie_migration, op);
     char path[PATH_SIZE];
     (void)reply;
-    if (!reply_accept(migration, err) || err) return;
-    if (migration->has_joined) return state_find(migration);
+    if (!reply_accept_or_restart(migration, err) || err) return;
+    if (migration->has_joined) return state_check_and_watch(migration);
     snprintf(path, sizeof(path), PARTICIPANTS "/id-geminga-%.400s-", migration->bookie_id);
     migration->is_busy = true;
     meta_client_create(migration->client, op, rt_bytes_of(path), (struct rt_bytes){0},
-                       PROTO_ZK_MODE_EPHEMERAL_SEQUENTIAL, NULL, on_joined);
+                       PROTO_ZK_MODE_EPHEMERAL_SEQUENTIAL, NULL, on_participant_created);
 }
 
 static void join_start(struct bookie_migration *migration) {
     migration->is_busy = true;
     migration->starts_again = false;
     meta_client_exists(migration->client, &migration->op, RT_BYTES_LITERAL(PARTICIPANTS),
-                       &migration->watch, parent_found);
+                       &migration->watch, on_participants_node_checked);
 }
 
 static void on_watch_event(struct meta_client_watch *watch, const struct proto_zk_event *event) {

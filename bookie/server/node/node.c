@@ -86,7 +86,7 @@ static void start_run(struct rt_task *task) {
 static rt_err directories_lock(struct bookie_node *node, struct rt_why *why) {
     const struct bookie_config *config = node->options.config;
     rt_err err = bookie_cookies_open_now(node->machine, config, node->id, &node->cookies, why);
-    if (!err) bookie_node_keep_identity(node);
+    if (!err) bookie_node_keep_cookie_id(node);
     for (unsigned i = 0; i < node->cookies.count && !err; i++) {
         const char *path = node->cookies.dirs[i].path;
         err = rt_dir_lock_now(node->machine, path, &node->locks[node->lock_count], why);
@@ -137,7 +137,7 @@ rt_err bookie_node_open_now(struct rt_machine *machine, const struct bookie_node
     self->shards_wanted = bookie_node_shards_wanted(self);
     self->reserve = bookie_disk_reserve_new(machine, self->loop, options->config,
                                             self->shards_wanted, &self->reserve_events);
-    if (!err) bookie_disk_reserve_use_now(self->reserve);
+    if (!err) bookie_disk_reserve_release_if_full_now(self->reserve);
     if (!err)
         err = bookie_disks_open_now(machine, self->loop, options->config, &self->disks_events,
                                     &self->disks, why);
@@ -226,7 +226,7 @@ void bookie_node_close(struct bookie_node *node, struct rt_task *closed) {
     assert(!node->closed);
     node->closed = closed;
     node->phase = BOOKIE_CLOSING;
-    bookie_node_mode_changes_reply(node);
+    bookie_node_reply_to_mode_changes(node);
     if (node->metrics) bookie_metrics_stop(node->metrics);
     if (node->is_in_doubt) rt_timer_cancel(&node->doubt_timer);
     meta_damage_sender_stop(&node->damage_sender);

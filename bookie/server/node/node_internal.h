@@ -92,24 +92,25 @@ void bookie_node_fail(struct bookie_node *node, rt_err err, const char *what);
 rt_err bookie_node_identify(struct bookie_node *node, struct rt_why *why);
 // Called after the cookies of the directories were read. May replace `id` with the one in the
 // cookies.
-void bookie_node_keep_identity(struct bookie_node *node);
+void bookie_node_keep_cookie_id(struct bookie_node *node);
 
 // shards.c
 unsigned bookie_node_shards_wanted(const struct bookie_node *node);  // once the cookies were read
-void bookie_node_shards_open(struct bookie_node *node);  // ends with bookie_node_storage_opened()
+void bookie_node_shards_open(
+    struct bookie_node *node);  // ends with bookie_node_on_storage_opened()
 void bookie_node_shards_stop(struct bookie_node *node);  // ends their background work
 // Runs part_closed when they have closed. Returns false if there is nothing to close.
 bool bookie_node_shards_close(struct bookie_node *node);
 
 // serve.c: starts the background work, listens, and registers.
-void bookie_node_storage_opened(struct bookie_node *node);
+void bookie_node_on_storage_opened(struct bookie_node *node);
 enum { BOOKIE_NODE_ADDRESS_SIZE = 320 };
 // Registers the end of a new certificate, and what the process is short of.
 void bookie_node_registration_refresh(struct bookie_node *node);
 void bookie_node_address(char address[BOOKIE_NODE_ADDRESS_SIZE], const char *host, int64_t port);
 
 // admin_read_only.c: must be called when the registration has changed, and when closing begins.
-void bookie_node_mode_changes_reply(struct bookie_node *node);
+void bookie_node_reply_to_mode_changes(struct bookie_node *node);
 
 // admin.c
 extern const struct rt_http_route bookie_admin_routes[];

@@ -6,18 +6,19 @@
 
 enum { FILLING_MARGIN = 100 };  // thousandths below diskUsageWarnThreshold
 
-static bool is_starved(const struct bookie_node *node) {
+static bool has_shard_without_disk_space(const struct bookie_node *node) {
     return node->shards_starved > 0;
 }
 
 // A disk is above its threshold, or has no space left.
 bool bookie_node_is_full(const struct bookie_node *node) {
-    return is_starved(node) || (node->disks && bookie_disks_read_only(node->disks));
+    return has_shard_without_disk_space(node) ||
+           (node->disks && bookie_disks_read_only(node->disks));
 }
 
 bool bookie_node_is_read_only(const struct bookie_node *node) {
     return node->forced_read_only || node->is_drained || bookie_node_is_full(node) ||
-           (node->reserve && bookie_disk_reserve_is_used(node->reserve));
+           (node->reserve && bookie_disk_reserve_is_released(node->reserve));
 }
 
 // TELLING THE SHARDS
@@ -31,7 +32,7 @@ struct mode {
     bool is_full[BOOKIE_DIRS_MAX];
 };
 
-static void mode_apply(struct bookie_visit *visit, struct bookie_shard *shard) {
+static void shard_mode_apply(struct bookie_visit *visit, struct bookie_shard *shard) {
     const struct mode *mode = rt_container_of(visit, struct mode, visit);
     const struct bookie_config *config = &shard->config;
     for (unsigned i = 0; mode->is_of_disk_check && shard->store && i < config->ledger_dir_count;
@@ -54,16 +55,16 @@ static void disk_space_copy(struct bookie_visit *visit, struct rt_loop *loop) {
     visit->node->spaces[rt_loop_index(loop)] = rt_container_of(visit, struct mode, visit)->space;
 }
 
-static void mode_applied(struct bookie_visit *visit) {
+static void on_mode_applied(struct bookie_visit *visit) {
     rt_free(rt_container_of(visit, struct mode, visit));
 }
 
-static void mode_send(struct bookie_node *node, bool is_of_disk_check) {
+static void mode_send_to_shards(struct bookie_node *node, bool is_of_disk_check) {
     struct mode *mode = RT_NEW(struct mode);
     unsigned count;
     const struct bookie_disk *disks = bookie_disks_all(node->disks, &count);
     mode->visit = (struct bookie_visit){
-        .at_shard = mode_apply, .at_loop = disk_space_copy, .done = mode_applied};
+        .at_shard = shard_mode_apply, .at_loop = disk_space_copy, .done = on_mode_applied};
     mode->space = bookie_disks_space(node->disks);
     mode->is_read_only = bookie_node_is_read_only(node);
     mode->has_room_for_recovery =
@@ -73,7 +74,7 @@ static void mode_send(struct bookie_node *node, bool is_of_disk_check) {
     // possible loss.
     if (node->is_in_doubt && !node->served) mode->space = (struct rt_disk_space){0};
     mode->is_of_disk_check = is_of_disk_check;
-    mode->is_any_full = bookie_node_is_full(node) || bookie_disk_reserve_is_used(node->reserve);
+    mode->is_any_full = bookie_node_is_full(node) || bookie_disk_reserve_is_released(node->reserve);
     for (unsigned i = 0; i < count; i++) {
         mode->is_full[i] = disks[i].is_full;
         mode->is_any_full |= disks[i].is_full;
@@ -87,7 +88,7 @@ static void mode_send(struct bookie_node *node, bool is_of_disk_check) {
 
 void bookie_node_apply_read_only(struct bookie_node *node) {
     bool read_only = bookie_node_is_read_only(node);
-    mode_send(node, false);
+    mode_send_to_shards(node, false);
     if (bookie_node_is_full(node))
         bookie_disk_reserve_shrink(node->reserve);
     else if (node->served)
@@ -110,23 +111,23 @@ void bookie_node_fail(struct bookie_node *node, rt_err err, const char *what) {
     node->options.failed(node, err, what);
 }
 
-static void disks_apply(struct bookie_node *node) {
+static void disk_state_apply(struct bookie_node *node) {
     if (bookie_node_is_full(node) && !node->options.config->values.read_only_enabled)
         return bookie_node_fail(node, RT_ENOSPACE, "the disks are full");
     bookie_node_apply_read_only(node);
 }
 
 void bookie_node_on_starved(struct bookie_node *node) {
-    if (node->disks) disks_apply(node);
+    if (node->disks) disk_state_apply(node);
 }
 
 // EVENTS OF DISKS AND RESERVE
 
-static void disks_checked(struct bookie_disks_events *events, bool read_only) {
+static void on_disks_checked(struct bookie_disks_events *events, bool read_only) {
     struct bookie_node *node = rt_container_of(events, struct bookie_node, disks_events);
-    (void)read_only;  // disks_apply() queries it
-    mode_send(node, true);
-    disks_apply(node);
+    (void)read_only;  // disk_state_apply() queries it
+    mode_send_to_shards(node, true);
+    disk_state_apply(node);
 }
 
 static void on_reserve_filled(struct bookie_disk_reserve_events *events) {
@@ -136,12 +137,12 @@ static void on_reserve_filled(struct bookie_disk_reserve_events *events) {
     bookie_node_apply_read_only(node);
 }
 
-static void disks_failed(struct bookie_disks_events *events, rt_err err, const char *what) {
+static void on_disks_failed(struct bookie_disks_events *events, rt_err err, const char *what) {
     bookie_node_fail(rt_container_of(events, struct bookie_node, disks_events), err, what);
 }
 
 void bookie_node_disks_init(struct bookie_node *node) {
     node->disks_events =
-        (struct bookie_disks_events){.checked = disks_checked, .failed = disks_failed};
+        (struct bookie_disks_events){.checked = on_disks_checked, .failed = on_disks_failed};
     node->reserve_events.whole = on_reserve_filled;
 }

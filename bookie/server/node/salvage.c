@@ -11,11 +11,12 @@ static bool is_damage(rt_err err) {
     return err == RT_ECORRUPT || err == RT_EIO;
 }
 
-static bool refuses_loss(const struct bookie_shard *shard) {
+static bool is_data_loss_refused(const struct bookie_shard *shard) {
     return shard->config.refuses_loss && !shard->config.salvages;
 }
 
-static rt_err refuse(const struct bookie_shard *shard, const char *damage, struct rt_why *why) {
+static rt_err start_refuse_for_damage(const struct bookie_shard *shard, const char *damage,
+                                      struct rt_why *why) {
     rt_damage_report(shard->options.damage, RT_DAMAGE_FOUND, "%s", damage);
     return rt_why_set(why, RT_ECORRUPT,
                       "%.330s. Restore a backup, or run this command once with --salvage, which "
@@ -36,7 +37,7 @@ static rt_err store_salvage(struct bookie_shard *shard, const struct bookie_stor
                             struct rt_why *why) {
     const struct bookie_config *config = &shard->config;
     struct bookie_salvage salvage = {.verifies = config->salvages,
-                                     .refuses_loss = refuses_loss(shard),
+                                     .refuses_loss = is_data_loss_refused(shard),
                                      .was_at_risk = !config->values.journal_write};
     rt_err err = RT_OK;
     for (unsigned i = 0; i < config->journal_count && !err; i++)
@@ -66,12 +67,12 @@ rt_err bookie_salvage_store_open_now(struct bookie_shard *shard,
             err = bookie_store_open_now(shard->machine, shard->loop, options, &shard->store, why);
         if (!is_damage(err)) return err;
         damage = *why;
-        if (!refuses_loss(shard)) damage_report(shard, damage.text);
+        if (!is_data_loss_refused(shard)) damage_report(shard, damage.text);
     }
     err = store_salvage(shard, options, why);
-    if (err == RT_EREFUSED) return refuse(shard, damage.text, why);
+    if (err == RT_EREFUSED) return start_refuse_for_damage(shard, damage.text, why);
     if (err) return rt_why_prefix(why, err, "saving the damaged store");
-    if (refuses_loss(shard)) damage_report(shard, damage.text);
+    if (is_data_loss_refused(shard)) damage_report(shard, damage.text);
     // Opens the store without the watermark and journal checks: data outside the new index fails
     // verification anyway, whatever the state of the journals.
     options->watermark = NULL;
@@ -90,16 +91,17 @@ struct journal_salvage {
 
 // Fails if the segment belongs to another journal: that is an operator's mistake, not damage to
 // salvage.
-static rt_err segment_check(struct bookie_journal_view *view,
-                            const struct bookie_journal_segment_facts *facts, struct rt_why *why) {
+static rt_err segment_owner_check(struct bookie_journal_view *view,
+                                  const struct bookie_journal_segment_facts *facts,
+                                  struct rt_why *why) {
     const struct journal_salvage *salvage = rt_container_of(view, struct journal_salvage, view);
     if (!facts->is_valid || facts->owner == salvage->owner) return RT_OK;
     return rt_why_set(why, RT_ECORRUPT, "%s belongs to another journal: its owner is %016" PRIx64,
                       facts->path, facts->owner);
 }
 
-static rt_err record_save(struct bookie_journal_view *view, struct rt_bytes record,
-                          struct bookie_mark at, struct rt_why *why) {
+static rt_err journal_record_salvage(struct bookie_journal_view *view, struct rt_bytes record,
+                                     struct bookie_mark at, struct rt_why *why) {
     struct journal_salvage *salvage = rt_container_of(view, struct journal_salvage, view);
     (void)at;
     salvage->shard->replayed++;
@@ -114,9 +116,9 @@ static rt_err store_mark_at_risk(struct bookie_store *store, struct rt_why *why)
 
 // Returns whether the journal passes a read-only check. Opening a journal also writes, and a failed
 // write says nothing about the journal's records.
-static bool journal_verifies(const struct bookie_shard *shard,
-                             const struct bookie_journal_options *options,
-                             struct bookie_mark from) {
+static bool is_journal_intact(const struct bookie_shard *shard,
+                              const struct bookie_journal_options *options,
+                              struct bookie_mark from) {
     struct rt_why why = {{0}};
     rt_err err = RT_EIO;
     for (unsigned i = 0; err == RT_EIO && i < BOOKIE_READ_ATTEMPTS; i++)
@@ -134,14 +136,15 @@ rt_err bookie_salvage_journal_open_now(struct bookie_shard *shard, unsigned inde
     rt_err err = RT_EIO;
     for (unsigned i = 0; err == RT_EIO && i < BOOKIE_READ_ATTEMPTS; i++)
         err = bookie_journal_open_now(shard->machine, shard->loop, options, from, journal, why);
-    if (!is_damage(err) || (err == RT_EIO && journal_verifies(shard, options, from))) return err;
+    if (!is_damage(err) || (err == RT_EIO && is_journal_intact(shard, options, from))) return err;
     const struct rt_why damage = *why;
-    struct journal_salvage salvage = {{.segment = segment_check}, shard, index, options->owner};
+    struct journal_salvage salvage = {
+        {.segment = segment_owner_check}, shard, index, options->owner};
     err = bookie_journal_salvage_now(shard->machine, options->directory, from, &salvage.view, why);
     if (err) return err;
-    if (refuses_loss(shard)) return refuse(shard, damage.text, why);
+    if (is_data_loss_refused(shard)) return start_refuse_for_damage(shard, damage.text, why);
     damage_report(shard, damage.text);
-    salvage.view.record = record_save;
+    salvage.view.record = journal_record_salvage;
     err = store_mark_at_risk(shard->store, why);
     if (!err)
         err = bookie_journal_salvage_now(shard->machine, options->directory, from, &salvage.view,
@@ -166,5 +169,5 @@ rt_err bookie_salvage_watermarks_check_now(struct bookie_shard *shard, struct rt
                                         "the file %s of shard %u is missing or damaged, so a "
                                         "loss of the latest entries cannot be ruled out",
                                         shard->watermarks.lost, shard->options.index));
-    return refuses_loss(shard) ? RT_OK : store_mark_at_risk(shard->store, why);
+    return is_data_loss_refused(shard) ? RT_OK : store_mark_at_risk(shard->store, why);
 }

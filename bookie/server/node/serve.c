@@ -25,7 +25,7 @@ static void disk_space_report(struct bookie_server_events *events, uint64_t *tot
 
 // Listens on an in-process address for clients in this process. If that fails, for example because
 // the host name is too long, they connect over TCP.
-static void local_listen(struct bookie_node *node) {
+static void in_process_listen(struct bookie_node *node) {
     struct rt_why why = {{0}};
     char address[BOOKIE_NODE_ADDRESS_SIZE];
     char local[sizeof(PROTO_BK_LOCAL_ADDRESS) + BOOKIE_NODE_ADDRESS_SIZE];
@@ -58,7 +58,7 @@ static rt_err server_open(struct bookie_node *node, struct rt_why *why) {
     node->server = bookie_server_new(node->loop, &options, &node->cookies.rule, backends);
     if (!node->options.has_no_port) err = bookie_server_listen(node->server, why);
     if (err) return rt_why_prefix(why, err, "bookiePort");
-    local_listen(node);
+    in_process_listen(node);
     return RT_OK;
 }
 
@@ -67,18 +67,18 @@ static rt_err server_open(struct bookie_node *node, struct rt_why *why) {
 static void on_registered(struct bookie_registrar_events *events, bool read_only) {
     struct bookie_node *node = rt_container_of(events, struct bookie_node, registrar_events);
     (void)read_only;
-    bookie_node_mode_changes_reply(node);
+    bookie_node_reply_to_mode_changes(node);
     if (node->served) return;
     node->served = true;
     if (node->is_in_doubt) bookie_node_apply_read_only(node);  // publishes the disk space
     // Recreates a released disk reserve now. A reserve that does not exist yet is left to the next
     // disk check, to reduce load while a cluster starts.
-    if (!bookie_node_is_full(node) && bookie_disk_reserve_is_used(node->reserve))
+    if (!bookie_node_is_full(node) && bookie_disk_reserve_is_released(node->reserve))
         bookie_disk_reserve_fill(node->reserve);
     if (node->options.serving) node->options.serving(node);
 }
 
-static void registration_lost(struct bookie_registrar_events *events) {
+static void on_registration_lost(struct bookie_registrar_events *events) {
     (void)events;  // clients keep their connections, and the registrar registers again
 }
 
@@ -88,13 +88,13 @@ static void on_drain_changed(struct bookie_registrar_events *events, bool is_dra
     bookie_node_apply_read_only(node);
 }
 
-static void registration_failed(struct bookie_registrar_events *events, rt_err err,
-                                const char *what) {
+static void on_registration_failed(struct bookie_registrar_events *events, rt_err err,
+                                   const char *what) {
     bookie_node_fail(rt_container_of(events, struct bookie_node, registrar_events), err, what);
 }
 
 // The data of the registration: clients connect to the endpoint with protocol bookie-rpc.
-static void info_encode(const struct bookie_node *node, struct rt_buf *out) {
+static void registration_info_encode(const struct bookie_node *node, struct rt_buf *out) {
     const struct rt_bytes tls = RT_BYTES_LITERAL("tls");
     const struct proto_bookie_endpoint endpoints[] = {
         {.id = RT_BYTES_LITERAL("bookie"),
@@ -135,9 +135,9 @@ static void info_encode(const struct bookie_node *node, struct rt_buf *out) {
     proto_bookie_info_encode(&info, out);
 }
 
-static void info_publish(struct bookie_node *node) {
+static void registration_info_publish(struct bookie_node *node) {
     struct rt_buf info = {0};
-    info_encode(node, &info);
+    registration_info_encode(node, &info);
     bookie_registrar_set_info(node->registrar, rt_buf_bytes(&info));
     rt_buf_fini(&info);
 }
@@ -158,18 +158,18 @@ void bookie_node_registration_refresh(struct bookie_node *node) {
     const bool has_changed =
         node->options.has_own_process &&
         rt_scarcity_update(&node->scarcity, node->machine->metrics, rt_loop_now(node->loop));
-    if (certificate_expiry_update(node) || has_changed) info_publish(node);
+    if (certificate_expiry_update(node) || has_changed) registration_info_publish(node);
 }
 
-static rt_err register_start(struct bookie_node *node, struct rt_why *why) {
+static rt_err registration_start(struct bookie_node *node, struct rt_why *why) {
     const struct bookie_config *config = node->options.config;
     struct rt_buf info = {0};
     certificate_expiry_update(node);
-    info_encode(node, &info);
+    registration_info_encode(node, &info);
     node->registrar_events = (struct bookie_registrar_events){.registered = on_registered,
-                                                              .lost = registration_lost,
+                                                              .lost = on_registration_lost,
                                                               .drained = on_drain_changed,
-                                                              .failed = registration_failed};
+                                                              .failed = on_registration_failed};
     const struct bookie_registrar_options options = {.servers = config->servers,
                                                      .security = config->security,
                                                      .root = config->root,
@@ -185,7 +185,7 @@ static rt_err register_start(struct bookie_node *node, struct rt_why *why) {
     return err;
 }
 
-static struct meta_client *damage_meta_client(struct meta_damage_sender *sender) {
+static struct meta_client *damage_sender_meta_client(struct meta_damage_sender *sender) {
     struct bookie_node *node = rt_container_of(sender, struct bookie_node, damage_sender);
     return bookie_registrar_client(node->registrar);
 }
@@ -196,52 +196,53 @@ static struct meta_client *damage_meta_client(struct meta_damage_sender *sender)
 // Polled because the doubt is a flag in the store of each shard, on other loops.
 enum { DOUBT_POLL_MS = 250 };
 
-static void doubt_flag_read(struct bookie_visit *visit, struct bookie_shard *shard) {
+static void shard_in_doubt_flag_read(struct bookie_visit *visit, struct bookie_shard *shard) {
     if (shard->store && (bookie_store_flags(shard->store) & (unsigned)BOOKIE_STORE_IN_DOUBT))
         visit->node->has_seen_doubt = true;
 }
 
-static void on_doubt_polled(struct bookie_visit *visit) {
+static void on_in_doubt_flags_read(struct bookie_visit *visit) {
     struct bookie_node *node = visit->node;
     if (node->closed || node->has_failed) return;
     if (node->has_seen_doubt || !node->served)
         return rt_timer_after(&node->doubt_timer, DOUBT_POLL_MS * RT_NS_PER_MS);
     node->is_in_doubt = false;
-    info_publish(node);
+    registration_info_publish(node);
 }
 
-static void doubt_poll_fire(struct rt_timer *timer) {
+static void in_doubt_poll_fire(struct rt_timer *timer) {
     struct bookie_node *node = rt_container_of(timer, struct bookie_node, doubt_timer);
     node->has_seen_doubt = false;
-    node->doubt_visit = (struct bookie_visit){.at_shard = doubt_flag_read, .done = on_doubt_polled};
+    node->doubt_visit =
+        (struct bookie_visit){.at_shard = shard_in_doubt_flag_read, .done = on_in_doubt_flags_read};
     bookie_node_visit(node, &node->doubt_visit);
 }
 
-static void doubt_poll_start(struct bookie_node *node) {
+static void in_doubt_poll_start(struct bookie_node *node) {
     node->is_in_doubt = true;
-    rt_timer_init(&node->doubt_timer, node->loop, doubt_poll_fire, "bookie.doubt");
+    rt_timer_init(&node->doubt_timer, node->loop, in_doubt_poll_fire, "bookie.doubt");
     rt_timer_after(&node->doubt_timer, DOUBT_POLL_MS * RT_NS_PER_MS);
 }
 
 // STARTING
 
 static void upkeep_open(struct bookie_visit *visit, struct bookie_shard *shard) {
-    doubt_flag_read(visit, shard);
+    shard_in_doubt_flag_read(visit, shard);
     bookie_shard_upkeep_open(shard);
 }
 
 // Starts serving. All shards know by now whether the bookie is read-only.
-static void upkeep_opened(struct bookie_visit *visit) {
+static void on_upkeep_opened(struct bookie_visit *visit) {
     struct bookie_node *node = visit->node;
     struct rt_why why = {{0}};
     if (node->closed || node->has_failed) return;
-    if (node->has_seen_doubt) doubt_poll_start(node);
+    if (node->has_seen_doubt) in_doubt_poll_start(node);
     rt_err err = server_open(node, &why);
-    if (!err) err = register_start(node, &why);
+    if (!err) err = registration_start(node, &why);
     if (err) return bookie_node_fail(node, err, why.text);
     node->phase = BOOKIE_RUNNING;
     bookie_epoch_start(node);
-    node->damage_sender.client = damage_meta_client;
+    node->damage_sender.client = damage_sender_meta_client;
     meta_damage_sender_start(&node->damage_sender, node->loop, node->damage,
                              node->options.config->root);
     node->metrics =
@@ -254,9 +255,9 @@ static void loop_visit_noop(struct bookie_visit *visit, struct rt_loop *loop) {
     (void)visit, (void)loop;
 }
 
-void bookie_node_storage_opened(struct bookie_node *node) {
+void bookie_node_on_storage_opened(struct bookie_node *node) {
     bookie_node_apply_read_only(node);
     node->upkeep_start = (struct bookie_visit){
-        .at_shard = upkeep_open, .at_loop = loop_visit_noop, .done = upkeep_opened};
+        .at_shard = upkeep_open, .at_loop = loop_visit_noop, .done = on_upkeep_opened};
     bookie_node_visit(node, &node->upkeep_start);
 }

@@ -18,7 +18,7 @@ struct notice {
     char *what;
 };
 
-static void notice_arrived(struct rt_task *task) {
+static void shard_event_dispatch(struct rt_task *task) {
     struct notice *notice = rt_container_of(task, struct notice, task);
     struct bookie_shard_events *events = notice->events;
     switch (notice->kind) {
@@ -32,35 +32,36 @@ static void notice_arrived(struct rt_task *task) {
     rt_free(notice);
 }
 
-static void notice_send(const struct bookie_shard *shard, struct notice content) {
+static void shard_event_post(const struct bookie_shard *shard, struct notice content) {
     struct notice *notice = RT_NEW(struct notice);
     *notice = content;
     notice->events = shard->options.events;
-    rt_task_init(&notice->task, notice_arrived, "bookie.shard_notice");
+    rt_task_init(&notice->task, shard_event_dispatch, "bookie.shard_notice");
     rt_post(shard->options.bookie_loop, &notice->task);
 }
 
 void bookie_shard_report_ready(struct bookie_shard *shard, int64_t last_ledger) {
     if (shard->is_ready || shard->has_failed) return;
     shard->is_ready = true;
-    notice_send(shard, (struct notice){.kind = NOTICE_READY, .last_ledger = last_ledger});
+    shard_event_post(shard, (struct notice){.kind = NOTICE_READY, .last_ledger = last_ledger});
 }
 
 void bookie_shard_report_starved(struct bookie_shard *shard) {
     bool is_starved = shard->store_is_starved || shard->journals_starved;
     if (is_starved == shard->is_starved) return;
     shard->is_starved = is_starved;
-    notice_send(shard, (struct notice){.kind = NOTICE_STARVED, .is_starved = is_starved});
+    shard_event_post(shard, (struct notice){.kind = NOTICE_STARVED, .is_starved = is_starved});
 }
 
 void bookie_shard_fail(struct bookie_shard *shard, rt_err err, const char *what) {
     if (shard->has_failed) return;
     shard->has_failed = true;
-    notice_send(shard, (struct notice){.kind = NOTICE_FAILED, .err = err, .what = rt_strdup(what)});
+    shard_event_post(shard,
+                     (struct notice){.kind = NOTICE_FAILED, .err = err, .what = rt_strdup(what)});
 }
 
-void bookie_shard_report_lost(struct bookie_shard *shard, const char *what) {
-    notice_send(shard, (struct notice){.kind = NOTICE_LOST, .what = rt_strdup(what)});
+void bookie_shard_report_data_loss(struct bookie_shard *shard, const char *what) {
+    shard_event_post(shard, (struct notice){.kind = NOTICE_LOST, .what = rt_strdup(what)});
 }
 
 // OPENING
@@ -75,8 +76,8 @@ struct bookie_shard *bookie_shard_open(struct rt_loop *loop,
     shard->machine = rt_loop_machine(loop);
     shard->loop = loop;
     shard->options = *options;
-    bookie_shard_config(options->config, options->index, options->count, &shard->arena,
-                        &shard->config);
+    bookie_shard_config_derive(options->config, options->index, options->count, &shard->arena,
+                               &shard->config);
     rt_task_init(&shard->open, shard_open_task, "bookie.shard_open");
     rt_post(loop, &shard->open);
     return shard;
@@ -96,7 +97,7 @@ static bool has_session(const struct bookie_shard *shard) {
     return shard->loss_check || shard->is_client_closing;
 }
 
-void bookie_shard_part_ended(struct bookie_shard *shard) {
+void bookie_shard_continue_close(struct bookie_shard *shard) {
     if (shard->is_closing && !has_session(shard)) rt_defer(shard->loop, &shard->close);
 }
 
@@ -136,7 +137,7 @@ static void close_continue(struct rt_task *task) {
                !watermark_close(shard, &shard->journal_watermark)) {
         bookie_upkeep_free(shard->upkeep);
         shard->upkeep = NULL;
-        notice_send(shard, (struct notice){.kind = NOTICE_CLOSED});
+        shard_event_post(shard, (struct notice){.kind = NOTICE_CLOSED});
     }
 }
 

@@ -110,9 +110,9 @@ void bookie_shard_free(struct bookie_shard *shard);  // on the bookie's loop, af
 void bookie_shard_report_ready(struct bookie_shard *shard, int64_t last_ledger);
 void bookie_shard_report_starved(struct bookie_shard *shard);  // after a change of the two counts
 void bookie_shard_fail(struct bookie_shard *shard, rt_err err, const char *what);
-void bookie_shard_report_lost(struct bookie_shard *shard, const char *what);
+void bookie_shard_report_data_loss(struct bookie_shard *shard, const char *what);
 // Continues the closing, if it has begun, after the loss check or the session has ended.
-void bookie_shard_part_ended(struct bookie_shard *shard);
+void bookie_shard_continue_close(struct bookie_shard *shard);
 
 // storage.c
 void bookie_shard_storage_open(struct bookie_shard *shard);

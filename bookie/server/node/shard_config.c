@@ -13,7 +13,7 @@ static uint64_t share_of(uint64_t total, unsigned shard_count, uint64_t least) {
     return total < least ? total : least;
 }
 
-static void sizes_share(struct bookie_values *values, unsigned count) {
+static void limits_divide_among_shards(struct bookie_values *values, unsigned count) {
     values->write_cache_mb = share_of(values->write_cache_mb, count, 1);
     values->read_cache_mb = share_of(values->read_cache_mb, count, 1);
     values->index_cache_mb = share_of(values->index_cache_mb, count, 1);
@@ -27,7 +27,8 @@ static void sizes_share(struct bookie_values *values, unsigned count) {
         (int64_t)share_of((uint64_t)values->reads_in_progress_max, count, 1);
 }
 
-static const char *folder_in(struct rt_arena *arena, const char *directory, unsigned shard) {
+static const char *shard_folder_path(struct rt_arena *arena, const char *directory,
+                                     unsigned shard) {
     return rt_arena_print(arena, "%s/" FOLDER "%u", directory, shard);
 }
 
@@ -35,18 +36,19 @@ unsigned bookie_shard_ledger_dir(const struct bookie_config *config, unsigned sh
     return (shard + dir) % config->ledger_dir_count;
 }
 
-void bookie_shard_config(const struct bookie_config *config, unsigned shard, unsigned shard_count,
-                         struct rt_arena *arena, struct bookie_config *own) {
+void bookie_shard_config_derive(const struct bookie_config *config, unsigned shard,
+                                unsigned shard_count, struct rt_arena *arena,
+                                struct bookie_config *own) {
     *own = *config;
-    sizes_share(&own->values, shard_count);
+    limits_divide_among_shards(&own->values, shard_count);
     if (shard == 0) return;
     own->journal_count = 1;
     own->journal_dirs[0] =
-        folder_in(arena, config->journal_dirs[shard % config->journal_count], shard);
-    own->index_dir = folder_in(arena, config->index_dir, shard);
+        shard_folder_path(arena, config->journal_dirs[shard % config->journal_count], shard);
+    own->index_dir = shard_folder_path(arena, config->index_dir, shard);
     for (unsigned i = 0; i < config->ledger_dir_count; i++) {
         unsigned dir = bookie_shard_ledger_dir(config, shard, i);
-        own->ledger_dirs[i] = folder_in(arena, config->ledger_dirs[dir], shard);
+        own->ledger_dirs[i] = shard_folder_path(arena, config->ledger_dirs[dir], shard);
     }
 }
 

@@ -10,8 +10,9 @@
 
 // Makes the configuration of a bookie that would consist of this shard only. It borrows from
 // `config` and `arena`, and must not be passed to bookie_config_fini().
-void bookie_shard_config(const struct bookie_config *config, unsigned shard, unsigned shard_count,
-                         struct rt_arena *arena, struct bookie_config *own);
+void bookie_shard_config_derive(const struct bookie_config *config, unsigned shard,
+                                unsigned shard_count, struct rt_arena *arena,
+                                struct bookie_config *own);
 // Returns which configured ledger directory contains ledger directory `dir` of a shard. Each shard
 // begins with another directory, so that shards that flush together write to different disks.
 unsigned bookie_shard_ledger_dir(const struct bookie_config *config, unsigned shard, unsigned dir);

@@ -9,7 +9,7 @@ static void on_settled_notice(struct rt_task *task) {
     if (relay->request) relay->request->settled(relay->request);
 }
 
-static void result_arrived(struct rt_task *task) {
+static void on_repair_result(struct rt_task *task) {
     struct bookie_repair_relay *relay = rt_container_of(task, struct bookie_repair_relay, trip);
     struct bookie_repair_request *request = relay->request;
     if (!request) return;
@@ -31,7 +31,7 @@ static void next_repair_start(struct bookie_repair_queue *queue) {
     queue->repairer->run(queue->repairer, &queue->running->copy);
 }
 
-static void copy_settled(struct bookie_repair_request *copy) {
+static void on_relayed_request_settled(struct bookie_repair_request *copy) {
     struct bookie_repair_relay *relay = rt_container_of(copy, struct bookie_repair_relay, copy);
     if (relay->is_settled) return;
     relay->is_settled = true;
@@ -39,18 +39,18 @@ static void copy_settled(struct bookie_repair_request *copy) {
     rt_post(relay->loop, &relay->settled);
 }
 
-static void copy_done(struct bookie_repair_request *copy, rt_err err) {
+static void on_relayed_request_done(struct bookie_repair_request *copy, rt_err err) {
     struct bookie_repair_relay *relay = rt_container_of(copy, struct bookie_repair_relay, copy);
     struct bookie_repair_queue *queue = relay->queue;
     assert(queue->running == relay);
     queue->running = NULL;
     relay->err = err;
-    rt_task_init(&relay->trip, result_arrived, "bookie.repair_done");
+    rt_task_init(&relay->trip, on_repair_result, "bookie.repair_done");
     rt_post(relay->loop, &relay->trip);
     next_repair_start(queue);
 }
 
-static void request_arrived(struct rt_task *task) {
+static void on_repair_request(struct rt_task *task) {
     struct bookie_repair_relay *relay = rt_container_of(task, struct bookie_repair_relay, trip);
     if (relay->queue->is_stopped) return;
     rt_list_push_back(&relay->queue->waiting, &relay->link);
@@ -77,10 +77,10 @@ static void relay_submit(struct bookie_repairer *base, struct bookie_repair_requ
     assert(!relay->request);
     relay->request = request;
     relay->copy = *request;
-    relay->copy.settled = request->settled ? copy_settled : NULL;
-    relay->copy.done = copy_done;
+    relay->copy.settled = request->settled ? on_relayed_request_settled : NULL;
+    relay->copy.done = on_relayed_request_done;
     relay->is_settled = false;
-    rt_task_init(&relay->trip, request_arrived, "bookie.repair");
+    rt_task_init(&relay->trip, on_repair_request, "bookie.repair");
     rt_post(relay->queue->loop, &relay->trip);
 }
 

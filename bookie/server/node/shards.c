@@ -75,7 +75,7 @@ static void missing_shards_open(struct bookie_node *node, bool are_added) {
     }
 }
 
-static bool rule_store(struct bookie_node *node) {
+static bool shard_rule_store(struct bookie_node *node) {
     struct rt_why why = {{0}};
     rt_loop_may_block(node->loop);
     rt_err err = bookie_cookies_store_rule_now(node->machine, &node->cookies, &why);
@@ -93,12 +93,12 @@ static void shards_add(struct bookie_node *node) {
     int64_t from = node->last_ledger + 1;
     if (rt_planted(node->options.planted_bugs & (unsigned)BOOKIE_BUG_MOVED_LEDGERS)) from = 0;
     bookie_shard_rule_grow(&node->cookies.rule, from, node->shards_wanted);
-    if (!rule_store(node)) return;
+    if (!shard_rule_store(node)) return;
     rt_log_info("bookie", "shards added shards=%u from_ledger=%" PRId64, node->shards_wanted, from);
     missing_shards_open(node, true);
 }
 
-static void shard_ready(struct bookie_shard_events *events, int64_t last_ledger) {
+static void on_shard_ready(struct bookie_shard_events *events, int64_t last_ledger) {
     struct bookie_node *node = node_of(events);
     if (last_ledger > node->last_ledger) node->last_ledger = last_ledger;
     if (++node->shards_ready < node->shard_count || node->closed || node->has_failed) return;
@@ -109,10 +109,10 @@ static void shard_ready(struct bookie_shard_events *events, int64_t last_ledger)
                     "no shards are added before the next start: a disk is full, or the "
                     "ledger of a sanity check is not deleted yet");
     }
-    bookie_node_storage_opened(node);
+    bookie_node_on_storage_opened(node);
 }
 
-static void shard_starved(struct bookie_shard_events *events, bool is_starved) {
+static void on_shard_disk_space_changed(struct bookie_shard_events *events, bool is_starved) {
     struct bookie_node *node = node_of(events);
     if (is_starved)
         node->shards_starved++;
@@ -121,16 +121,16 @@ static void shard_starved(struct bookie_shard_events *events, bool is_starved) {
     bookie_node_on_starved(node);
 }
 
-static void shard_failed(struct bookie_shard_events *events, rt_err err, const char *what) {
+static void on_shard_failed(struct bookie_shard_events *events, rt_err err, const char *what) {
     bookie_node_fail(node_of(events), err, what);
 }
 
-static void shard_lost(struct bookie_shard_events *events, const char *what) {
+static void on_shard_data_lost(struct bookie_shard_events *events, const char *what) {
     struct bookie_node *node = node_of(events);
     if (node->options.lost) node->options.lost(node, what);
 }
 
-static void shard_closed(struct bookie_shard_events *events) {
+static void on_shard_closed(struct bookie_shard_events *events) {
     struct bookie_node *node = node_of(events);
     if (++node->shards_closed == node->shard_count) rt_defer(node->loop, &node->part_closed);
 }
@@ -141,18 +141,18 @@ static struct meta_client *shard_meta_client(struct bookie_shard_events *events)
 }
 
 void bookie_node_shards_open(struct bookie_node *node) {
-    node->shard_events = (struct bookie_shard_events){.ready = shard_ready,
-                                                      .starved = shard_starved,
-                                                      .failed = shard_failed,
-                                                      .lost = shard_lost,
-                                                      .closed = shard_closed,
+    node->shard_events = (struct bookie_shard_events){.ready = on_shard_ready,
+                                                      .starved = on_shard_disk_space_changed,
+                                                      .failed = on_shard_failed,
+                                                      .lost = on_shard_data_lost,
+                                                      .closed = on_shard_closed,
                                                       .metadata = shard_meta_client};
     node->last_ledger = -1;
     shard_count_log(node);
     struct bookie_shard_rule *rule = &node->cookies.rule;
     if (bookie_cookies_are_empty(&node->cookies) && bookie_shard_count(rule) < node->shards_wanted)
         bookie_shard_rule_grow(rule, 0, node->shards_wanted);
-    if (rule_store(node)) missing_shards_open(node, false);
+    if (shard_rule_store(node)) missing_shards_open(node, false);
 }
 
 // CLOSING

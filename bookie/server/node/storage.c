@@ -344,8 +344,8 @@ static void replayed_flushed(struct bookie_flush_op *op, rt_err err) {
     if (is_check_mild(shard) && (bookie_store_flags(shard->store) & BOOKIE_STORE_IN_DOUBT))
         kept |= BOOKIE_STORE_UNSURE;
     unsigned flags = (bookie_store_flags(shard->store) & kept) | risk_of(shard);
-    if (bookie_watermark_is_kept(shard->journal_watermark) &&
-        bookie_watermark_is_kept(shard->store_watermark))
+    if (bookie_watermark_is_durable(shard->journal_watermark) &&
+        bookie_watermark_is_durable(shard->store_watermark))
         flags |= BOOKIE_SHARD_HAS_WATERMARKS;
     bookie_store_set_flags(shard->store, flags);
     if (shard->options.finds_last_ledger && !shard->is_ready) return last_ledger_find(shard);
@@ -362,7 +362,7 @@ static void replayed_flush(struct bookie_shard *shard) {
 static void loss_checked(struct bookie_loss_check_events *events, rt_err err, const char *why) {
     struct bookie_shard *shard = rt_container_of(events, struct bookie_shard, loss_check_events);
     shard->loss_check = NULL;
-    if (shard->is_stopped) return bookie_shard_part_ended(shard);
+    if (shard->is_stopped) return bookie_shard_continue_close(shard);
     if (err) return bookie_shard_fail(shard, err, why);
     // The check is not repeated, so its reports are saved first, if the disk allows it.
     rt_loop_may_block(shard->loop);
@@ -373,7 +373,8 @@ static void loss_checked(struct bookie_loss_check_events *events, rt_err err, co
 }
 
 static void loss_found(struct bookie_loss_check_events *events, const char *what) {
-    bookie_shard_report_lost(rt_container_of(events, struct bookie_shard, loss_check_events), what);
+    bookie_shard_report_data_loss(rt_container_of(events, struct bookie_shard, loss_check_events),
+                                  what);
 }
 
 static rt_err loss_check_start(struct bookie_shard *shard, struct rt_why *why) {

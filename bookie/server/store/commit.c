@@ -27,7 +27,7 @@ void bookie_index_read_failed(struct bookie_store *store, rt_err err) {
     bookie_store_fail(store, err, "the index is damaged; the next start rebuilds it");
 }
 
-static void on_committed(struct rt_kv_op *kv_op, rt_err err) {
+static void on_index_committed(struct rt_kv_op *kv_op, rt_err err) {
     struct bookie_store *store = rt_container_of(kv_op, struct bookie_store, commit.kv_op);
     struct rt_kv_op *caller = store->commit.caller;
     store->commit.caller = NULL;
@@ -44,7 +44,8 @@ void bookie_index_commit(struct bookie_store *store, struct rt_kv_op *op, struct
     store->commit.caller = op;
     store->commit.done = done;
     bookie_index_put_commit(batch, store->commit.last + 1);
-    rt_kv_write(&store->commit.kv_op, store->loop, store->kv, batch, RT_KV_DURABLE, on_committed);
+    rt_kv_write(&store->commit.kv_op, store->loop, store->kv, batch, RT_KV_DURABLE,
+                on_index_committed);
 }
 
 rt_err bookie_index_commit_now(struct bookie_store *store, struct rt_kv_batch *batch) {

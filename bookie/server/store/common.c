@@ -7,7 +7,7 @@
 
 enum { COPY_BELOW = 4096 };
 
-static size_t half_bytes(const struct bookie_cache_half *half) {
+static size_t cache_half_bytes(const struct bookie_cache_half *half) {
     return half->used_bytes + bookie_cache_spare_bytes(half);
 }
 
@@ -18,7 +18,7 @@ static bool is_budget_tight(const struct bookie_store *store, const struct rt_bu
     size_t used = rt_budget_used(budget);
     size_t own = budget == &store->read_budget
                      ? store->read_cache.bytes + store->reading.load_bytes
-                     : half_bytes(&store->halves[0]) + half_bytes(&store->halves[1]);
+                     : cache_half_bytes(&store->halves[0]) + cache_half_bytes(&store->halves[1]);
     return used > own && used - own > budget->limit_bytes / 4;
 }
 
@@ -72,13 +72,14 @@ void bookie_flush_retry(struct bookie_store *store) {
 #define COPY_DELAY_MAX_NS (250 * RT_NS_PER_MS)
 enum { COPY_DELAY_FACTOR = 3 };
 
-uint64_t bookie_store_pace_charge(struct bookie_store *store, uint64_t begun_ns) {
+uint64_t bookie_store_pace_background_work(struct bookie_store *store, uint64_t begun_ns) {
     uint64_t now_ns = rt_loop_clock(store->loop);
     bookie_pace_spend(&store->pace, begun_ns, now_ns);
     return store->closed ? 0 : bookie_pace_wait_ns(&store->pace, now_ns);
 }
 
-uint64_t bookie_store_pace_add(struct bookie_store *store, uint64_t took_ns, bool is_copy) {
+uint64_t bookie_store_record_add_latency(struct bookie_store *store, uint64_t took_ns,
+                                         bool is_copy) {
     uint64_t now_ns = rt_loop_now(store->loop);
     if (!is_copy) bookie_pace_record_add(&store->pace, now_ns, took_ns);
     if (!is_copy || !bookie_pace_is_slow(&store->pace, now_ns)) return 0;

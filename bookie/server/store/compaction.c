@@ -383,7 +383,7 @@ static void indexed(struct bookie_compaction *c) {
     bookie_files_take(&store->files, source);
     rt_list_push_back(&store->doomed, &source->list);
     bookie_index_unlock(store);
-    bookie_files_remove_doomed(store);
+    bookie_files_remove_obsolete(store);
 }
 
 // AFTER THE LAST STEP
@@ -460,7 +460,7 @@ static bool pause_starts(struct bookie_compaction *c) {
     c->seen_before = c->scan.seen_bytes;
     c->paced_bytes = written;
     uint64_t pause_ns = c->op->bytes_per_s ? bytes * RT_NS_PER_S / c->op->bytes_per_s : 0;
-    uint64_t wait_ns = bookie_store_pace_charge(c->store, c->step_begun_ns);
+    uint64_t wait_ns = bookie_store_pace_background_work(c->store, c->step_begun_ns);
     if (wait_ns > pause_ns && !bookie_dirs_need_space(c->store)) pause_ns = wait_ns;
     if (pause_ns) rt_timer_after(&c->pause, pause_ns);
     return pause_ns > 0;

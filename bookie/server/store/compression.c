@@ -7,21 +7,22 @@ static unsigned slot_of(int64_t ledger) {
     return (unsigned)(mixed >> 32) % BOOKIE_COMPRESSION_PLACES;
 }
 
-static bool is_sampled(const struct bookie_compression *compression,
-                       const struct bookie_incompressible *skip) {
+static bool is_only_sampled(const struct bookie_compression *compression,
+                            const struct bookie_incompressible *skip) {
     return !skip->has_shrunk && compression->failures == FAILURES_MAX;
 }
 
 bool bookie_compression_should_try(struct bookie_compression *compression, int64_t ledger) {
     struct bookie_incompressible *skip = &compression->places[slot_of(ledger)];
     if (skip->left == 0)
-        return !is_sampled(compression, skip) || ++compression->candidates % SAMPLE_INTERVAL == 0;
+        return !is_only_sampled(compression, skip) ||
+               ++compression->candidates % SAMPLE_INTERVAL == 0;
     skip->left--;
     return false;
 }
 
-void bookie_compression_record(struct bookie_compression *compression, int64_t ledger,
-                               bool has_shrunk) {
+void bookie_compression_record_result(struct bookie_compression *compression, int64_t ledger,
+                                      bool has_shrunk) {
     struct bookie_incompressible *skip = &compression->places[slot_of(ledger)];
     if (has_shrunk && !skip->has_shrunk) compression->failures = 0;
     if (!has_shrunk && compression->failures < FAILURES_MAX) compression->failures++;
@@ -33,7 +34,8 @@ void bookie_compression_record(struct bookie_compression *compression, int64_t l
     skip->has_shrunk = has_shrunk;
 }
 
-bool bookie_compression_is_likely(const struct bookie_compression *compression, int64_t ledger) {
+bool bookie_compression_is_likely_to_shrink(const struct bookie_compression *compression,
+                                            int64_t ledger) {
     const struct bookie_incompressible *skip = &compression->places[slot_of(ledger)];
-    return skip->extents == 0 && !is_sampled(compression, skip);
+    return skip->extents == 0 && !is_only_sampled(compression, skip);
 }

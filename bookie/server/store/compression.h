@@ -25,10 +25,11 @@ struct bookie_compression {
 
 // Whether to try LZ4 on the next extent of the ledger. If so, the caller notes the result.
 bool bookie_compression_should_try(struct bookie_compression *compression, int64_t ledger);
-void bookie_compression_record(struct bookie_compression *compression, int64_t ledger,
-                               bool has_shrunk);
+void bookie_compression_record_result(struct bookie_compression *compression, int64_t ledger,
+                                      bool has_shrunk);
 // Returns whether the ledger's next extent is likely to be compressed: the last attempt succeeded,
 // or a first one is certain to be made.
-bool bookie_compression_is_likely(const struct bookie_compression *compression, int64_t ledger);
+bool bookie_compression_is_likely_to_shrink(const struct bookie_compression *compression,
+                                            int64_t ledger);
 
 #endif

@@ -18,7 +18,7 @@ enum {
     ENTRY_OVERHEAD = BOOKIE_EXTENT_HEADER + 8  // at most, in an extent
 };
 
-static struct bookie_direct_run *run_at(struct rt_list *link) {
+static struct bookie_direct_run *run_of_link(struct rt_list *link) {
     return rt_container_of(link, struct bookie_direct_run, link);
 }
 
@@ -70,7 +70,7 @@ void bookie_direct_add(struct bookie_store *store, struct bookie_direct_run *run
 }
 
 static struct bookie_direct_run *run_dequeue(struct bookie_direct *direct) {
-    struct bookie_direct_run *run = run_at(rt_list_pop_front(&direct->queue));
+    struct bookie_direct_run *run = run_of_link(rt_list_pop_front(&direct->queue));
     direct->queue_bytes -= run->bytes;
     if (run->ledger->run == run) run->ledger->run = NULL;
     return run;
@@ -93,7 +93,7 @@ static void run_complete(struct bookie_direct_run *run, rt_err err) {
 
 // RUNS THAT CANNOT BE WRITTEN
 
-static void run_flushed(struct bookie_flush_op *op, rt_err err) {
+static void on_run_flushed(struct bookie_flush_op *op, rt_err err) {
     run_complete(rt_container_of(op, struct bookie_direct_run, flush), err);
 }
 
@@ -104,7 +104,7 @@ static void run_defer_to_flush(struct bookie_store *store, struct bookie_direct_
     store->direct.run_count[run->half]--;
     if (store->failure) return run_complete(run, store->failure);
     rt_list_push_back(&store->direct.stranded, &run->link);
-    run->flush.done = run_flushed;
+    run->flush.done = on_run_flushed;
     if (run->half == store->active) {
         rt_list_push_back(&store->flush_ops, &run->flush.link);
         bookie_flush_soon(store);
@@ -127,12 +127,12 @@ rt_err bookie_store_await_flush(struct bookie_store *store, struct bookie_journa
 
 static void batch_defer_to_flush(struct bookie_store *store, struct bookie_direct_batch *batch) {
     while (!rt_list_is_empty(&batch->runs))
-        run_defer_to_flush(store, run_at(rt_list_pop_front(&batch->runs)));
+        run_defer_to_flush(store, run_of_link(rt_list_pop_front(&batch->runs)));
 }
 
-void bookie_direct_stranded_fail(struct bookie_store *store) {
+void bookie_direct_fail_flush_waiters(struct bookie_store *store) {
     while (!rt_list_is_empty(&store->direct.stranded)) {
-        struct bookie_direct_run *run = run_at(store->direct.stranded.next);
+        struct bookie_direct_run *run = run_of_link(store->direct.stranded.next);
         rt_list_remove(&run->flush.link);
         run_complete(run, RT_ENOSPACE);
     }
@@ -140,7 +140,7 @@ void bookie_direct_stranded_fail(struct bookie_store *store) {
 
 // WRITING A BATCH
 
-static void batch_written(struct rt_file_op *op, rt_err err);
+static void on_batch_written(struct rt_file_op *op, rt_err err);
 
 static void batch_piece_write(struct bookie_store *store, size_t offset) {
     struct bookie_direct *direct = &store->direct;
@@ -149,7 +149,7 @@ static void batch_piece_write(struct bookie_store *store, size_t offset) {
     direct->part =
         RT_BYTES(batch->memory + offset, size < direct->piece_bytes ? size : direct->piece_bytes);
     rt_file_write(&direct->file_op, batch->file->handle, batch->offset + offset, &direct->part, 1,
-                  !rt_planted(store->planted_no_sync), batch_written);
+                  !rt_planted(store->planted_no_sync), on_batch_written);
 }
 
 // Returns the most bytes to write at once. Only a batch with a large entry is big enough to be
@@ -179,7 +179,7 @@ static void write_begin(struct bookie_store *store) {
 // Called when a write of the batch ends. Starts writing the next batch, then completes this batch's
 // operations. A third batch begins no earlier than the end of the turn, so `batch` is not reused
 // meanwhile.
-static void batch_written(struct rt_file_op *op, rt_err err) {
+static void on_batch_written(struct rt_file_op *op, rt_err err) {
     struct bookie_direct *direct = rt_container_of(op, struct bookie_direct, file_op);
     struct bookie_store *store = store_of(direct);
     struct bookie_direct_batch *batch = direct->writing;
@@ -199,13 +199,13 @@ static void batch_written(struct rt_file_op *op, rt_err err) {
     bookie_direct_set_locations(store, batch);
     while (!rt_list_is_empty(&batch->runs)) {
         direct->run_count[batch->half]--;
-        run_complete(run_at(batch->runs.next), RT_OK);
+        run_complete(run_of_link(batch->runs.next), RT_OK);
     }
 }
 
 // BEGINNING A BATCH
 
-static void batch_encoded(struct bookie_store *store) {
+static void on_batch_encoded(struct bookie_store *store) {
     struct bookie_direct_batch *batch = store->direct.next;
     batch->is_encoded = true;
     batch->file->end = batch->offset + batch->size;
@@ -219,7 +219,7 @@ static void encode_run(struct rt_work *work) {
 
 static void on_encode_done(struct rt_work *work) {
     struct bookie_direct *direct = rt_container_of(work, struct bookie_direct, work);
-    batch_encoded(store_of(direct));
+    on_batch_encoded(store_of(direct));
     rt_flush_later(store_of(direct)->loop, &direct->turn_end);
 }
 
@@ -230,7 +230,8 @@ static bool needs_worker(const struct bookie_store *store,
                          const struct bookie_direct_batch *batch) {
     if (!store->compress) return false;
     rt_list_each (link, &batch->runs) {
-        if (bookie_compression_is_likely(&store->direct.compression, run_at(link)->ledger_id))
+        if (bookie_compression_is_likely_to_shrink(&store->direct.compression,
+                                                   run_of_link(link)->ledger_id))
             return true;
     }
     return false;
@@ -239,7 +240,7 @@ static bool needs_worker(const struct bookie_store *store,
 // Takes the oldest runs, and returns an upper bound of the size of the batch.
 static size_t batch_fill(struct bookie_store *store, struct bookie_direct_batch *batch) {
     struct bookie_direct *direct = &store->direct;
-    const struct bookie_direct_run *first = run_at(direct->queue.next);
+    const struct bookie_direct_run *first = run_of_link(direct->queue.next);
     size_t size = 0;
     batch->half = first->half;
     batch->generation = first->generation;
@@ -249,13 +250,14 @@ static size_t batch_fill(struct bookie_store *store, struct bookie_direct_batch 
         rt_list_push_back(&batch->runs, &run->link);
         size += run->bytes;
     } while (size < BATCH_BYTES && size < store->file_bytes_max / 2 &&
-             !rt_list_is_empty(&direct->queue) && run_at(direct->queue.next)->half == batch->half);
+             !rt_list_is_empty(&direct->queue) &&
+             run_of_link(direct->queue.next)->half == batch->half);
     return (size + RT_FILE_ALIGN - 1) / RT_FILE_ALIGN * RT_FILE_ALIGN;
 }
 
 // A batch of a quarter of a huge page or more gets whole huge pages.
-static void batch_reserve(struct bookie_store *store, struct bookie_direct_batch *batch,
-                          size_t size) {
+static void batch_memory_reserve(struct bookie_store *store, struct bookie_direct_batch *batch,
+                                 size_t size) {
     if (size <= batch->capacity) return;
     if (batch->slab) rt_slab_drop(batch->slab);
     size_t whole = (size < RUN_BYTES ? 2 * size : size + RUN_BYTES) + 2 * (size_t)RT_FILE_ALIGN;
@@ -277,16 +279,16 @@ static void batch_begin(struct bookie_store *store) {
     batch->offset = batch->file->end;
     batch->generation = bookie_direct_generation(batch->generation, store->state.owner,
                                                  batch->file->id, batch->offset);
-    batch_reserve(store, batch, size);
+    batch_memory_reserve(store, batch, size);
     direct->next = batch;
     if (needs_worker(store, batch))
         return rt_work_submit(&direct->work, store->loop, encode_run, on_encode_done,
                               "store.direct");
     bookie_direct_encode(store, batch);
-    batch_encoded(store);
+    on_batch_encoded(store);
 }
 
-static bool may_begin(const struct bookie_direct *direct) {
+static bool can_begin_batch(const struct bookie_direct *direct) {
     if (direct->next || rt_list_is_empty(&direct->queue)) return false;
     return !direct->writing || direct->queue_bytes >= AHEAD_BYTES;
 }
@@ -294,7 +296,7 @@ static bool may_begin(const struct bookie_direct *direct) {
 // Returns whether all runs of the half being flushed are written, and the next batch does not
 // target a file in which a write has failed. The flush of the failed batch must remove that file
 // from the list of direct files; otherwise a replay could overwrite newer versions of its entries.
-static bool is_frozen_written(const struct bookie_store *store) {
+static bool is_frozen_half_written(const struct bookie_store *store) {
     const struct bookie_direct *direct = &store->direct;
     return direct->run_count[store->active ^ 1] == 0 &&
            !(direct->next && direct->next->file->has_rest);
@@ -304,9 +306,9 @@ static void on_loop_turn_end(struct rt_flush *turn_end) {
     struct bookie_direct *direct = rt_container_of(turn_end, struct bookie_direct, turn_end);
     struct bookie_store *store = store_of(direct);
     write_begin(store);
-    while (may_begin(direct)) batch_begin(store);
+    while (can_begin_batch(direct)) batch_begin(store);
     void (*frozen_written)(struct bookie_store *) = direct->frozen_written;
-    if (frozen_written && is_frozen_written(store)) {
+    if (frozen_written && is_frozen_half_written(store)) {
         direct->frozen_written = NULL;
         frozen_written(store);
     }

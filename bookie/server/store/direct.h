@@ -124,7 +124,7 @@ bool bookie_direct_is_idle(const struct bookie_store *store);
 void bookie_direct_add(struct bookie_store *store, struct bookie_direct_run *run,
                        struct bookie_ledger *ledger, int64_t entry, struct bookie_journal_op *op);
 // Fails the operations that wait for a flush. Called when the flush has found no disk space.
-void bookie_direct_stranded_fail(struct bookie_store *store);
+void bookie_direct_fail_flush_waiters(struct bookie_store *store);
 void bookie_direct_memory_free(struct bookie_store *store);  // of the batches, if none is in use
 
 // ENCODING (direct_batch.c)
@@ -133,7 +133,8 @@ void bookie_direct_memory_free(struct bookie_store *store);  // of the batches, 
 uint64_t bookie_direct_generation_after(uint64_t generation);
 uint64_t bookie_direct_generation(uint64_t flush_generation, uint64_t owner, uint64_t file,
                                   uint64_t offset);
-bool bookie_direct_is_of_batch(uint64_t generation, uint64_t owner, uint64_t file, uint64_t offset);
+bool bookie_direct_generation_matches_batch(uint64_t generation, uint64_t owner, uint64_t file,
+                                            uint64_t offset);
 static inline bool bookie_direct_is_last(uint64_t generation) {
     return generation & 1;
 }
@@ -161,7 +162,8 @@ bool bookie_direct_needs_flush(const struct bookie_store *store);
 // Describes the file for the commit of the current flush. Needs the index lock.
 struct bookie_flush_file bookie_direct_file_commit(const struct bookie_store *store,
                                                    const struct bookie_direct_file *file);
-void bookie_direct_committed(struct bookie_store *store);  // after store->state was updated
+void bookie_direct_on_flush_committed(
+    struct bookie_store *store);  // after store->state was updated
 
 // REPLAY (direct_replay.c)
 

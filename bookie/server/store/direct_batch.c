@@ -17,7 +17,7 @@ uint64_t bookie_direct_generation_after(uint64_t generation) {
 // Returns the tag of the batch at this position. The highest tag is not used, so that the batch's
 // generation is below that of the flush. The owner id is random, so a client cannot send data that
 // looks like the beginning of a batch.
-static uint64_t tag_of(uint64_t owner, uint64_t file, uint64_t offset) {
+static uint64_t batch_tag_of(uint64_t owner, uint64_t file, uint64_t offset) {
     uint8_t bytes[3 * sizeof(uint64_t)];
     struct rt_writer w = rt_writer_over(bytes, sizeof(bytes));
     rt_write_be64(&w, owner);
@@ -28,12 +28,12 @@ static uint64_t tag_of(uint64_t owner, uint64_t file, uint64_t offset) {
 
 uint64_t bookie_direct_generation(uint64_t flush_generation, uint64_t owner, uint64_t file,
                                   uint64_t offset) {
-    return (flush_generation & ~LOW_BITS) | tag_of(owner, file, offset) << 1;
+    return (flush_generation & ~LOW_BITS) | batch_tag_of(owner, file, offset) << 1;
 }
 
-bool bookie_direct_is_of_batch(uint64_t generation, uint64_t owner, uint64_t file,
-                               uint64_t offset) {
-    return (generation & LOW_BITS) >> 1 == tag_of(owner, file, offset);
+bool bookie_direct_generation_matches_batch(uint64_t generation, uint64_t owner, uint64_t file,
+                                            uint64_t offset) {
+    return (generation & LOW_BITS) >> 1 == batch_tag_of(owner, file, offset);
 }
 
 // ENCODING, on the loop or on a worker
@@ -69,7 +69,8 @@ static void run_encode(struct bookie_store *store, struct bookie_direct_batch *b
             bookie_extent_encode(run->ledger_id, batch->generation | is_last, items, count,
                                  compress, &direct->scratch, out);
         if (compress)
-            bookie_compression_record(&direct->compression, run->ledger_id, head.is_compressed);
+            bookie_compression_record_result(&direct->compression, run->ledger_id,
+                                             head.is_compressed);
         const struct bookie_location location =
             bookie_location_of(&head, batch->file->id, batch->offset + at);
         rt_buf_append(&batch->locations, RT_BYTES(&location, sizeof(location)));

@@ -19,7 +19,7 @@ struct bookie_direct_creation {
     struct rt_kv_op kv_op;
 };
 
-static struct bookie_direct_file *file_at(struct rt_list *link) {
+static struct bookie_direct_file *file_of_link(struct rt_list *link) {
     return rt_container_of(link, struct bookie_direct_file, link);
 }
 
@@ -57,7 +57,7 @@ static void create_run(struct rt_work *work) {
     rt_free(path);
 }
 
-static void creation_end(struct bookie_direct_creation *creation, rt_err err) {
+static void file_creation_end(struct bookie_direct_creation *creation, rt_err err) {
     struct bookie_store *store = creation->store;
     if (err) {
         rt_log_warn("store", "no file for direct writes, entries go to the journal dir=%s err=%s",
@@ -72,7 +72,7 @@ static void creation_end(struct bookie_direct_creation *creation, rt_err err) {
     bookie_store_maybe_close(store);
 }
 
-static void state_file_add(struct bookie_state *state, uint64_t id) {
+static void direct_file_add_to_state(struct bookie_state *state, uint64_t id) {
     assert(state->direct_count < BOOKIE_DIRECT_FILES_MAX);
     state->direct_files[state->direct_count++] = id;
 }
@@ -84,22 +84,22 @@ static void on_file_indexed(struct rt_kv_op *kv_op, rt_err err) {
         rt_container_of(kv_op, struct bookie_direct_creation, kv_op);
     struct bookie_store *store = creation->store;
     if (!err) {
-        state_file_add(&store->state, creation->record.id);
+        direct_file_add_to_state(&store->state, creation->record.id);
         bookie_files_add(&store->files, &creation->record);
         bookie_direct_file_add(store, &creation->record)->handle = creation->handle;
         creation->handle = NULL;
     }
     bookie_index_unlock(store);
     if (err && err != RT_ENOSPACE) bookie_store_fail(store, err, "adding a file to the index");
-    creation_end(creation, err);
+    file_creation_end(creation, err);
 }
 
-static void on_locked(struct bookie_index_waiter *waiter) {
+static void on_index_locked(struct bookie_index_waiter *waiter) {
     struct bookie_direct_creation *creation =
         rt_container_of(waiter, struct bookie_direct_creation, waiter);
     struct bookie_store *store = creation->store;
     struct bookie_state state = store->state;
-    state_file_add(&state, creation->record.id);
+    direct_file_add_to_state(&state, creation->record.id);
     creation->batch = rt_kv_batch_new(store->kv);
     bookie_index_put_state(creation->batch, &state);
     bookie_index_put_file(creation->batch, &creation->record);
@@ -110,8 +110,8 @@ static void on_file_created(struct rt_work *work) {
     struct bookie_direct_creation *creation =
         rt_container_of(work, struct bookie_direct_creation, work);
     rt_err err = creation->err ? creation->err : creation->store->failure;
-    if (err) return creation_end(creation, err);
-    creation->waiter.run = on_locked;
+    if (err) return file_creation_end(creation, err);
+    creation->waiter.run = on_index_locked;
     bookie_index_lock(creation->store, &creation->waiter);
 }
 
@@ -132,9 +132,10 @@ static void creation_start(struct bookie_store *store) {
 // CHOOSING A FILE
 
 // Returns the first file after `link` that has not ended, or NULL.
-static struct bookie_direct_file *file_after(struct bookie_store *store, struct rt_list *link) {
+static struct bookie_direct_file *next_unended_file(struct bookie_store *store,
+                                                    struct rt_list *link) {
     for (link = link->next; link != &store->direct.files; link = link->next) {
-        if (!file_at(link)->is_ended) return file_at(link);
+        if (!file_of_link(link)->is_ended) return file_of_link(link);
     }
     return NULL;
 }
@@ -150,8 +151,9 @@ static bool file_accepts(const struct bookie_store *store, const struct bookie_d
 
 // If no file accepts the batch, the last one takes it anyway, as its entries were already accepted.
 struct bookie_direct_file *bookie_direct_file_choose(struct bookie_store *store, size_t size) {
-    struct bookie_direct_file *file = file_after(store, &store->direct.files), *next;
-    while (file && !file_accepts(store, file, size) && (next = file_after(store, &file->link))) {
+    struct bookie_direct_file *file = next_unended_file(store, &store->direct.files), *next;
+    while (file && !file_accepts(store, file, size) &&
+           (next = next_unended_file(store, &file->link))) {
         file->is_ended = true;
         file = next;
     }
@@ -161,13 +163,13 @@ struct bookie_direct_file *bookie_direct_file_choose(struct bookie_store *store,
 void bookie_direct_files_end_unusable(struct bookie_store *store) {
     if (!rt_list_is_empty(&store->direct.queue)) return;
     rt_list_each (link, &store->direct.files) {
-        if (!file_accepts(store, file_at(link), 0)) file_at(link)->is_ended = true;
+        if (!file_accepts(store, file_of_link(link), 0)) file_of_link(link)->is_ended = true;
     }
 }
 
 bool bookie_direct_has_capacity(struct bookie_store *store, size_t size) {
-    struct bookie_direct_file *file = file_after(store, &store->direct.files);
-    struct bookie_direct_file *next = file ? file_after(store, &file->link) : NULL;
+    struct bookie_direct_file *file = next_unended_file(store, &store->direct.files);
+    struct bookie_direct_file *next = file ? next_unended_file(store, &file->link) : NULL;
     size += store->direct.queue_bytes;
     if (next && file_accepts(store, next, 0)) return true;
     bool has_room = file && file_accepts(store, file, size);
@@ -190,12 +192,12 @@ void bookie_direct_file_fail(struct bookie_store *store, const struct bookie_dir
 
 void bookie_direct_files_end(struct bookie_store *store) {
     assert(rt_list_is_empty(&store->direct.queue));
-    rt_list_each (link, &store->direct.files) file_at(link)->is_ended = true;
+    rt_list_each (link, &store->direct.files) file_of_link(link)->is_ended = true;
 }
 
 bool bookie_direct_needs_flush(const struct bookie_store *store) {
     rt_list_each (link, &store->direct.files) {
-        if (file_at(link)->is_ended) return true;
+        if (file_of_link(link)->is_ended) return true;
     }
     return store->direct.has_entries[store->active];
 }
@@ -216,11 +218,11 @@ struct bookie_flush_file bookie_direct_file_commit(const struct bookie_store *st
                                       .has_rest = file->has_rest};
 }
 
-void bookie_direct_committed(struct bookie_store *store) {
+void bookie_direct_on_flush_committed(struct bookie_store *store) {
     unsigned frozen = store->active ^ 1;
     store->direct.has_entries[frozen] = false;
     rt_list_each_safe (link, &store->direct.files) {
-        struct bookie_direct_file *file = file_at(link);
+        struct bookie_direct_file *file = file_of_link(link);
         file->has_batch[frozen] = false;
         file->durable_end[frozen] = 0;
         if (bookie_state_lists(&store->state, file->id)) continue;

@@ -46,8 +46,8 @@ static rt_err extent_replay(struct bookie_direct_tail *tail, const struct bookie
     return err;
 }
 
-static rt_err tail_drop(struct bookie_store *store, const char *path,
-                        const struct bookie_direct_tail *tail, struct rt_why *why) {
+static rt_err torn_tail_drop(struct bookie_store *store, const char *path,
+                             const struct bookie_direct_tail *tail, struct rt_why *why) {
     rt_log_warn("store",
                 "the last write before a crash does not verify, and is dropped path=%s offset=%llu",
                 path, (unsigned long long)tail->dropped_at);
@@ -62,7 +62,7 @@ static rt_err tails_read(struct bookie_store *store, struct bookie_direct_tail *
         const struct bookie_file_record record = {.id = file->id, .size = file->end};
         char *path = bookie_file_path(store->dirs[file->dir].path, file->id);
         rt_err err = bookie_direct_tail_read_now(tail, path, &record, file->synced_end, why);
-        if (!err && tail->each && tail->dropped_at) err = tail_drop(store, path, tail, why);
+        if (!err && tail->each && tail->dropped_at) err = torn_tail_drop(store, path, tail, why);
         rt_free(path);
         if (err) return err;
     }

@@ -13,9 +13,9 @@ static rt_err extent_read(const struct bookie_direct_tail *tail, struct bookie_e
     scan->at = offset;
     rt_err err = bookie_extent_scan_next_now(scan);
     if (err && err != RT_ECORRUPT) return err;
-    bool is_there =
-        scan->offset == offset && scan->head.count > 0 &&
-        bookie_direct_is_of_batch(scan->head.generation, tail->owner, scan->file_id, batch);
+    bool is_there = scan->offset == offset && scan->head.count > 0 &&
+                    bookie_direct_generation_matches_batch(scan->head.generation, tail->owner,
+                                                           scan->file_id, batch);
     return is_there ? err : RT_ENOTFOUND;
 }
 
@@ -45,8 +45,9 @@ static rt_err damage_error_set(uint64_t end, uint64_t durable_end, struct rt_why
 
 // Fails if another batch begins after `end`. A batch is written only when all earlier ones are
 // durable, so even a torn one proves damage at `end`.
-static rt_err rest_check(const struct bookie_direct_tail *tail, struct bookie_extent_scan *scan,
-                         uint64_t end, struct rt_why *why) {
+static rt_err later_batches_check_absent(const struct bookie_direct_tail *tail,
+                                         struct bookie_extent_scan *scan, uint64_t end,
+                                         struct rt_why *why) {
     for (uint64_t page = page_up(end + 1); page < scan->end; page += RT_FILE_ALIGN) {
         rt_err err = extent_read(tail, scan, page, page);
         if (err == RT_ENOTFOUND) continue;
@@ -67,7 +68,7 @@ rt_err bookie_direct_tail_read_now(struct bookie_direct_tail *tail, const char *
     if (err) rt_why_write(why, "%s", rt_err_text(err));
     if (!err) err = batches_read(tail, &scan, &end, why);
     if (!err && end < durable_end) err = damage_error_set(end, durable_end, why);
-    if (!err) err = rest_check(tail, &scan, end, why);
+    if (!err) err = later_batches_check_absent(tail, &scan, end, why);
     bookie_extent_scan_close_now(&scan);
     return err ? rt_why_prefix(why, err, "%s", path) : RT_OK;
 }

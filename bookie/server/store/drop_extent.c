@@ -17,7 +17,7 @@ struct dropping {
     rt_err err;
 };
 
-static void drop_end(struct dropping *dropping, rt_err err) {
+static void extent_drop_end(struct dropping *dropping, rt_err err) {
     struct bookie_store *store = dropping->store;
     struct bookie_drop_op *op = dropping->op;
     bookie_index_unlock(store);
@@ -28,41 +28,42 @@ static void drop_end(struct dropping *dropping, rt_err err) {
     bookie_store_maybe_close(store);
 }
 
-static struct bookie_file_record record_without(const struct bookie_file *file,
-                                                const struct bookie_location *location) {
+static struct bookie_file_record file_record_without_extent(
+    const struct bookie_file *file, const struct bookie_location *location) {
     struct bookie_file_record record = file->record;
     uint64_t bytes = BOOKIE_EXTENT_HEADER + (uint64_t)location->stored_size;
     record.live_bytes -= record.live_bytes > bytes ? bytes : record.live_bytes;
     return record;
 }
 
-static void batch_written(struct rt_kv_op *kv_op, rt_err err) {
+static void on_index_committed(struct rt_kv_op *kv_op, rt_err err) {
     struct dropping *dropping = rt_container_of(kv_op, struct dropping, kv_op);
     struct bookie_store *store = dropping->store;
     const struct bookie_location *location = &dropping->location;
     struct bookie_file *file = bookie_files_find(&store->files, location->file);
     struct bookie_ledger *ledger = bookie_ledgers_find(store, location->ledger);
     if (err && err != RT_ENOSPACE) bookie_store_fail(store, err, "dropping an extent");
-    if (!err && file) file->record = record_without(file, location);
+    if (!err && file) file->record = file_record_without_extent(file, location);
     if (!err && ledger) bookie_reads_outdate(store, ledger);
-    drop_end(dropping, err);
+    extent_drop_end(dropping, err);
 }
 
-static void extent_looked_up(struct rt_work *work) {
+static void on_extent_looked_up(struct rt_work *work) {
     struct dropping *dropping = rt_container_of(work, struct dropping, work);
     struct bookie_store *store = dropping->store;
     if (dropping->err || store->failure) {
         rt_err err = dropping->err == RT_ENOTFOUND ? RT_OK : dropping->err;
-        return drop_end(dropping, err ? err : store->failure);
+        return extent_drop_end(dropping, err ? err : store->failure);
     }
     struct bookie_file *file = bookie_files_find(&store->files, dropping->location.file);
     dropping->batch = rt_kv_batch_new(store->kv);
     bookie_index_delete_extent(dropping->batch, &dropping->location);
     if (file) {
-        const struct bookie_file_record record = record_without(file, &dropping->location);
+        const struct bookie_file_record record =
+            file_record_without_extent(file, &dropping->location);
         bookie_index_put_file(dropping->batch, &record);
     }
-    bookie_index_commit(store, &dropping->kv_op, dropping->batch, batch_written);
+    bookie_index_commit(store, &dropping->kv_op, dropping->batch, on_index_committed);
 }
 
 static void extent_look_up(struct rt_work *work) {
@@ -72,9 +73,9 @@ static void extent_look_up(struct rt_work *work) {
                                             damage->generation, &dropping->location);
 }
 
-static void on_locked(struct bookie_index_waiter *waiter) {
+static void on_index_locked(struct bookie_index_waiter *waiter) {
     struct dropping *dropping = rt_container_of(waiter, struct dropping, waiter);
-    rt_work_submit(&dropping->work, dropping->store->loop, extent_look_up, extent_looked_up,
+    rt_work_submit(&dropping->work, dropping->store->loop, extent_look_up, on_extent_looked_up,
                    "store.drop_extent");
 }
 
@@ -83,7 +84,7 @@ void bookie_store_drop_extent(struct bookie_store *store, struct bookie_drop_op 
     assert(!store->closed && op->damage.ledger >= 0);
     dropping->store = store;
     dropping->op = op;
-    dropping->waiter.run = on_locked;
+    dropping->waiter.run = on_index_locked;
     store->closings++;
     bookie_index_lock(store, &dropping->waiter);
 }

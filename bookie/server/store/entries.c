@@ -37,7 +37,7 @@ static void ids_sort(struct rt_buf *ids) {
 
 static void scan_ended(struct bookie_store *store) {
     store->scans--;
-    bookie_files_remove_doomed(store);
+    bookie_files_remove_obsolete(store);
     bookie_store_maybe_close(store);
 }
 

@@ -72,7 +72,7 @@ static rt_err padding_skip(struct bookie_extent_scan *scan) {
 
 // Checks whether the index contains the extent. If it does, its size is taken from the index,
 // because the header may be damaged.
-static rt_err liveness_look_up(struct bookie_extent_scan *scan, uint64_t *stored_size) {
+static rt_err extent_look_up_in_index(struct bookie_extent_scan *scan, uint64_t *stored_size) {
     struct bookie_location location;
     const struct bookie_extent_head *head = &scan->head;
     *stored_size = head->stored_size;
@@ -104,7 +104,7 @@ static rt_err extent_read(struct bookie_extent_scan *scan) {
         return err;
     }
     uint64_t stored_size;
-    err = liveness_look_up(scan, &stored_size);
+    err = extent_look_up_in_index(scan, &stored_size);
     if (err) return err == RT_ECORRUPT ? RT_EIO : err;  // an error of the index, not of the file
     err = bytes_read(scan, (size_t)stored_size);
     if (!err) err = extent_check(scan);
@@ -169,15 +169,15 @@ static bool extent_end_find(struct bookie_extent_scan *scan) {
 
 // Returns whether the current extent begins a batch of direct writes. A batch's tag depends on its
 // position and on the random id of the store.
-static bool begins_batch(const struct bookie_extent_scan *scan) {
+static bool extent_begins_batch(const struct bookie_extent_scan *scan) {
     return scan->offset % RT_FILE_ALIGN == 0 &&
-           bookie_direct_is_of_batch(scan->head.generation, scan->owner, scan->file_id,
-                                     scan->offset);
+           bookie_direct_generation_matches_batch(scan->head.generation, scan->owner, scan->file_id,
+                                                  scan->offset);
 }
 
 // Returns whether the damaged data begin with zeroes and the next page begins with a header. The
 // damage is then corrupt padding, or a zeroed extent that ends in this page.
-static bool ends_with_page(struct bookie_extent_scan *scan) {
+static bool damage_ends_with_page(struct bookie_extent_scan *scan) {
     static const uint8_t zeroes[PADDING_PROBE];
     const uint64_t next = page_up(scan->offset);
     return next > scan->offset && scan->stored.size >= sizeof(zeroes) &&
@@ -191,12 +191,12 @@ rt_err bookie_extent_scan_search_now(struct bookie_extent_scan *scan, bool *has_
     scan->is_searching = true;
     for (*has_skipped = false;; *has_skipped = true) {
         rt_err err = bookie_extent_scan_next_now(scan);
-        if (!err && begins_batch(scan)) scan->unproven_end = 0;
+        if (!err && extent_begins_batch(scan)) scan->unproven_end = 0;
         // Goes on only after damage or a failed read of the file. An error of the index says
         // nothing about the file.
         if (err != RT_ECORRUPT && !(err == RT_EIO && scan->has_read_failed)) return err;
         scan->has_unread |= err == RT_EIO;
-        if (err == RT_ECORRUPT && ends_with_page(scan)) {
+        if (err == RT_ECORRUPT && damage_ends_with_page(scan)) {
             const uint64_t next = page_up(scan->offset);
             if (scan->unproven_end < next) scan->unproven_end = next;
             scan->at = header_find(scan, scan->offset + 1);
@@ -211,8 +211,8 @@ rt_err bookie_extent_scan_search_now(struct bookie_extent_scan *scan, bool *has_
 
 // READING AT A KNOWN LOCATION
 
-static bool head_matches(const struct bookie_extent_head *head,
-                         const struct bookie_location *location) {
+static bool header_matches_location(const struct bookie_extent_head *head,
+                                    const struct bookie_location *location) {
     return head->ledger == location->ledger && head->first == location->first &&
            head->last == location->last && head->generation == location->generation &&
            head->stored_size == location->stored_size;
@@ -224,7 +224,7 @@ static rt_err extent_read_at(struct bookie_extent_scan *scan,
     rt_err err = bytes_read(scan, size);
     if (!err) err = bookie_extent_head_decode(rt_buf_bytes(&scan->stored), &scan->head);
     if (err) return err;
-    return head_matches(&scan->head, location) ? extent_check(scan) : RT_ECORRUPT;
+    return header_matches_location(&scan->head, location) ? extent_check(scan) : RT_ECORRUPT;
 }
 
 rt_err bookie_extent_scan_read_now(struct bookie_extent_scan *scan,

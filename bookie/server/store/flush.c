@@ -82,7 +82,7 @@ static bool pause_for(struct bookie_flush *flush, uint64_t ns) {
 static void on_pause(struct rt_timer *timer) {
     struct bookie_flush *flush = rt_container_of(timer, struct bookie_flush, pause);
     if (bookie_flush_waits_for_space(flush->store)) {
-        bookie_direct_stranded_fail(flush->store);
+        bookie_direct_fail_flush_waiters(flush->store);
         step_done(flush, RT_OK);
     } else if (!pause_for(flush, pause_ns(flush))) {
         bookie_flush_step_start(flush);
@@ -214,7 +214,8 @@ static enum bookie_flush_step filled(struct bookie_flush *flush) {
 }
 
 static enum bookie_flush_step wrote(struct bookie_flush *flush) {
-    (void)bookie_store_pace_charge(flush->store, flush->write_begun_ns);  // pause_ns() asks again
+    (void)bookie_store_pace_background_work(flush->store,
+                                            flush->write_begun_ns);  // pause_ns() asks again
     flush->written_bytes += flush->part.size;
     if (!bookie_appender_wrote(&flush->appender, flush->part.size)) return BOOKIE_FLUSH_WRITE;
     flush->files[flush->file_count - 1].size = flush->appender.written;
@@ -297,7 +298,7 @@ static void flush_ended(struct bookie_flush *flush) {
     uint64_t counted_ns = took_ns < interval_ns / 2 ? took_ns : interval_ns / 2;
     if (interval_ns > 0 && !rt_timer_is_armed(&store->flush_timer) && !store->closed)
         rt_timer_after(&store->flush_timer, interval_ns - counted_ns);
-    if (!store->closed) bookie_flush_spares_watch(store);
+    if (!store->closed) bookie_flush_arm_spares_timer(store);
     bookie_store_maybe_close(store);
 }
 

@@ -128,7 +128,7 @@ void bookie_flush_ops_answer(struct rt_list *ops, rt_err err);
 
 // BEGINNING (flush_start.c)
 void bookie_flush_start_init(struct bookie_store *store);
-void bookie_flush_spares_watch(struct bookie_store *store);  // frees them when adds have ended
+void bookie_flush_arm_spares_timer(struct bookie_store *store);  // frees them when adds have ended
 bool bookie_flush_is_needed(const struct bookie_store *store);
 // Switches the halves of the write cache. The flush contains all earlier puts and changes.
 void bookie_flush_begin(struct bookie_flush *flush, bool is_now);

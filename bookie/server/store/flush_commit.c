@@ -183,7 +183,7 @@ void bookie_flush_indexed(struct bookie_flush *flush) {
     memcpy(store->state.marks, state.marks, sizeof(state.marks));
     memcpy(store->state.direct_files, state.direct_files, sizeof(state.direct_files));
     store->state.direct_count = state.direct_count;
-    bookie_direct_committed(store);
+    bookie_direct_on_flush_committed(store);
     bookie_watermark_report(store);
     store->stats.flushes++;
     store->stats.flushed_extents += location_count(flush);

@@ -103,7 +103,8 @@ static void extent_make(struct bookie_flush *flush) {
     const struct bookie_extent_head head = extent_encode(flush, ledger->id, compress);
     uint32_t span = (uint32_t)(head.last - head.first);
     if (span > ledger->span_max) ledger->span_max = span;
-    if (compress) bookie_compression_record(&filling->compression, ledger->id, head.is_compressed);
+    if (compress)
+        bookie_compression_record_result(&filling->compression, ledger->id, head.is_compressed);
     filling->placed = bookie_location_of(&head, 0, 0);
     filling->has_extent = true;
 }

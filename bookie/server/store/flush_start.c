@@ -20,7 +20,7 @@ bool bookie_flush_is_needed(const struct bookie_store *store) {
     return false;
 }
 
-static void marks_snapshot(struct bookie_flush *flush) {
+static void journal_marks_snapshot(struct bookie_flush *flush) {
     struct bookie_store *store = flush->store;
     memcpy(flush->marks, store->state.marks, sizeof(flush->marks));
     for (unsigned i = 0; i < store->journal_count; i++) {
@@ -40,7 +40,7 @@ void bookie_flush_begin(struct bookie_flush *flush, bool is_now) {
     flush->file_count = 0;
     rt_buf_clear(&flush->locations);
     rt_list_splice(&flush->ops, &store->flush_ops);
-    marks_snapshot(flush);
+    journal_marks_snapshot(flush);
     bookie_ledgers_turn(store);
     bookie_cache_spares_move(bookie_store_active(store), bookie_store_frozen(store));
     store->halves[store->active].is_frozen = true;
@@ -56,13 +56,13 @@ void bookie_flush_start(struct bookie_store *store) {
     bookie_flush_step_start(&store->flush);
 }
 
-static void spares_free(struct bookie_store *store) {
+static void spare_buffers_free(struct bookie_store *store) {
     bookie_cache_spares_drop(bookie_store_active(store));
     bookie_direct_memory_free(store);
     bookie_appender_chunk_free(&store->flush.appender);
 }
 
-void bookie_flush_spares_watch(struct bookie_store *store) {
+void bookie_flush_arm_spares_timer(struct bookie_store *store) {
     store->spares_seen = bookie_store_active(store)->spare_count;
     rt_timer_after(&store->spares_timer, RT_NS_PER_S);
 }
@@ -72,9 +72,9 @@ static void on_spares_timer(struct rt_timer *timer) {
     struct bookie_store *store = rt_container_of(timer, struct bookie_store, spares_timer);
     if (bookie_flush_is_under_way(store)) return;
     if (bookie_store_active(store)->spare_count < store->spares_seen)
-        bookie_flush_spares_watch(store);
+        bookie_flush_arm_spares_timer(store);
     else
-        spares_free(store);
+        spare_buffers_free(store);
 }
 
 static void on_flush_task(struct rt_task *task) {
@@ -85,7 +85,7 @@ static void on_flush_task(struct rt_task *task) {
         return;
     }
     if (store->failure || !bookie_flush_is_needed(store)) {
-        spares_free(store);
+        spare_buffers_free(store);
         struct rt_list ops;
         rt_list_init(&ops);
         rt_list_splice(&ops, &store->flush_ops);

@@ -6,7 +6,7 @@ struct bookie_dir *bookie_flush_dir(struct bookie_flush *flush) {
     return &flush->store->dirs[flush->dir];
 }
 
-static rt_err open_now(struct bookie_flush *flush) {
+static rt_err ledger_file_open_now(struct bookie_flush *flush) {
     struct bookie_store *store = flush->store;
     struct bookie_appender *appender = &flush->appender;
     const struct bookie_dir *dir = bookie_flush_dir(flush);
@@ -27,7 +27,7 @@ static rt_err open_now(struct bookie_flush *flush) {
 }
 
 // Removes the data of a failed attempt. The index does not refer to it yet.
-static void undo_now(struct bookie_flush *flush) {
+static void failed_flush_undo_now(struct bookie_flush *flush) {
     struct rt_machine *machine = flush->store->machine;
     if (flush->appender.file) rt_file_close_now(flush->appender.file);
     flush->appender.file = NULL;
@@ -53,7 +53,7 @@ static void undo_now(struct bookie_flush *flush) {
     }
 }
 
-static void tails_truncate_now(struct bookie_flush *flush) {
+static void file_tails_truncate_now(struct bookie_flush *flush) {
     for (unsigned i = 0; i < flush->file_count; i++) {
         const struct bookie_flush_file *file = &flush->files[i];
         if (!file->is_unlisted || !file->has_rest) continue;
@@ -67,7 +67,7 @@ static void tails_truncate_now(struct bookie_flush *flush) {
 static void clean_up_now(struct bookie_flush *flush) {
     struct bookie_store *store = flush->store;
     bookie_cache_clear_keeping(&flush->garbage);
-    tails_truncate_now(flush);
+    file_tails_truncate_now(flush);
     for (unsigned i = 0; i < store->dir_count; i++) {
         // Only for statistics and disk checks: on an error the old values remain.
         RT_IGNORE(rt_dir_space_now(store->machine, store->dirs[i].path, &flush->spaces[i]));
@@ -76,7 +76,7 @@ static void clean_up_now(struct bookie_flush *flush) {
 
 rt_err bookie_flush_work(struct bookie_flush *flush) {
     switch (flush->step) {
-    case BOOKIE_FLUSH_OPEN: return open_now(flush);
+    case BOOKIE_FLUSH_OPEN: return ledger_file_open_now(flush);
     case BOOKIE_FLUSH_FILL:
         if (flush->filling.ledger == 0 && !flush->filling.in_ledger)
             bookie_cache_sort(flush->filling.half);
@@ -84,7 +84,7 @@ rt_err bookie_flush_work(struct bookie_flush *flush) {
         return RT_OK;
     case BOOKIE_FLUSH_NAME:
         return rt_dir_sync_now(flush->store->machine, bookie_flush_dir(flush)->path);
-    case BOOKIE_FLUSH_UNDO: undo_now(flush); return RT_OK;
+    case BOOKIE_FLUSH_UNDO: failed_flush_undo_now(flush); return RT_OK;
     case BOOKIE_FLUSH_EXTENTS: bookie_flush_extents(flush); return RT_OK;
     case BOOKIE_FLUSH_CLEAR: clean_up_now(flush); return RT_OK;
     case BOOKIE_FLUSH_WRITE:

@@ -201,7 +201,7 @@ static void load_free(struct bookie_load *load) {
 
 static void file_unuse(struct bookie_store *store, struct bookie_file *file) {
     assert(file->uses > 0);
-    if (--file->uses == 0 && file->is_removed) bookie_files_remove_doomed(store);
+    if (--file->uses == 0 && file->is_removed) bookie_files_remove_obsolete(store);
 }
 
 static void handle_keep(struct bookie_load *load, struct rt_file *opened, bool is_direct) {

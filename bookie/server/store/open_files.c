@@ -73,7 +73,7 @@ static rt_err unknown_file_check(struct comparison *c, const char *path, struct 
     return RT_OK;
 }
 
-static rt_err dir_compare(struct comparison *c, unsigned index) {
+static rt_err dir_compare_with_index(struct comparison *c, unsigned index) {
     struct bookie_store *store = c->store;
     struct bookie_dir *dir = &store->dirs[index];
     struct rt_dir_listing listing = {0};
@@ -94,7 +94,7 @@ static rt_err dir_compare(struct comparison *c, unsigned index) {
     return err;
 }
 
-static rt_err all_seen_check(const struct bookie_store *store, struct rt_why *why) {
+static rt_err missing_files_check(const struct bookie_store *store, struct rt_why *why) {
     for (size_t i = 0; i < store->files.count; i++) {
         if (store->files.items[i]->is_seen) continue;
         const struct bookie_file_record *record = &store->files.items[i]->record;
@@ -111,14 +111,14 @@ rt_err bookie_files_compare_now(struct bookie_store *store, struct rt_buf *lefto
                                 bool *has_moved, struct rt_why *why) {
     struct comparison c = {.store = store, .leftovers = leftovers, .why = why};
     rt_err err = RT_OK;
-    for (unsigned i = 0; !err && i < store->dir_count; i++) err = dir_compare(&c, i);
+    for (unsigned i = 0; !err && i < store->dir_count; i++) err = dir_compare_with_index(&c, i);
     *has_moved = c.has_moved;
-    return err ? err : all_seen_check(store, why);
+    return err ? err : missing_files_check(store, why);
 }
 
 // REMOVING
 
-static rt_err set_aside(struct rt_machine *machine, const char *path) {
+static rt_err unknown_file_rename(struct rt_machine *machine, const char *path) {
     struct rt_buf aside = {0};
     rt_buf_print(&aside, "%s.unknown%c", path, 0);
     rt_log_warn("store", "renamed a ledger file that the index does not know path=%s",
@@ -131,7 +131,7 @@ static rt_err set_aside(struct rt_machine *machine, const char *path) {
 static rt_err leftover_remove(struct rt_machine *machine, const struct leftover *leftover,
                               const char *path) {
     unsigned long long bytes = leftover->size - leftover->kept_size;
-    if (leftover->action == SET_ASIDE) return set_aside(machine, path);
+    if (leftover->action == SET_ASIDE) return unknown_file_rename(machine, path);
     if (leftover->action == REMOVE) {
         rt_log_info("store", "removed a ledger file of an unfinished flush path=%s bytes=%llu",
                     path, bytes);

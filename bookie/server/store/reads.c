@@ -291,7 +291,7 @@ static void target_load(struct bookie_reads *reads, const struct bookie_target *
     rt_err err = RT_OK;
     int64_t single = target->is_single ? target->entry : -1;
     if (!load && single >= 0 && bookie_location_is_compressed(&target->location) &&
-        !bookie_neighbourhoods_note_extent(&reads->store->reading.recent, &target->location))
+        !bookie_neighbourhoods_record_extent(&reads->store->reading.recent, &target->location))
         single = -1;
     if (!load) err = bookie_load_start(reads, &target->location, target->is_covered, single, &load);
     if (err == RT_EAGAIN) {
@@ -472,8 +472,8 @@ void bookie_store_read(struct bookie_store *store, struct bookie_read_op *op) {
         op_complete(store, op, err);
         return;
     }
-    op->is_scattered = op->ahead == 0 && bookie_neighbourhoods_record(&store->reading.recent,
-                                                                      op->ledger->id, op->found);
+    op->is_scattered = op->ahead == 0 && bookie_neighbourhoods_record_entry(
+                                             &store->reading.recent, op->ledger->id, op->found);
     struct bookie_reads *reads = group_of(store, op->ledger);
     op_wait(reads, op);
     group_go_on(reads);

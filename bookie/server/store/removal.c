@@ -29,7 +29,7 @@ struct bookie_removal {
 
 // ON A WORKER
 
-static void name_remove_now(struct bookie_removal *removal) {
+static void file_unlink_now(struct bookie_removal *removal) {
     struct rt_machine *machine = removal->store->machine;
     struct bookie_file *file = removal->file;
     const char *directory = removal->store->dirs[file->record.dir].path;
@@ -52,7 +52,7 @@ static void name_remove_now(struct bookie_removal *removal) {
 
 static void file_shrink_now(struct rt_work *work) {
     struct bookie_removal *removal = rt_container_of(work, struct bookie_removal, work);
-    if (!removal->unnamed) name_remove_now(removal);
+    if (!removal->unnamed) file_unlink_now(removal);
     if (removal->size && rt_file_truncate_now(removal->unnamed, removal->size)) removal->size = 0;
     if (!removal->size && removal->unnamed) rt_file_close_now(removal->unnamed);
 }
@@ -64,7 +64,7 @@ static bool is_urgent(const struct bookie_removal *removal) {
     return removal->store->closed || dir->is_full || dir->has_no_space;
 }
 
-static void short_step_adapt(struct bookie_removal *removal, uint64_t took_ns) {
+static void shrink_step_size_adapt(struct bookie_removal *removal, uint64_t took_ns) {
     if (took_ns > 2 * STEP_NS && removal->short_step > STEP_BYTES_MIN) removal->short_step /= 2;
     if (took_ns < STEP_NS && removal->short_step < STEP_BYTES) removal->short_step *= 2;
 }
@@ -72,11 +72,11 @@ static void short_step_adapt(struct bookie_removal *removal, uint64_t took_ns) {
 static void on_file_shrunk(struct rt_work *work) {
     struct bookie_removal *removal = rt_container_of(work, struct bookie_removal, work);
     struct bookie_store *store = removal->store;
-    uint64_t wait_ns = bookie_store_pace_charge(store, removal->begun_ns);
+    uint64_t wait_ns = bookie_store_pace_background_work(store, removal->begun_ns);
     if (removal->size) {
         uint64_t took_ns = rt_loop_clock(store->loop) - removal->begun_ns;
         uint64_t pause_ns = PAUSE_FACTOR * took_ns;
-        short_step_adapt(removal, took_ns);
+        shrink_step_size_adapt(removal, took_ns);
         if (wait_ns > pause_ns && !is_urgent(removal)) pause_ns = wait_ns;
         rt_timer_after(&removal->pause, pause_ns > THROTTLE_MIN_NS ? pause_ns : THROTTLE_MIN_NS);
         return;
@@ -84,7 +84,7 @@ static void on_file_shrunk(struct rt_work *work) {
     bookie_file_free(removal->file);
     rt_free(removal);
     store->is_removing = false;
-    bookie_files_remove_doomed(store);
+    bookie_files_remove_obsolete(store);
     bookie_store_maybe_close(store);
 }
 
@@ -101,7 +101,7 @@ static void shrink_start_fire(struct rt_timer *timer) {
     rt_work_submit(&removal->work, store->loop, file_shrink_now, on_file_shrunk, "store.remove");
 }
 
-void bookie_files_remove_doomed(struct bookie_store *store) {
+void bookie_files_remove_obsolete(struct bookie_store *store) {
     if (store->scans > 0 || store->is_removing) return;
     rt_list_each (link, &store->doomed) {
         struct bookie_file *file = rt_container_of(link, struct bookie_file, list);

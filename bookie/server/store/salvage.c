@@ -15,7 +15,8 @@ static const char *path_in(const struct bookie_store_options *options, const cha
     return path;
 }
 
-static void dropped_log(struct bookie_rebuild *rebuild, const struct bookie_location *location) {
+static void dropped_extent_log(struct bookie_rebuild *rebuild,
+                               const struct bookie_location *location) {
     enum { LINES_MAX = 100 };
     if (rebuild->dropped > LINES_MAX) return;
     rt_log_warn("store",
@@ -64,7 +65,7 @@ static rt_err index_rebuild(struct rt_machine *machine, const struct bookie_stor
     rebuild.in_limbo = false;  // the loss check knows which ledgers need that
     rebuild.verifies = salvage->verifies && !salvage->is_rebuilt;
     rebuild.omits_unproven = !salvage->verifies;
-    rebuild.on_dropped = dropped_log;
+    rebuild.on_dropped = dropped_extent_log;
     if (!err) err = bookie_rebuild_ledgers_now(&rebuild, why);
     salvage->extents = rebuild.extents;
     salvage->dropped = rebuild.dropped;

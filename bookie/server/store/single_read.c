@@ -10,7 +10,8 @@ enum { NEIGHBOURS = 4, ENTRIES_MIN = 4, EXTENT_BYTES_MIN = 16 << 10 };
 // Extra bytes to read, as the start of an LZ4 block compresses worse than the rest.
 enum { FRONT_SLACK = 2 << 10 };
 
-static bool place_note(struct bookie_neighbourhoods *recent, int64_t ledger, uint64_t number) {
+static bool recent_read_record(struct bookie_neighbourhoods *recent, int64_t ledger,
+                               uint64_t number) {
     const uint64_t odd = UINT64_C(0x9e3779b97f4a7c15);
     uint64_t hash = ((uint64_t)ledger * odd + number + 1) * odd;
     uint64_t *place = &recent->hashes[(hash >> 32) % BOOKIE_NEIGHBOURHOODS];
@@ -19,15 +20,15 @@ static bool place_note(struct bookie_neighbourhoods *recent, int64_t ledger, uin
     return is_first;
 }
 
-bool bookie_neighbourhoods_record(struct bookie_neighbourhoods *recent, int64_t ledger,
-                                  int64_t entry) {
-    return place_note(recent, ledger, (uint64_t)entry / NEIGHBOURS);
+bool bookie_neighbourhoods_record_entry(struct bookie_neighbourhoods *recent, int64_t ledger,
+                                        int64_t entry) {
+    return recent_read_record(recent, ledger, (uint64_t)entry / NEIGHBOURS);
 }
 
-bool bookie_neighbourhoods_note_extent(struct bookie_neighbourhoods *recent,
-                                       const struct bookie_location *location) {
+bool bookie_neighbourhoods_record_extent(struct bookie_neighbourhoods *recent,
+                                         const struct bookie_location *location) {
     const uint64_t no_entry = UINT64_C(1) << 63;  // keeps extents apart from entries
-    return place_note(recent, location->ledger, (uint64_t)location->first | no_entry);
+    return recent_read_record(recent, location->ledger, (uint64_t)location->first | no_entry);
 }
 
 bool bookie_single_read_is_cheaper(const struct bookie_location *location) {
@@ -55,7 +56,7 @@ static bool bytes_read_now(struct rt_file *file, uint64_t offset, uint8_t *memor
     return size && !rt_file_read_now(file, offset, memory, size, &got) && got == size;
 }
 
-static size_t tables_end(const struct bookie_location *location) {
+static size_t extent_tables_end(const struct bookie_location *location) {
     bool has_gaps = (uint64_t)(location->last - location->first) + 1 != location->count;
     return bookie_extent_size(location->count, 0, has_gaps);
 }
@@ -64,7 +65,7 @@ static size_t tables_end(const struct bookie_location *location) {
 // Returns where the last of them ends.
 static size_t items_locate(struct bookie_singles *singles, const struct bookie_location *location,
                            const uint8_t *front) {
-    const struct rt_bytes tables = RT_BYTES(front, tables_end(location));
+    const struct rt_bytes tables = RT_BYTES(front, extent_tables_end(location));
     size_t end = 0;
     for (struct bookie_single *at = singles->items; at < singles->items + singles->count; at++) {
         if (!bookie_extent_locate(tables, at->entry, &at->start, &at->size) ||
@@ -99,8 +100,8 @@ static void items_take_now(struct bookie_singles *singles, struct rt_file *file,
 
 static void plain_read_now(struct bookie_singles *singles, struct rt_file *file,
                            const struct bookie_location *location) {
-    uint8_t *tables = rt_alloc(tables_end(location));
-    if (bytes_read_now(file, location->offset, tables, tables_end(location)) &&
+    uint8_t *tables = rt_alloc(extent_tables_end(location));
+    if (bytes_read_now(file, location->offset, tables, extent_tables_end(location)) &&
         items_locate(singles, location, tables))
         items_take_now(singles, file, location, NULL);
     rt_free(tables);
@@ -133,7 +134,7 @@ static size_t stored_guess(const struct bookie_location *location, uint64_t size
 }
 
 // Fills `plain` with the first `end` bytes of the extent as if it were not compressed.
-static bool front_unpack_now(struct front *front, size_t end) {
+static bool extent_prefix_decompress_now(struct front *front, size_t end) {
     const size_t size = end - BOOKIE_EXTENT_HEADER;
     for (size_t wanted = stored_guess(front->location, size);; wanted = SIZE_MAX) {
         if (!front_read_now(front, wanted)) return false;
@@ -166,10 +167,10 @@ static void compressed_read_now(struct bookie_singles *singles, struct rt_file *
     front.stored = front.plain + room;
     const size_t guess = stored_guess(location, end_guess(singles, location));
     size_t end = 0;
-    bool is_unpacked = tables_end(location) <= room && front_read_now(&front, guess) &&
-                       front_unpack_now(&front, tables_end(location)) &&
+    bool is_unpacked = extent_tables_end(location) <= room && front_read_now(&front, guess) &&
+                       extent_prefix_decompress_now(&front, extent_tables_end(location)) &&
                        (end = items_locate(singles, location, front.plain)) &&
-                       front_unpack_now(&front, end);
+                       extent_prefix_decompress_now(&front, end);
     if (is_unpacked) items_take_now(singles, file, location, front.plain);
     for (unsigned i = 0; !is_unpacked && i < singles->count; i++) singles->items[i].size = 0;
     singles->read_bytes = front.stored_size;

@@ -23,11 +23,11 @@ struct bookie_neighbourhoods {
 };
 
 // Notes a read, and returns whether it is the first recent one near this entry.
-bool bookie_neighbourhoods_record(struct bookie_neighbourhoods *recent, int64_t ledger,
-                                  int64_t entry);
+bool bookie_neighbourhoods_record_entry(struct bookie_neighbourhoods *recent, int64_t ledger,
+                                        int64_t entry);
 // Like the function above, for a read anywhere in a compressed extent.
-bool bookie_neighbourhoods_note_extent(struct bookie_neighbourhoods *recent,
-                                       const struct bookie_location *location);
+bool bookie_neighbourhoods_record_extent(struct bookie_neighbourhoods *recent,
+                                         const struct bookie_location *location);
 
 static inline bool bookie_location_is_compressed(const struct bookie_location *location) {
     return location->stored_size < location->plain_size;

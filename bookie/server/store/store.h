@@ -238,7 +238,8 @@ rt_err bookie_store_put_direct(struct bookie_store *store, struct bookie_ledger 
 // Reports how long an add took to become durable; background work gives way while adds are slow
 // (store/pace.h). A copy by re-replication is such work: for it the result is the time by which its
 // answer should be delayed, else 0.
-uint64_t bookie_store_pace_add(struct bookie_store *store, uint64_t took_ns, bool is_copy);
+uint64_t bookie_store_record_add_latency(struct bookie_store *store, uint64_t took_ns,
+                                         bool is_copy);
 
 // Reads from the caches. RT_EAGAIN: use bookie_store_read(). The caller has to drop the slice.
 rt_err bookie_store_try_read(struct bookie_store *store, struct bookie_ledger *ledger,

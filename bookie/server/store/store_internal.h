@@ -176,7 +176,7 @@ void bookie_flush_retry(struct bookie_store *store);  // after space may have be
 
 // Charges a step of background work to the budget of the disk, and returns how long the next one
 // has to wait.
-uint64_t bookie_store_pace_charge(struct bookie_store *store, uint64_t begun_ns);
+uint64_t bookie_store_pace_background_work(struct bookie_store *store, uint64_t begun_ns);
 
 // COMMITS (commit.c)
 
@@ -249,7 +249,7 @@ bool bookie_dirs_have_other(const struct bookie_store *store, unsigned dir);
 // directory is used, because compaction frees more there than it takes.
 int bookie_dirs_pick_for(struct bookie_store *store, const struct bookie_file_record *source);
 void bookie_handle_close_later(struct bookie_store *store, struct rt_file *handle);
-void bookie_files_remove_doomed(struct bookie_store *store);
+void bookie_files_remove_obsolete(struct bookie_store *store);
 
 // The error of a failed write while the store is opened (bookie_store_open_now()).
 static inline rt_err bookie_opening_write_err(rt_err err) {

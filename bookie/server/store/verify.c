@@ -160,7 +160,7 @@ static void verify_ran(struct rt_work *work) {
     if (v->is_opening) {
         v->is_opening = false;
         v->store->scans--;
-        bookie_files_remove_doomed(v->store);
+        bookie_files_remove_obsolete(v->store);
     }
     if (v->extents) bookie_index_read_failed(v->store, err);
     // The file was compacted, and its removal shortens it, which looks like damage.
@@ -177,7 +177,7 @@ static void verify_ran(struct rt_work *work) {
     v->paced_bytes = v->op->bytes;
     uint64_t rate = v->op->bytes_per_s;
     uint64_t pause_ns = rate ? bytes * RT_NS_PER_S / rate : 0;
-    uint64_t wait_ns = bookie_store_pace_charge(v->store, v->step_begun_ns);
+    uint64_t wait_ns = bookie_store_pace_background_work(v->store, v->step_begun_ns);
     rt_timer_after(&v->pause, pause_ns > wait_ns ? pause_ns : wait_ns);
 }
 

@@ -6,7 +6,7 @@
 #include "broker/auth/rules/ruling.h"
 
 // Whether an ACL allows Read on the topic by its own name, and not by a prefix or `*`.
-bool broker_rules_name_reader(const struct broker_subject *subject,
-                              const struct broker_name *topic);
+bool broker_rules_allow_read_by_name(const struct broker_subject *subject,
+                                     const struct broker_name *topic);
 
 #endif

@@ -55,9 +55,9 @@ static bool variable_expand(struct rt_bytes *rest, const char *variable, struct 
 
 // Only topic permissions have variables. {client_id} has a value only in RabbitMQ's MQTT, and
 // otherwise stands for itself.
-static struct rt_pattern *search_new(const struct broker_rabbitmq_permission *permission,
-                                     size_t right, struct rt_bytes principal, struct rt_bytes vhost,
-                                     struct rt_why *why) {
+static struct rt_pattern *permission_regex_compile(
+    const struct broker_rabbitmq_permission *permission, size_t right, struct rt_bytes principal,
+    struct rt_bytes vhost, struct rt_why *why) {
     const size_t prefix = strlen(BROKER_PRINCIPAL_PREFIX);
     const struct rt_bytes user = rt_bytes_skip(principal, principal.size < prefix ? 0 : prefix);
     struct rt_buf text = {0};
@@ -92,7 +92,7 @@ rt_err broker_rabbitmq_compile(struct rt_bytes principal,
             searches[right] = searches[right - 1];
         if (searches[right] || is_everything(expression)) continue;
         struct rt_pattern *search =
-            search_new(permission, right, principal, RT_BYTES_LITERAL("v"), why);
+            permission_regex_compile(permission, right, principal, RT_BYTES_LITERAL("v"), why);
         if (!search) {
             broker_rabbitmq_free(permission);
             return rt_why_prefix(why, RT_EINVAL, "the pattern '%s'", names[right]);
@@ -132,8 +132,8 @@ static struct broker_ruling permission_find(const struct broker_subject *subject
     return (struct broker_ruling){.verdict = BROKER_RULES_SILENT};
 }
 
-static bool permits(const struct broker_ruling *found, const struct broker_request *query,
-                    struct rt_bytes name) {
+static bool permission_allows(const struct broker_ruling *found, const struct broker_request *query,
+                              struct rt_bytes name) {
     const struct broker_rabbitmq_permission *permission = &found->rule->permission;
     size_t right = query->operation == BROKER_OP_WRITE ? WRITE : READ;
     if (query->operation == BROKER_OP_CONFIGURE && !permission->is_of_topics)
@@ -144,8 +144,8 @@ static bool permits(const struct broker_ruling *found, const struct broker_reque
     if (name.size > NAME_SIZE_MAX) return false;
     if (permission->compiled->searches[right])
         return rt_pattern_matches(permission->compiled->searches[right], name);
-    struct rt_pattern *search =
-        search_new(permission, right, rt_bytes_of(found->of->principal), query->client, NULL);
+    struct rt_pattern *search = permission_regex_compile(
+        permission, right, rt_bytes_of(found->of->principal), query->client, NULL);
     bool matches = search && rt_pattern_matches(search, name);
     rt_pattern_free(search);
     return matches;
@@ -159,7 +159,7 @@ struct broker_ruling broker_rabbitmq_ask(const struct broker_subject *subject,
     // An exchange without a topic permission has no limit on its keys.
     if (!ruling.rule) return is_of_key ? permission_find(subject, NULL) : ruling;
     if (query->resource == BROKER_ON_EXCHANGE && !name.size) name = RT_BYTES_LITERAL("amq.default");
-    if (query->resource != BROKER_ON_VHOST && !permits(&ruling, query, name))
+    if (query->resource != BROKER_ON_VHOST && !permission_allows(&ruling, query, name))
         ruling.verdict = BROKER_RULES_OMIT;
     return ruling;
 }

@@ -84,7 +84,7 @@ enum broker_operation broker_operation_named(struct rt_bytes word) {
 // CHECKING
 
 // Returns the number of the rule's texts, of which the first is its name.
-static size_t texts_of(struct broker_rule *rule, struct rt_bytes *texts[4]) {
+static size_t rule_text_fields_list(struct broker_rule *rule, struct rt_bytes *texts[4]) {
     size_t count = 0;
     if (rule->kind == BROKER_RULE_KAFKA) {
         texts[count++] = &rule->acl.name;
@@ -131,11 +131,11 @@ static rt_err acl_check(const struct broker_acl *acl, struct rt_why *why) {
 }
 
 // Checks the rule, copies its texts into the arena, and derives what matching needs.
-static rt_err rule_complete(struct rt_bytes principal, struct broker_rule *rule,
-                            struct rt_arena *arena, struct rt_why *why) {
+static rt_err rule_validate_and_prepare(struct rt_bytes principal, struct broker_rule *rule,
+                                        struct rt_arena *arena, struct rt_why *why) {
     const bool is_for_all = rt_bytes_equal(principal, RT_BYTES_LITERAL(BROKER_PRINCIPAL_EVERYBODY));
     struct rt_bytes *texts[4];
-    for (size_t i = 0, count = texts_of(rule, texts); i < count; i++) {
+    for (size_t i = 0, count = rule_text_fields_list(rule, texts); i < count; i++) {
         rt_err err = text_check(*texts[i], BROKER_RULE_TEXT_SIZE_MAX, "A text of a rule", why);
         if (err) return err;
         *texts[i] = rt_bytes_of(texts[i]->size ? rt_arena_text(arena, *texts[i]) : "");
@@ -156,7 +156,7 @@ rt_err broker_rule_check(struct rt_bytes principal, const struct broker_rule *ru
     struct broker_rule copy = *rule;
     struct rt_arena arena = {0};
     rt_err err = principal_check(principal, why);
-    if (!err) err = rule_complete(principal, &copy, &arena, why);
+    if (!err) err = rule_validate_and_prepare(principal, &copy, &arena, why);
     if (!err && copy.kind == BROKER_RULE_RABBITMQ) broker_rabbitmq_free(&copy.permission);
     rt_arena_fini(&arena);
     return err;
@@ -233,7 +233,7 @@ static rt_err list_parse(struct broker_rules *rules, enum broker_rule_kind kind,
     while (list->count < json_array_size(items)) {
         struct broker_rule *rule = &list->items[list->count];
         rt_err err = rule_read(kind, json_array_get(items, list->count), rule, why);
-        if (!err) err = rule_complete(rt_bytes_of(rules->principal), rule, arena, why);
+        if (!err) err = rule_validate_and_prepare(rt_bytes_of(rules->principal), rule, arena, why);
         if (err) return err;
         list->count++;
         if (kind == BROKER_RULE_RABBITMQ) rules->outside_bytes += rule->permission.compiled_bytes;
@@ -246,7 +246,7 @@ static rt_err list_parse(struct broker_rules *rules, enum broker_rule_kind kind,
     return RT_OK;
 }
 
-static rt_err lists_check(const json_t *value, struct rt_why *why) {
+static rt_err rule_arrays_check(const json_t *value, struct rt_why *why) {
     size_t lists = 0, count = 0;
     for (size_t kind = 0; kind < BROKER_RULE_KINDS; kind++) {
         lists += json_is_array(json_object_get(value, kinds[kind]));
@@ -264,7 +264,7 @@ static rt_err lists_check(const json_t *value, struct rt_why *why) {
 rt_err broker_rules_parse(struct rt_bytes principal, const json_t *value, struct rt_arena *arena,
                           struct broker_rules **rules, struct rt_why *why) {
     rt_err err = principal_check(principal, why);
-    if (!err) err = lists_check(value, why);
+    if (!err) err = rule_arrays_check(value, why);
     if (err) return err;
     struct broker_rules *parsed = rt_arena_zero(arena, 1, sizeof(*parsed));
     parsed->principal = rt_arena_text(arena, principal);
@@ -333,7 +333,7 @@ static size_t rule_find(const json_t *items, const struct broker_rule *rule) {
     static const char *const keys[BROKER_RULE_KINDS] = {"name", "exchange", "topic"};
     struct broker_rule other = *rule;
     struct rt_bytes *texts[4];
-    texts_of(&other, texts);
+    rule_text_fields_list(&other, texts);
     const struct rt_bytes name = *texts[0];
     size_t at = 0;
     for (; at < json_array_size(items); at++) {

@@ -110,8 +110,8 @@ void broker_rule_print(const char *principal, const struct broker_rule *rule, st
 
 // Finds an ACL that allows the use of a group or transactional id by name, not by "*". `request`
 // gives the name to look for; NULL: any.
-const struct broker_rule *broker_rules_claim(const struct broker_rules *rules,
-                                             const struct broker_request *request);
+const struct broker_rule *broker_rules_find_claim(const struct broker_rules *rules,
+                                                  const struct broker_request *request);
 
 const char *broker_rule_kind_name(enum broker_rule_kind kind);  // as in the JSON form
 // Kafka's spelling: "TransactionalId", "DescribeConfigs". The search ignores case, '-' and '_', and

@@ -26,22 +26,22 @@ static bool is_wildcard(struct rt_bytes text) {
     return rt_bytes_equal(text, RT_BYTES_LITERAL("*"));
 }
 
-static bool names_all(const struct broker_acl *acl, const struct query *query) {
+static bool acl_is_wildcard(const struct broker_acl *acl, const struct query *query) {
     (void)query;
     return !acl->is_prefixed && is_wildcard(acl->name);
 }
 
-static bool names_any(const struct broker_acl *acl, const struct query *query) {
+static bool acl_matches_always(const struct broker_acl *acl, const struct query *query) {
     (void)acl, (void)query;
     return true;
 }
 
 // Returns whether the ACL covers `name`. A Deny on a topic applies however the two names are
 // spelled (broker/names/kafka.h).
-static bool acl_names(const struct broker_acl *acl, struct rt_bytes name) {
+static bool acl_covers_name(const struct broker_acl *acl, struct rt_bytes name) {
     if (acl->denies && acl->resource == BROKER_ON_TOPIC &&
         (acl->is_prefixed || name.size == acl->name.size) &&
-        broker_spelling_starts_with(name, acl->name))
+        broker_unescaped_name_starts_with(name, acl->name))
         return true;
     if (acl->is_prefixed) return rt_bytes_starts_with(name, acl->name);
     return is_wildcard(acl->name) || rt_bytes_equal(name, acl->name);
@@ -77,7 +77,8 @@ static struct broker_ruling acl_find(const struct query *query, bool denies) {
             if (acl->denies != denies || acl->resource != query->resource ||
                 !operation_matches(acl, query->operation) || !host_matches(acl, subject))
                 continue;
-            if (query->name_matches ? query->name_matches(acl, query) : acl_names(acl, query->name))
+            if (query->name_matches ? query->name_matches(acl, query)
+                                    : acl_covers_name(acl, query->name))
                 return (struct broker_ruling){denies ? BROKER_RULES_DENY : BROKER_RULES_ALLOW,
                                               all[i], rule};
         }
@@ -95,8 +96,8 @@ static struct broker_ruling acls_evaluate(const struct query *query) {
 // Topics for dead letters and retries are named TOPIC-SUBSCRIPTION-DLQ and
 // TOPIC-SUBSCRIPTION-RETRY. TOPIC and SUBSCRIPTION may contain hyphens, so every possible split
 // counts. Geminga 0.4 may have left a topic with the suffix -unsent for any of these topics.
-bool broker_rules_name_copy(struct rt_bytes name, struct rt_bytes source) {
-    if (!broker_spelling_starts_with(name, source)) return false;
+bool broker_rules_is_same_or_derived_topic(struct rt_bytes name, struct rt_bytes source) {
+    if (!broker_unescaped_name_starts_with(name, source)) return false;
     struct rt_bytes rest = rt_bytes_skip(name, source.size);
     if (rt_bytes_ends_with(rest, BROKER_UNSENT_SUFFIX)) rest.size -= strlen(BROKER_UNSENT_SUFFIX);
     return !rest.size || (rest.data[0] == '-' &&
@@ -105,16 +106,16 @@ bool broker_rules_name_copy(struct rt_bytes name, struct rt_bytes source) {
 
 // Returns whether the ACL names the topic or, for Read, a source of its messages. The topic of
 // MQTT's sessions holds copies from any topic.
-static bool names_origin(const struct broker_acl *acl, const struct query *query) {
-    if (acl_names(acl, query->name)) return true;
+static bool acl_covers_topic_or_origin(const struct broker_acl *acl, const struct query *query) {
+    if (acl_covers_name(acl, query->name)) return true;
     return query->operation == BROKER_OP_READ &&
-           (broker_rules_name_copy(query->name, acl->name) ||
+           (broker_rules_is_same_or_derived_topic(query->name, acl->name) ||
             rt_bytes_equal(query->name, RT_BYTES_LITERAL(BROKER_SESSIONS_TOPIC)));
 }
 
 static struct broker_ruling topic_denial(struct query query, struct rt_bytes name) {
     query.name = name;
-    query.name_matches = names_origin;
+    query.name_matches = acl_covers_topic_or_origin;
     return acl_find(&query, true);
 }
 
@@ -130,14 +131,14 @@ static struct broker_ruling topic_allowance(struct query query) {
     return ruling;
 }
 
-static bool names_literally(const struct broker_acl *acl, const struct query *query) {
+static bool acl_matches_literally(const struct broker_acl *acl, const struct query *query) {
     return !acl->is_prefixed && !is_wildcard(acl->name) && rt_bytes_equal(acl->name, query->name);
 }
 
-bool broker_rules_name_reader(const struct broker_subject *subject,
-                              const struct broker_name *topic) {
+bool broker_rules_allow_read_by_name(const struct broker_subject *subject,
+                                     const struct broker_name *topic) {
     const struct query query = {subject, BROKER_ON_TOPIC, BROKER_OP_READ,
-                                broker_name_base_local(topic), names_literally};
+                                broker_name_base_local(topic), acl_matches_literally};
     return topic_allowance(query).rule != NULL;
 }
 
@@ -156,17 +157,17 @@ static struct broker_ruling topic_evaluate(struct query query, const struct brok
     return ruling.rule ? ruling : topic_allowance(query);
 }
 
-static bool covers_name(const struct broker_acl *denial, const struct query *query) {
-    return denial->is_prefixed && acl_names(denial, query->name);
+static bool prefix_denial_covers_name(const struct broker_acl *denial, const struct query *query) {
+    return denial->is_prefixed && acl_covers_name(denial, query->name);
 }
 
 // Returns whether this Allow covers a name that is not denied, as in Kafka's
 // authorizeByResourceType.
-static bool names_undenied(const struct broker_acl *acl, const struct query *query) {
+static bool acl_covers_undenied_name(const struct broker_acl *acl, const struct query *query) {
     struct query denials = *query;
     denials.name = acl->name;
-    denials.name_matches = acl->is_prefixed ? covers_name : NULL;
-    return names_all(acl, query) || !acl_find(&denials, true).rule;
+    denials.name_matches = acl->is_prefixed ? prefix_denial_covers_name : NULL;
+    return acl_is_wildcard(acl, query) || !acl_find(&denials, true).rule;
 }
 
 // Evaluates the ACLs for a whole namespace. One denied topic denies a call that reads or changes
@@ -174,9 +175,9 @@ static bool names_undenied(const struct broker_acl *acl, const struct query *que
 static struct broker_ruling namespace_evaluate(struct query query, bool accepts_any_topic) {
     if (query.operation == BROKER_OP_ALL) return (struct broker_ruling){0};
     const bool needs_all = !accepts_any_topic && query.operation != BROKER_OP_DESCRIBE;
-    query.name_matches = needs_all ? names_any : names_all;
+    query.name_matches = needs_all ? acl_matches_always : acl_is_wildcard;
     const struct broker_ruling denial = acl_find(&query, true);
-    query.name_matches = accepts_any_topic ? names_undenied : names_all;
+    query.name_matches = accepts_any_topic ? acl_covers_undenied_name : acl_is_wildcard;
     return denial.rule ? denial : acl_find(&query, false);
 }
 
@@ -253,20 +254,20 @@ struct broker_ruling broker_rules_ask(const struct broker_subject *subject,
                                               : broker_rabbitmq_ask(subject, access);
 }
 
-static bool acl_claims(const struct broker_acl *acl) {
+static bool acl_claims_group_or_txn_id(const struct broker_acl *acl) {
     const bool is_of_group = acl->resource == BROKER_ON_GROUP;
-    return !acl->denies && !names_all(acl, NULL) &&
+    return !acl->denies && !acl_is_wildcard(acl, NULL) &&
            (is_of_group || acl->resource == BROKER_ON_TRANSACTIONAL_ID) &&
            operation_matches(acl, is_of_group ? BROKER_OP_READ : BROKER_OP_WRITE);
 }
 
-const struct broker_rule *broker_rules_claim(const struct broker_rules *rules,
-                                             const struct broker_request *access) {
+const struct broker_rule *broker_rules_find_claim(const struct broker_rules *rules,
+                                                  const struct broker_request *access) {
     const struct broker_rule_list *acls = &rules->of[BROKER_RULE_KAFKA];
     for (size_t i = 0; i < acls->count; i++) {
         const struct broker_acl *acl = &acls->items[i].acl;
-        if (acl_claims(acl) &&
-            (!access || (acl->resource == access->resource && acl_names(acl, access->name))))
+        if (acl_claims_group_or_txn_id(acl) &&
+            (!access || (acl->resource == access->resource && acl_covers_name(acl, access->name))))
             return &acls->items[i];
     }
     return NULL;

@@ -37,6 +37,6 @@ struct broker_ruling broker_rules_ask(const struct broker_subject *subject,
                                       const struct broker_access_request *request);
 // Returns whether `name` is the topic `source`, or by its name holds that topic's dead letters,
 // retries or unsent messages. A Deny of Read on `source` then applies to it. Both are local names.
-bool broker_rules_name_copy(struct rt_bytes name, struct rt_bytes source);
+bool broker_rules_is_same_or_derived_topic(struct rt_bytes name, struct rt_bytes source);
 
 #endif

@@ -13,7 +13,7 @@ const struct tables_copy *tables_latest(const struct broker_tables *tables) {
     return tables->draft ? tables->draft : tables->published;
 }
 
-static void copy_reserve(struct tables_copy *copy) {
+static void table_slot_reserve(struct tables_copy *copy) {
     copy->tables = rt_realloc(copy->tables, (copy->count + 1) * sizeof(struct broker_table *));
 }
 
@@ -25,18 +25,18 @@ static struct tables_copy *draft_ensure(struct broker_tables *tables) {
     if (published) *draft = *published;
     draft->generation++;
     draft->tables = NULL;
-    copy_reserve(draft);
+    table_slot_reserve(draft);
     if (published)
         memcpy(draft->tables, published->tables, draft->count * sizeof(struct broker_table *));
     return draft;
 }
 
-static void table_outdate(struct broker_tables *tables, struct broker_table *table) {
+static void table_free_later(struct broker_tables *tables, struct broker_table *table) {
     table->next_outdated = tables->outdated_tables;
     tables->outdated_tables = table;
 }
 
-static void bucket_outdate(struct broker_tables *tables, struct bucket *bucket) {
+static void bucket_free_later(struct broker_tables *tables, struct bucket *bucket) {
     if (!bucket) return;
     bucket->next_outdated = tables->outdated_buckets;
     tables->outdated_buckets = bucket;
@@ -53,9 +53,9 @@ static struct broker_table *table_draft_ensure(struct broker_tables *tables,
     struct broker_table *table = rt_alloc_zero(1, size + space.size + 1);
     if (known) {
         memcpy(table, known, size);
-        table_outdate(tables, known);
+        table_free_later(tables, known);
     } else {
-        copy_reserve(draft);
+        table_slot_reserve(draft);
         memmove(&draft->tables[at + 1], &draft->tables[at],
                 (draft->count++ - at) * sizeof(struct broker_table *));
     }
@@ -81,8 +81,9 @@ static void bucket_charge(const struct broker_tables *tables, struct rt_bytes sp
     rt_account_drop(account);
 }
 
-void tables_put(struct broker_tables *tables, enum broker_table_kind kind, struct rt_bytes space,
-                const char *id, unsigned number, struct bucket *bucket) {
+void tables_put_bucket(struct broker_tables *tables, enum broker_table_kind kind,
+                       struct rt_bytes space, const char *id, unsigned number,
+                       struct bucket *bucket) {
     struct broker_table *table = table_draft_ensure(tables, kind, space);
     struct bucket *old = table->buckets[number];
     snprintf(table->id, sizeof(table->id), "%s", id);
@@ -91,7 +92,7 @@ void tables_put(struct broker_tables *tables, enum broker_table_kind kind, struc
         table->bytes -= old->charge.bytes;
         table->damaged_count -= old->is_damaged;
     }
-    bucket_outdate(tables, old);
+    bucket_free_later(tables, old);
     table->buckets[number] = bucket;
     if (!bucket) return;
     bucket_charge(tables, space, bucket);
@@ -104,8 +105,8 @@ static void table_remove(struct broker_tables *tables, size_t at) {
     struct tables_copy *draft = draft_ensure(tables);
     struct broker_table *table = draft->tables[at];
     for (unsigned i = 0; i < bucket_count(table->kind); i++)
-        bucket_outdate(tables, table->buckets[i]);
-    table_outdate(tables, table);
+        bucket_free_later(tables, table->buckets[i]);
+    table_free_later(tables, table);
     memmove(&draft->tables[at], &draft->tables[at + 1],
             (--draft->count - at) * sizeof(struct broker_table *));
 }
@@ -145,9 +146,9 @@ static void watches_notify(struct tables_loop *own, enum broker_table_kind kind,
 
 // Notifies the watches of each entry of `bucket` that `other` lacks or, with `or_differs`, has with
 // another value.
-static void entries_notify(struct tables_loop *own, const struct broker_table *table,
-                           const struct bucket *bucket, const struct bucket *other,
-                           bool or_differs) {
+static void entry_differences_notify(struct tables_loop *own, const struct broker_table *table,
+                                     const struct bucket *bucket, const struct bucket *other,
+                                     bool or_differs) {
     for (size_t i = 0; bucket && i < bucket->count; i++) {
         const struct broker_entry *entry = &bucket->entries[i].entry;
         const struct bucket_entry *found = bucket_find(other, entry->key);
@@ -169,8 +170,8 @@ static void table_changes_notify(struct tables_loop *own, const struct broker_ta
         const struct bucket *x = bucket_at(old, i), *y = bucket_at(new, i);
         if (x == y) continue;
         has_damage |= (x && x->is_damaged) || (y && y->is_damaged);
-        entries_notify(own, table, y, x, true);
-        entries_notify(own, table, x, y, false);
+        entry_differences_notify(own, table, y, x, true);
+        entry_differences_notify(own, table, x, y, false);
     }
     if (has_damage) watches_notify(own, table->kind, table->space, RT_BYTES("", 0));
 }
@@ -190,7 +191,7 @@ static void changes_notify(struct tables_loop *own, const struct tables_copy *ol
     }
 }
 
-static void copy_install(struct tables_loop *own, const struct tables_copy *copy) {
+static void tables_copy_install(struct tables_loop *own, const struct tables_copy *copy) {
     const struct tables_copy *old = own->copy;
     own->copy = copy;
     own->generation = copy->generation;
@@ -219,7 +220,7 @@ static void outdated_free(struct broker_tables *tables) {
 
 static void draft_distribute(struct rt_task *task) {
     struct broker_tables *tables = rt_container_of(task, struct broker_tables, handing);
-    copy_install(&tables->loops[tables->handing_to], tables->draft);
+    tables_copy_install(&tables->loops[tables->handing_to], tables->draft);
     if (tables->handing_to > 0) {
         rt_task_init(task, draft_distribute, "tables.hand");
         return rt_post(tables->loops[--tables->handing_to].loop, task);

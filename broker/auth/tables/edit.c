@@ -160,8 +160,8 @@ static rt_err value_check(const struct table_editor *self, struct rt_bytes key, 
 enum { FREE_ORIGINS_BYTES = 4096 };
 
 // Checks the new value against the size and memory limits. `taken` is the memory that it needs.
-static rt_err size_admit(struct merging *merging, struct rt_bytes key, size_t text_size,
-                         size_t taken, struct rt_why *why) {
+static rt_err entry_size_admit(struct merging *merging, struct rt_bytes key, size_t text_size,
+                               size_t taken, struct rt_why *why) {
     struct table_editor *self = merging->editor;
     size_t old = stored_size(key, merging->text.size), new = stored_size(key, text_size);
     size_t growth = taken > merging->taken ? taken - merging->taken : 0;
@@ -201,8 +201,8 @@ static rt_err item_merge(struct merging *merging, const struct place *place, str
     if (!err && value) rt_json_print(value, text);
     json_decref(value);
     if (err) return err;
-    return size_admit(merging, place->key, text->size,
-                      bucket_entry_bytes(place->key, text->size, parsed_bytes), why);
+    return entry_size_admit(merging, place->key, text->size,
+                            bucket_entry_bytes(place->key, text->size, parsed_bytes), why);
 }
 
 static void item_apply(struct merging *merging, const struct place *place) {
@@ -250,7 +250,8 @@ static void key_apply(struct merging *merging, struct place *places, size_t coun
 
 // Prints the entries before `key`, or all that are left if it is NULL, and skips the entry of
 // `key`.
-static void entries_keep(struct merging *merging, size_t *at, const struct rt_bytes *key) {
+static void unchanged_entries_print(struct merging *merging, size_t *at,
+                                    const struct rt_bytes *key) {
     for (; merging->bucket && *at < merging->bucket->count; ++*at) {
         const struct bucket_entry *kept = &merging->bucket->entries[*at];
         int order = key ? rt_bytes_compare(kept->entry.key, *key) : -1;
@@ -269,10 +270,10 @@ static void batch_merge(struct merging *merging, const struct batch *batch) {
     for (size_t i = 0, end = 0; i < batch->count; i = end) {
         struct place *places = &batch->places[i];
         while (end < batch->count && rt_bytes_equal(batch->places[end].key, places->key)) end++;
-        entries_keep(merging, &at, &places->key);
+        unchanged_entries_print(merging, &at, &places->key);
         key_apply(merging, places, end - i);
     }
-    entries_keep(merging, &at, NULL);
+    unchanged_entries_print(merging, &at, NULL);
     bucket_print_end(&merging->record);
     rt_buf_fini(&merging->text);
 }
@@ -292,7 +293,7 @@ static void worker_end(struct worker *worker, rt_err err) {
 
 // Deletes the next legacy user record (Geminga 0.3). This comes after the bucket's write, so that
 // the user is never missing.
-static void former_delete_next(struct meta_record_op *op, rt_err err) {
+static void legacy_user_delete_next(struct meta_record_op *op, rt_err err) {
     struct worker *worker = rt_container_of(op, struct worker, op);
     struct table_editor *self = worker->editor;
     if (self->err || (err && err != RT_ENOTFOUND)) return worker_end(worker, err ? err : self->err);
@@ -303,21 +304,22 @@ static void former_delete_next(struct meta_record_op *op, rt_err err) {
         rt_buf_print(&path, TABLES_FORMER_USERS_PATH "/");
         broker_name_encode(place->key, &path);
         self->has_written = true;
-        meta_record_delete(self->tables->records, op, rt_buf_bytes(&path), -1, former_delete_next);
+        meta_record_delete(self->tables->records, op, rt_buf_bytes(&path), -1,
+                           legacy_user_delete_next);
         return rt_buf_fini(&path);
     }
     worker_end(worker, RT_OK);
 }
 
-static void on_written(struct meta_record_op *op, rt_err err) {
-    if (!err) return former_delete_next(op, RT_OK);
+static void on_bucket_written(struct meta_record_op *op, rt_err err) {
+    if (!err) return legacy_user_delete_next(op, RT_OK);
     bool is_conflict = err == RT_EEXIST || err == RT_ENOTFOUND;
     worker_end(rt_container_of(op, struct worker, op), is_conflict ? RT_EAGAIN : err);
 }
 
 // Adds a version check for the bucket of `relied_on`. Returns false if none is needed; a legacy
 // user may have no bucket.
-static bool condition_build(struct worker *worker, const struct broker_table *table) {
+static bool version_condition_build(struct worker *worker, const struct broker_table *table) {
     struct table_editor *self = worker->editor;
     const struct broker_table_edit *edit = self->edit;
     if (!table || !edit->relied_on.size) return false;
@@ -347,13 +349,14 @@ static void bucket_write(struct worker *worker, const struct broker_table *table
         change.made_zxid = bucket->made_zxid;
     }
     self->has_written = true;
-    if (condition_build(worker, table)) {
+    if (version_condition_build(worker, table)) {
         change.path = rt_arena_copy(&self->arena, change.path);
         change.data = rt_arena_copy(&self->arena, change.data);
         worker->changes[0] = change;
-        meta_records_commit(self->tables->records, &worker->op, worker->changes, 2, on_written);
+        meta_records_commit(self->tables->records, &worker->op, worker->changes, 2,
+                            on_bucket_written);
     } else {
-        meta_record_change(self->tables->records, &worker->op, &change, on_written);
+        meta_record_change(self->tables->records, &worker->op, &change, on_bucket_written);
     }
     rt_buf_fini(&path);
 }
@@ -375,13 +378,13 @@ static void batch_start(struct table_editor *self, struct batch *batch) {
     if (merging.has_changed && !self->edit->is_dry_run)
         bucket_write(worker, table, merging.bucket, rt_buf_bytes(&merging.record));
     else
-        former_delete_next(&worker->op, RT_OK);
+        legacy_user_delete_next(&worker->op, RT_OK);
     rt_buf_fini(&merging.record);
 }
 
 // ATTEMPTS
 
-static size_t capacity_left(const struct table_editor *self) {
+static size_t memory_left(const struct table_editor *self) {
     const struct tables_copy *copy = self->tables->published;
     struct rt_bytes tenant = broker_tenant_of(self->edit->space);
     struct rt_account *account;
@@ -402,7 +405,7 @@ static void on_synced(struct broker_tables_sync *sync) {
     if (++self->tries > TRIES_MAX) return editor_fail(self, RT_EAGAIN);
     self->silent_checks = 0;
     self->batch_at = 0;
-    self->room = capacity_left(self);
+    self->room = memory_left(self);
     rt_timer_after(&self->step, 0);
 }
 
@@ -414,19 +417,19 @@ static void attempt_start(struct table_editor *self) {
 // THE NAMESPACE'S ID is stored in its record. If that write fails, the id still stays the same
 // unless the record is copied.
 
-static bool reply_accept(struct table_editor *self) {
+static bool reply_accept_unless_failed(struct table_editor *self) {
     self->is_asking = false;
     if (self->err) rt_timer_after(&self->step, 0);
     return !self->err;
 }
 
-static void on_read_only_flag(struct meta_record_op *op, rt_err err);
+static void on_read_only_flag_read(struct meta_record_op *op, rt_err err);
 
 static void on_id_written(struct meta_record_op *op, rt_err err) {
     struct table_editor *self = rt_container_of(op, struct table_editor, op);
     if (err == RT_EAGAIN && ++self->tries < TRIES_MAX / 2)
-        return on_read_only_flag(op, RT_ENOTFOUND);
-    if (reply_accept(self)) attempt_start(self);
+        return on_read_only_flag_read(op, RT_ENOTFOUND);
+    if (reply_accept_unless_failed(self)) attempt_start(self);
 }
 
 static void namespace_id_write(struct table_editor *self, json_t *record) {
@@ -441,11 +444,11 @@ static void namespace_id_write(struct table_editor *self, json_t *record) {
     rt_buf_fini(&text);
 }
 
-static void on_namespace(struct meta_record_op *op, rt_err err) {
+static void on_namespace_read(struct meta_record_op *op, rt_err err) {
     struct table_editor *self = rt_container_of(op, struct table_editor, op);
     struct rt_why why = {{0}};
     json_t *record = NULL;
-    if (!reply_accept(self)) return;
+    if (!reply_accept_unless_failed(self)) return;
     if (!err && rt_json_parse(op->data, &record, &why)) err = RT_ECORRUPT;
     if (json_is_true(json_object_get(record, "deleted"))) err = RT_ENOTFOUND;
     if (!err) broker_namespace_id(op, record, self->id);
@@ -459,13 +462,13 @@ static void on_namespace(struct meta_record_op *op, rt_err err) {
     json_decref(record);
 }
 
-static void on_read_only_flag(struct meta_record_op *op, rt_err err) {
+static void on_read_only_flag_read(struct meta_record_op *op, rt_err err) {
     struct table_editor *self = rt_container_of(op, struct table_editor, op);
-    if (!reply_accept(self)) return;
+    if (!reply_accept_unless_failed(self)) return;
     if (err != RT_ENOTFOUND) return editor_fail(self, err ? err : RT_EREADONLY);
     self->is_asking = true;
     meta_record_follow(self->tables->records, op, rt_bytes_of(self->space_path), &self->arena, NULL,
-                       on_namespace);
+                       on_namespace_read);
 }
 
 static void editor_begin(struct table_editor *self) {
@@ -479,10 +482,10 @@ static void editor_begin(struct table_editor *self) {
     // forbid new groups or dead letters.
     if (!self->batch_count || self->edit->kind == BROKER_TABLE_OWNERS ||
         self->edit->kind == BROKER_TABLE_ORIGINS)
-        return on_read_only_flag(&self->op, RT_ENOTFOUND);
+        return on_read_only_flag_read(&self->op, RT_ENOTFOUND);
     self->is_asking = true;
     meta_record_stat(self->tables->records, &self->op,
-                     RT_BYTES_LITERAL("/admin/flags/policies-readonly"), on_read_only_flag);
+                     RT_BYTES_LITERAL("/admin/flags/policies-readonly"), on_read_only_flag_read);
 }
 
 // Merges at most one bucket in a turn.

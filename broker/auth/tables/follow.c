@@ -43,13 +43,13 @@ static void stop_continue(struct tables_follower *self) {
     rt_free(self);
 }
 
-static bool lacks_top(const struct tables_follower *self) {
+static bool has_top_level_read_failed(const struct tables_follower *self) {
     return self->root->has_failed || self->formers_top->has_failed;
 }
 
 static void round_end(struct rt_task *task) {
     struct tables_follower *self = rt_container_of(task, struct tables_follower, published);
-    while (!self->stopped && !lacks_top(self) && !self->behind_count &&
+    while (!self->stopped && !has_top_level_read_failed(self) && !self->behind_count &&
            !rt_list_is_empty(&self->served_syncs)) {
         struct broker_tables_sync *sync = rt_container_of(rt_list_pop_front(&self->served_syncs),
                                                           struct broker_tables_sync, link);
@@ -62,7 +62,7 @@ static void round_end(struct rt_task *task) {
     }
 }
 
-static void queue_refill(struct tables_follower *self) {
+static void queue_refill_from_next_level(struct tables_follower *self) {
     if (self->level + 1 != LEVEL_OF_ENDS || self->has_revisited_root)
         return rt_list_splice(&self->queue, &self->due[++self->level]);
     self->has_revisited_root = true;
@@ -77,13 +77,14 @@ static void round_continue(struct tables_follower *self) {
         if (link)
             node_read(self, rt_container_of(link, struct node, due));
         else if (!self->reading_count && self->level + 1 < LEVELS)
-            queue_refill(self);
+            queue_refill_from_next_level(self);
         else
             break;
     }
     if (self->reading_count) return;
     rt_task_init(&self->published, round_end, "tables.published");
-    if (self->stopped || self->behind_count || (lacks_top(self) && !self->tables->published))
+    if (self->stopped || self->behind_count ||
+        (has_top_level_read_failed(self) && !self->tables->published))
         rt_defer(self->loop, &self->published);
     else
         tables_publish(self->tables, &self->published);
@@ -101,7 +102,7 @@ static void round_begin(struct rt_timer *timer) {
 
 // WHAT MAKES NODES DUE
 
-static void on_event(struct meta_client_watch *watch, const struct proto_zk_event *event) {
+static void on_watch_event(struct meta_client_watch *watch, const struct proto_zk_event *event) {
     struct tables_follower *self = rt_container_of(watch, struct tables_follower, watch);
     const struct rt_bytes policies = RT_BYTES_LITERAL(POLICIES_PATH);
     struct rt_buf folder = {0};
@@ -124,7 +125,7 @@ static void on_retry(struct rt_timer *timer) {
     }
 }
 
-static void on_sweep(struct rt_timer *timer) {
+static void on_stale_sweep_timer(struct rt_timer *timer) {
     struct tables_follower *self = rt_container_of(timer, struct tables_follower, sweep);
     for (struct node *node = self->nodes; node; node = node->hh.next) {
         if (node->stale_ns) follower_mark_due(self, node);
@@ -156,14 +157,14 @@ void broker_tables_start(struct broker_tables *tables, struct meta_records *reco
     self->loop = tables->loops[0].loop;
     self->needs_secret = needs_secret;
     self->reading_ended = round_continue;
-    self->watch.fired = on_event;
+    self->watch.fired = on_watch_event;
     for (unsigned level = 0; level < LEVELS; level++) rt_list_init(&self->due[level]);
     rt_list_init(&self->queue);
     rt_list_init(&self->syncs);
     rt_list_init(&self->served_syncs);
     rt_timer_init(&self->next_round, self->loop, round_begin, "tables.round");
     rt_timer_init(&self->retry, self->loop, on_retry, "tables.retry");
-    rt_timer_init(&self->sweep, self->loop, on_sweep, "tables.sweep");
+    rt_timer_init(&self->sweep, self->loop, on_stale_sweep_timer, "tables.sweep");
     self->root = follower_add(self, NODE_ROOT, RT_BYTES_LITERAL(TABLES_PATH), false);
     self->formers_top =
         follower_add(self, NODE_FORMERS, RT_BYTES_LITERAL(TABLES_FORMER_USERS_PATH), false);

@@ -102,7 +102,7 @@ static bool is_unreadable(rt_err err) {
 }
 
 // Logs a new failure. Returns whether `err` leaves the record's content unknown.
-static bool failure_record(struct reading *reading, rt_err err) {
+static bool read_failure_record(struct reading *reading, rt_err err) {
     struct tables_follower *self = reading->follower;
     bool has_failed = err && err != RT_ENOTFOUND;
     if (has_failed && !reading->node->has_failed)
@@ -158,25 +158,26 @@ static void damage_log(const struct reading *reading) {
                      reading->node->path);
 }
 
-static void bucket_end(struct reading *reading, struct bucket *bucket) {
+static void bucket_reading_end(struct reading *reading, struct bucket *bucket) {
     if (bucket) bucket->version = reading->op.version;
     if (bucket) bucket->made_zxid = reading->op.made_zxid;
     reading_end(reading, reading->op.version < 0 && !reading->formers);
 }
 
-static void bucket_put(struct reading *reading) {
-    tables_put(reading->follower->tables, reading->kind, rt_buf_bytes(&reading->folder->space),
-               reading->folder->id, reading->number, reading->bucket);
-    bucket_end(reading, reading->bucket);
+static void bucket_put_into_draft(struct reading *reading) {
+    tables_put_bucket(reading->follower->tables, reading->kind,
+                      rt_buf_bytes(&reading->folder->space), reading->folder->id, reading->number,
+                      reading->bucket);
+    bucket_reading_end(reading, reading->bucket);
 }
 
 static void on_bucket_parsed(struct rt_work *work) {
     struct reading *reading = rt_container_of(work, struct reading, work);
     damage_log(reading);
-    bucket_put(reading);
+    bucket_put_into_draft(reading);
 }
 
-static void on_bucket(struct meta_record_op *op, rt_err err) {
+static void on_bucket_read(struct meta_record_op *op, rt_err err) {
     struct reading *reading = rt_container_of(op, struct reading, op);
     struct tables_follower *self = reading->follower;
     if (reading_end_if_stopped(reading)) return;
@@ -185,17 +186,18 @@ static void on_bucket(struct meta_record_op *op, rt_err err) {
     struct bucket *known = table ? table->buckets[reading->number] : NULL;
     if (reading->kind == BROKER_TABLE_USERS && json_object_size(self->formers[reading->number]))
         reading->formers = json_deep_copy(self->formers[reading->number]);
-    if (failure_record(reading, err)) {
+    if (read_failure_record(reading, err)) {
         if (known && !is_unreadable(err)) return reading_end(reading, false);
         op->data = RT_BYTES("", 0);
         op->version = 0;
     } else if (err) {
         op->data = RT_BYTES_LITERAL("{}");
         op->version = -1;
-        if (!reading->formers) return known ? bucket_put(reading) : bucket_end(reading, NULL);
+        if (!reading->formers)
+            return known ? bucket_put_into_draft(reading) : bucket_reading_end(reading, NULL);
     }
     if (known && known->digest == bucket_digest(op->data, reading->formers))
-        return bucket_end(reading, known);
+        return bucket_reading_end(reading, known);
     rt_work_submit(&reading->work, self->loop, bucket_parse_run, on_bucket_parsed, "tables.parse");
 }
 
@@ -248,9 +250,9 @@ static void on_legacy_user(struct meta_record_op *op, rt_err err) {
     struct reading *reading = rt_container_of(op, struct reading, op);
     struct rt_buf name = {0};
     if (reading_end_if_stopped(reading)) return;
-    json_t *user = failure_record(reading, err) ? json_null()
-                   : err                        ? NULL
-                                                : legacy_user_parse(op->data);
+    json_t *user = read_failure_record(reading, err) ? json_null()
+                   : err                             ? NULL
+                                                     : legacy_user_parse(op->data);
     if (!broker_name_decode(name_of(reading->node), &name) && !memchr(name.data, 0, name.size))
         legacy_user_set(reading->follower, rt_buf_bytes(&name), user);
     else
@@ -268,7 +270,7 @@ bool tables_has_legacy_user(const struct broker_tables *tables, struct rt_bytes 
 
 // Returns whether the record's name lacks the namespace's current id. A record of an unknown kind
 // with that id is not stale: a later release wrote it.
-static bool is_stale(const struct node *folder, struct rt_bytes name) {
+static bool is_bucket_stale(const struct node *folder, struct rt_bytes name) {
     struct rt_bytes id = rt_bytes_of(folder->id);
     return !id.size || name.size <= id.size || name.data[name.size - id.size - 1] != '.' ||
            !rt_bytes_equal(rt_bytes_skip(name, name.size - id.size), id);
@@ -276,7 +278,7 @@ static bool is_stale(const struct node *folder, struct rt_bytes name) {
 
 // Returns when a broker of this cluster last deleted a namespace of this name, or 0 if that is not
 // known.
-static uint64_t end_ms_of(const struct reading *reading) {
+static uint64_t namespace_deleted_at_ms(const struct reading *reading) {
     const struct broker_table *ends =
         tables_lookup(tables_latest(reading->follower->tables), BROKER_TABLE_ENDS, RT_BYTES("", 0));
     const struct broker_entry *entry;
@@ -292,10 +294,11 @@ static uint64_t end_ms_of(const struct reading *reading) {
 // Returns whether the bucket's namespace was deleted. The bucket's id begins with the namespace's
 // creation time, and `end_ms` must not precede it. Only then is the bucket deleted: a namespace
 // record that is merely missing or has another id may yet be restored.
-static bool has_ended(const struct node *folder, struct rt_bytes name, uint64_t end_ms) {
+static bool is_of_deleted_namespace(const struct node *folder, struct rt_bytes name,
+                                    uint64_t end_ms) {
     const uint8_t *dot = memrchr(name.data, '.', name.size);
     char id[BROKER_NAMESPACE_ID_SIZE];
-    if (!end_ms || !dot || !is_stale(folder, name)) return false;
+    if (!end_ms || !dot || !is_bucket_stale(folder, name)) return false;
     snprintf(id, sizeof(id), "%.*s", (int)(name.data + name.size - dot - 1), (const char *)dot + 1);
     return strtoull(id, NULL, 16) <= end_ms;
 }
@@ -305,31 +308,31 @@ static void on_folder_deleted(struct meta_record_op *op, rt_err err) {
     reading_end(rt_container_of(op, struct reading, op), false);
 }
 
-static void stale_delete_next(struct meta_record_op *op, rt_err err) {
+static void stale_bucket_delete_next(struct meta_record_op *op, rt_err err) {
     struct reading *reading = rt_container_of(op, struct reading, op);
     struct meta_records *records = reading->follower->records;
     (void)err;
     if (reading_end_if_stopped(reading)) return;
     while (reading->name_count) {
         struct rt_bytes name = reading->names[--reading->name_count];
-        if (has_ended(reading->node, name, end_ms_of(reading)))
+        if (is_of_deleted_namespace(reading->node, name, namespace_deleted_at_ms(reading)))
             return meta_record_delete(records, op, child_path(reading, name), -1,
-                                      stale_delete_next);
+                                      stale_bucket_delete_next);
     }
     if (reading->node->id[0]) return reading_end(reading, false);
     meta_record_delete(records, op, rt_bytes_of(reading->node->path), -1, on_folder_deleted);
 }
 
-static void stale_sweep(struct reading *reading) {
+static void stale_buckets_sweep(struct reading *reading) {
     struct tables_follower *self = reading->follower;
     struct node *folder = reading->node;
     uint64_t now_ns = rt_loop_now(self->loop), wait_ns = SWEEP_AFTER_S * RT_NS_PER_S;
-    const uint64_t end_ms = end_ms_of(reading);
+    const uint64_t end_ms = namespace_deleted_at_ms(reading);
     const bool is_unused = !folder->id[0] && !reading->op.name_count;
     size_t count = is_unused, ended = is_unused;
     for (size_t i = 0; i < reading->op.name_count; i++) {
-        count += is_stale(folder, reading->op.names[i]);
-        ended += has_ended(folder, reading->op.names[i], end_ms);
+        count += is_bucket_stale(folder, reading->op.names[i]);
+        ended += is_of_deleted_namespace(folder, reading->op.names[i], end_ms);
     }
     bool is_certain = meta_records_are_current(self->records, RT_BYTES_LITERAL(POLICIES_PATH "-"));
     if (!count || !folder->stale_ns || !is_certain) folder->stale_ns = count ? now_ns + 1 : 0;
@@ -346,7 +349,7 @@ static void stale_sweep(struct reading *reading) {
     rt_log_info("tables", "deletes the rules of a namespace that has ended path=%s", folder->path);
     reading->names = reading->op.names;
     reading->name_count = reading->op.name_count;
-    stale_delete_next(&reading->op, RT_OK);
+    stale_bucket_delete_next(&reading->op, RT_OK);
 }
 
 // FOLDERS
@@ -362,7 +365,7 @@ static void folder_reset(struct reading *reading, const char *id, bool is_damage
 static void on_folder_listed(struct meta_record_op *op, rt_err err) {
     struct reading *reading = rt_container_of(op, struct reading, op);
     if (reading_end_if_stopped(reading)) return;
-    bool has_failed = failure_record(reading, err);
+    bool has_failed = read_failure_record(reading, err);
     if (has_failed && !is_unreadable(err) && reading->node->is_listed)
         return reading_end(reading, false);
     if (err) {
@@ -371,10 +374,10 @@ static void on_folder_listed(struct meta_record_op *op, rt_err err) {
     }
     reading->node->is_listed = true;
     buckets_add(reading);
-    stale_sweep(reading);
+    stale_buckets_sweep(reading);
 }
 
-static void on_namespace(struct meta_record_op *op, rt_err err) {
+static void on_namespace_read(struct meta_record_op *op, rt_err err) {
     struct reading *reading = rt_container_of(op, struct reading, op);
     char id[BROKER_NAMESPACE_ID_SIZE] = "";
     struct rt_why why = {{0}};
@@ -404,12 +407,12 @@ static void folders_add(struct reading *reading) {
 
 // THE TWO TOP NODES: the root, and the parent of the legacy user records. They need not exist.
 
-static void top_end(struct reading *reading, rt_err err) {
-    failure_record(reading, err);
+static void top_level_reading_end(struct reading *reading, rt_err err) {
+    read_failure_record(reading, err);
     reading_end(reading, false);
 }
 
-static void on_top_listed(struct meta_record_op *op, rt_err err) {
+static void on_top_level_listed(struct meta_record_op *op, rt_err err) {
     struct reading *reading = rt_container_of(op, struct reading, op);
     if (reading_end_if_stopped(reading)) return;
     if (!err && reading->node->type == NODE_ROOT) {
@@ -418,16 +421,16 @@ static void on_top_listed(struct meta_record_op *op, rt_err err) {
     }
     for (size_t i = 0; !err && reading->node->type == NODE_FORMERS && i < op->name_count; i++)
         follower_add(reading->follower, NODE_FORMER, child_path(reading, op->names[i]), false);
-    top_end(reading, err);
+    top_level_reading_end(reading, err);
 }
 
-static void on_top(struct meta_record_op *op, rt_err err);
+static void on_top_level_read(struct meta_record_op *op, rt_err err);
 
-static void on_secret_offered(struct meta_record_op *op, rt_err err) {
+static void on_secret_proposed(struct meta_record_op *op, rt_err err) {
     struct reading *reading = rt_container_of(op, struct reading, op);
     if (reading_end_if_stopped(reading)) return;
-    if (err && err != RT_EEXIST && err != RT_EAGAIN) return top_end(reading, err);
-    record_follow(reading, TABLES_PATH, on_top);
+    if (err && err != RT_EEXIST && err != RT_EAGAIN) return top_level_reading_end(reading, err);
+    record_follow(reading, TABLES_PATH, on_top_level_read);
 }
 
 static void secret_propose(struct reading *reading, bool root_exists) {
@@ -439,13 +442,13 @@ static void secret_propose(struct reading *reading, bool root_exists) {
     reading->has_offered_secret = true;
     if (root_exists)
         meta_record_write(self->records, &reading->op, RT_BYTES_LITERAL(TABLES_PATH),
-                          rt_bytes_of(text), reading->op.version, on_secret_offered);
+                          rt_bytes_of(text), reading->op.version, on_secret_proposed);
     else
         meta_record_create(self->records, &reading->op, RT_BYTES_LITERAL(TABLES_PATH),
-                           rt_bytes_of(text), on_secret_offered);
+                           rt_bytes_of(text), on_secret_proposed);
 }
 
-static void on_top(struct meta_record_op *op, rt_err err) {
+static void on_top_level_read(struct meta_record_op *op, rt_err err) {
     struct reading *reading = rt_container_of(op, struct reading, op);
     struct tables_follower *self = reading->follower;
     if (reading_end_if_stopped(reading)) return;
@@ -455,8 +458,8 @@ static void on_top(struct meta_record_op *op, rt_err err) {
         else if (!reading->has_offered_secret)
             return secret_propose(reading, !err);
     }
-    if (err) return top_end(reading, err);
-    record_list(reading, on_top_listed);
+    if (err) return top_level_reading_end(reading, err);
+    record_list(reading, on_top_level_listed);
 }
 
 // STARTING
@@ -469,16 +472,16 @@ bool follower_read(struct reading *reading) {
         if (!reading->folder || !bucket_name_parse(name_of(node), reading->folder->id,
                                                    &reading->kind, &reading->number))
             return false;
-        record_read(reading, on_bucket);
+        record_read(reading, on_bucket_read);
     } else if (node->type == NODE_FORMER) {
         record_read(reading, on_legacy_user);
     } else if (node->type == NODE_FOLDER) {
         record_follow(reading,
                       rt_arena_print(&reading->arena, POLICIES_PATH "%.*s", (int)node->space.size,
                                      (const char *)node->space.data),
-                      on_namespace);
+                      on_namespace_read);
     } else {
-        record_follow(reading, node->path, on_top);
+        record_follow(reading, node->path, on_top_level_read);
     }
     return true;
 }

@@ -64,8 +64,9 @@ struct tables_loop *tables_own_loop(const struct broker_tables *tables);
 // draft.c, on the first loop. No changes are allowed from tables_publish until `published` runs.
 const struct tables_copy *tables_latest(const struct broker_tables *tables);  // may be NULL
 // Takes over `bucket`, which may be NULL. `id` is that of the namespace, or "".
-void tables_put(struct broker_tables *tables, enum broker_table_kind kind, struct rt_bytes space,
-                const char *id, unsigned number, struct bucket *bucket);
+void tables_put_bucket(struct broker_tables *tables, enum broker_table_kind kind,
+                       struct rt_bytes space, const char *id, unsigned number,
+                       struct bucket *bucket);
 // Removes all tables of a namespace. With `is_damaged` they then count as unknown, not as empty.
 void tables_reset(struct broker_tables *tables, struct rt_bytes space, bool is_damaged);
 void tables_set_secret(struct broker_tables *tables, const uint8_t secret[TABLES_SECRET_SIZE]);

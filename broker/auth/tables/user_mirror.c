@@ -85,22 +85,22 @@ static rt_err buckets_apply(struct broker_user_mirror *self, struct rt_bytes ans
         struct bucket *bucket = bucket_parse(BROKER_TABLE_USERS, number,
                                              self->tables->forms[BROKER_TABLE_USERS], record, NULL);
         bucket->digest = digest;
-        tables_put(self->tables, BROKER_TABLE_USERS, RT_BYTES("", 0), "", number, bucket);
+        tables_put_bucket(self->tables, BROKER_TABLE_USERS, RT_BYTES("", 0), "", number, bucket);
     } while (rt_reader_left(&r));
     self->wanted.size -= taken;
     memmove(self->wanted.data, self->wanted.data + taken, self->wanted.size);
     return RT_OK;
 }
 
-static void stop_end(struct broker_user_mirror *self) {
+static void stop_finish(struct broker_user_mirror *self) {
     rt_timer_cancel(&self->timer);
     rt_buf_fini(&self->wanted);
     rt_defer(self->timer.loop, self->stopped);
 }
 
-static void on_published(struct rt_task *task) {
+static void on_tables_published(struct rt_task *task) {
     struct broker_user_mirror *self = rt_container_of(task, struct broker_user_mirror, published);
-    if (self->stopped) return stop_end(self);
+    if (self->stopped) return stop_finish(self);
     rt_timer_after(&self->timer,
                    (self->failures ? REFUSED_INTERVAL_MS : INTERVAL_MS) * RT_NS_PER_MS);
 }
@@ -108,7 +108,7 @@ static void on_published(struct rt_task *task) {
 void broker_user_mirror_answer(struct broker_user_mirror *self, rt_err err, const char *why,
                                struct rt_bytes answer) {
     self->is_asking = false;
-    if (self->stopped) return stop_end(self);
+    if (self->stopped) return stop_finish(self);
     if (!err && (err = (self->wanted.size ? buckets_apply : digests_compare)(self, answer)))
         why = "the answer is not understood";
     self->failures = err ? self->failures + 1 : 0;
@@ -122,7 +122,7 @@ void broker_user_mirror_answer(struct broker_user_mirror *self, rt_err err, cons
 
 void broker_user_mirror_start(struct broker_user_mirror *self, struct broker_tables *tables) {
     self->tables = tables;
-    rt_task_init(&self->published, on_published, "tables.user_mirror");
+    rt_task_init(&self->published, on_tables_published, "tables.user_mirror");
     rt_timer_init(&self->timer, tables->loops[0].loop, query_send, "tables.user_mirror");
     rt_timer_after(&self->timer, 0);
 }
@@ -132,5 +132,5 @@ void broker_user_mirror_stop(struct broker_user_mirror *self, struct rt_task *st
     self->stopped = stopped;
     if (!self->tables) return rt_defer(rt_loop_current(), stopped);
     if (self->is_asking) return self->cancel(self);
-    if (rt_timer_is_armed(&self->timer)) stop_end(self);
+    if (rt_timer_is_armed(&self->timer)) stop_finish(self);
 }

@@ -41,8 +41,8 @@ static void original_names_restore(struct broker_avro_schema *schema) {
 
 // ALIASES. If several aliases match, the last one counts.
 
-static struct broker_avro_type *named_find(const struct broker_avro_schema *schema,
-                                           struct rt_bytes full) {
+static struct broker_avro_type *named_type_find(const struct broker_avro_schema *schema,
+                                                struct rt_bytes full) {
     struct broker_avro_type *found = NULL;
     HASH_FIND(hh, schema->named, full.data, full.size, found);
     return found;
@@ -60,16 +60,16 @@ static size_t alias_count(const json_t *json) {
 // An alias without a namespace has that of its type.
 static void type_rename(struct broker_avro_schema *writer, const struct broker_avro_type *type) {
     struct rt_buf full = {0};
-    size_t space = type->name.size - broker_avro_last_name(type->name).size;
+    size_t space = type->name.size - broker_avro_simple_name(type->name).size;
     for (size_t i = 0; i < alias_count(type->json); i++) {
         struct rt_bytes alias = alias_at(type->json, i);
         rt_buf_clear(&full);
         if (alias.size && alias.data[0] == '.')
             alias = rt_bytes_skip(alias, 1);
-        else if (broker_avro_last_name(alias).size == alias.size)
+        else if (broker_avro_simple_name(alias).size == alias.size)
             rt_buf_append(&full, RT_BYTES(type->name.data, space));
         rt_buf_append(&full, alias);
-        struct broker_avro_type *found = named_find(writer, rt_buf_bytes(&full));
+        struct broker_avro_type *found = named_type_find(writer, rt_buf_bytes(&full));
         if (found) found->reads_as = type->name;
     }
     rt_buf_fini(&full);
@@ -95,7 +95,7 @@ static void fields_rename(struct broker_avro_type *record, const struct broker_a
     }
 }
 
-static rt_err refuse(struct rt_why *why, struct rt_bytes name) {
+static rt_err duplicate_name_refuse(struct rt_why *why, struct rt_bytes name) {
     return rt_why_set(why, RT_EUNSUPPORTED,
                       "Two fields or types of the reader's schema have the name or alias %.*s",
                       (int)name.size, (const char *)name.data);
@@ -104,7 +104,8 @@ static rt_err refuse(struct rt_why *why, struct rt_bytes name) {
 static rt_err fields_check(const struct broker_avro_type *record, struct rt_why *why) {
     for (size_t i = 1; i < record->count; i++) {
         struct rt_bytes name = record->by_name[i]->reads_as;
-        if (rt_bytes_equal(record->by_name[i - 1]->reads_as, name)) return refuse(why, name);
+        if (rt_bytes_equal(record->by_name[i - 1]->reads_as, name))
+            return duplicate_name_refuse(why, name);
     }
     return RT_OK;
 }
@@ -119,7 +120,7 @@ static rt_err branches_check(struct broker_avro_schema *schema, const struct bro
     }
     for (size_t i = 1; i < type->count; i++) {
         if (rt_bytes_equal(sorted[i - 1]->reads_as, sorted[i]->reads_as))
-            return refuse(why, sorted[i]->reads_as);
+            return duplicate_name_refuse(why, sorted[i]->reads_as);
     }
     return RT_OK;
 }
@@ -133,7 +134,7 @@ rt_err broker_avro_rename(struct broker_avro_schema *writer, struct broker_avro_
     for (type = reader->named; type; type = type->hh.next) type_rename(writer, type);
     for (type = writer->named; type; type = type->hh.next) {
         if (type->kind != BROKER_AVRO_RECORD) continue;
-        fields_rename(type, named_find(reader, type->reads_as));
+        fields_rename(type, named_type_find(reader, type->reads_as));
         fields_sort(type);
         rt_err err = fields_check(type, why);
         if (err) return err;

@@ -99,7 +99,7 @@ rt_err broker_avro_rename(struct broker_avro_schema *writer, struct broker_avro_
                           struct rt_why *why);
 struct broker_avro_field *broker_avro_field_find(const struct broker_avro_type *record,
                                                  struct rt_bytes name);
-struct rt_bytes broker_avro_last_name(struct rt_bytes full);
+struct rt_bytes broker_avro_simple_name(struct rt_bytes full);
 
 // defaults.c. Whether a default value is valid for its type. Adds to `steps`, which
 // BROKER_AVRO_STEPS_MAX limits.
@@ -114,8 +114,8 @@ rt_err broker_avro_decode(const struct broker_avro_schema *schema, struct rt_byt
 // Like broker_avro_decode, for display: keeps members that are null, shows bytes in Base64, and NaN
 // and infinity as strings. Returns NULL if the data does not match, or has more than `values_max`
 // values.
-json_t *broker_avro_show(const struct broker_avro_schema *schema, struct rt_bytes data,
-                         uint64_t values_max);
+json_t *broker_avro_decode_for_display(const struct broker_avro_schema *schema,
+                                       struct rt_bytes data, uint64_t values_max);
 // Appends the encoded value. Members that the schema does not have are left out. Fails with
 // RT_EINVAL if a member's type differs from the schema or is not supported (bytes, fixed, float).
 rt_err broker_avro_encode(const struct broker_avro_schema *schema, const json_t *value,

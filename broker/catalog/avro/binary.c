@@ -24,7 +24,7 @@ struct decoder {
     bool shows_all;  // also bytes, members that are null, NaN and infinity
 };
 
-static json_t *decode(struct decoder *d, const struct broker_avro_type *type);
+static json_t *value_decode_within_limits(struct decoder *d, const struct broker_avro_type *type);
 
 static json_t *fail(struct decoder *d) {
     rt_reader_fail(&d->r);
@@ -107,7 +107,7 @@ static json_t *array_decode(struct decoder *d, const struct broker_avro_type *ty
     json_t *all = json_array();
     for (uint64_t count; (count = block_begin(d));) {
         while (count-- && !rt_reader_failed(&d->r))
-            json_array_append_new(all, decode(d, type->types[0]));
+            json_array_append_new(all, value_decode_within_limits(d, type->types[0]));
     }
     return all;
 }
@@ -117,7 +117,7 @@ static json_t *map_decode(struct decoder *d, const struct broker_avro_type *type
     for (uint64_t count; (count = block_begin(d));) {
         while (count-- && !rt_reader_failed(&d->r)) {
             json_t *key = text_decode(d);
-            json_t *value = decode(d, type->types[0]);
+            json_t *value = value_decode_within_limits(d, type->types[0]);
             if (key && value) json_object_set(all, json_string_value(key), value);
             json_decref(key);
             json_decref(value);
@@ -138,7 +138,7 @@ static json_t *record_decode(struct decoder *d, const struct broker_avro_type *t
         // name.
         const uint64_t name_values = d->shows_all ? field->name.size / BROKER_AVRO_STEP_BYTES : 0;
         d->values_left -= name_values < d->values_left ? name_values : d->values_left;
-        json_t *value = decode(d, field->type);
+        json_t *value = value_decode_within_limits(d, field->type);
         if (value && (d->shows_all || !json_is_null(value)))
             json_object_set(record, name_of(field), value);
         json_decref(value);
@@ -162,15 +162,15 @@ static json_t *real_decode(struct decoder *d, bool is_double) {
     return json_string(isnan(value) ? "NaN" : value < 0 ? "-Infinity" : "Infinity");
 }
 
-static json_t *choice_decode(struct decoder *d, const struct broker_avro_type *type) {
+static json_t *union_or_enum_decode(struct decoder *d, const struct broker_avro_type *type) {
     int64_t at = rt_read_signed_varint(&d->r);
     size_t count = type->kind == BROKER_AVRO_UNION ? type->count : json_array_size(type->symbols);
     if (rt_reader_failed(&d->r) || at < 0 || (uint64_t)at >= count) return fail(d);
-    if (type->kind == BROKER_AVRO_UNION) return decode(d, type->types[at]);
+    if (type->kind == BROKER_AVRO_UNION) return value_decode_within_limits(d, type->types[at]);
     return json_incref(json_array_get(type->symbols, (size_t)at));
 }
 
-static json_t *value_decode(struct decoder *d, const struct broker_avro_type *type) {
+static json_t *value_decode_by_kind(struct decoder *d, const struct broker_avro_type *type) {
     switch (type->kind) {
     case BROKER_AVRO_NULL: return json_null();
     case BROKER_AVRO_BOOLEAN: return json_boolean(rt_read_u8(&d->r) != 0);
@@ -182,7 +182,7 @@ static json_t *value_decode(struct decoder *d, const struct broker_avro_type *ty
     case BROKER_AVRO_ARRAY: return array_decode(d, type);
     case BROKER_AVRO_MAP: return map_decode(d, type);
     case BROKER_AVRO_UNION:
-    case BROKER_AVRO_ENUM: return choice_decode(d, type);
+    case BROKER_AVRO_ENUM: return union_or_enum_decode(d, type);
     case BROKER_AVRO_RECORD: return record_decode(d, type);
     case BROKER_AVRO_BYTES: return bytes_decode(d, type, bytes_read(d));
     case BROKER_AVRO_FIXED: return bytes_decode(d, type, rt_read_bytes(&d->r, (size_t)type->size));
@@ -190,11 +190,11 @@ static json_t *value_decode(struct decoder *d, const struct broker_avro_type *ty
     return fail(d);
 }
 
-static json_t *decode(struct decoder *d, const struct broker_avro_type *type) {
+static json_t *value_decode_within_limits(struct decoder *d, const struct broker_avro_type *type) {
     if (d->depth == BROKER_AVRO_DEPTH_MAX || !d->values_left) return fail(d);
     d->depth++;
     d->values_left--;
-    json_t *value = value_decode(d, type);
+    json_t *value = value_decode_by_kind(d, type);
     d->depth--;
     return value;
 }
@@ -203,20 +203,20 @@ rt_err broker_avro_decode(const struct broker_avro_schema *schema, struct rt_byt
                           json_t **value) {
     struct decoder d = {.r = rt_reader_over(data),
                         .values_left = VALUES_MIN + VALUES_PER_BYTE * (uint64_t)data.size};
-    *value = decode(&d, schema->root);
+    *value = value_decode_within_limits(&d, schema->root);
     if (rt_reader_done(&d.r)) return RT_OK;
     json_decref(*value);
     *value = NULL;
     return RT_ECORRUPT;
 }
 
-json_t *broker_avro_show(const struct broker_avro_schema *schema, struct rt_bytes data,
-                         uint64_t values_max) {
+json_t *broker_avro_decode_for_display(const struct broker_avro_schema *schema,
+                                       struct rt_bytes data, uint64_t values_max) {
     const uint64_t values = VALUES_MIN + VALUES_PER_BYTE * (uint64_t)data.size;
     struct decoder d = {.r = rt_reader_over(data),
                         .values_left = values < values_max ? values : values_max,
                         .shows_all = true};
-    json_t *value = decode(&d, schema->root);
+    json_t *value = value_decode_within_limits(&d, schema->root);
     if (rt_reader_done(&d.r)) return value;
     json_decref(value);
     return NULL;
@@ -233,7 +233,7 @@ static void text_write(struct rt_writer *w, const char *text) {
     rt_write_bytes(w, bytes);
 }
 
-static bool fits(const struct broker_avro_type *type, const json_t *value) {
+static bool json_matches_type(const struct broker_avro_type *type, const json_t *value) {
     switch (type->kind) {
     case BROKER_AVRO_NULL: return !value || json_is_null(value);
     case BROKER_AVRO_BOOLEAN: return json_is_boolean(value);
@@ -256,7 +256,7 @@ static bool fits(const struct broker_avro_type *type, const json_t *value) {
 static bool union_encode(const struct broker_avro_type *type, const json_t *value,
                          struct rt_writer *w) {
     for (size_t i = 0; i < type->count; i++) {
-        if (!fits(type->types[i], value)) continue;
+        if (!json_matches_type(type->types[i], value)) continue;
         rt_write_signed_varint(w, (int64_t)i);
         return encode(type->types[i], value, w);
     }
@@ -315,7 +315,7 @@ static bool double_encode(const json_t *value, struct rt_writer *w) {
 
 static bool encode(const struct broker_avro_type *type, const json_t *value, struct rt_writer *w) {
     if (type->kind == BROKER_AVRO_UNION) return union_encode(type, value, w);
-    if (value && !json_is_null(value) && !fits(type, value)) return false;
+    if (value && !json_is_null(value) && !json_matches_type(type, value)) return false;
     switch (type->kind) {
     case BROKER_AVRO_NULL: return true;
     case BROKER_AVRO_BOOLEAN: rt_write_u8(w, json_is_true(value)); return true;

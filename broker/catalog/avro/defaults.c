@@ -9,7 +9,8 @@ struct fitting {
     unsigned depth;
 };
 
-static bool fits(struct fitting *self, const struct broker_avro_type *type, const json_t *value);
+static bool value_fits_type(struct fitting *self, const struct broker_avro_type *type,
+                            const json_t *value);
 
 // Fields that the value does not name have their own default.
 static bool record_fits(struct fitting *self, const struct broker_avro_type *type,
@@ -25,7 +26,7 @@ static bool record_fits(struct fitting *self, const struct broker_avro_type *typ
             part = json_object_get(value, name);
         }
         if (!part) part = field->default_value;
-        if (!part || !fits(self, field->type, part)) return false;
+        if (!part || !value_fits_type(self, field->type, part)) return false;
     }
     return true;
 }
@@ -37,10 +38,11 @@ static bool items_fit(struct fitting *self, const struct broker_avro_type *type,
     json_t *item;
     size_t i;
     json_array_foreach(value, i, item) {
-        if (type->kind == BROKER_AVRO_MAP || !fits(self, type->types[0], item)) return false;
+        if (type->kind == BROKER_AVRO_MAP || !value_fits_type(self, type->types[0], item))
+            return false;
     }
     json_object_foreach((json_t *)value, name, item) {  // it is not changed
-        if (!fits(self, type->types[0], item)) return false;
+        if (!value_fits_type(self, type->types[0], item)) return false;
     }
     return true;
 }
@@ -54,7 +56,8 @@ static bool is_symbol(const struct broker_avro_type *type, const json_t *value) 
     return false;
 }
 
-static bool fits(struct fitting *self, const struct broker_avro_type *type, const json_t *value) {
+static bool value_fits_type(struct fitting *self, const struct broker_avro_type *type,
+                            const json_t *value) {
     bool is = false;
     if (++*self->steps > BROKER_AVRO_STEPS_MAX || ++self->depth > BROKER_AVRO_DEPTH_MAX)
         return false;
@@ -76,7 +79,7 @@ static bool fits(struct fitting *self, const struct broker_avro_type *type, cons
         break;
     case BROKER_AVRO_ARRAY:
     case BROKER_AVRO_MAP: is = items_fit(self, type, value); break;
-    case BROKER_AVRO_UNION: is = type->count && fits(self, type->types[0], value); break;
+    case BROKER_AVRO_UNION: is = type->count && value_fits_type(self, type->types[0], value); break;
     case BROKER_AVRO_RECORD: is = record_fits(self, type, value); break;
     }
     self->depth--;
@@ -86,5 +89,5 @@ static bool fits(struct fitting *self, const struct broker_avro_type *type, cons
 bool broker_avro_default_is_valid(const struct broker_avro_type *type, const json_t *default_value,
                                   unsigned *steps) {  // NOLINT(readability-non-const-parameter)
     struct fitting self = {.steps = steps};
-    return fits(&self, type, default_value);
+    return value_fits_type(&self, type, default_value);
 }

@@ -62,7 +62,7 @@ static bool attributes_equal(const struct broker_avro_type *a, const struct brok
 
 // FIELDS
 
-static char order_of(const json_t *field) {
+static char field_sort_order(const json_t *field) {
     const char *order = json_string_value(json_object_get(field, "order"));
     return order ? (char)(*order | 0x20) : 'a';  // ascending, descending, ignore, in any case
 }
@@ -73,13 +73,14 @@ static bool fields_equal(const struct broker_avro_field *a, const struct broker_
     bool same_default = a->default_value == b->default_value ||
                         (a->default_value && json_equal(a->default_value, b->default_value));
     return same_default && rt_bytes_equal(a->name, b->name) &&
-           order_of(a->json) == order_of(b->json) && properties_equal(a->json, b->json, reserved);
+           field_sort_order(a->json) == field_sort_order(b->json) &&
+           properties_equal(a->json, b->json, reserved);
 }
 
 // TREES. Each pair of types is compared only once, because any difference ends the comparison.
 
-static bool equal(struct broker_avro_pairs *pairs, const struct broker_avro_type *a,
-                  const struct broker_avro_type *b) {
+static bool types_equal(struct broker_avro_pairs *pairs, const struct broker_avro_type *a,
+                        const struct broker_avro_type *b) {
     struct broker_avro_pair *pair = broker_avro_pair(pairs, a, b);
     if (pair->item) return true;
     pair->item = pair;
@@ -87,9 +88,9 @@ static bool equal(struct broker_avro_pairs *pairs, const struct broker_avro_type
     for (size_t i = 0; i < a->count; i++) {
         if (a->kind == BROKER_AVRO_RECORD) {
             if (!fields_equal(&a->fields[i], &b->fields[i]) ||
-                !equal(pairs, a->fields[i].type, b->fields[i].type))
+                !types_equal(pairs, a->fields[i].type, b->fields[i].type))
                 return false;
-        } else if (!equal(pairs, a->types[i], b->types[i])) {
+        } else if (!types_equal(pairs, a->types[i], b->types[i])) {
             return false;
         }
     }
@@ -98,7 +99,7 @@ static bool equal(struct broker_avro_pairs *pairs, const struct broker_avro_type
 
 bool broker_avro_equal(const struct broker_avro_schema *a, const struct broker_avro_schema *b) {
     struct broker_avro_pairs pairs = {0};
-    bool is_equal = equal(&pairs, a->root, b->root);
+    bool is_equal = types_equal(&pairs, a->root, b->root);
     broker_avro_pairs_fini(&pairs);
     return is_equal;
 }

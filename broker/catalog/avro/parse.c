@@ -24,7 +24,7 @@ struct parser {
     unsigned depth;
 };
 
-static struct broker_avro_type *parse(struct parser *parser, const json_t *json);
+static struct broker_avro_type *parse_type(struct parser *parser, const json_t *json);
 
 static void *refuse(struct parser *parser, const char *what, struct rt_bytes about) {
     enum { SHOWN_MAX = 100 };
@@ -66,16 +66,16 @@ static bool is_name(struct rt_bytes text) {
     return text.size > 0;
 }
 
-struct rt_bytes broker_avro_last_name(struct rt_bytes full) {
+struct rt_bytes broker_avro_simple_name(struct rt_bytes full) {
     size_t at = full.size;
     while (at && full.data[at - 1] != '.') at--;
     return rt_bytes_skip(full, at);
 }
 
 // Returns the full name, with the name's own namespace or with `space`. Valid until the next call.
-static bool name_complete(struct parser *parser, struct rt_bytes name, struct rt_bytes space,
-                          struct rt_bytes *full) {
-    struct rt_bytes last = broker_avro_last_name(name);
+static bool full_name_build(struct parser *parser, struct rt_bytes name, struct rt_bytes space,
+                            struct rt_bytes *full) {
+    struct rt_bytes last = broker_avro_simple_name(name);
     rt_buf_clear(&parser->name);
     if (!is_name(last) || name.size + space.size > BROKER_AVRO_NAME_MAX) return false;
     if (last.size + 1 == name.size) {
@@ -119,7 +119,7 @@ static unsigned kind_of(struct rt_bytes word) {
     return kind;
 }
 
-static struct broker_avro_type *parse_word(struct parser *parser, struct rt_bytes word) {
+static struct broker_avro_type *parse_type_name(struct parser *parser, struct rt_bytes word) {
     unsigned kind = kind_of(word);
     struct rt_bytes full;
     struct broker_avro_type *found = NULL;
@@ -127,8 +127,8 @@ static struct broker_avro_type *parse_word(struct parser *parser, struct rt_byte
         if (!parser->plain[kind]) parser->plain[kind] = type_new(parser, kind, NULL);
         return parser->plain[kind];
     }
-    if (name_complete(parser, word, parser->space, &full)) found = named_find(parser, full);
-    if (!found && name_complete(parser, word, RT_BYTES(NULL, 0), &full))
+    if (full_name_build(parser, word, parser->space, &full)) found = named_find(parser, full);
+    if (!found && full_name_build(parser, word, RT_BYTES(NULL, 0), &full))
         found = named_find(parser, full);
     return found ? found : refuse(parser, "Undefined name", word);
 }
@@ -140,7 +140,7 @@ static struct broker_avro_type *parse_union(struct parser *parser, const json_t 
     struct rt_bytes *names = rt_arena_zero(arena, count, sizeof(*names));
     type->types = rt_arena_zero(arena, count, sizeof(struct broker_avro_type *));
     for (; type->count < count; type->count++) {
-        struct broker_avro_type *branch = parse(parser, json_array_get(json, type->count));
+        struct broker_avro_type *branch = parse_type(parser, json_array_get(json, type->count));
         if (!branch) return NULL;
         if (branch->kind == BROKER_AVRO_UNION) return refuse(parser, "Nested union", type->name);
         type->types[type->count] = branch;
@@ -205,7 +205,7 @@ static bool parse_field(struct parser *parser, const json_t *json,
     if (aliases && !json_is_array(aliases))
         return refuse(parser, "Aliases are not an array", field->name);
     parser->schema->has_aliases |= json_array_size(aliases) > 0;
-    field->type = parse(parser, type);
+    field->type = parse_type(parser, type);
     if (!field->type) return false;
     bool is_real =
         field->type->kind == BROKER_AVRO_FLOAT || field->type->kind == BROKER_AVRO_DOUBLE;
@@ -240,7 +240,7 @@ static bool aliases_are_valid(struct parser *parser, const struct broker_avro_ty
         return refuse(parser, "Aliases are not an array", type->name);
     parser->schema->has_aliases |= json_array_size(aliases) > 0;
     for (size_t i = 0; i < json_array_size(aliases); i++) {
-        if (!is_name(broker_avro_last_name(text_of(json_array_get(aliases, i)))))
+        if (!is_name(broker_avro_simple_name(text_of(json_array_get(aliases, i)))))
             return refuse(parser, "Invalid alias of", type->name);
     }
     return true;
@@ -250,13 +250,13 @@ static struct broker_avro_type *parse_named(struct parser *parser, const json_t 
                                             enum broker_avro_kind kind) {
     const json_t *space = json_object_get(json, "namespace");
     struct rt_bytes name = member_text(json, "name"), outer = parser->space, full;
-    if (!name_complete(parser, name, json_is_string(space) ? text_of(space) : outer, &full))
+    if (!full_name_build(parser, name, json_is_string(space) ? text_of(space) : outer, &full))
         return refuse(parser, "Missing or invalid name", name);
     if (named_find(parser, full)) return refuse(parser, "Can't redefine", full);
     struct broker_avro_type *type = type_new(parser, kind, json);
     type->reads_as = type->name = rt_arena_copy(&parser->schema->arena, full);
     HASH_ADD_KEYPTR(hh, parser->schema->named, type->name.data, type->name.size, type);
-    size_t last = broker_avro_last_name(type->name).size;
+    size_t last = broker_avro_simple_name(type->name).size;
     parser->space = RT_BYTES(type->name.data, type->name.size - last);
     if (parser->space.size) parser->space.size--;  // the dot
     bool is_fine = kind == BROKER_AVRO_RECORD  ? parse_record(parser, type)
@@ -272,7 +272,7 @@ static struct broker_avro_type *parse_container(struct parser *parser, const jso
     struct broker_avro_type *type = type_new(parser, kind, json);
     if (!inner) return refuse(parser, "Missing type of items or values in", type->name);
     type->types = rt_arena_zero(&parser->schema->arena, 1, sizeof(struct broker_avro_type *));
-    type->types[0] = parse(parser, inner);
+    type->types[0] = parse_type(parser, inner);
     type->count = 1;
     return type->types[0] ? type : NULL;
 }
@@ -285,17 +285,17 @@ static struct broker_avro_type *parse_object(struct parser *parser, const json_t
         return parse_container(parser, json, kind);
     if (kind < KINDS && kind != BROKER_AVRO_UNION) return parse_named(parser, json, kind);
     struct broker_avro_type *found =
-        name_complete(parser, word, parser->space, &full) ? named_find(parser, full) : NULL;
+        full_name_build(parser, word, parser->space, &full) ? named_find(parser, full) : NULL;
     return found ? found : refuse(parser, "Type not supported", word);
 }
 
-static struct broker_avro_type *parse(struct parser *parser, const json_t *json) {
+static struct broker_avro_type *parse_type(struct parser *parser, const json_t *json) {
     struct broker_avro_type *type = NULL;
     if (++parser->depth > BROKER_AVRO_DEPTH_MAX)
         return refuse(parser, "The schema is nested too deeply",
                       RT_BYTES_LITERAL("more than 200 levels"));
     if (json_is_string(json))
-        type = parse_word(parser, text_of(json));
+        type = parse_type_name(parser, text_of(json));
     else if (json_is_object(json))
         type = parse_object(parser, json);
     else if (json_is_array(json))
@@ -323,7 +323,7 @@ rt_err broker_avro_parse(struct rt_bytes definition, struct broker_avro_schema *
     if (!schema->json)
         return rt_why_set(why, RT_EINVAL, "malformed JSON at line %d, column %d: %s", error.line,
                           error.column, error.text);
-    schema->root = parse(&parser, schema->json);
+    schema->root = parse_type(&parser, schema->json);
     rt_buf_fini(&parser.name);
     return schema->root ? RT_OK : RT_EINVAL;
 }

@@ -32,7 +32,7 @@ static struct action *resolve(struct resolver *self, const struct broker_avro_ty
 
 // LIMITS
 
-static bool step(struct resolver *self) {
+static bool step_budget_charge(struct resolver *self) {
     enum { DEPTH_MAX = 2 * BROKER_AVRO_DEPTH_MAX };
     if (self->err) return false;
     if (++self->steps <= BROKER_AVRO_STEPS_MAX && self->depth <= DEPTH_MAX) return true;
@@ -41,9 +41,9 @@ static bool step(struct resolver *self) {
 }
 
 // Counts a step, plus the cost of comparing `bytes` of names.
-static bool step_over(struct resolver *self, size_t bytes) {
+static bool step_budget_charge_bytes(struct resolver *self, size_t bytes) {
     self->steps += (unsigned)(bytes / BROKER_AVRO_STEP_BYTES);
-    return step(self);
+    return step_budget_charge(self);
 }
 
 // ACTIONS
@@ -58,8 +58,9 @@ static struct action *action_new(struct resolver *self, const struct broker_avro
     return action;
 }
 
-static struct action *action_if(struct resolver *self, const struct broker_avro_type *w,
-                                const struct broker_avro_type *r, bool is_fine, const char *error) {
+static struct action *action_new_checked(struct resolver *self, const struct broker_avro_type *w,
+                                         const struct broker_avro_type *r, bool is_fine,
+                                         const char *error) {
     struct action *action = action_new(self, w, r, 0);
     if (!is_fine) action->error = error;
     return action;
@@ -68,16 +69,17 @@ static struct action *action_if(struct resolver *self, const struct broker_avro_
 // NAMES of enums, fixed types and equivalent records are compared without their namespace.
 
 static bool last_names_equal(const struct broker_avro_type *w, const struct broker_avro_type *r) {
-    return rt_bytes_equal(broker_avro_last_name(w->reads_as), broker_avro_last_name(r->reads_as));
+    return rt_bytes_equal(broker_avro_simple_name(w->reads_as),
+                          broker_avro_simple_name(r->reads_as));
 }
 
-static size_t names_size(const struct broker_avro_type *w, const struct broker_avro_type *r) {
+static size_t mean_name_size(const struct broker_avro_type *w, const struct broker_avro_type *r) {
     return (w->reads_as.size + r->reads_as.size) / 2;
 }
 
 // PROMOTION
 
-static bool is_promoted(enum broker_avro_kind w, enum broker_avro_kind r) {
+static bool can_promote(enum broker_avro_kind w, enum broker_avro_kind r) {
     static const unsigned takes[BROKER_AVRO_RECORD + 1] = {
         [BROKER_AVRO_LONG] = 1u << BROKER_AVRO_INT,
         [BROKER_AVRO_FLOAT] = 1u << BROKER_AVRO_INT | 1u << BROKER_AVRO_LONG,
@@ -93,8 +95,8 @@ static bool is_promoted(enum broker_avro_kind w, enum broker_avro_kind r) {
 
 static const char no_default[] = "has no default for what the writer lacks:";
 
-static struct action *record_missing(struct resolver *self, struct action *action,
-                                     const struct broker_avro_field *field) {
+static struct action *missing_default_error_new(struct resolver *self, struct action *action,
+                                                const struct broker_avro_field *field) {
     struct action *error = action_new(self, action->writer, action->reader, 0);
     action->is_broken = true;
     action->field = error->field = field;
@@ -117,22 +119,24 @@ static bool default_is_valid(struct resolver *self, const struct broker_avro_fie
 static struct action *resolve_record(struct resolver *self, const struct broker_avro_type *w,
                                      const struct broker_avro_type *r) {
     if (self->is_strict && !last_names_equal(w, r))
-        return action_if(self, w, r, false, "has another name than");
+        return action_new_checked(self, w, r, false, "has another name than");
     struct broker_avro_pair *pair = broker_avro_pair(&self->records, w, r);
     if (pair->item) return pair->item;
     struct action *action = action_new(self, w, r, w->count);
     pair->item = action;  // it may contain itself
-    (void)step_over(self, w->count * BROKER_AVRO_STEP_BYTES / 2);
+    (void)step_budget_charge_bytes(self, w->count * BROKER_AVRO_STEP_BYTES / 2);
     for (size_t i = 0; i < w->count && !self->err; i++) {
         const struct broker_avro_field *field = &w->fields[i];
         self->steps += (unsigned)(field->reads_as.size / BROKER_AVRO_STEP_BYTES);
         const struct broker_avro_field *like = broker_avro_field_find(r, field->reads_as);
         if (like) action->parts[i] = resolve(self, field->type, like->type);
     }
-    for (size_t i = 0; i < r->count && step_over(self, r->fields[i].name.size); i++) {
+    for (size_t i = 0; i < r->count && step_budget_charge_bytes(self, r->fields[i].name.size);
+         i++) {
         const struct broker_avro_field *field = &r->fields[i];
         if (broker_avro_field_find(w, field->name)) continue;
-        if (!field->default_value) return pair->item = record_missing(self, action, field);
+        if (!field->default_value)
+            return pair->item = missing_default_error_new(self, action, field);
         if (default_is_valid(self, field)) continue;
         self->err =
             rt_why_set(self->why, RT_EUNSUPPORTED,
@@ -159,7 +163,8 @@ static const struct broker_avro_type *branch_of_same_kind(struct resolver *self,
                                                           const struct broker_avro_type *w,
                                                           const struct broker_avro_type *r) {
     const struct broker_avro_type *like = NULL;
-    for (size_t i = 0; i < r->count && step_over(self, w->reads_as.size + w->count); i++) {
+    for (size_t i = 0; i < r->count && step_budget_charge_bytes(self, w->reads_as.size + w->count);
+         i++) {
         const struct broker_avro_type *branch = r->types[i];
         if (branch->kind != w->kind) continue;
         if (w->kind < BROKER_AVRO_ENUM || rt_bytes_equal(w->reads_as, branch->reads_as))
@@ -175,10 +180,10 @@ static const struct broker_avro_type *branch_of_same_kind(struct resolver *self,
 static struct action *resolve_reader_union(struct resolver *self, const struct broker_avro_type *w,
                                            const struct broker_avro_type *r) {
     const struct broker_avro_type *branch = branch_of_same_kind(self, w, r);
-    for (size_t i = 0; i < r->count && !branch && step(self); i++) {
-        if (is_promoted(w->kind, r->types[i]->kind)) branch = r->types[i];
+    for (size_t i = 0; i < r->count && !branch && step_budget_charge(self); i++) {
+        if (can_promote(w->kind, r->types[i]->kind)) branch = r->types[i];
     }
-    if (!branch || self->err) return action_if(self, w, r, false, "has no branch for");
+    if (!branch || self->err) return action_new_checked(self, w, r, false, "has no branch for");
     return resolve(self, w, branch);
 }
 
@@ -186,12 +191,13 @@ static struct action *resolve_reader_union(struct resolver *self, const struct b
 
 static bool are_equivalent(struct resolver *self, struct broker_avro_pairs *seen,
                            const struct broker_avro_type *w, const struct broker_avro_type *r) {
-    if (!step_over(self, names_size(w, r)) || w->kind != r->kind || w->count != r->count ||
-        w->size != r->size)
+    if (!step_budget_charge_bytes(self, mean_name_size(w, r)) || w->kind != r->kind ||
+        w->count != r->count || w->size != r->size)
         return false;
     if (w->kind >= BROKER_AVRO_ENUM && !last_names_equal(w, r)) return false;
     if (w->kind == BROKER_AVRO_ENUM)
-        return step_over(self, w->symbols_size) && json_equal(w->symbols, r->symbols);
+        return step_budget_charge_bytes(self, w->symbols_size) &&
+               json_equal(w->symbols, r->symbols);
     if (w->kind == BROKER_AVRO_RECORD) {
         struct broker_avro_pair *pair = broker_avro_pair(seen, w, r);
         if (pair->item) return true;
@@ -201,7 +207,7 @@ static bool are_equivalent(struct resolver *self, struct broker_avro_pairs *seen
     self->depth++;
     for (size_t i = 0; i < w->count && are; i++) {
         if (w->kind == BROKER_AVRO_RECORD)
-            are = step_over(self, w->fields[i].reads_as.size) &&
+            are = step_budget_charge_bytes(self, w->fields[i].reads_as.size) &&
                   rt_bytes_equal(w->fields[i].reads_as, r->fields[i].reads_as) &&
                   are_equivalent(self, seen, w->fields[i].type, r->fields[i].type);
         else
@@ -227,8 +233,8 @@ static struct action *resolve_writer_union(struct resolver *self, const struct b
 static struct action *resolve_enum(struct resolver *self, const struct broker_avro_type *w,
                                    const struct broker_avro_type *r) {
     if (!last_names_equal(w, r) || !self->is_strict || r->default_value ||
-        !step_over(self, w->symbols_size + r->symbols_size))
-        return action_if(self, w, r, last_names_equal(w, r), "has another name than");
+        !step_budget_charge_bytes(self, w->symbols_size + r->symbols_size))
+        return action_new_checked(self, w, r, last_names_equal(w, r), "has another name than");
     json_t *known = json_object();
     bool has_all = true;
     for (size_t i = 0; i < json_array_size(r->symbols); i++)
@@ -236,7 +242,7 @@ static struct action *resolve_enum(struct resolver *self, const struct broker_av
     for (size_t i = 0; has_all && i < json_array_size(w->symbols); i++)
         has_all = json_object_get(known, json_string_value(json_array_get(w->symbols, i))) != NULL;
     json_decref(known);
-    return action_if(self, w, r, has_all, "has no default, and lacks symbols of");
+    return action_new_checked(self, w, r, has_all, "has no default, and lacks symbols of");
 }
 
 // ANY TYPE
@@ -247,8 +253,8 @@ static struct action *resolve_same_kind(struct resolver *self, const struct brok
     switch (w->kind) {
     case BROKER_AVRO_RECORD: return resolve_record(self, w, r);
     case BROKER_AVRO_FIXED:
-        return action_if(self, w, r, last_names_equal(w, r) && w->size == r->size,
-                         "has another name or size than");
+        return action_new_checked(self, w, r, last_names_equal(w, r) && w->size == r->size,
+                                  "has another name or size than");
     case BROKER_AVRO_ENUM: return resolve_enum(self, w, r);
     case BROKER_AVRO_ARRAY:
     case BROKER_AVRO_MAP:
@@ -272,7 +278,7 @@ static struct action *resolve(struct resolver *self, const struct broker_avro_ty
                               const struct broker_avro_type *r) {
     struct action *action;
     self->depth++;
-    if (!step_over(self, names_size(w, r)))
+    if (!step_budget_charge_bytes(self, mean_name_size(w, r)))
         action = action_new(self, w, r, 0);
     else if (w->kind == BROKER_AVRO_UNION)
         action = resolve_writer_union(self, w, r);
@@ -281,7 +287,8 @@ static struct action *resolve(struct resolver *self, const struct broker_avro_ty
     else if (r->kind == BROKER_AVRO_UNION)
         action = resolve_reader_union(self, w, r);
     else
-        action = action_if(self, w, r, is_promoted(w->kind, r->kind), "cannot be read from");
+        action =
+            action_new_checked(self, w, r, can_promote(w->kind, r->kind), "cannot be read from");
     self->depth--;
     return action;
 }

@@ -9,12 +9,12 @@
 
 enum { MINUTE_MS = 60000, MIB_SHIFT = 20 };
 
-static int64_t int_or(const json_t *object, const char *name, int64_t fallback) {
+static int64_t int_member_or(const json_t *object, const char *name, int64_t fallback) {
     const json_t *value = json_object_get(object, name);
     return json_is_integer(value) ? json_integer_value(value) : fallback;
 }
 
-static bool bool_or(const json_t *object, const char *name, bool fallback) {
+static bool bool_member_or(const json_t *object, const char *name, bool fallback) {
     const json_t *value = json_object_get(object, name);
     return json_is_boolean(value) ? json_is_true(value) : fallback;
 }
@@ -24,7 +24,7 @@ static bool is_text(const json_t *value, const char *text) {
     return found && strcmp(found, text) == 0;
 }
 
-static void count_apply(const json_t *object, const char *name, uint32_t *count) {
+static void uint32_member_apply(const json_t *object, const char *name, uint32_t *count) {
     broker_apply_32_bits(json_object_get(object, name), count);
 }
 
@@ -40,7 +40,7 @@ void broker_apply_64_bits(const json_t *value, uint64_t *number) {
         *number = (uint64_t)json_integer_value(value);
 }
 
-static int64_t scaled(int64_t value, int64_t by) {
+static int64_t multiply_saturating(int64_t value, int64_t by) {
     int64_t result = 0;
     if (value <= 0) return value;
     return ckd_mul(&result, value, by) ? INT64_MAX : result;
@@ -48,33 +48,33 @@ static int64_t scaled(int64_t value, int64_t by) {
 
 // RATES
 
-static void dispatch_apply(const json_t *rate, struct broker_rate_limit *limit) {
+static void dispatch_rate_apply(const json_t *rate, struct broker_rate_limit *limit) {
     if (!json_is_object(rate)) return;
-    limit->messages = int_or(rate, "dispatchThrottlingRateInMsg", -1);
-    limit->bytes = int_or(rate, "dispatchThrottlingRateInByte", -1);
-    limit->adds_publishes = bool_or(rate, "relativeToPublishRate", false);
-    count_apply(rate, "ratePeriodInSecond", &limit->period_s);
+    limit->messages = int_member_or(rate, "dispatchThrottlingRateInMsg", -1);
+    limit->bytes = int_member_or(rate, "dispatchThrottlingRateInByte", -1);
+    limit->adds_publishes = bool_member_or(rate, "relativeToPublishRate", false);
+    uint32_member_apply(rate, "ratePeriodInSecond", &limit->period_s);
     if (limit->period_s == 0) limit->period_s = 1;
 }
 
 void broker_apply_dispatch_rate(const json_t *rate, struct broker_settings *settings) {
-    dispatch_apply(rate, &settings->dispatch);
+    dispatch_rate_apply(rate, &settings->dispatch);
 }
 
 void broker_apply_subscription_rate(const json_t *rate, struct broker_settings *settings) {
-    dispatch_apply(rate, &settings->subscription_dispatch);
+    dispatch_rate_apply(rate, &settings->subscription_dispatch);
 }
 
 void broker_apply_publish_rate(const json_t *rate, struct broker_settings *settings) {
     if (!json_is_object(rate)) return;
-    settings->publish.messages = int_or(rate, "publishThrottlingRateInMsg", -1);
-    settings->publish.bytes = int_or(rate, "publishThrottlingRateInByte", -1);
+    settings->publish.messages = int_member_or(rate, "publishThrottlingRateInMsg", -1);
+    settings->publish.bytes = int_member_or(rate, "publishThrottlingRateInByte", -1);
 }
 
 void broker_apply_subscribe_rate(const json_t *rate, struct broker_settings *settings) {
     if (!json_is_object(rate)) return;
-    settings->subscribe.messages = int_or(rate, "subscribeThrottlingRatePerConsumer", -1);
-    count_apply(rate, "ratePeriodInSecond", &settings->subscribe.period_s);
+    settings->subscribe.messages = int_member_or(rate, "subscribeThrottlingRatePerConsumer", -1);
+    uint32_member_apply(rate, "ratePeriodInSecond", &settings->subscribe.period_s);
 }
 
 // HOW LONG MESSAGES AND TOPICS ARE KEPT
@@ -90,11 +90,11 @@ void broker_apply_quotas(const json_t *quotas, struct broker_settings *settings)
     const json_t *size = json_object_get(quotas, "destination_storage");
     const json_t *age = json_object_get(quotas, "message_age");
     if (json_is_object(size)) {
-        settings->quota_bytes = int_or(size, "limitSize", int_or(size, "limit", -1));
+        settings->quota_bytes = int_member_or(size, "limitSize", int_member_or(size, "limit", -1));
         settings->quota_bytes_policy = quota_policy(size);
     }
     if (json_is_object(age)) {
-        settings->quota_s = int_or(age, "limitTime", -1);
+        settings->quota_s = int_member_or(age, "limitTime", -1);
         settings->quota_s_policy = quota_policy(age);
     }
 }
@@ -102,26 +102,27 @@ void broker_apply_quotas(const json_t *quotas, struct broker_settings *settings)
 void broker_apply_retention(const json_t *retention, struct broker_settings *settings) {
     if (!json_is_object(retention)) return;
     settings->keeps_unclaimed = false;
-    settings->retention_ms = scaled(int_or(retention, "retentionTimeInMinutes", 0), MINUTE_MS);
-    settings->retention_bytes =
-        scaled(int_or(retention, "retentionSizeInMB", 0), INT64_C(1) << MIB_SHIFT);
+    settings->retention_ms =
+        multiply_saturating(int_member_or(retention, "retentionTimeInMinutes", 0), MINUTE_MS);
+    settings->retention_bytes = multiply_saturating(
+        int_member_or(retention, "retentionSizeInMB", 0), INT64_C(1) << MIB_SHIFT);
 }
 
 void broker_apply_inactive_topics(const json_t *idle, struct broker_settings *settings) {
     const json_t *mode = json_object_get(idle, "inactiveTopicDeleteMode");
     if (!json_is_object(idle)) return;
     settings->deletes_any_idle = true;
-    settings->deletes_idle = bool_or(idle, "deleteWhileInactive", settings->deletes_idle);
-    count_apply(idle, "maxInactiveDurationSeconds", &settings->idle_s);
+    settings->deletes_idle = bool_member_or(idle, "deleteWhileInactive", settings->deletes_idle);
+    uint32_member_apply(idle, "maxInactiveDurationSeconds", &settings->idle_s);
     settings->idle_rule = is_text(mode, "delete_when_subscriptions_caught_up")
                               ? BROKER_IDLE_CAUGHT_UP
                               : BROKER_IDLE_NO_SUBSCRIPTIONS;
 }
 
 void broker_apply_persistence(const json_t *persistence, struct broker_settings *settings) {
-    int64_t ensemble = int_or(persistence, "bookkeeperEnsemble", 0);
-    int64_t writes = int_or(persistence, "bookkeeperWriteQuorum", 0);
-    int64_t acks = int_or(persistence, "bookkeeperAckQuorum", 0);
+    int64_t ensemble = int_member_or(persistence, "bookkeeperEnsemble", 0);
+    int64_t writes = int_member_or(persistence, "bookkeeperWriteQuorum", 0);
+    int64_t acks = int_member_or(persistence, "bookkeeperAckQuorum", 0);
     if (acks <= 0 || acks > writes || writes > ensemble || ensemble > LEDGER_ENSEMBLE_MAX) return;
     settings->ensemble = (unsigned)ensemble;
     settings->write_quorum = (unsigned)writes;
@@ -177,7 +178,7 @@ void broker_apply_encryption(const json_t *value, struct broker_settings *settin
 
 void broker_apply_subscription_creation(const json_t *value, struct broker_settings *settings) {
     settings->creates_subscriptions =
-        bool_or(value, "allowAutoSubscriptionCreation", settings->creates_subscriptions);
+        bool_member_or(value, "allowAutoSubscriptionCreation", settings->creates_subscriptions);
 }
 
 // An empty list allows all types that the broker allows.
@@ -193,7 +194,7 @@ void broker_apply_subscription_types(const json_t *names, struct broker_settings
 }
 
 void broker_apply_delayed_delivery(const json_t *delays, struct broker_settings *settings) {
-    settings->delays = bool_or(delays, "active", settings->delays);
+    settings->delays = bool_member_or(delays, "active", settings->delays);
     broker_apply_64_bits(json_object_get(delays, "tickTime"), &settings->delay_tick_ms);
     broker_apply_64_bits(json_object_get(delays, "maxDeliveryDelayInMillis"),
                          &settings->delay_max_ms);
@@ -225,12 +226,12 @@ void broker_apply_message_size(const json_t *value, struct broker_settings *sett
         settings->entry_size_max = (size_t)size;
 }
 
-void broker_apply_creation(const json_t *record, struct broker_creation *creation) {
+void broker_apply_topic_creation(const json_t *record, struct broker_creation *creation) {
     const json_t *given = json_object_get(record, "autoTopicCreationOverride");
-    count_apply(record, "max_topics_per_namespace", &creation->topics_max);
+    uint32_member_apply(record, "max_topics_per_namespace", &creation->topics_max);
     if (!json_is_object(given)) return;
-    creation->is_allowed = bool_or(given, "allowAutoTopicCreation", creation->is_allowed);
+    creation->is_allowed = bool_member_or(given, "allowAutoTopicCreation", creation->is_allowed);
     creation->partitions = 0;
     if (is_text(json_object_get(given, "topicType"), "partitioned"))
-        count_apply(given, "defaultNumPartitions", &creation->partitions);
+        uint32_member_apply(given, "defaultNumPartitions", &creation->partitions);
 }

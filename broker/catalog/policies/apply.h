@@ -30,6 +30,6 @@ void broker_apply_message_size(const json_t *value, struct broker_settings *sett
 void broker_apply_32_bits(const json_t *value, uint32_t *number);
 void broker_apply_64_bits(const json_t *value, uint64_t *number);
 // Takes the policies about automatic creation of topics from a namespace's record.
-void broker_apply_creation(const json_t *record, struct broker_creation *creation);
+void broker_apply_topic_creation(const json_t *record, struct broker_creation *creation);
 
 #endif

@@ -13,15 +13,16 @@ static json_t *dispatch_json(const struct broker_rate_limit *limit) {
 
 // Converts a limit to whole units. Rounds up, since 0 would mean that nothing is kept, and caps the
 // result, since Java's clients read minutes into 32 bits.
-static json_int_t in_units(int64_t limit, int64_t unit) {
+static json_int_t limit_round_up_to_units(int64_t limit, int64_t unit) {
     const int64_t count = limit > 0 ? (limit - 1) / unit + 1 : limit;
     return count < INT32_MAX ? count : INT32_MAX;
 }
 
 static json_t *retention_json(const struct broker_settings *settings) {
     return json_pack("{s:I, s:I}", "retentionTimeInMinutes",
-                     in_units(settings->retention_ms, MINUTE_MS), "retentionSizeInMB",
-                     in_units(settings->retention_bytes, INT64_C(1) << MIB_SHIFT));
+                     limit_round_up_to_units(settings->retention_ms, MINUTE_MS),
+                     "retentionSizeInMB",
+                     limit_round_up_to_units(settings->retention_bytes, INT64_C(1) << MIB_SHIFT));
 }
 
 static json_t *quota_json(int64_t bytes, int64_t seconds, enum broker_quota_policy policy) {

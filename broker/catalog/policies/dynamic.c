@@ -64,7 +64,7 @@ static json_t *wanted_values_build(struct broker_dynamic *dynamic, json_t *value
 }
 
 // Returns the current options of the object stores, including secrets.
-static json_t *stores_in_effect(const struct broker_dynamic *dynamic) {
+static json_t *store_options_in_effect(const struct broker_dynamic *dynamic) {
     json_t *values = json_object();
     for (size_t i = 0; i < broker_options.count; i++) {
         const struct rt_option *option = &broker_options.options[i];
@@ -77,22 +77,24 @@ static json_t *stores_in_effect(const struct broker_dynamic *dynamic) {
 // Applies the options of the object stores, and returns whether one has changed. The files of
 // secrets are small, and are read in this turn, so that a store is never seen without its
 // credentials. An unreadable file is retried.
-static bool stores_apply(struct broker_dynamic *dynamic, const json_t *values) {
+static bool store_options_apply(struct broker_dynamic *dynamic, const json_t *values) {
     struct rt_machine *machine = rt_loop_machine(dynamic->loop);
     struct rt_why why = {{0}}, former_why = {{0}};
-    json_t *before = stores_in_effect(dynamic), *formers, *value;
+    json_t *before = store_options_in_effect(dynamic), *formers, *value;
     const char *name;
     rt_loop_may_block(dynamic->loop);
     const rt_err err = broker_stores_apply_now(machine, dynamic->files, values,
                                                BROKER_STORE_OPTIONS, dynamic->config, &why);
-    if (broker_stores_formers_now(machine, dynamic->files, values, &formers, &former_why) && !err)
+    if (broker_stores_build_former_layers_now(machine, dynamic->files, values, &formers,
+                                              &former_why) &&
+        !err)
         why = former_why;
     if (why.text[0] && strcmp(why.text, dynamic->store_problem.text) != 0)
         rt_log_warn("broker", "a dynamic option is not usable: %s", why.text);
     if (why.text[0]) rt_timer_retry(&dynamic->retry, RT_RETRY_LONG);
     dynamic->store_problem = why;
     bool is_new = json_array_size(formers) && !json_equal(formers, dynamic->former_stores);
-    json_t *after = stores_in_effect(dynamic);
+    json_t *after = store_options_in_effect(dynamic);
     json_object_foreach(after, name, value) {
         if (json_equal(value, json_object_get(before, name))) continue;
         rt_log_info("broker", "dynamic option changed name=%s", name);
@@ -113,7 +115,7 @@ static void record_apply(struct broker_dynamic *dynamic, struct rt_bytes record)
     json_t *wanted = wanted_values_build(dynamic, values);
     json_object_foreach(wanted, name, value) is_new |= value_apply(dynamic->config, name, value);
     json_decref(wanted);
-    is_new |= stores_apply(dynamic, values);
+    is_new |= store_options_apply(dynamic, values);
     json_decref(values);
     if (is_new) dynamic->changed(dynamic);
 }
@@ -130,19 +132,20 @@ static bool close_if_pending(struct broker_dynamic *dynamic) {
     return true;
 }
 
-static void on_created(struct meta_record_op *op, rt_err err) {
+static void on_record_created(struct meta_record_op *op, rt_err err) {
     struct broker_dynamic *dynamic = rt_container_of(op, struct broker_dynamic, op);
     if (close_if_pending(dynamic)) return;
     if (!err || err == RT_EEXIST) return read_again(dynamic);
     rt_timer_retry(&dynamic->retry, RT_RETRY_LONG);
 }
 
-static void on_read(struct meta_record_op *op, rt_err err) {
+static void on_record_read(struct meta_record_op *op, rt_err err) {
     struct broker_dynamic *dynamic = rt_container_of(op, struct broker_dynamic, op);
     if (close_if_pending(dynamic)) return;
     if (err == RT_ENOTFOUND) {  // a missing record has no watch, so it is created
         dynamic->is_busy = true;
-        meta_record_create(dynamic->access->records, op, PATH, RT_BYTES_LITERAL("{}"), on_created);
+        meta_record_create(dynamic->access->records, op, PATH, RT_BYTES_LITERAL("{}"),
+                           on_record_created);
         return;
     }
     if (!err) record_apply(dynamic, op->data);
@@ -161,10 +164,10 @@ static void read_again(struct broker_dynamic *dynamic) {
     dynamic->reads_again = false;
     rt_arena_clear(&dynamic->arena);
     meta_record_read(dynamic->access->records, &dynamic->op, PATH, &dynamic->arena, &dynamic->watch,
-                     on_read);
+                     on_record_read);
 }
 
-static void on_changed(struct meta_client_watch *watch, const struct proto_zk_event *event) {
+static void on_record_changed(struct meta_client_watch *watch, const struct proto_zk_event *event) {
     struct broker_dynamic *dynamic = rt_container_of(watch, struct broker_dynamic, watch);
     (void)event;
     if (dynamic->closed) return;
@@ -178,7 +181,7 @@ void broker_dynamic_open(struct broker_dynamic *dynamic, struct rt_loop *loop,
                          struct ledger_access *access) {
     dynamic->loop = loop;
     dynamic->access = access;
-    dynamic->watch.fired = on_changed;
+    dynamic->watch.fired = on_record_changed;
     rt_timer_init(&dynamic->retry, loop, retry_fire, "broker.configuration");
     read_again(dynamic);
 }

@@ -14,7 +14,7 @@ struct broker_dynamic {
     struct broker_config *config;
     const struct broker_config *files;                // what the broker has started with
     void (*changed)(struct broker_dynamic *dynamic);  // `config` has changed
-    json_t *former_stores;  // result of broker_stores_formers_now, or NULL
+    json_t *former_stores;  // result of broker_stores_build_former_layers_now, or NULL
 
     struct ledger_access *access;  // private from here
     struct rt_loop *loop;

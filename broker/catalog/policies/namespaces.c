@@ -74,7 +74,7 @@ static void change_report(const struct broker_namespace *namespace) {
     watches_notify(namespace);
 }
 
-static void settings_renew(struct broker_namespace *namespace) {
+static void settings_recompute(struct broker_namespace *namespace) {
     json_t *record = NULL;
     // Cannot fail, because record_parse has accepted the record.
     RT_IGNORE(rt_json_parse(rt_buf_bytes(&namespace->record), &record, NULL));
@@ -83,10 +83,10 @@ static void settings_renew(struct broker_namespace *namespace) {
     change_report(namespace);
 }
 
-void broker_namespaces_rebase(struct broker_namespaces *namespaces) {
+void broker_namespaces_recompute_settings(struct broker_namespaces *namespaces) {
     struct broker_namespace *namespace, *next;
     HASH_ITER (hh, namespaces->items, namespace, next) {
-        if (namespace->record.size) settings_renew(namespace);
+        if (namespace->record.size) settings_recompute(namespace);
     }
 }
 
@@ -123,8 +123,8 @@ const char *broker_namespace_isolation(const struct broker_namespaces *namespace
     return namespace ? namespace->isolation : NULL;
 }
 
-bool broker_namespace_is_elsewhere(const struct broker_namespaces *namespaces,
-                                   const struct broker_name *topic) {
+bool broker_namespace_is_of_other_clusters(const struct broker_namespaces *namespaces,
+                                           const struct broker_name *topic) {
     if (!namespaces->are_shared || broker_name_is_system(topic)) return false;
     const struct broker_namespace *namespace = namespace_of(namespaces, topic);
     return namespace && namespace->is_elsewhere;
@@ -147,7 +147,8 @@ static const char *isolation_intern(struct broker_namespaces *namespaces, struct
 
 // Returns the bookie affinity group in the form that Pulsar's brokers store with a ledger, so that
 // Apache's auto-recovery honours it, too. Invalid local policies count as empty.
-static const char *isolation_of(struct broker_namespaces *namespaces, struct rt_bytes local) {
+static const char *bookie_isolation_text_of(struct broker_namespaces *namespaces,
+                                            struct rt_bytes local) {
     json_t *record = NULL;
     struct rt_buf text = {0};
     RT_IGNORE(rt_json_parse(local, &record, NULL));
@@ -217,7 +218,8 @@ static void records_apply(struct broker_namespace *namespace, struct rt_bytes lo
     if (!err && fresh) rt_json_print(fresh, &kept);
     namespace->is_known = !err && !is_missing;
     struct rt_bytes record = kept.size ? rt_buf_bytes(&kept) : RT_BYTES_LITERAL("{}");
-    const char *isolation = err ? namespace->isolation : isolation_of(namespaces, local);
+    const char *isolation =
+        err ? namespace->isolation : bookie_isolation_text_of(namespaces, local);
     // Reports only a real change, to avoid an endless loop: topics may ask for the namespace again
     // after a report, and a namespace without a record is read on every request.
     if (!err && (isolation != namespace->isolation ||
@@ -242,12 +244,12 @@ static void records_apply(struct broker_namespace *namespace, struct rt_bytes lo
     reading_end(namespaces);
 }
 
-static void on_local_read(struct meta_record_op *op, rt_err err) {
+static void on_local_policies_read(struct meta_record_op *op, rt_err err) {
     struct broker_namespace *namespace = rt_container_of(op, struct broker_namespace, op);
     records_apply(namespace, err ? RT_BYTES(NULL, 0) : op->data, err == RT_ENOTFOUND ? RT_OK : err);
 }
 
-static void on_read(struct meta_record_op *op, rt_err err) {
+static void on_policies_read(struct meta_record_op *op, rt_err err) {
     struct broker_namespace *namespace = rt_container_of(op, struct broker_namespace, op);
     struct broker_namespaces *namespaces = namespace->namespaces;
     if (!err) err = record_parse(namespace, op->data);
@@ -255,7 +257,7 @@ static void on_read(struct meta_record_op *op, rt_err err) {
     const char *path =
         rt_arena_print(&namespace->arena, "/admin/local-policies/%s", namespace->name);
     meta_record_follow(namespaces->access->records, op, rt_bytes_of(path), &namespace->arena,
-                       &namespace->watch, on_local_read);
+                       &namespace->watch, on_local_policies_read);
 }
 
 static void namespace_read(struct broker_namespace *namespace) {
@@ -268,7 +270,7 @@ static void namespace_read(struct broker_namespace *namespace) {
     rt_arena_clear(&namespace->arena);
     rt_buf_print(&path, "/admin/policies/%s", namespace->name);
     meta_record_read(namespaces->access->records, &namespace->op, rt_buf_bytes(&path),
-                     &namespace->arena, &namespace->watch, on_read);
+                     &namespace->arena, &namespace->watch, on_policies_read);
     rt_buf_fini(&path);
 }
 
@@ -277,7 +279,8 @@ static void retry_fire(struct rt_timer *timer) {
     if (!namespace->is_reading && !namespace->namespaces->closed) namespace_read(namespace);
 }
 
-static void on_changed(struct meta_client_watch *watch, const struct proto_zk_event *event) {
+static void on_policies_changed(struct meta_client_watch *watch,
+                                const struct proto_zk_event *event) {
     struct broker_namespace *namespace = rt_container_of(watch, struct broker_namespace, watch);
     (void)event;  // this also happens when the session has ended; the record is then unknown
     if (namespace->namespaces->closed) return;
@@ -311,7 +314,7 @@ void broker_namespace_get(struct broker_namespaces *namespaces, struct rt_bytes 
         memcpy(namespace->text, full.data, full.size);
         namespace->name = namespace->text;
         namespace->namespaces = namespaces;
-        namespace->watch.fired = on_changed;
+        namespace->watch.fired = on_policies_changed;
         rt_list_init(&namespace->waiting);
         rt_task_init(&namespace->answer, waiters_answer_run, "broker.namespace");
         rt_timer_init(&namespace->retry, namespaces->loop, retry_fire, "broker.namespace");
@@ -335,7 +338,7 @@ void broker_namespaces_init(struct broker_namespaces *namespaces, struct rt_loop
     rt_list_init(&namespaces->watches);
 }
 
-static void maybe_closed(struct broker_namespaces *namespaces) {
+static void close_finish_if_idle(struct broker_namespaces *namespaces) {
     struct broker_namespace *namespace, *next;
     if (!namespaces->closed || namespaces->reading) return;
     HASH_ITER (hh, namespaces->items, namespace, next) namespace_free(namespace);
@@ -348,7 +351,7 @@ static void maybe_closed(struct broker_namespaces *namespaces) {
 // end a stopping broker's last topic and thereby close the namespaces.
 static void reading_end(struct broker_namespaces *namespaces) {
     namespaces->reading--;
-    maybe_closed(namespaces);
+    close_finish_if_idle(namespaces);
 }
 
 void broker_namespaces_close(struct broker_namespaces *namespaces, struct rt_task *closed) {
@@ -357,5 +360,5 @@ void broker_namespaces_close(struct broker_namespaces *namespaces, struct rt_tas
     HASH_ITER (hh, namespaces->items, namespace, next) {
         if (namespace->is_reading) meta_record_cancel(&namespace->op);
     }
-    maybe_closed(namespaces);
+    close_finish_if_idle(namespaces);
 }

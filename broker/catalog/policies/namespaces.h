@@ -10,7 +10,7 @@
 #include "broker/records/namespace_sharing.h"
 #include "runtime/hash.h"
 
-// Why clients are refused if broker_namespace_is_elsewhere.
+// Why clients are refused if broker_namespace_is_of_other_clusters.
 #define BROKER_NAMESPACE_ELSEWHERE "Namespace missing local cluster name in clusters list"
 
 struct broker_name;
@@ -21,7 +21,7 @@ struct broker_namespace {
     struct broker_settings settings;
     struct broker_creation creation;
     bool is_deleted;    // being deleted: topics are loaded only for that, and none is created
-    bool is_elsewhere;  // see broker_namespace_is_elsewhere
+    bool is_elsewhere;  // see broker_namespace_is_of_other_clusters
     struct broker_sharing sharing;
 
     struct broker_namespaces *namespaces;  // private from here
@@ -54,8 +54,8 @@ struct broker_namespaces {
     struct ledger_access *access;
     const char *cluster;
     bool are_shared;  // the records are in a store of several clusters
-    // Defaults for what a namespace does not set. Call broker_namespaces_rebase after changing
-    // them.
+    // Defaults for what a namespace does not set. Call broker_namespaces_recompute_settings after
+    // changing them.
     struct broker_settings settings;
     struct broker_creation creation;
     // Called when the policies of a namespace have changed. Set by the caller.
@@ -69,7 +69,7 @@ struct broker_namespaces {
 
 void broker_namespaces_init(struct broker_namespaces *namespaces, struct rt_loop *loop,
                             struct ledger_access *access);
-void broker_namespaces_rebase(struct broker_namespaces *namespaces);
+void broker_namespaces_recompute_settings(struct broker_namespaces *namespaces);
 // Returns the namespace's record as it was read last, without `auth_policies`, or an empty one if
 // it is not known. It serves policies that have no setting, and is valid during this turn. `full`
 // is "tenant/namespace".
@@ -88,8 +88,8 @@ const char *broker_namespace_isolation(const struct broker_namespaces *namespace
 // Returns whether the namespace of a user's topic is in a shared store and names only other
 // clusters. The topic then gets no clients here, and keeps its data. Returns false if the namespace
 // was not read.
-bool broker_namespace_is_elsewhere(const struct broker_namespaces *namespaces,
-                                   const struct broker_name *topic);
+bool broker_namespace_is_of_other_clusters(const struct broker_namespaces *namespaces,
+                                           const struct broker_name *topic);
 // Runs `closed` when all waiting requests have been answered.
 void broker_namespaces_close(struct broker_namespaces *namespaces, struct rt_task *closed);
 

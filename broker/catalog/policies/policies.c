@@ -275,7 +275,7 @@ void broker_policies_apply(const json_t *record, const char *cluster,
         policy_apply(policy, policy->is_by_cluster ? json_object_get(value, cluster) : value,
                      settings);
     }
-    broker_apply_creation(record, creation);
+    broker_apply_topic_creation(record, creation);
 }
 
 const struct broker_policy_part broker_delay_parts[] = {

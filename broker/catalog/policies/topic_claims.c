@@ -18,7 +18,7 @@ struct claim {
     broker_topics_claimed_fn *done;
 };
 
-bool broker_tenant_limits_topics(struct rt_loop *loop, const struct broker_name *name) {
+bool broker_tenant_has_topic_limit(struct rt_loop *loop, const struct broker_name *name) {
     if (!name->is_persistent || broker_name_is_system(name)) return false;
     struct rt_account *account = rt_account_get(rt_loop_machine(loop), name->tenant);
     bool has_limit = rt_quota_get(account, RT_QUOTA_TOPICS).limit != RT_QUOTA_NONE;

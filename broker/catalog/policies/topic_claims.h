@@ -9,7 +9,7 @@
 #include "runtime/loop.h"
 
 // Whether a new topic of this name needs a claim.
-bool broker_tenant_limits_topics(struct rt_loop *loop, const struct broker_name *name);
+bool broker_tenant_has_topic_limit(struct rt_loop *loop, const struct broker_name *name);
 
 // Fails with RT_EACCESS if a measurement that began after the claim has found no capacity, and with
 // RT_EAGAIN if no measurement has decided in time or the broker stops. `why` is a static text for

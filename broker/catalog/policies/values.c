@@ -181,7 +181,7 @@ static bool is_readable(const struct broker_value_shape *shape, const json_t *gi
     return value != NULL;
 }
 
-int broker_value_shape_status(const struct broker_value_shape *shape, const json_t *given) {
+int broker_value_shape_http_status(const struct broker_value_shape *shape, const json_t *given) {
     return is_readable(shape, given) ? 412 : 400;
 }
 

@@ -41,7 +41,7 @@ json_t *broker_value_shape_parse(const struct broker_value_shape *shape, const j
 
 // Returns the HTTP status for a refused value: 400 for a wrong type or an unknown word, where
 // Pulsar fails to parse the JSON, and 412 for a value that is out of range or contradictory.
-int broker_value_shape_status(const struct broker_value_shape *shape, const json_t *given);
+int broker_value_shape_http_status(const struct broker_value_shape *shape, const json_t *given);
 
 extern const struct broker_value_shape broker_value_bool, broker_value_int, broker_value_count,
     broker_value_limit, broker_value_text, broker_value_texts, broker_value_text_map,

@@ -8,14 +8,14 @@
 // Returns whether a consumer's schema is checked only against the latest version, as with BACKWARD,
 // since a consumer has to read existing messages. With all other strategies, every version is
 // checked by the strategy's own rule. Pulsar does the same.
-static bool checks_latest(enum broker_schema_strategy strategy) {
+static bool strategy_checks_only_latest(enum broker_schema_strategy strategy) {
     return strategy == BROKER_SCHEMA_BACKWARD || strategy == BROKER_SCHEMA_FORWARD ||
            strategy == BROKER_SCHEMA_FORWARD_ALL || strategy == BROKER_SCHEMA_FULL;
 }
 
-static bool counts_all(const struct broker_schema_op *op) {
+static bool compares_with_all_versions(const struct broker_schema_op *op) {
     enum broker_schema_strategy strategy = op->rule.strategy;
-    return op->kind == SCHEMA_CHECK ? !checks_latest(strategy)
+    return op->kind == SCHEMA_CHECK ? !strategy_checks_only_latest(strategy)
                                     : broker_schema_is_transitive(strategy);
 }
 
@@ -25,29 +25,30 @@ bool schema_is_compared(const struct broker_schema_op *op, size_t at) {
         return rt_bytes_equal(op->locator.versions[at].hash, RT_BYTES(op->hash, sizeof(op->hash)));
     if (op->kind == SCHEMA_PUT && broker_schema_is_avro(op->wanted.type)) return true;
     if (op->rule.strategy == BROKER_SCHEMA_ALWAYS) return false;
-    return is_latest || counts_all(op);
+    return is_latest || compares_with_all_versions(op);
 }
 
-static bool is_same(const struct broker_schema_op *op, const struct broker_schema *version) {
+static bool version_matches_given_schema(const struct broker_schema_op *op,
+                                         const struct broker_schema *version) {
     if (op->kind == SCHEMA_PUT) return broker_schema_same(version, &op->wanted);
     return op->kind == SCHEMA_FIND && version->type == op->wanted.type &&
            rt_bytes_equal(version->definition, op->wanted.definition);
 }
 
 bool schema_compare(struct broker_schema_op *op, const struct broker_schema *version) {
-    bool is_latest = op->at + 1 == op->locator.version_count, all = counts_all(op);
-    if (is_same(op, version)) {
+    bool is_latest = op->at + 1 == op->locator.version_count, all = compares_with_all_versions(op);
+    if (version_matches_given_schema(op, version)) {
         schema_end_with_version(op, version->version);
         return true;
     }
     if (!op->compares || op->refusal || !(is_latest || all)) return false;
     enum broker_schema_strategy strategy = op->rule.strategy;
     if (op->kind == SCHEMA_CHECK && !all) strategy = BROKER_SCHEMA_BACKWARD;
-    op->refusal = broker_schema_fits(version, &op->wanted, strategy, !all, &op->why);
+    op->refusal = broker_schema_check_compatibility(version, &op->wanted, strategy, !all, &op->why);
     return false;
 }
 
-void schema_compared(struct broker_schema_op *op) {
+void schema_comparison_finish(struct broker_schema_op *op) {
     bool has_some = op->alive < op->locator.version_count;
     if (op->kind == SCHEMA_FIND || (op->kind == SCHEMA_CHECK && !has_some))
         return schema_end(op, RT_ENOTFOUND);

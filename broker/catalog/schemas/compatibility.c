@@ -18,7 +18,8 @@ bool broker_schema_is_transitive(enum broker_schema_strategy strategy) {
 // THE OLD FORM OF JSON: {"type": "object", "id": ..., "properties": ...}. Returns the id, whose
 // data is NULL if there is none.
 
-static bool is_old_json(struct rt_bytes definition, struct rt_arena *arena, struct rt_bytes *id) {
+static bool is_legacy_json_schema(struct rt_bytes definition, struct rt_arena *arena,
+                                  struct rt_bytes *id) {
     static const char *const types[] = {"any",  "array",  "boolean", "integer",
                                         "null", "number", "object",  "string"};
     json_t *json = NULL;
@@ -47,7 +48,7 @@ static rt_err avro_validate(const struct broker_schema *schema, struct rt_why *w
     if (is_union && schema->type == PROTO_PULSAR_SCHEMA_AVRO)
         return rt_why_set(why, RT_EINVAL, "Avro schema typed [UNION] is not supported");
     if (err && schema->type == PROTO_PULSAR_SCHEMA_JSON &&
-        is_old_json(schema->definition, &arena, &id))
+        is_legacy_json_schema(schema->definition, &arena, &id))
         err = RT_OK;
     rt_arena_fini(&arena);
     if (!err) return RT_OK;
@@ -55,7 +56,7 @@ static rt_err avro_validate(const struct broker_schema *schema, struct rt_why *w
                          broker_schema_type_name(schema->type));
 }
 
-static rt_err halves_validate(const struct broker_schema *schema, struct rt_why *why) {
+static rt_err key_value_schema_validate(const struct broker_schema *schema, struct rt_why *why) {
     struct broker_schema_key_value pair;
     rt_err err = broker_schema_split(schema, &pair, why);
     if (!err) err = broker_schema_validate(&pair.key, why);
@@ -64,7 +65,7 @@ static rt_err halves_validate(const struct broker_schema *schema, struct rt_why 
 }
 
 // Python clients send "null" as the definition of a string.
-static rt_err plain_validate(const struct broker_schema *schema, struct rt_why *why) {
+static rt_err primitive_schema_validate(const struct broker_schema *schema, struct rt_why *why) {
     size_t size = schema->definition.size;
     bool is_null = schema->type == PROTO_PULSAR_SCHEMA_STRING &&
                    rt_bytes_equal(schema->definition, RT_BYTES_LITERAL("null"));
@@ -80,8 +81,10 @@ rt_err broker_schema_validate(const struct broker_schema *schema, struct rt_why 
     struct rt_bytes name;
     if (schema->type == PROTO_PULSAR_SCHEMA_NONE) return RT_OK;
     if (broker_schema_is_avro(schema->type)) return avro_validate(schema, why);
-    if (schema->type == PROTO_PULSAR_SCHEMA_KEY_VALUE) return halves_validate(schema, why);
-    if (schema->type != PROTO_PULSAR_SCHEMA_PROTOBUF_NATIVE) return plain_validate(schema, why);
+    if (schema->type == PROTO_PULSAR_SCHEMA_KEY_VALUE)
+        return key_value_schema_validate(schema, why);
+    if (schema->type != PROTO_PULSAR_SCHEMA_PROTOBUF_NATIVE)
+        return primitive_schema_validate(schema, why);
     rt_err err = broker_schema_native_name(schema->definition, &arena, &name, why);
     rt_arena_fini(&arena);
     return err;
@@ -125,8 +128,9 @@ static rt_err avro_compare(struct broker_avro_schema *older, struct broker_avro_
     return err;
 }
 
-static rt_err avro_fits(const struct broker_schema *older, const struct broker_schema *next,
-                        enum broker_schema_strategy strategy, struct rt_why *why) {
+static rt_err avro_compatibility_check(const struct broker_schema *older,
+                                       const struct broker_schema *next,
+                                       enum broker_schema_strategy strategy, struct rt_why *why) {
     struct broker_avro_schema was, is;
     rt_err err = broker_avro_parse(older->definition, &was, why);
     rt_err other = broker_avro_parse(next->definition, &is, err ? NULL : why);
@@ -154,14 +158,15 @@ static bool is_avro(struct rt_bytes definition) {
     return is;
 }
 
-static rt_err json_fits(const struct broker_schema *older, const struct broker_schema *next,
-                        enum broker_schema_strategy strategy, struct rt_why *why) {
+static rt_err json_compatibility_check(const struct broker_schema *older,
+                                       const struct broker_schema *next,
+                                       enum broker_schema_strategy strategy, struct rt_why *why) {
     struct rt_arena arena = {0};
     struct rt_bytes was = {0}, is = {0};
     bool was_avro = is_avro(older->definition), is_new = is_avro(next->definition);
-    if (was_avro && is_new) return avro_fits(older, next, strategy, why);
-    bool was_old = !was_avro && is_old_json(older->definition, &arena, &was);
-    bool is_old = !is_new && is_old_json(next->definition, &arena, &is);
+    if (was_avro && is_new) return avro_compatibility_check(older, next, strategy, why);
+    bool was_old = !was_avro && is_legacy_json_schema(older->definition, &arena, &was);
+    bool is_old = !is_new && is_legacy_json_schema(next->definition, &arena, &is);
     bool fits =
         was_avro ? is_old
                  : !was_old || is_new || (is_old && is.data && was.data && rt_bytes_equal(is, was));
@@ -171,8 +176,10 @@ static rt_err json_fits(const struct broker_schema *older, const struct broker_s
 
 // PROTOBUF_NATIVE
 
-static rt_err native_fits(const struct broker_schema *older, const struct broker_schema *next,
-                          enum broker_schema_strategy strategy, struct rt_why *why) {
+static rt_err protobuf_compatibility_check(const struct broker_schema *older,
+                                           const struct broker_schema *next,
+                                           enum broker_schema_strategy strategy,
+                                           struct rt_why *why) {
     struct rt_arena arena = {0};
     struct rt_bytes was = {0}, is = {0};
     rt_err err = broker_schema_native_name(older->definition, &arena, &was, why);
@@ -193,8 +200,10 @@ static rt_err native_fits(const struct broker_schema *older, const struct broker
 
 // KEY_VALUE
 
-static rt_err halves_fit(const struct broker_schema *older, const struct broker_schema *next,
-                         enum broker_schema_strategy strategy, struct rt_why *why) {
+static rt_err key_value_compatibility_check(const struct broker_schema *older,
+                                            const struct broker_schema *next,
+                                            enum broker_schema_strategy strategy,
+                                            struct rt_why *why) {
     struct broker_schema_key_value was, is = {0};
     rt_err err = broker_schema_split(older, &was, why);
     if (!err) err = broker_schema_split(next, &is, why);
@@ -207,14 +216,15 @@ static rt_err halves_fit(const struct broker_schema *older, const struct broker_
             broker_schema_type_name(was.key.type), broker_schema_type_name(is.key.type),
             broker_schema_type_name(was.value.type), broker_schema_type_name(is.value.type));
     // As in Pulsar, the key and value schemas are compared with only_latest=false.
-    if (!err) err = broker_schema_fits(&was.key, &is.key, strategy, false, why);
-    if (!err) err = broker_schema_fits(&was.value, &is.value, strategy, false, why);
+    if (!err) err = broker_schema_check_compatibility(&was.key, &is.key, strategy, false, why);
+    if (!err) err = broker_schema_check_compatibility(&was.value, &is.value, strategy, false, why);
     return err ? RT_EUNSUPPORTED : RT_OK;
 }
 
-rt_err broker_schema_fits(const struct broker_schema *older, const struct broker_schema *next,
-                          enum broker_schema_strategy strategy, bool only_latest,
-                          struct rt_why *why) {
+rt_err broker_schema_check_compatibility(const struct broker_schema *older,
+                                         const struct broker_schema *next,
+                                         enum broker_schema_strategy strategy, bool only_latest,
+                                         struct rt_why *why) {
     if (strategy == BROKER_SCHEMA_ALWAYS) return RT_OK;
     if (older->type != next->type)
         return rt_why_set(
@@ -222,11 +232,13 @@ rt_err broker_schema_fits(const struct broker_schema *older, const struct broker
             broker_schema_type_name(older->type), broker_schema_type_name(next->type));
     if (only_latest && rt_bytes_equal(older->definition, next->definition)) return RT_OK;
     if (next->type == PROTO_PULSAR_SCHEMA_JSON && only_latest)
-        return json_fits(older, next, strategy, why);
-    if (broker_schema_is_avro(next->type)) return avro_fits(older, next, strategy, why);
+        return json_compatibility_check(older, next, strategy, why);
+    if (broker_schema_is_avro(next->type))
+        return avro_compatibility_check(older, next, strategy, why);
     if (next->type == PROTO_PULSAR_SCHEMA_PROTOBUF_NATIVE)
-        return native_fits(older, next, strategy, why);
-    if (next->type == PROTO_PULSAR_SCHEMA_KEY_VALUE) return halves_fit(older, next, strategy, why);
+        return protobuf_compatibility_check(older, next, strategy, why);
+    if (next->type == PROTO_PULSAR_SCHEMA_KEY_VALUE)
+        return key_value_compatibility_check(older, next, strategy, why);
     if (strategy != BROKER_SCHEMA_NEVER) return RT_OK;
     return rt_why_set(why, RT_EUNSUPPORTED, "Schema compatibility strategy is ALWAYS_INCOMPATIBLE");
 }

@@ -20,8 +20,9 @@ bool broker_schema_same(const struct broker_schema *a, const struct broker_schem
 
 // Fails with RT_EUNSUPPORTED if `next` may not follow `older`. `only_latest` says that `next` is
 // compared with this version only, and not with all versions.
-rt_err broker_schema_fits(const struct broker_schema *older, const struct broker_schema *next,
-                          enum broker_schema_strategy strategy, bool only_latest,
-                          struct rt_why *why);
+rt_err broker_schema_check_compatibility(const struct broker_schema *older,
+                                         const struct broker_schema *next,
+                                         enum broker_schema_strategy strategy, bool only_latest,
+                                         struct rt_why *why);
 
 #endif

@@ -40,17 +40,17 @@ static void erase_next(struct broker_schema_erasing *op) {
 // STAGING TOPICS. Their producers and undecided messages refer to the target's schema versions,
 // even after the target was deleted as unused.
 
-static void staging_find(struct broker_schema_erasing *op);
+static void staging_topic_check_next(struct broker_schema_erasing *op);
 
 static void on_staging_log_read(struct meta_record_op *record, rt_err err) {
     struct broker_schema_erasing *op = erasing_of(record);
-    if (err == RT_ENOTFOUND) return staging_find(op);
+    if (err == RT_ENOTFOUND) return staging_topic_check_next(op);
     erase_end(op, err);
 }
 
 // Appends the log path of the listed staging topic if it uses the schemas that are being erased.
-static void staging_path(const struct broker_schema_erasing *op, struct rt_bytes encoded,
-                         struct rt_buf *log) {
+static void staging_log_path_if_sharing(const struct broker_schema_erasing *op,
+                                        struct rt_bytes encoded, struct rt_buf *log) {
     struct rt_buf full = {0}, path = {0};
     struct broker_name name;
     if (!broker_name_decode(encoded, &full) && !broker_name_parse(rt_buf_bytes(&full), &name) &&
@@ -59,34 +59,34 @@ static void staging_path(const struct broker_schema_erasing *op, struct rt_bytes
         broker_schema_id(&name, &path);
         if (rt_bytes_equal(rt_buf_bytes(&path), rt_bytes_of(op->path))) {
             rt_buf_print(log, "/managed-ledgers/");
-            broker_name_managed(&name, log);
+            broker_name_to_managed_ledger(&name, log);
         }
     }
     rt_buf_fini(&full);
     rt_buf_fini(&path);
 }
 
-static void staging_find(struct broker_schema_erasing *op) {
+static void staging_topic_check_next(struct broker_schema_erasing *op) {
     struct rt_buf log = {0};
     while (op->staging_count && !log.size)
-        staging_path(op, op->staging_topics[--op->staging_count], &log);
+        staging_log_path_if_sharing(op, op->staging_topics[--op->staging_count], &log);
     if (!log.size) return erase_next(op);
     meta_record_read(op->context->records, &op->record, rt_buf_bytes(&log), &op->arena, NULL,
                      on_staging_log_read);
     rt_buf_fini(&log);
 }
 
-static void on_staging_topics(struct meta_record_op *record, rt_err err) {
+static void on_staging_topics_listed(struct meta_record_op *record, rt_err err) {
     struct broker_schema_erasing *op = erasing_of(record);
     if (err && err != RT_ENOTFOUND) return erase_end(op, err);
     op->staging_topics = record->names;
     op->staging_count = err ? 0 : record->name_count;
-    staging_find(op);
+    staging_topic_check_next(op);
 }
 
 // THE LOCATOR
 
-static void on_locator(struct meta_record_op *record, rt_err err) {
+static void on_locator_read(struct meta_record_op *record, rt_err err) {
     struct broker_schema_erasing *op = erasing_of(record);
     if (err) return erase_end(op, err);
     op->made_zxid = record->made_zxid;
@@ -95,7 +95,7 @@ static void on_locator(struct meta_record_op *record, rt_err err) {
         op->locator.version_count = 0;
     if (!op->deleted) return erase_next(op);
     meta_record_list(op->context->records, &op->record, RT_BYTES_LITERAL(BROKER_HALF_LIST_PATH),
-                     &op->arena, NULL, on_staging_topics);
+                     &op->arena, NULL, on_staging_topics_listed);
 }
 
 static void record_read(struct broker_schema_erasing *op, const char *path,
@@ -112,34 +112,35 @@ static void erasing_init(const struct managed_context *context, struct broker_sc
 void broker_schema_erase(const struct managed_context *context, struct broker_schema_erasing *op,
                          struct rt_bytes id, broker_schema_erased_fn *done) {
     erasing_init(context, op, id, done);
-    record_read(op, op->path, on_locator);
+    record_read(op, op->path, on_locator_read);
 }
 
 // THE PERSISTENT TWIN of a non-persistent topic, or the target of a staging topic: the record of
 // its partitions, then its log
 
-static void on_twin_read(struct meta_record_op *record, rt_err err) {
+static void on_sharing_topic_read(struct meta_record_op *record, rt_err err) {
     struct broker_schema_erasing *op = erasing_of(record);
     const char *log = op->twin_log;
     if (err != RT_ENOTFOUND) return erase_end(op, err);
     op->twin_log = NULL;
-    record_read(op, log ? log : op->path, log ? on_twin_read : on_locator);
+    record_read(op, log ? log : op->path, log ? on_sharing_topic_read : on_locator_read);
 }
 
-static void twin_topic_find(struct broker_schema_erasing *op, struct broker_name twin) {
+static void sharing_topic_find(struct broker_schema_erasing *op, struct broker_name twin) {
     struct rt_buf path = {0};
     twin.is_persistent = true;
     rt_buf_print(&path, "/managed-ledgers/");
-    broker_name_managed(&twin, &path);
+    broker_name_to_managed_ledger(&twin, &path);
     op->twin_log = rt_arena_text(&op->arena, rt_buf_bytes(&path));
     rt_buf_clear(&path);
     broker_partitions_path(&twin, &path);
-    record_read(op, rt_arena_text(&op->arena, rt_buf_bytes(&path)), on_twin_read);
+    record_read(op, rt_arena_text(&op->arena, rt_buf_bytes(&path)), on_sharing_topic_read);
     rt_buf_fini(&path);
 }
 
-void broker_schema_erase_of(const struct managed_context *context, struct broker_schema_erasing *op,
-                            const struct broker_name *topic, broker_schema_erased_fn *done) {
+void broker_schema_erase_for_topic(const struct managed_context *context,
+                                   struct broker_schema_erasing *op,
+                                   const struct broker_name *topic, broker_schema_erased_fn *done) {
     struct rt_buf id = {0};
     broker_schema_id(topic, &id);
     erasing_init(context, op, rt_buf_bytes(&id), done);
@@ -149,6 +150,6 @@ void broker_schema_erase_of(const struct managed_context *context, struct broker
     if (broker_name_is_staging(topic))
         (void)broker_half_role_of(topic, &twin.local);
     else if (topic->is_persistent)
-        return record_read(op, op->path, on_locator);
-    twin_topic_find(op, twin);
+        return record_read(op, op->path, on_locator_read);
+    sharing_topic_find(op, twin);
 }

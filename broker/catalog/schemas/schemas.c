@@ -63,22 +63,22 @@ void schema_end_with_version(struct broker_schema_op *op, int64_t version) {
     schema_end(op, RT_OK);
 }
 
-void schema_stored(struct broker_schema_op *op) {
+void schema_end_with_stored_version(struct broker_schema_op *op) {
     schema_end_with_version(op, op->next.version);
 }
 
 // Ends the operation, because all necessary versions were read.
-static void decide(struct broker_schema_op *op) {
-    if (op->kind >= SCHEMA_FIND) return schema_compared(op);
+static void op_finish_after_reads(struct broker_schema_op *op) {
+    if (op->kind >= SCHEMA_FIND) return schema_comparison_finish(op);
     schema_end(op, op->count ? RT_OK : RT_ENOTFOUND);
 }
 
 // READING VERSIONS, one after another
 
-static void read_next(struct broker_schema_op *op);
+static void version_read_next(struct broker_schema_op *op);
 
-static rt_err entry_take(struct broker_schema_op *op, struct rt_bytes bytes, struct rt_arena *arena,
-                         struct broker_schema *schema) {
+static rt_err schema_entry_decode(struct broker_schema_op *op, struct rt_bytes bytes,
+                                  struct rt_arena *arena, struct broker_schema *schema) {
     struct proto_schema_entry entry;
     struct proto_schema_info info;
     if (proto_pb_decode(&proto_schema_entry_message, rt_arena_copy(arena, bytes), arena, &entry) ||
@@ -100,7 +100,7 @@ static bool version_is_lost(const struct broker_schema_op *op, rt_err err) {
 }
 
 // Removes a lost version from the list, and starts again without it.
-static void version_drop(struct broker_schema_op *op, rt_err err) {
+static void lost_version_drop(struct broker_schema_op *op, rt_err err) {
     struct proto_schema_locator *locator = &op->locator;
     struct proto_schema_version *left =
         rt_arena_zero(&op->arena, locator->version_count, sizeof(*left));
@@ -117,40 +117,40 @@ static void version_drop(struct broker_schema_op *op, rt_err err) {
     op->at = op->alive;
     op->count = 0;
     op->refusal = RT_OK;
-    read_next(op);
+    version_read_next(op);
 }
 
-static void failed(struct broker_schema_op *op, rt_err err) {
-    if (version_is_lost(op, err)) return version_drop(op, err);
+static void version_read_error_handle(struct broker_schema_op *op, rt_err err) {
+    if (version_is_lost(op, err)) return lost_version_drop(op, err);
     rt_why_write(&op->why, "reading version %lld of schema %s",
                  (long long)op->locator.versions[op->at].version, op->id);
     schema_end(op, err);
 }
 
-static void on_read(struct ledger_read *read, rt_err err) {
+static void on_version_entry_read(struct ledger_read *read, rt_err err) {
     struct broker_schema_op *op = rt_container_of(read, struct broker_schema_op, read);
     bool compares = op->kind >= SCHEMA_FIND;  // then the version is not kept
     struct broker_schema seen, *schema = compares ? &seen : &op->found[op->count];
     if (!err)
-        err = entry_take(op, rt_slice_bytes(read->entries[0].payload),
-                         compares ? &op->looks : &op->kept, schema);
+        err = schema_entry_decode(op, rt_slice_bytes(read->entries[0].payload),
+                                  compares ? &op->looks : &op->kept, schema);
     ledger_read_fini(read);
     ledger_free(op->ledger);
-    if (err) return failed(op, err);
+    if (err) return version_read_error_handle(op, err);
     if (compares && schema_compare(op, schema)) return;
     rt_arena_clear(&op->looks);
     op->count += !compares;
     op->at++;
-    read_next(op);
+    version_read_next(op);
 }
 
-static void on_opened(struct ledger_open *open, rt_err err) {
+static void on_version_ledger_opened(struct ledger_open *open, rt_err err) {
     struct broker_schema_op *op = rt_container_of(open, struct broker_schema_op, open);
-    if (err) return failed(op, err);
+    if (err) return version_read_error_handle(op, err);
     op->ledger = open->ledger;
     op->read =
         (struct ledger_read){.first = op->locator.versions[op->at].position.entry, .count_max = 1};
-    ledger_read(op->ledger, &op->read, on_read);
+    ledger_read(op->ledger, &op->read, on_version_entry_read);
 }
 
 static bool version_must_be_read(const struct broker_schema_op *op, size_t at) {
@@ -168,23 +168,23 @@ static void compare_begin(struct broker_schema_op *op) {
     if (err) return schema_end(op, err);
     op->compares = true;
     op->at = op->alive;
-    read_next(op);
+    version_read_next(op);
 }
 
-static void read_next(struct broker_schema_op *op) {
+static void version_read_next(struct broker_schema_op *op) {
     while (op->at < op->locator.version_count && !version_must_be_read(op, op->at)) op->at++;
     if (op->at == op->locator.version_count) {
-        if (op->kind != SCHEMA_PUT || op->compares) return decide(op);
+        if (op->kind != SCHEMA_PUT || op->compares) return op_finish_after_reads(op);
         return compare_begin(op);
     }
     ledger_open(op->registry.context->ledgers, &op->open,
                 op->locator.versions[op->at].position.ledger, op->registry.recipe->password,
-                LEDGER_RECOVER, on_opened);
+                LEDGER_RECOVER, on_version_ledger_opened);
 }
 
 // START: reads the locator, which lists the versions
 
-static void on_locator(struct meta_record_op *record, rt_err err) {
+static void on_locator_read(struct meta_record_op *record, rt_err err) {
     struct broker_schema_op *op = rt_container_of(record, struct broker_schema_op, record);
     struct proto_schema_locator *locator = &op->locator;
     op->has_node = !err;
@@ -208,7 +208,7 @@ static void on_locator(struct meta_record_op *record, rt_err err) {
     op->found =
         rt_arena_zero(&op->kept, locator->version_count - op->alive + 1, sizeof(*op->found));
     if (op->kind == SCHEMA_CHECK || op->kind == SCHEMA_TEST) return compare_begin(op);
-    if (op->kind != SCHEMA_DELETE) return read_next(op);
+    if (op->kind != SCHEMA_DELETE) return version_read_next(op);
     if (op->alive == locator->version_count) return schema_end(op, RT_ENOTFOUND);
     schema_store(op);
 }
@@ -216,11 +216,11 @@ static void on_locator(struct meta_record_op *record, rt_err err) {
 void schema_begin(struct broker_schema_op *op) {
     rt_arena_clear(&op->arena);
     meta_record_read(op->registry.context->records, &op->record, rt_bytes_of(op->path), &op->arena,
-                     NULL, on_locator);
+                     NULL, on_locator_read);
 }
 
-static void begin(const struct broker_schemas *registry, struct broker_schema_op *op,
-                  struct rt_bytes id, enum schema_kind kind, broker_schema_done_fn *done) {
+static void op_init(const struct broker_schemas *registry, struct broker_schema_op *op,
+                    struct rt_bytes id, enum schema_kind kind, broker_schema_done_fn *done) {
     *op = (struct broker_schema_op){.registry = *registry, .kind = kind, .done = done};
     op->id = rt_arena_text(&op->kept, id);
     op->path = rt_arena_print(&op->kept, "/schemas/%s", op->id);
@@ -228,14 +228,14 @@ static void begin(const struct broker_schemas *registry, struct broker_schema_op
 
 void broker_schema_get(const struct broker_schemas *registry, struct broker_schema_op *op,
                        struct rt_bytes id, int64_t version, broker_schema_done_fn *done) {
-    begin(registry, op, id, SCHEMA_GET, done);
+    op_init(registry, op, id, SCHEMA_GET, done);
     op->wanted.version = version;
     schema_begin(op);
 }
 
 void broker_schema_list(const struct broker_schemas *registry, struct broker_schema_op *op,
                         struct rt_bytes id, broker_schema_done_fn *done) {
-    begin(registry, op, id, SCHEMA_LIST, done);
+    op_init(registry, op, id, SCHEMA_LIST, done);
     schema_begin(op);
 }
 
@@ -243,7 +243,7 @@ static void register_begin(const struct broker_schemas *registry, struct broker_
                            struct rt_bytes id, const struct broker_schema *schema,
                            const struct broker_schema_rule *rule, enum schema_kind kind,
                            broker_schema_done_fn *done) {
-    begin(registry, op, id, kind, done);
+    op_init(registry, op, id, kind, done);
     op->wanted = broker_schema_copy(&op->kept, schema);
     rt_sha256_of(schema->definition, op->hash);
     if (rule) op->rule = *rule;
@@ -256,15 +256,16 @@ void broker_schema_find(const struct broker_schemas *registry, struct broker_sch
     register_begin(registry, op, id, schema, NULL, SCHEMA_FIND, done);
 }
 
-void broker_schema_check(const struct broker_schemas *registry, struct broker_schema_op *op,
-                         struct rt_bytes id, const struct broker_schema *schema,
-                         struct broker_schema_rule rule, broker_schema_done_fn *done) {
+void broker_schema_check_consumer(const struct broker_schemas *registry,
+                                  struct broker_schema_op *op, struct rt_bytes id,
+                                  const struct broker_schema *schema,
+                                  struct broker_schema_rule rule, broker_schema_done_fn *done) {
     register_begin(registry, op, id, schema, &rule, SCHEMA_CHECK, done);
 }
 
-void broker_schema_test(const struct broker_schemas *registry, struct broker_schema_op *op,
-                        struct rt_bytes id, const struct broker_schema *schema,
-                        struct broker_schema_rule rule, broker_schema_done_fn *done) {
+void broker_schema_put_dry_run(const struct broker_schemas *registry, struct broker_schema_op *op,
+                               struct rt_bytes id, const struct broker_schema *schema,
+                               struct broker_schema_rule rule, broker_schema_done_fn *done) {
     register_begin(registry, op, id, schema, &rule, SCHEMA_TEST, done);
 }
 
@@ -285,6 +286,6 @@ void broker_schema_restore(const struct broker_schemas *registry, struct broker_
 
 void broker_schema_delete(const struct broker_schemas *registry, struct broker_schema_op *op,
                           struct rt_bytes id, broker_schema_done_fn *done) {
-    begin(registry, op, id, SCHEMA_DELETE, done);
+    op_init(registry, op, id, SCHEMA_DELETE, done);
     schema_begin(op);
 }

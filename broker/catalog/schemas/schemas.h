@@ -98,13 +98,14 @@ void broker_schema_find(const struct broker_schemas *registry, struct broker_sch
                         broker_schema_done_fn *done);
 // Checks the schema of a consumer, and stores nothing. Fails with RT_ENOTFOUND if the topic has no
 // schema yet, and with RT_EUNSUPPORTED if it is not compatible.
-void broker_schema_check(const struct broker_schemas *registry, struct broker_schema_op *op,
-                         struct rt_bytes id, const struct broker_schema *schema,
-                         struct broker_schema_rule rule, broker_schema_done_fn *done);
+void broker_schema_check_consumer(const struct broker_schemas *registry,
+                                  struct broker_schema_op *op, struct rt_bytes id,
+                                  const struct broker_schema *schema,
+                                  struct broker_schema_rule rule, broker_schema_done_fn *done);
 // Checks whether broker_schema_put would succeed, and stores nothing.
-void broker_schema_test(const struct broker_schemas *registry, struct broker_schema_op *op,
-                        struct rt_bytes id, const struct broker_schema *schema,
-                        struct broker_schema_rule rule, broker_schema_done_fn *done);
+void broker_schema_put_dry_run(const struct broker_schemas *registry, struct broker_schema_op *op,
+                               struct rt_bytes id, const struct broker_schema *schema,
+                               struct broker_schema_rule rule, broker_schema_done_fn *done);
 // Results of the next two operations have only their version set.
 void broker_schema_put(const struct broker_schemas *registry, struct broker_schema_op *op,
                        struct rt_bytes id, const struct broker_schema *schema,
@@ -140,7 +141,8 @@ void broker_schema_erase(const struct managed_context *context, struct broker_sc
 // Erases the schemas of a deleted topic, unless they are shared. A non-persistent topic shares them
 // with the persistent one of the same name, whose stored messages need them. Likewise a target and
 // its staging topics share their schemas until the last of them is deleted.
-void broker_schema_erase_of(const struct managed_context *context, struct broker_schema_erasing *op,
-                            const struct broker_name *topic, broker_schema_erased_fn *done);
+void broker_schema_erase_for_topic(const struct managed_context *context,
+                                   struct broker_schema_erasing *op,
+                                   const struct broker_name *topic, broker_schema_erased_fn *done);
 
 #endif

@@ -16,7 +16,7 @@ enum schema_kind {
 
 // schemas.c
 void schema_begin(struct broker_schema_op *op);  // also to start again after a conflicting write
-void schema_stored(struct broker_schema_op *op);
+void schema_end_with_stored_version(struct broker_schema_op *op);
 void schema_end(struct broker_schema_op *op, rt_err err);
 void schema_end_with_version(struct broker_schema_op *op, int64_t version);
 
@@ -24,7 +24,7 @@ void schema_end_with_version(struct broker_schema_op *op, int64_t version);
 bool schema_is_compared(const struct broker_schema_op *op, size_t at);
 // Compares a version that was read. Returns true if this has ended the operation.
 bool schema_compare(struct broker_schema_op *op, const struct broker_schema *version);
-void schema_compared(struct broker_schema_op *op);  // all versions were compared
+void schema_comparison_finish(struct broker_schema_op *op);  // all versions were compared
 
 // store.c. Stores the given schema as the next version, or marks all versions as deleted.
 void schema_store(struct broker_schema_op *op);

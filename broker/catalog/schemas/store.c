@@ -7,7 +7,7 @@
 
 // ERRORS. A ledger that no locator refers to is deleted. If that fails, it stays on the bookies.
 
-static void on_deleted(struct ledger_op *close, rt_err err) {
+static void on_unused_ledger_deleted(struct ledger_op *close, rt_err err) {
     struct broker_schema_op *op = rt_container_of(close, struct broker_schema_op, close);
     (void)err;  // nothing refers to the ledger
     if (op->err == RT_EEXIST || op->err == RT_EAGAIN) return schema_begin(op);
@@ -15,9 +15,10 @@ static void on_deleted(struct ledger_op *close, rt_err err) {
     schema_end(op, op->err);
 }
 
-static void failed(struct broker_schema_op *op, rt_err err) {
+static void store_abort(struct broker_schema_op *op, rt_err err) {
     op->err = err;
-    ledger_delete(op->registry.context->ledgers, &op->close, op->next.position.ledger, on_deleted);
+    ledger_delete(op->registry.context->ledgers, &op->close, op->next.position.ledger,
+                  on_unused_ledger_deleted);
 }
 
 // THE LOCATOR
@@ -28,16 +29,16 @@ static bool is_refused(rt_err err) {
     return err == RT_EEXIST || err == RT_EAGAIN || err == RT_ETOOBIG;
 }
 
-static void on_located(struct meta_record_op *record, rt_err err) {
+static void on_locator_written(struct meta_record_op *record, rt_err err) {
     struct broker_schema_op *op = rt_container_of(record, struct broker_schema_op, record);
     if (err == RT_ENOTFOUND) err = RT_EAGAIN;  // the schema was erased meanwhile
-    if (!err) return schema_stored(op);
-    if (is_refused(err)) return failed(op, err);
+    if (!err) return schema_end_with_stored_version(op);
+    if (is_refused(err)) return store_abort(op, err);
     rt_why_write(&op->why, "cannot tell whether a version of schema %s was stored", op->id);
     schema_end(op, err);
 }
 
-static void locate(struct broker_schema_op *op) {
+static void locator_add_version(struct broker_schema_op *op) {
     struct meta_records *records = op->registry.context->records;
     struct rt_bytes path = rt_bytes_of(op->path);
     size_t count = op->locator.version_count;
@@ -52,26 +53,26 @@ static void locate(struct broker_schema_op *op) {
     const struct meta_record_arguments change = {
         op->has_node ? META_RECORD_WRITE : META_RECORD_CREATE, path, rt_buf_bytes(&op->bytes),
         op->node_version, .made_zxid = op->node_made_zxid};
-    meta_record_change(records, &op->record, &change, on_located);
+    meta_record_change(records, &op->record, &change, on_locator_written);
 }
 
 // THE LEDGER
 
-static void on_closed(struct ledger_op *close, rt_err err) {
+static void on_ledger_closed(struct ledger_op *close, rt_err err) {
     struct broker_schema_op *op = rt_container_of(close, struct broker_schema_op, close);
     ledger_free(op->ledger);
-    if (err) return failed(op, err);
-    locate(op);
+    if (err) return store_abort(op, err);
+    locator_add_version(op);
 }
 
-static void on_added(struct ledger_add *add, rt_err err) {
+static void on_entry_added(struct ledger_add *add, rt_err err) {
     struct broker_schema_op *op = rt_container_of(add, struct broker_schema_op, add);
     if (err) {
         ledger_free(op->ledger);
-        return failed(op, err);
+        return store_abort(op, err);
     }
     op->next.position.entry = add->entry;
-    ledger_close(op->ledger, &op->close, on_closed);
+    ledger_close(op->ledger, &op->close, on_ledger_closed);
 }
 
 static void entry_encode(struct broker_schema_op *op) {
@@ -101,7 +102,7 @@ static void entry_encode(struct broker_schema_op *op) {
     rt_buf_fini(&encoded);
 }
 
-static void on_created(struct ledger_open *open, rt_err err) {
+static void on_ledger_created(struct ledger_open *open, rt_err err) {
     struct broker_schema_op *op = rt_container_of(open, struct broker_schema_op, open);
     if (err) {
         rt_why_write(&op->why, "creating a ledger for schema %s", op->id);
@@ -112,11 +113,11 @@ static void on_created(struct ledger_open *open, rt_err err) {
     entry_encode(op);
     struct rt_slice payload =
         rt_slice_copy(rt_loop_slabs(op->registry.context->loop), NULL, rt_buf_bytes(&op->bytes));
-    err = ledger_append(op->ledger, &op->add, payload, on_added);
+    err = ledger_append(op->ledger, &op->add, payload, on_entry_added);
     rt_slice_drop(&payload);
     if (!err) return;
     ledger_free(op->ledger);
-    failed(op, err);
+    store_abort(op, err);
 }
 
 void schema_store(struct broker_schema_op *op) {
@@ -133,5 +134,5 @@ void schema_store(struct broker_schema_op *op) {
     if (op->is_numbered && op->wanted.version > op->next.version)
         op->next.version = op->wanted.version;
     managed_origin_create(op->registry.context->ledgers, &op->open, *op->registry.recipe, custom,
-                          sizeof(custom) / sizeof(custom[0]), origin, on_created);
+                          sizeof(custom) / sizeof(custom[0]), origin, on_ledger_created);
 }

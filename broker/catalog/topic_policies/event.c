@@ -91,14 +91,14 @@ static enum topic_event_action action_of(const json_t *event) {
     return strcmp(action, "DELETE") == 0 ? TOPIC_EVENT_REMOVE : TOPIC_EVENT_IGNORE;
 }
 
-static void name_print(const json_t *about, struct rt_buf *topic) {
+static void topic_name_print(const json_t *about, struct rt_buf *topic) {
     static const char *const parts[] = {"domain", "tenant", "namespace", "topic"};
     static const char *const behind[] = {"://", "/", "/", ""};
     for (unsigned i = 0; i < 4; i++)
         rt_buf_print(topic, "%s%s", rt_json_text_of(about, parts[i]), behind[i]);
 }
 
-static rt_err removal_read(struct rt_bytes key, struct topic_event *event) {
+static rt_err removal_event_from_key(struct rt_bytes key, struct topic_event *event) {
     struct broker_name name;
     struct rt_bytes prefix = rt_bytes_of(global_prefix);
     event->action = TOPIC_EVENT_REMOVE;
@@ -113,12 +113,12 @@ rt_err topic_event_decode(const struct broker_avro_schema *schema, struct rt_byt
                           struct rt_bytes value, struct rt_bytes more, struct topic_event *event) {
     json_t *root = NULL, *rest = NULL;
     *event = (struct topic_event){0};
-    if (!value.size) return removal_read(key, event);
+    if (!value.size) return removal_event_from_key(key, event);
     rt_err err = broker_avro_decode(schema, value, &root);
     if (err) return err;
     event->action = action_of(root);
     event->policies = json_incref(policies_of(root));
-    name_print(json_object_get(root, "topicPoliciesEvent"), &event->topic);
+    topic_name_print(json_object_get(root, "topicPoliciesEvent"), &event->topic);
     event->is_global = json_is_true(json_object_get(event->policies, "isGlobal"));
     json_object_del(event->policies, "isGlobal");
     for (unsigned i = 0; i < COLLECTIONS; i++) {

@@ -87,7 +87,7 @@ void policy_space_changed(struct policy_space *space, const char *topic);
 void policy_space_event_topic(const struct policy_space *space, struct rt_buf *topic);
 void policy_reader_drop(struct policy_space *space);
 void policy_reader_check(struct policy_space *space);  // replaces a reader that waits in vain
-void policy_search_end(struct policy_space *space);    // when closing
+void policy_events_topic_search_end(struct policy_space *space);  // when closing
 
 // Continues with the first change, if there is any. `err` is set if the policies could not be read.
 void policy_changes_run(struct policy_space *space, rt_err err);

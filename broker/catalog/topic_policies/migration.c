@@ -65,7 +65,7 @@ struct topic_policies_migration {
     struct rt_task *closed;  // NULL: not closing
 };
 
-static void path_next(struct topic_policies_migration *self);
+static void path_visit_next(struct topic_policies_migration *self);
 
 // PLACES
 
@@ -99,7 +99,8 @@ static bool is_topic(const struct place *place) {
 }
 
 // Returns false if the path is not that of a topic's record.
-static bool topic_of(const struct place *place, struct rt_buf *full, struct broker_name *topic) {
+static bool topic_name_from_path(const struct place *place, struct rt_buf *full,
+                                 struct broker_name *topic) {
     const char *space = strchr(place->path + strlen(root), '/') + 1;
     const char *local = strrchr(place->path, '/') + 1;
     const char *end = local - 1 - strlen(domain);
@@ -131,18 +132,18 @@ static void round_end(struct topic_policies_migration *self) {
     rt_free(self);
 }
 
-static void on_unlocked(struct meta_record_op *op, rt_err err) {
+static void on_lock_released(struct meta_record_op *op, rt_err err) {
     (void)err;  // the record also ends with the session
     round_end(rt_container_of(op, struct topic_policies_migration, op));
 }
 
-static void fail(struct topic_policies_migration *self, const char *why) {
+static void migration_round_fail(struct topic_policies_migration *self, const char *why) {
     if (!self->closed)
         rt_log_warn("broker", "topic policies were not moved to __change_events record=%s why=%s",
                     current_path(self)->path, why);
     self->again_s = RT_RETRY_RARE.first_ms / 1000;
     paths_drop(self);
-    path_next(self);
+    path_visit_next(self);
 }
 
 // Skips the rest of this namespace after a failure. Other namespaces go on, since each has its own
@@ -157,18 +158,18 @@ static void namespace_fail(struct topic_policies_migration *self, const char *wh
     while (!rt_list_is_empty(&self->places) && strncmp(current_path(self)->path, parent, size) == 0)
         path_pop(self);
     rt_free(parent);
-    path_next(self);
+    path_visit_next(self);
 }
 
 // MOVING one record
 
-static void on_removed(struct topic_policies_change *change, rt_err err) {
+static void on_event_removed(struct topic_policies_change *change, rt_err err) {
     struct topic_policies_migration *self =
         rt_container_of(change, struct topic_policies_migration, change);
     self->is_changing = false;
     if (err) return namespace_fail(self, change->why.text);
     path_pop(self);
-    path_next(self);
+    path_visit_next(self);
 }
 
 // Removes the event that was just written, because the topic was deleted meanwhile, perhaps before
@@ -176,27 +177,27 @@ static void on_removed(struct topic_policies_change *change, rt_err err) {
 static void event_remove(struct topic_policies_migration *self) {
     struct rt_buf full = {0};
     struct broker_name topic;
-    bool is_valid = topic_of(current_path(self), &full, &topic);
+    bool is_valid = topic_name_from_path(current_path(self), &full, &topic);
     assert(is_valid);  // the event was written
     self->change.edit = NULL;
-    self->change.done = on_removed;
+    self->change.done = on_event_removed;
     self->is_changing = true;
     topic_policies_set(self->policies, &topic, &self->change);
     rt_buf_fini(&full);
 }
 
-static void on_marked(struct meta_record_op *op, rt_err err) {
+static void on_record_marked_moved(struct meta_record_op *op, rt_err err) {
     struct topic_policies_migration *self =
         rt_container_of(op, struct topic_policies_migration, op);
-    if (err == RT_EAGAIN) return path_next(self);  // it was changed meanwhile
+    if (err == RT_EAGAIN) return path_visit_next(self);  // it was changed meanwhile
     if (err == RT_ENOTFOUND) return event_remove(self);
-    if (err) return fail(self, rt_err_text(err));
+    if (err) return migration_round_fail(self, rt_err_text(err));
     self->moved++;
     path_pop(self);
-    path_next(self);
+    path_visit_next(self);
 }
 
-static void on_changed(struct topic_policies_change *change, rt_err err) {
+static void on_policies_written(struct topic_policies_change *change, rt_err err) {
     struct topic_policies_migration *self =
         rt_container_of(change, struct topic_policies_migration, change);
     struct rt_buf text = {0};
@@ -207,7 +208,7 @@ static void on_changed(struct topic_policies_change *change, rt_err err) {
         namespace_fail(self, change->why.text);
     else
         meta_record_write(self->records, &self->op, rt_bytes_of(current_path(self)->path),
-                          rt_buf_bytes(&text), self->version, on_marked);
+                          rt_buf_bytes(&text), self->version, on_record_marked_moved);
     rt_buf_fini(&text);
 }
 
@@ -237,11 +238,11 @@ static void record_migrate(struct topic_policies_migration *self) {
     json_t *record = NULL;
     rt_err err = rt_json_parse(self->op.data, &record, NULL);
     bool has_any = json_object_size(record) || self->record;
-    if (err || !has_any || !topic_of(place, &full, &topic)) {
+    if (err || !has_any || !topic_name_from_path(place, &full, &topic)) {
         // Skips the record silently: a damaged one is reported when its topic is loaded.
         json_decref(record);
         path_pop(self);
-        path_next(self);
+        path_visit_next(self);
     } else {
         json_decref(self->former);
         self->former = self->record;
@@ -250,7 +251,7 @@ static void record_migrate(struct topic_policies_migration *self) {
         self->is_changing = true;
         self->change = (struct topic_policies_change){
             .edit = policies_edit,
-            .done = on_changed,
+            .done = on_policies_written,
             .is_global = strncmp(place->path + strlen(root), "global", 6) == 0};
         topic_policies_set(self->policies, &topic, &self->change);
     }
@@ -260,15 +261,16 @@ static void record_migrate(struct topic_policies_migration *self) {
 // NAMES of the policies are written to the record before the policies go into the event. So the
 // next attempt after a crash knows which policies of the event came from the record.
 
-static void on_names_written(struct meta_record_op *op, rt_err err) {
+static void on_policy_names_written(struct meta_record_op *op, rt_err err) {
     struct topic_policies_migration *self =
         rt_container_of(op, struct topic_policies_migration, op);
-    if (err && err != RT_EAGAIN && err != RT_ENOTFOUND) return fail(self, rt_err_text(err));
-    path_next(self);  // reads the record again
+    if (err && err != RT_EAGAIN && err != RT_ENOTFOUND)
+        return migration_round_fail(self, rt_err_text(err));
+    path_visit_next(self);  // reads the record again
 }
 
 // Adds the names that the record lacks. Returns whether there were any.
-static bool names_add(json_t *record) {
+static bool policy_names_add(json_t *record) {
     json_t *names = json_object_get(record, noted), *value;
     const char *name;
     size_t before = json_array_size(names);
@@ -282,14 +284,14 @@ static bool names_add(json_t *record) {
     return has_new;
 }
 
-static void names_record_and_move(struct topic_policies_migration *self) {
+static void names_store_or_record_migrate(struct topic_policies_migration *self) {
     json_t *record = NULL;
     struct rt_buf text = {0};
     bool is_valid = !rt_json_parse(self->op.data, &record, NULL) && json_is_object(record);
-    if (is_valid && names_add(record)) {
+    if (is_valid && policy_names_add(record)) {
         rt_json_print(record, &text);
         meta_record_write(self->records, &self->op, rt_bytes_of(current_path(self)->path),
-                          rt_buf_bytes(&text), self->op.version, on_names_written);
+                          rt_buf_bytes(&text), self->op.version, on_policy_names_written);
     } else {
         record_migrate(self);
     }
@@ -299,7 +301,7 @@ static void names_record_and_move(struct topic_policies_migration *self) {
 
 // READING
 
-static void on_locked(struct meta_record_op *op, rt_err err) {
+static void on_lock_result(struct meta_record_op *op, rt_err err) {
     struct topic_policies_migration *self =
         rt_container_of(op, struct topic_policies_migration, op);
     self->has_lock = !err;
@@ -307,28 +309,28 @@ static void on_locked(struct meta_record_op *op, rt_err err) {
         self->again_s = RT_RETRY_RARE.first_ms / 1000;
         paths_drop(self);
     }
-    path_next(self);  // reads the record again
+    path_visit_next(self);  // reads the record again
 }
 
-static void on_record(struct meta_record_op *op, rt_err err) {
+static void on_record_read(struct meta_record_op *op, rt_err err) {
     struct topic_policies_migration *self =
         rt_container_of(op, struct topic_policies_migration, op);
-    if (err && err != RT_ENOTFOUND) return fail(self, rt_err_text(err));
+    if (err && err != RT_ENOTFOUND) return migration_round_fail(self, rt_err_text(err));
     if (err && self->record) return event_remove(self);
     if (err || topic_policies_were_moved(op->data, op->version)) {
         path_pop(self);
-        return path_next(self);
+        return path_visit_next(self);
     }
-    if (self->has_lock) return names_record_and_move(self);
+    if (self->has_lock) return names_store_or_record_migrate(self);
     meta_record_create_ephemeral(self->records, &self->op, rt_bytes_of(lock), RT_BYTES("", 0),
-                                 on_locked);
+                                 on_lock_result);
 }
 
-static void on_list(struct meta_record_op *op, rt_err err) {
+static void on_children_listed(struct meta_record_op *op, rt_err err) {
     struct topic_policies_migration *self =
         rt_container_of(op, struct topic_policies_migration, op);
     struct place *parent = current_path(self);
-    if (err && err != RT_ENOTFOUND) return fail(self, rt_err_text(err));
+    if (err && err != RT_ENOTFOUND) return migration_round_fail(self, rt_err_text(err));
     rt_list_remove(&parent->link);
     for (size_t i = 0; !err && i < op->name_count; i++) {
         // Non-persistent topics have no policies.
@@ -336,23 +338,24 @@ static void on_list(struct meta_record_op *op, rt_err err) {
             path_push(self, parent->path, op->names[i]);
     }
     rt_free(parent);
-    path_next(self);
+    path_visit_next(self);
 }
 
-static void path_next(struct topic_policies_migration *self) {
+static void path_visit_next(struct topic_policies_migration *self) {
     if (self->closed) return round_end(self);
     if (rt_list_is_empty(&self->places)) {
         if (!self->has_lock) return round_end(self);
-        return meta_record_delete(self->records, &self->op, rt_bytes_of(lock), -1, on_unlocked);
+        return meta_record_delete(self->records, &self->op, rt_bytes_of(lock), -1,
+                                  on_lock_released);
     }
     const struct place *place = current_path(self);
     rt_arena_clear(&self->arena);
     if (is_topic(place))
         meta_record_read(self->records, &self->op, rt_bytes_of(place->path), &self->arena, NULL,
-                         on_record);
+                         on_record_read);
     else
         meta_record_list(self->records, &self->op, rt_bytes_of(place->path), &self->arena, NULL,
-                         on_list);
+                         on_children_listed);
 }
 
 static void round_fire(struct rt_timer *timer) {
@@ -362,7 +365,7 @@ static void round_fire(struct rt_timer *timer) {
     self->again_s = INTERVAL_S;
     path_push(self, "/admin/topic-policies", RT_BYTES_LITERAL("global"));
     path_push(self, "/admin/topic-policies", RT_BYTES_LITERAL("local"));
-    path_next(self);
+    path_visit_next(self);
 }
 
 // OPENING AND CLOSING

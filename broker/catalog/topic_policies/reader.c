@@ -61,7 +61,7 @@ static void reader_maybe_free(struct policy_reader *reader) {
     policy_child_closed(all);
 }
 
-static void on_closed(struct rt_task *task) {
+static void on_consumer_closed(struct rt_task *task) {
     struct policy_reader *reader = rt_container_of(task, struct policy_reader, closed);
     reader->consumer = NULL;
     reader_maybe_free(reader);
@@ -72,7 +72,7 @@ void policy_reader_drop(struct policy_space *space) {
     if (!reader) return;
     space->reader = NULL;
     reader->space = NULL;
-    rt_task_init(&reader->closed, on_closed, "broker.topic_policies_reader");
+    rt_task_init(&reader->closed, on_consumer_closed, "broker.topic_policies_reader");
     client_consumer_close(reader->consumer, &reader->closed);
 }
 
@@ -132,7 +132,7 @@ static void event_apply(struct policy_reader *reader, const struct broker_avro_s
 
 static void reader_continue(struct policy_reader *reader);
 
-static void on_schema(struct broker_schema_op *op, rt_err err) {
+static void on_schema_fetched(struct broker_schema_op *op, rt_err err) {
     struct policy_reader *reader = rt_container_of(op, struct policy_reader, op);
     struct event_schema *schema = NULL;
     struct rt_why why = {{0}};
@@ -180,11 +180,11 @@ static void schema_fetch(struct policy_reader *reader, struct rt_bytes key, stru
     reader->is_fetching = true;
     schema_id_print(reader->space, &id);
     broker_schema_get(&reader->all->options.registry, &reader->op, rt_buf_bytes(&id),
-                      reader->version, on_schema);
+                      reader->version, on_schema_fetched);
     rt_buf_fini(&id);
 }
 
-static struct rt_bytes extra_of(const struct client_message *message) {
+static struct rt_bytes extra_fields_of(const struct client_message *message) {
     for (size_t i = 0; i < message->properties_count; i++) {
         const struct proto_pulsar_property *property = &message->properties[i];
         if (rt_bytes_equal(property->key, RT_BYTES_LITERAL(TOPIC_EVENT_MORE)))
@@ -195,7 +195,7 @@ static struct rt_bytes extra_of(const struct client_message *message) {
 
 static void message_handle(struct policy_reader *reader, const struct client_message *message) {
     struct rt_bytes value = message->is_null ? RT_BYTES(NULL, 0) : message->data;
-    struct rt_bytes extra = extra_of(message);
+    struct rt_bytes extra = extra_fields_of(message);
     bool has_version = value.size && message->schema_version.size &&
                        broker_schema_version_read(message->schema_version, &reader->version);
     if (!has_version) reader->version = -1;
@@ -212,7 +212,7 @@ static void message_handle(struct policy_reader *reader, const struct client_mes
 
 // READING
 
-static void on_record(struct meta_record_op *op, rt_err err);
+static void on_events_topic_record_read(struct meta_record_op *op, rt_err err);
 
 static void on_has_more(struct client_more *more, client_result result, bool has_more) {
     struct policy_reader *reader = rt_container_of(more, struct policy_reader, more);
@@ -247,13 +247,14 @@ static void reader_continue(struct policy_reader *reader) {
     client_consumer_has_more(reader->consumer, &reader->more);
 }
 
-static void on_arrived(struct client_consumer_owner *owner) {
+static void on_message_arrived(struct client_consumer_owner *owner) {
     struct policy_reader *reader = rt_container_of(owner, struct policy_reader, owner);
     reader->awaits_message = false;  // the client may discard it, because it is damaged
     if (reader->space && reader->is_open) reader_continue(reader);
 }
 
-static void on_opened(struct client_consumer_owner *owner, client_result result, const char *why) {
+static void on_consumer_opened(struct client_consumer_owner *owner, client_result result,
+                               const char *why) {
     struct policy_reader *reader = rt_container_of(owner, struct policy_reader, owner);
     if (!reader->space) return;
     if (result) return reader_fail(reader, why);
@@ -262,7 +263,8 @@ static void on_opened(struct client_consumer_owner *owner, client_result result,
 }
 
 // The topic was deleted, perhaps with its namespace.
-static void on_ended(struct client_consumer_owner *owner, client_result result, const char *why) {
+static void on_consumer_ended(struct client_consumer_owner *owner, client_result result,
+                              const char *why) {
     struct policy_reader *reader = rt_container_of(owner, struct policy_reader, owner);
     (void)result;
     if (reader->space) reader_fail(reader, why);
@@ -283,7 +285,7 @@ static void reader_open(struct policy_space *space) {
                                                     .properties = &labels,
                                                     .properties_count = 1};
     reader->owner = (struct client_consumer_owner){
-        .opened = on_opened, .arrived = on_arrived, .ended = on_ended};
+        .opened = on_consumer_opened, .arrived = on_message_arrived, .ended = on_consumer_ended};
     reader->all = space->all;
     reader->space = space;
     space->reader = reader;
@@ -294,34 +296,35 @@ static void reader_open(struct policy_space *space) {
 
 // SEARCHING for the topic. It may be partitioned or not, so two records are watched.
 
-static void search_continue(struct policy_space *space) {
+static void events_topic_search_continue(struct policy_space *space) {
     static const char *const parents[] = {"/managed-ledgers", "/admin/partitioned-topics"};
     struct rt_buf path = {0};
     rt_buf_print(&path, "%s/%s/persistent/%s", parents[space->search.at], space->name,
                  TOPIC_EVENTS);
     rt_arena_clear(&space->search.arena);
     meta_record_follow(space->all->options.registry.context->records, &space->search.op,
-                       rt_buf_bytes(&path), &space->search.arena, &space->search.watch, on_record);
+                       rt_buf_bytes(&path), &space->search.arena, &space->search.watch,
+                       on_events_topic_record_read);
     rt_buf_fini(&path);
 }
 
-static void search_begin(struct policy_space *space) {
+static void events_topic_search_begin(struct policy_space *space) {
     space->search.is_busy = true;
     space->search.again = false;
     space->search.at = 0;
     space->all->open++;
-    search_continue(space);
+    events_topic_search_continue(space);
 }
 
-static void on_record(struct meta_record_op *op, rt_err err) {
+static void on_events_topic_record_read(struct meta_record_op *op, rt_err err) {
     struct policy_space *space = rt_container_of(op, struct policy_space, search.op);
     struct topic_policies *all = space->all;
     struct policy_table none = {0};
     if (!all->is_closing && err == RT_ENOTFOUND && ++space->search.at < 2)
-        return search_continue(space);
+        return events_topic_search_continue(space);
     space->search.is_busy = false;
     if (!all->is_closing && space->search.again) {
-        search_begin(space);
+        events_topic_search_begin(space);
     } else if (!all->is_closing && !err && all->client) {
         reader_open(space);
     } else if (!all->is_closing && err == RT_ENOTFOUND) {
@@ -333,25 +336,26 @@ static void on_record(struct meta_record_op *op, rt_err err) {
     policy_child_closed(all);
 }
 
-static void on_changed(struct meta_client_watch *watch, const struct proto_zk_event *event) {
+static void on_events_topic_record_changed(struct meta_client_watch *watch,
+                                           const struct proto_zk_event *event) {
     struct policy_space *space = rt_container_of(watch, struct policy_space, search.watch);
     (void)event;  // this also happens when the session has ended
     if (!space->all->is_closing && !space->reader) policy_space_follow(space);
 }
 
-void policy_search_end(struct policy_space *space) {
+void policy_events_topic_search_end(struct policy_space *space) {
     meta_records_unwatch(space->all->options.registry.context->records, &space->search.watch);
     if (space->search.is_busy) meta_record_cancel(&space->search.op);
 }
 
 void policy_space_follow(struct policy_space *space) {
     struct policy_reader *reader = space->reader;
-    space->search.watch.fired = on_changed;
+    space->search.watch.fired = on_events_topic_record_changed;
     rt_timer_cancel(&space->retry);
     if (space->search.is_busy) {
         space->search.again = true;
     } else if (!reader) {
-        search_begin(space);
+        events_topic_search_begin(space);
     } else if (reader->is_open) {
         reader->asks_again = true;
         reader_continue(reader);

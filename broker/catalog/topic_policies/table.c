@@ -2,14 +2,14 @@
 
 #include "broker/catalog/topic_policies/internal.h"
 
-static struct policy_item *find(const struct policy_table *table, struct rt_bytes topic) {
+static struct policy_item *item_find(const struct policy_table *table, struct rt_bytes topic) {
     struct policy_item *item = NULL;
     HASH_FIND(hh, table->items, topic.data, topic.size, item);
     return item;
 }
 
 const struct policy_item *policy_table_find(const struct policy_table *table, const char *topic) {
-    return find(table, rt_bytes_of(topic));
+    return item_find(table, rt_bytes_of(topic));
 }
 
 static void item_free(struct policy_table *table, struct policy_item *item) {
@@ -21,7 +21,7 @@ static void item_free(struct policy_table *table, struct policy_item *item) {
 
 bool policy_table_apply(struct policy_table *table, const struct topic_event *event) {
     struct rt_bytes topic = rt_buf_bytes(&event->topic);
-    struct policy_item *item = find(table, topic);
+    struct policy_item *item = item_find(table, topic);
     json_t *before = item ? item->policies[event->is_global] : NULL;
     json_t *after = event->action == TOPIC_EVENT_REMOVE ? NULL : event->policies;
     bool has_changed = before != after && !json_equal(before, after);

@@ -6,7 +6,7 @@
 
 // REQUESTS travel from the loop of the topic to that of the policies, and back.
 
-static void request_callback(struct rt_task *task) {
+static void request_callback_run(struct rt_task *task) {
     struct topic_policies_ask *ask = rt_container_of(task, struct topic_policies_ask, task);
     rt_free(ask->space);
     rt_free(ask->topic);
@@ -15,7 +15,7 @@ static void request_callback(struct rt_task *task) {
 
 static void request_end(struct topic_policies_ask *ask, rt_err err) {
     ask->err = err;
-    rt_task_init(&ask->task, request_callback, "broker.topic_policies_known");
+    rt_task_init(&ask->task, request_callback_run, "broker.topic_policies_known");
     rt_post(ask->loop, &ask->task);
 }
 
@@ -92,7 +92,7 @@ void policy_space_refresh(struct policy_space *space) {
     policy_space_follow(space);
 }
 
-static void on_request(struct rt_task *task) {
+static void on_get_request(struct rt_task *task) {
     struct topic_policies_ask *ask = rt_container_of(task, struct topic_policies_ask, task);
     if (ask->policies->is_closing) return request_end(ask, RT_ECANCELED);
     struct policy_space *space = namespace_ensure(ask->policies, ask->space);
@@ -101,7 +101,7 @@ static void on_request(struct rt_task *task) {
     policy_space_refresh(space);
 }
 
-static void names_copy(const struct broker_name *topic, char **space, char **full) {
+static void namespace_and_topic_copy(const struct broker_name *topic, char **space, char **full) {
     struct rt_buf names[2] = {0};
     rt_buf_print(&names[0], "%.*s/%.*s", (int)topic->tenant.size, (const char *)topic->tenant.data,
                  (int)topic->space.size, (const char *)topic->space.data);
@@ -116,14 +116,14 @@ void topic_policies_get(struct topic_policies *policies, struct rt_loop *loop,
     ask->record = (struct rt_buf){0};
     ask->loop = loop;
     ask->policies = policies;
-    names_copy(topic, &ask->space, &ask->topic);
-    rt_task_init(&ask->task, on_request, "broker.topic_policies_ask");
+    namespace_and_topic_copy(topic, &ask->space, &ask->topic);
+    rt_task_init(&ask->task, on_get_request, "broker.topic_policies_ask");
     rt_post(policies->loop, &ask->task);
 }
 
 void topic_policies_set(struct topic_policies *policies, const struct broker_name *topic,
                         struct topic_policies_change *change) {
-    names_copy(topic, &change->space, &change->topic);
+    namespace_and_topic_copy(topic, &change->space, &change->topic);
     change->is_written = false;
     struct policy_space *space = namespace_ensure(policies, change->space);
     bool is_first = rt_list_is_empty(&space->changes);
@@ -196,7 +196,7 @@ static void on_client_closed(struct rt_task *task) {
     rt_defer(all->loop, all->closed);
 }
 
-static void maybe_closed(struct topic_policies *all) {
+static void client_close_if_idle(struct topic_policies *all) {
     if (!all->closed || all->open) return;
     rt_task_init(&all->client_closed, on_client_closed, "broker.topic_policies_client");
     if (!all->client) return rt_defer(all->loop, &all->client_closed);
@@ -206,7 +206,7 @@ static void maybe_closed(struct topic_policies *all) {
 
 void policy_child_closed(struct topic_policies *all) {
     all->open--;
-    maybe_closed(all);
+    client_close_if_idle(all);
 }
 
 void topic_policies_close(struct topic_policies *policies, struct rt_task *closed) {
@@ -216,7 +216,7 @@ void topic_policies_close(struct topic_policies *policies, struct rt_task *close
     HASH_ITER (hh, policies->spaces, space, next) {
         rt_timer_cancel(&space->deadline);
         rt_timer_cancel(&space->retry);
-        policy_search_end(space);
+        policy_events_topic_search_end(space);
         policy_reader_drop(space);
         requests_end(space, RT_ECANCELED);
         policy_changes_cancel(space);

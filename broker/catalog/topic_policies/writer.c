@@ -38,7 +38,7 @@ static struct topic_policies_change *change_of(const struct policy_space *space)
 
 // THE PRODUCER
 
-static void on_closed(struct rt_task *task) {
+static void on_producer_closed(struct rt_task *task) {
     struct policy_writer *writer = rt_container_of(task, struct policy_writer, closed);
     struct topic_policies *all = writer->all;
     rt_free(writer);
@@ -51,11 +51,11 @@ static void writer_drop(struct policy_space *space) {
     space->writer = NULL;
     writer->space = NULL;
     rt_timer_cancel(&writer->idle);
-    rt_task_init(&writer->closed, on_closed, "broker.topic_policies_writer");
+    rt_task_init(&writer->closed, on_producer_closed, "broker.topic_policies_writer");
     client_producer_close(writer->producer, &writer->closed);
 }
 
-static void on_idle(struct rt_timer *timer) {
+static void on_idle_timeout(struct rt_timer *timer) {
     struct policy_writer *writer = rt_container_of(timer, struct policy_writer, idle);
     if (rt_list_is_empty(&writer->space->changes)) writer_drop(writer->space);
 }
@@ -71,7 +71,8 @@ static void writer_fail(struct policy_space *space, client_result result, const 
     if (!rt_list_is_empty(&space->changes)) policy_space_refresh(space);
 }
 
-static void on_sent(struct client_send *send, client_result result, const struct client_id *id) {
+static void on_event_sent(struct client_send *send, client_result result,
+                          const struct client_id *id) {
     struct policy_writer *writer = rt_container_of(send, struct policy_writer, send);
     struct policy_space *space = writer->space;
     (void)id;
@@ -82,7 +83,8 @@ static void on_sent(struct client_send *send, client_result result, const struct
     policy_space_refresh(space);
 }
 
-static void on_opened(struct client_producer_owner *owner, client_result result, const char *why) {
+static void on_producer_opened(struct client_producer_owner *owner, client_result result,
+                               const char *why) {
     struct policy_writer *writer = rt_container_of(owner, struct policy_writer, owner);
     if (!writer->space) return;
     if (result) return writer_fail(writer->space, result, why);
@@ -104,12 +106,12 @@ static void writer_open(struct policy_space *space) {
     policy_space_event_topic(space, &topic);
     const struct client_producer_options options = {
         .topic = (const char *)topic.data, .no_batching = true, .schema = &schema};
-    writer->owner.opened = on_opened;
+    writer->owner.opened = on_producer_opened;
     writer->all = space->all;
     writer->space = space;
     space->writer = writer;
     space->all->open++;
-    rt_timer_init(&writer->idle, space->all->loop, on_idle, "broker.topic_policies_idle");
+    rt_timer_init(&writer->idle, space->all->loop, on_idle_timeout, "broker.topic_policies_idle");
     writer->producer = client_producer_open(space->all->client, &options, &writer->owner);
     rt_buf_fini(&topic);
 }
@@ -144,8 +146,8 @@ static void event_send(struct policy_space *space, const json_t *policies) {
                                            .replicate_to = &here,
                                            .replicate_to_count = change->is_global ? 0 : 1};
     space->writer->is_sending = true;
-    client_result result =
-        client_producer_send(space->writer->producer, &payload, &space->writer->send, on_sent);
+    client_result result = client_producer_send(space->writer->producer, &payload,
+                                                &space->writer->send, on_event_sent);
     rt_buf_fini(&key);
     rt_buf_fini(&value);
     rt_buf_fini(&more);

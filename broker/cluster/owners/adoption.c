@@ -36,12 +36,12 @@ static struct broker_adoption *listing_end(struct meta_record_op *op, rt_err err
 
 // BUNDLES of one namespace, one after the other
 
-static void namespace_next(struct broker_adoption *self);
-static void orphan_next(struct broker_adoption *self);
+static void namespace_scan_next(struct broker_adoption *self);
+static void unowned_bundle_check_next(struct broker_adoption *self);
 
 // Returns whether this broker should take the current bundle. All brokers search, and each takes
 // the bundles that its own placement logic assigns to itself.
-static bool is_our_turn(struct broker_adoption *self) {
+static bool should_adopt_bundle(struct broker_adoption *self) {
     struct broker_peers *peers = &self->owners->peers;
     char range[BROKER_RANGE_TEXT_SIZE];
     broker_range_print(&self->orphans[self->orphan - 1], range);
@@ -61,29 +61,29 @@ static void owner_request(struct broker_adoption *self, bool takes,
     broker_owners_ask(self->owners, self->owners->loop, &self->ask);
 }
 
-static void on_adopted(struct broker_ask *ask, rt_err err) {
+static void on_bundle_adopted(struct broker_ask *ask, rt_err err) {
     (void)err;  // another broker may have taken it first
     rt_arena_fini(&ask->arena);
-    orphan_next(rt_container_of(ask, struct broker_adoption, ask));
+    unowned_bundle_check_next(rt_container_of(ask, struct broker_adoption, ask));
 }
 
 static void on_owner_known(struct broker_ask *done, rt_err err) {
     struct broker_adoption *self = rt_container_of(done, struct broker_adoption, ask);
     bool is_free = !err && done->owner == BROKER_OWNER_NOBODY;
     rt_arena_fini(&done->arena);
-    if (is_free && !self->is_over && is_our_turn(self))
-        return owner_request(self, true, on_adopted);
-    orphan_next(self);
+    if (is_free && !self->is_over && should_adopt_bundle(self))
+        return owner_request(self, true, on_bundle_adopted);
+    unowned_bundle_check_next(self);
 }
 
-static void orphan_next(struct broker_adoption *self) {
-    if (self->is_over || self->orphan == self->orphan_count) return namespace_next(self);
+static void unowned_bundle_check_next(struct broker_adoption *self) {
+    if (self->is_over || self->orphan == self->orphan_count) return namespace_scan_next(self);
     self->orphan++;
     owner_request(self, false, on_owner_known);
 }
 
 // Keeps only bundles that have topics.
-static void on_topics(struct meta_record_op *op, rt_err err) {
+static void on_topics_listed(struct meta_record_op *op, rt_err err) {
     struct broker_adoption *self = listing_end(op, err);
     bool *has_topics = rt_arena_zero(&self->lists, self->orphan_count + 1, sizeof(bool));
     struct rt_buf full = {0};
@@ -104,16 +104,16 @@ static void on_topics(struct meta_record_op *op, rt_err err) {
         if (has_topics[k]) self->orphans[count++] = self->orphans[k];
     }
     self->orphan_count = count;
-    orphan_next(self);
+    unowned_bundle_check_next(self);
 }
 
 // Keeps only bundles without an ownership record. The first round keeps all, because a record may
 // belong to this broker's former process, whose session lives on for a while; a lookup then takes
 // the bundle back.
-static void on_owned(struct meta_record_op *op, rt_err err) {
+static void on_owned_bundles_listed(struct meta_record_op *op, rt_err err) {
     struct broker_adoption *self = listing_end(op, err);
     size_t count = 0;
-    if (err && err != RT_ENOTFOUND) return namespace_next(self);
+    if (err && err != RT_ENOTFOUND) return namespace_scan_next(self);
     for (size_t k = 0; k < self->orphan_count; k++) {
         char text[BROKER_RANGE_TEXT_SIZE];
         bool is_owned = false;
@@ -123,20 +123,23 @@ static void on_owned(struct meta_record_op *op, rt_err err) {
         if (!is_owned || !self->has_searched) self->orphans[count++] = self->orphans[k];
     }
     self->orphan_count = count;
-    if (!count || self->is_over) return namespace_next(self);
-    children_list(self, rt_arena_print(&self->lists, "%s/persistent", self->tree.path), on_topics);
+    if (!count || self->is_over) return namespace_scan_next(self);
+    children_list(self, rt_arena_print(&self->lists, "%s/persistent", self->tree.path),
+                  on_topics_listed);
 }
 
-static void on_bundle_ranges(struct broker_bundle_ranges_wait *wait,
-                             const struct broker_bundle_ranges_space *space, rt_err err) {
+static void on_bundle_ranges_read(struct broker_bundle_ranges_wait *wait,
+                                  const struct broker_bundle_ranges_space *space, rt_err err) {
     struct broker_adoption *self = rt_container_of(wait, struct broker_adoption, wait);
-    if (err || !space->bundles || self->is_over) return namespace_next(self);
+    if (err || !space->bundles || self->is_over) return namespace_scan_next(self);
     self->orphan_count = broker_bundles_count(space->bundles);
     self->orphans = rt_arena_zero(&self->lists, self->orphan_count + 1, sizeof(*self->orphans));
     for (size_t i = 0; i < self->orphan_count; i++) {
-        if (!broker_bundle_at(space->bundles, i, &self->orphans[i])) return namespace_next(self);
+        if (!broker_bundle_at(space->bundles, i, &self->orphans[i]))
+            return namespace_scan_next(self);
     }
-    children_list(self, rt_arena_print(&self->lists, "/namespace/%s", space->name), on_owned);
+    children_list(self, rt_arena_print(&self->lists, "/namespace/%s", space->name),
+                  on_owned_bundles_listed);
 }
 
 // NAMESPACES of all tenants
@@ -144,10 +147,10 @@ static void on_bundle_ranges(struct broker_bundle_ranges_wait *wait,
 static void on_listed(struct meta_record_op *op, rt_err err) {
     struct broker_adoption *self = listing_end(op, err);
     broker_tree_walk_descend(&self->tree, op);
-    namespace_next(self);
+    namespace_scan_next(self);
 }
 
-static void namespace_next(struct broker_adoption *self) {
+static void namespace_scan_next(struct broker_adoption *self) {
     rt_arena_clear(&self->lists);
     self->orphan = self->orphan_count = 0;
     if (self->is_over || !broker_tree_walk_next(&self->tree)) return round_end(self);
@@ -167,7 +170,7 @@ static void round_fire(struct rt_timer *timer) {
 
 void broker_adoption_open(struct broker_adoption *self, struct broker_owners *owners) {
     self->owners = owners;
-    self->wait.done = on_bundle_ranges;
+    self->wait.done = on_bundle_ranges_read;
     rt_timer_init(&self->timer, owners->loop, round_fire, "broker.adoption");
     rt_timer_after(&self->timer, FIRST_MS * RT_NS_PER_MS);
 }

@@ -4,7 +4,7 @@
 
 #include "broker/cluster/owners/owners_internal.h"
 
-bool broker_owners_are_aside(const struct broker_owners *owners) {
+bool broker_owners_have_stepped_aside(const struct broker_owners *owners) {
     return owners->is_aside;
 }
 
@@ -17,7 +17,7 @@ void broker_owners_step_aside(struct broker_owners *owners) {
     if (owners->ways) owners->ways->peers_changed(owners);
     HASH_ITER (hh, owners->items, owned, next) {
         if (owned->state == OWNED_CLAIMING) owned->is_unwanted = true;
-        if (owned->state == OWNED_HELD) owned_leave(owned);
+        if (owned->state == OWNED_HELD) owned_start_eviction(owned);
     }
 }
 

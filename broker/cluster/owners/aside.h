@@ -9,7 +9,7 @@
 
 #include "broker/cluster/owners/owners.h"
 
-bool broker_owners_are_aside(const struct broker_owners *owners);
+bool broker_owners_have_stepped_aside(const struct broker_owners *owners);
 // Both are called between broker_owners_start and broker_owners_leave.
 void broker_owners_step_aside(struct broker_owners *owners);
 void broker_owners_rejoin(struct broker_owners *owners);

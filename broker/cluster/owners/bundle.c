@@ -31,14 +31,14 @@ static void owned_free(struct owned *owned) {
     rt_free(owned);
 }
 
-void owned_end(struct owned *owned) {
+void owned_free_after_close(struct owned *owned) {
     struct broker_owners *owners = owned->owners;
     owned_free(owned);
     owners_child_closed(owners);
 }
 
-static void claim_closed(struct broker_claim *claim) {
-    owned_end(rt_container_of(claim, struct owned, claim));
+static void on_claim_closed(struct broker_claim *claim) {
+    owned_free_after_close(rt_container_of(claim, struct owned, claim));
 }
 
 void owned_close(struct owned *owned) {
@@ -48,29 +48,29 @@ void owned_close(struct owned *owned) {
     rt_timer_cancel(&owned->moving);
     owners->closing++;
     if (owned->is_evicting) return;  // ended by evicted()
-    if (owned->has_claim) return broker_claim_close(&owned->claim, claim_closed);
+    if (owned->has_claim) return broker_claim_close(&owned->claim, on_claim_closed);
     if (owned->asks_life) return;  // ended by the answer
     if (owned->is_looking) return meta_record_cancel(&owned->op);
-    owned_end(owned);
+    owned_free_after_close(owned);
 }
 
-void owned_released(struct owned *owned) {
+void owned_complete_releases(struct owned *owned) {
     while (!rt_list_is_empty(&owned->releases)) {
         struct owned_release *part =
             rt_container_of(rt_list_pop_front(&owned->releases), struct owned_release, link);
-        owners_released(owned->owners, part->release);
+        owners_release_count_down(owned->owners, part->release);
         rt_free(part);
     }
 }
 
 // Removes the bundle from the table, then retries the waiting requests, which may add it again.
-void owned_finish(struct owned *owned) {
+void owned_close_and_retry_asks(struct owned *owned) {
     struct broker_owners *owners = owned->owners;
     struct rt_list waiting;
     bool was_claimed = owned->has_claim || owned->state == OWNED_LEAVING;
     rt_list_init(&waiting);
     rt_list_splice(&waiting, &owned->waiting);
-    owned_released(owned);
+    owned_complete_releases(owned);
     owned_close(owned);
     while (!rt_list_is_empty(&waiting))
         owners_ask_again(rt_container_of(rt_list_pop_front(&waiting), struct broker_ask, link));
@@ -79,7 +79,7 @@ void owned_finish(struct owned *owned) {
 
 // ANSWERING
 
-static void answer_self(struct owned *owned) {
+static void asks_answer_self_owned(struct owned *owned) {
     while (!rt_list_is_empty(&owned->waiting)) {
         struct broker_ask *ask =
             rt_container_of(rt_list_pop_front(&owned->waiting), struct broker_ask, link);
@@ -89,56 +89,56 @@ static void answer_self(struct owned *owned) {
     }
 }
 
-void owned_reply(struct owned *owned, enum broker_owner owner, const json_t *record,
-                 bool is_assigned) {
+void owned_answer_asks(struct owned *owned, enum broker_owner owner, const json_t *record,
+                       bool is_assigned) {
     while (!rt_list_is_empty(&owned->waiting)) {
         struct broker_ask *ask =
             rt_container_of(rt_list_pop_front(&owned->waiting), struct broker_ask, link);
         ask->owner = owner;
         ask->is_assigned = is_assigned;
-        owners_ask_locate(ask, record);
+        owners_ask_end_with_urls(ask, record);
     }
 }
 
-void owned_answer(struct owned *owned, enum broker_owner owner, const json_t *record,
-                  bool is_assigned) {
-    owned_reply(owned, owner, record, is_assigned);
-    owned_finish(owned);
+void owned_answer_asks_and_close(struct owned *owned, enum broker_owner owner, const json_t *record,
+                                 bool is_assigned) {
+    owned_answer_asks(owned, owner, record, is_assigned);
+    owned_close_and_retry_asks(owned);
 }
 
 // Replies to the waiting requests that another broker owns the bundle. An invalid record gives no
 // addresses.
-static void answer_other(struct owned *owned, struct rt_bytes found, int64_t made_zxid) {
+static void asks_answer_other_owner(struct owned *owned, struct rt_bytes found, int64_t made_zxid) {
     json_t *record = NULL;
     RT_IGNORE(rt_json_parse(found, &record, NULL));
     rt_list_each (node, &owned->waiting)
         rt_container_of(node, struct broker_ask, link)->epoch = made_zxid;
-    owned_answer(owned, BROKER_OWNER_OTHER, record, false);
+    owned_answer_asks_and_close(owned, BROKER_OWNER_OTHER, record, false);
     json_decref(record);
 }
 
-void owned_refuse(struct owned *owned, rt_err err) {
+void owned_fail_asks(struct owned *owned, rt_err err) {
     while (!rt_list_is_empty(&owned->waiting))
         owners_ask_end(rt_container_of(rt_list_pop_front(&owned->waiting), struct broker_ask, link),
                        err);
 }
 
-void owned_fail(struct owned *owned, rt_err err) {
-    owned_refuse(owned, err);
-    owned_finish(owned);
+void owned_fail_asks_and_close(struct owned *owned, rt_err err) {
+    owned_fail_asks(owned, err);
+    owned_close_and_retry_asks(owned);
 }
 
-void owned_refer(struct owned *owned) {
+void owned_redirect_asks(struct owned *owned) {
     while (!rt_list_is_empty(&owned->waiting))
-        owners_ask_refer(
+        owners_ask_redirect(
             rt_container_of(rt_list_pop_front(&owned->waiting), struct broker_ask, link));
-    if (owned->state == OWNED_LOOKING) owned_finish(owned);
+    if (owned->state == OWNED_LOOKING) owned_close_and_retry_asks(owned);
 }
 
-void owned_fail_unplaced(struct owned *owned) {
+void owned_fail_no_allowed_broker(struct owned *owned) {
     rt_log_warn("broker", "no broker may have a bundle by its isolation policy name=%s",
                 owned->name);
-    owned_fail(owned, RT_EUNREACHABLE);
+    owned_fail_asks_and_close(owned, RT_EUNREACHABLE);
 }
 
 bool owned_is_wanted(const struct owned *owned) {
@@ -158,35 +158,36 @@ bool owned_is_assigned_here(const struct owned *owned) {
 
 // LEAVING: closes the topics, then deletes the record
 
-static void on_evicted(struct broker_eviction *eviction) {
+static void on_topics_evicted(struct broker_eviction *eviction) {
     struct owned *owned = rt_container_of(eviction, struct owned, eviction);
     owned->is_evicting = false;
     if (owned->owners->ways) return owned->owners->ways->evicted(owned);
-    if (owned->is_over) return broker_claim_close(&owned->claim, claim_closed);
+    if (owned->is_over) return broker_claim_close(&owned->claim, on_claim_closed);
     broker_claim_drop(&owned->claim);
 }
 
-void owned_leave(struct owned *owned) {
+void owned_start_eviction(struct owned *owned) {
     owned->state = OWNED_LEAVING;
     owned->is_evicting = true;
-    owned->eviction.done = on_evicted;
+    owned->eviction.done = on_topics_evicted;
     owned->owners->options.evict(owned->owners, &owned->eviction);
 }
 
-static void record_deleted(struct owned *owned) {
-    if (!owned->eviction.moves || owned->owners->is_stopping) return owned_finish(owned);
+static void on_ownership_record_deleted(struct owned *owned) {
+    if (!owned->eviction.moves || owned->owners->is_stopping)
+        return owned_close_and_retry_asks(owned);
     rt_timer_after(&owned->moving, MOVE_TIMEOUT_MS * RT_NS_PER_MS);
-    owned_released(owned);
+    owned_complete_releases(owned);
 }
 
-static void moving_fire(struct rt_timer *timer) {
-    owned_finish(rt_container_of(timer, struct owned, moving));
+static void move_timeout_fire(struct rt_timer *timer) {
+    owned_close_and_retry_asks(rt_container_of(timer, struct owned, moving));
 }
 
 void broker_owners_move_end(struct broker_owners *owners, struct rt_bytes space,
                             const struct broker_range *range) {
     struct owned *owned = owned_find(owners, space, range);
-    if (owned && rt_timer_is_armed(&owned->moving)) owned_finish(owned);
+    if (owned && rt_timer_is_armed(&owned->moving)) owned_close_and_retry_asks(owned);
 }
 
 // CLAIMING: creates the record
@@ -196,8 +197,8 @@ static void splits_check(struct broker_owners *owners);
 void owned_mark_held(struct owned *owned) {
     owned->state = OWNED_HELD;
     rt_log_info("broker", "has a bundle name=%s", owned->name);
-    if (owned->is_unwanted) return owned_leave(owned);
-    answer_self(owned);
+    if (owned->is_unwanted) return owned_start_eviction(owned);
+    asks_answer_self_owned(owned);
     owners_report_later(owned->owners);
     const struct broker_owners *owners = owned->owners;
     if (owners->options.gained)
@@ -207,12 +208,12 @@ void owned_mark_held(struct owned *owned) {
 static void on_claim_lost(struct owned *owned) {
     if (owned->state == OWNED_HELD) {
         rt_log_warn("broker", "another broker has taken a bundle name=%s", owned->name);
-        return owned_leave(owned);
+        return owned_start_eviction(owned);
     }
-    answer_other(owned, owned->claim.found, owned->claim.made_zxid);
+    asks_answer_other_owner(owned, owned->claim.found, owned->claim.made_zxid);
 }
 
-static void on_claim(struct broker_claim *claim) {
+static void on_claim_changed(struct broker_claim *claim) {
     struct owned *owned = rt_container_of(claim, struct owned, claim);
     struct broker_owners *owners = owned->owners;
     if (claim->state == BROKER_CLAIM_HELD && owned->state == OWNED_CLAIMING)
@@ -220,13 +221,13 @@ static void on_claim(struct broker_claim *claim) {
     else if (claim->state == BROKER_CLAIM_TAKEN && owned->state != OWNED_LEAVING)
         on_claim_lost(owned);
     else if (claim->state == BROKER_CLAIM_GONE)
-        record_deleted(owned);
+        on_ownership_record_deleted(owned);
     splits_check(owners);
 }
 
 // Whether a record was left by a former process or session of this broker.
-static bool is_ours(const struct broker_owners *owners, const struct meta_record_op *read,
-                    struct rt_arena *arena) {
+static bool is_from_own_former_session(const struct broker_owners *owners,
+                                       const struct meta_record_op *read, struct rt_arena *arena) {
     struct broker_urls urls;
     json_t *record = NULL;
     bool is_ours = !rt_json_parse(read->data, &record, NULL) &&
@@ -239,7 +240,7 @@ static bool is_ours(const struct broker_owners *owners, const struct meta_record
 static bool is_own_old_record(const struct broker_claim *claim, const struct meta_record_op *read) {
     struct rt_arena arena = {0};
     const struct owned *owned = rt_container_of(claim, struct owned, claim);
-    bool is_former = is_ours(owned->owners, read, &arena);
+    bool is_former = is_from_own_former_session(owned->owners, read, &arena);
     rt_arena_fini(&arena);
     return is_former;
 }
@@ -249,7 +250,7 @@ static void claim_begin(struct owned *owned) {
     struct rt_buf path = {0}, record = {0};
     owned->state = OWNED_CLAIMING;
     owned->has_claim = true;
-    owned->claim.changed = on_claim;
+    owned->claim.changed = on_claim_changed;
     owned->claim.is_former = is_own_old_record;
     rt_buf_print(&path, "/namespace/%s", owned->name);
     broker_registration_print_owner(&owners->registration, &record);
@@ -263,9 +264,9 @@ static void claim_begin(struct owned *owned) {
 // broker that is dead.
 
 // Frees a bundle that was closed during an operation, and returns whether it did.
-static bool free_if_over(struct owned *owned) {
+static bool free_if_closed(struct owned *owned) {
     if (!owned->is_over) return false;
-    owned_end(owned);
+    owned_free_after_close(owned);
     return true;
 }
 
@@ -278,66 +279,72 @@ void owned_check_liveness(struct owned *owned, int64_t session,
 
 // Called with the liveness of the chosen broker. Repeats the choice, which changes only if that
 // broker is dead.
-static void on_chosen_liveness(struct broker_life_wait *wait, bool is_dead) {
+static void on_chosen_broker_liveness(struct broker_life_wait *wait, bool is_dead) {
     struct owned *owned = rt_container_of(wait, struct owned, life);
     owned->asks_life = false;
-    if (free_if_over(owned)) return;
+    if (free_if_closed(owned)) return;
     owned->is_confirmed = !is_dead;
     owned->is_free = true;
-    owned_decide(owned);
+    owned_decide_owner(owned);
 }
 
-static void redirect(struct owned *owned, const struct broker_peer *peer, bool is_assigned) {
-    if (!owned->is_confirmed) return owned_check_liveness(owned, peer->session, on_chosen_liveness);
-    owned_answer(owned, BROKER_OWNER_CHOSEN, peer->record, is_assigned);
+static void asks_redirect_if_alive(struct owned *owned, const struct broker_peer *peer,
+                                   bool is_assigned) {
+    if (!owned->is_confirmed)
+        return owned_check_liveness(owned, peer->session, on_chosen_broker_liveness);
+    owned_answer_asks_and_close(owned, BROKER_OWNER_CHOSEN, peer->record, is_assigned);
 }
 
-static void stale_delete(struct owned *owned);
+static void stale_record_delete(struct owned *owned);
 
 // Returns whether this broker should delete a dead owner's record. That is the leader's job; if no
 // leader can do it, the broker that got the lookup does.
-static bool deletes_stale(const struct broker_peers *peers, bool is_given) {
-    return is_given || broker_peers_lead(peers) ||
+static bool should_delete_stale_record(const struct broker_peers *peers, bool is_given) {
+    return is_given || broker_peers_is_self_leader(peers) ||
            !broker_peer_takes_bundles(broker_peers_leader(peers));
 }
 
-void owned_decide(struct owned *owned) {
+void owned_decide_owner(struct owned *owned) {
     struct broker_peers *peers = &owned->owners->peers;
     if (owned->owners->ways) return owned->owners->ways->decide(owned);
     if (!owned->is_free || owned->state != OWNED_LOOKING || !broker_peers_can_choose(peers)) return;
     owned->is_free = false;
-    if (!owned_is_wanted(owned)) return owned_answer(owned, BROKER_OWNER_NOBODY, NULL, false);
-    if (owned->owners->is_aside) return owned_refer(owned);
+    if (!owned_is_wanted(owned))
+        return owned_answer_asks_and_close(owned, BROKER_OWNER_NOBODY, NULL, false);
+    if (owned->owners->is_aside) return owned_redirect_asks(owned);
     const struct broker_peer *leader = broker_peers_leader(peers);
     bool is_given = owned_is_assigned_here(owned);
-    if (owned->is_stale && deletes_stale(peers, is_given)) return stale_delete(owned);
+    if (owned->is_stale && should_delete_stale_record(peers, is_given))
+        return stale_record_delete(owned);
     if (is_given) return claim_begin(owned);
-    if (leader && !broker_peers_lead(peers)) return redirect(owned, leader, false);
+    if (leader && !broker_peers_is_self_leader(peers))
+        return asks_redirect_if_alive(owned, leader, false);
     owned->is_free = !owners_groups_ensure(owned->owners, owned->name);
     if (owned->is_free) return;
     const struct broker_peer *chosen = broker_peers_choose(peers, owned->name);
-    if (!chosen) return owned_fail_unplaced(owned);
+    if (!chosen) return owned_fail_no_allowed_broker(owned);
     if (broker_peer_is_self(chosen)) return claim_begin(owned);
-    redirect(owned, chosen, true);
+    asks_redirect_if_alive(owned, chosen, true);
 }
 
 static void owner_read(struct owned *owned);
 
 // Reads the record again, because another broker may also have deleted it and taken the bundle
 // since.
-static void on_stale_deleted(struct meta_record_op *op, rt_err err) {
+static void on_stale_record_deleted(struct meta_record_op *op, rt_err err) {
     struct owned *owned = rt_container_of(op, struct owned, op);
     owned->is_looking = false;
-    if (free_if_over(owned)) return;
-    if (err && err != RT_ENOTFOUND && err != RT_EAGAIN) return owned_fail(owned, err);
+    if (free_if_closed(owned)) return;
+    if (err && err != RT_ENOTFOUND && err != RT_EAGAIN)
+        return owned_fail_asks_and_close(owned, err);
     owner_read(owned);
 }
 
-static void stale_delete(struct owned *owned) {
+static void stale_record_delete(struct owned *owned) {
     const char *path = rt_arena_print(&owned->arena, "/namespace/%s", owned->name);
     owned->is_looking = true;
     meta_record_delete_read(owned->owners->options.access->records, &owned->op, rt_bytes_of(path),
-                            on_stale_deleted);
+                            on_stale_record_deleted);
 }
 
 static bool needs_sync(const struct owned *owned) {
@@ -350,22 +357,22 @@ static bool needs_sync(const struct owned *owned) {
 static void on_owner_liveness(struct broker_life_wait *wait, bool is_dead) {
     struct owned *owned = rt_container_of(wait, struct owned, life);
     owned->asks_life = false;
-    if (free_if_over(owned)) return;
+    if (free_if_closed(owned)) return;
     if (is_dead || needs_sync(owned)) return owner_read(owned);
-    answer_other(owned, owned->op.data, owned->op.made_zxid);
+    asks_answer_other_owner(owned, owned->op.data, owned->op.made_zxid);
 }
 
 static void on_owner_read(struct meta_record_op *op, rt_err err) {
     struct owned *owned = rt_container_of(op, struct owned, op);
     struct broker_owners *owners = owned->owners;
     owned->is_looking = false;
-    if (free_if_over(owned)) return;
-    if (err && err != RT_ENOTFOUND) return owned_fail(owned, err);
-    if (!err && is_ours(owners, op, &owned->arena))
-        return owners->is_aside ? owned_refer(owned) : claim_begin(owned);
+    if (free_if_closed(owned)) return;
+    if (err && err != RT_ENOTFOUND) return owned_fail_asks_and_close(owned, err);
+    if (!err && is_from_own_former_session(owners, op, &owned->arena))
+        return owners->is_aside ? owned_redirect_asks(owned) : claim_begin(owned);
     owned->is_stale = !err && broker_liveness_is_dead(&owners->peers.liveness, op->session);
     owned->is_free = err || owned->is_stale;
-    if (owned->is_free) return owned_decide(owned);
+    if (owned->is_free) return owned_decide_owner(owned);
     owned_check_liveness(owned, op->session, on_owner_liveness);
 }
 
@@ -392,7 +399,7 @@ struct owned *owned_new(struct broker_owners *owners, struct rt_bytes space,
     owned->eviction.range = *range;
     rt_list_init(&owned->waiting);
     rt_list_init(&owned->releases);
-    rt_timer_init(&owned->moving, owners->loop, moving_fire, "broker.bundle_moving");
+    rt_timer_init(&owned->moving, owners->loop, move_timeout_fire, "broker.bundle_moving");
     if (owners->ways)
         rt_timer_init(&owned->timeout, owners->loop, owners->ways->timeout,
                       "broker.bundle_timeout");
@@ -413,8 +420,8 @@ static const struct broker_peer *last_known_owner(const struct owned *owned) {
     return peer && !broker_peer_is_self(peer) ? peer : NULL;
 }
 
-void owned_ask(struct broker_owners *owners, struct rt_bytes space,
-               const struct broker_range *range, struct broker_ask *ask) {
+void owned_add_ask(struct broker_owners *owners, struct rt_bytes space,
+                   const struct broker_range *range, struct broker_ask *ask) {
     struct owned *owned = owned_find(owners, space, range);
     bool is_new = !owned;
     if (is_new) owned = owned_new(owners, space, range);
@@ -422,13 +429,13 @@ void owned_ask(struct broker_owners *owners, struct rt_bytes space,
     rt_list_push_back(&owned->waiting, &ask->link);
     if (owners->ways && owned->state != OWNED_HELD) return owners->ways->decide(owned);
     if (is_new) owner_read(owned);
-    if (owned->state == OWNED_HELD) return answer_self(owned);
+    if (owned->state == OWNED_HELD) return asks_answer_self_owned(owned);
     // Refers clients to another broker at once, because a topic without bookies may take long to
     // close.
-    if (owners->is_aside && owned->state != OWNED_LOOKING) return owned_refer(owned);
+    if (owners->is_aside && owned->state != OWNED_LOOKING) return owned_redirect_asks(owned);
     const struct broker_peer *known =
         owned->state == OWNED_LOOKING ? last_known_owner(owned) : NULL;
-    if (known) owned_reply(owned, BROKER_OWNER_OTHER, known->record, false);
+    if (known) owned_answer_asks(owned, BROKER_OWNER_OTHER, known->record, false);
 }
 
 // CHANGED RANGES. After a split the new bundles replace the old one. If this broker gets all of
@@ -454,7 +461,7 @@ static void split_try_complete(struct owned *whole,
         has_all &= part && part->state == OWNED_HELD && is_subrange(whole, &range);
     }
     whole->is_divided = false;
-    if (!has_all) return owned_leave(whole);
+    if (!has_all) return owned_start_eviction(whole);
     whole->state = OWNED_LEAVING;
     broker_claim_drop(&whole->claim);
 }
@@ -463,8 +470,9 @@ static void splits_check(struct broker_owners *owners) {
     struct owned *owned, *next;
     HASH_ITER (hh, owners->items, owned, next) {
         const struct broker_bundle_ranges_space *space =
-            owned->is_divided ? broker_bundle_ranges_known(&owners->bounds, owned->eviction.space)
-                              : NULL;
+            owned->is_divided
+                ? broker_bundle_ranges_get_cached(&owners->bounds, owned->eviction.space)
+                : NULL;
         if (space && space->bundles && owned->state == OWNED_HELD) split_try_complete(owned, space);
     }
 }
@@ -495,7 +503,7 @@ void owned_ranges_changed(struct broker_owners *owners,
         if (space->bundles)
             subranges_claim(owned, space);
         else
-            owned_leave(owned);
+            owned_start_eviction(owned);
     }
     splits_check(owners);
 }

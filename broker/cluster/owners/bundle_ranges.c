@@ -6,7 +6,7 @@
 #include "runtime/log.h"
 
 static void policies_read(struct broker_bundle_ranges_space *space);
-static void local_read(struct broker_bundle_ranges_space *space);
+static void local_policies_read(struct broker_bundle_ranges_space *space);
 
 // FREEING
 
@@ -21,7 +21,7 @@ static void namespace_free(struct broker_bundle_ranges_space *space) {
     rt_free(space);
 }
 
-static void maybe_closed(struct broker_bundle_ranges *bounds) {
+static void close_finish_if_idle(struct broker_bundle_ranges *bounds) {
     struct broker_bundle_ranges_space *space, *next;
     if (!bounds->closed || bounds->busy) return;
     HASH_ITER (hh, bounds->items, space, next) namespace_free(space);
@@ -53,7 +53,7 @@ static void on_notify_task(struct rt_task *task) {
     bounds->busy--;
     if (bounds->closed || is_current(space))
         waiters_notify(space, bounds->closed ? RT_ECANCELED : RT_OK);
-    maybe_closed(bounds);
+    close_finish_if_idle(bounds);
 }
 
 static void read_complete(struct broker_bundle_ranges_space *space, rt_err err) {
@@ -76,7 +76,7 @@ static void read_complete(struct broker_bundle_ranges_space *space, rt_err err) 
     // A missing record has no watch, so the next request has to read it again.
     bool is_over = err == RT_ENOTFOUND && rt_list_is_empty(&space->waiting) && !space->is_busy;
     if (is_over && !space->is_telling && !bounds->closed) namespace_free(space);
-    maybe_closed(bounds);
+    close_finish_if_idle(bounds);
 }
 
 // READING the namespace's policies, then its local policies, which are created if they are missing
@@ -86,7 +86,7 @@ static struct rt_bytes path_of(struct broker_bundle_ranges_space *space, const c
 }
 
 static void bundles_set(struct broker_bundle_ranges_space *space, const json_t *given) {
-    json_t *bundles = broker_bundles_take(given, space->bounds->standard);
+    json_t *bundles = broker_bundles_normalize(given, space->bounds->standard);
     if (!bundles) {
         rt_log_warn("broker", "the bundles of a namespace make no sense namespace=%s", space->name);
         bundles = broker_bundles_new(1);
@@ -95,15 +95,15 @@ static void bundles_set(struct broker_bundle_ranges_space *space, const json_t *
     space->bundles = bundles;
 }
 
-static void on_local_created(struct meta_record_op *op, rt_err err) {
+static void on_local_policies_created(struct meta_record_op *op, rt_err err) {
     struct broker_bundle_ranges_space *space =
         rt_container_of(op, struct broker_bundle_ranges_space, op);
     if (err && err != RT_EEXIST) return read_complete(space, err);
     space->has_made = !err;
-    local_read(space);
+    local_policies_read(space);
 }
 
-static void local_record_create(struct broker_bundle_ranges_space *space) {
+static void local_policies_create(struct broker_bundle_ranges_space *space) {
     struct rt_buf record = {0};
     bundles_set(space, space->standard);
     json_t *value = json_pack("{s:O, s:n, s:n, s:b}", "bundles", space->bundles,
@@ -112,17 +112,17 @@ static void local_record_create(struct broker_bundle_ranges_space *space) {
     json_decref(value);
     meta_record_create(space->bounds->access->records, &space->op,
                        path_of(space, "/admin/local-policies"), rt_buf_bytes(&record),
-                       on_local_created);
+                       on_local_policies_created);
     rt_buf_fini(&record);
 }
 
-static void on_local_read(struct meta_record_op *op, rt_err err) {
+static void on_local_policies_read(struct meta_record_op *op, rt_err err) {
     struct broker_bundle_ranges_space *space =
         rt_container_of(op, struct broker_bundle_ranges_space, op);
     json_t *record = NULL;
     if (space->has_made && !err) space->made_zxid = op->made_zxid;
     space->has_made = false;
-    if (err == RT_ENOTFOUND && !space->bounds->closed) return local_record_create(space);
+    if (err == RT_ENOTFOUND && !space->bounds->closed) return local_policies_create(space);
     if (err) return read_complete(space, err);
     RT_IGNORE(rt_json_parse(op->data, &record, NULL));  // an invalid record counts as empty
     const json_t *own = json_object_get(record, "bundles");
@@ -134,13 +134,13 @@ static void on_local_read(struct meta_record_op *op, rt_err err) {
     read_complete(space, RT_OK);
 }
 
-static void local_read(struct broker_bundle_ranges_space *space) {
+static void local_policies_read(struct broker_bundle_ranges_space *space) {
     meta_record_read(space->bounds->access->records, &space->op,
                      path_of(space, "/admin/local-policies"), &space->arena, &space->watch,
-                     on_local_read);
+                     on_local_policies_read);
 }
 
-static void on_local_withdrawn(struct meta_record_op *op, rt_err err) {
+static void on_local_policies_deleted(struct meta_record_op *op, rt_err err) {
     struct broker_bundle_ranges_space *space =
         rt_container_of(op, struct broker_bundle_ranges_space, op);
     (void)err;  // the sweep for orphans deletes a record that stays
@@ -150,30 +150,30 @@ static void on_local_withdrawn(struct meta_record_op *op, rt_err err) {
 
 // Deletes the record that this broker created, unless it has changed: the namespace may have been
 // recreated.
-static void local_withdraw(struct broker_bundle_ranges_space *space) {
+static void own_local_policies_delete(struct broker_bundle_ranges_space *space) {
     space->op = (struct meta_record_op){.made_zxid = space->made_zxid};
     space->made_zxid = 0;
     space->is_expired = true;
     meta_record_delete_read(space->bounds->access->records, &space->op,
-                            path_of(space, "/admin/local-policies"), on_local_withdrawn);
+                            path_of(space, "/admin/local-policies"), on_local_policies_deleted);
 }
 
-static void on_policies(struct meta_record_op *op, rt_err err) {
+static void on_policies_read(struct meta_record_op *op, rt_err err) {
     struct broker_bundle_ranges_space *space =
         rt_container_of(op, struct broker_bundle_ranges_space, op);
     json_t *record = NULL;
     bool is_missing = err == RT_ENOTFOUND && !space->bounds->closed &&
                       broker_namespace_needs_no_record(rt_bytes_of(strchr(space->name, '/') + 1));
-    if (is_missing) return local_read(space);
+    if (is_missing) return local_policies_read(space);
     if (err == RT_ENOTFOUND && space->made_zxid && !space->bounds->closed)
-        return local_withdraw(space);
+        return own_local_policies_delete(space);
     if (err) return read_complete(space, err);
     RT_IGNORE(rt_json_parse(op->data, &record, NULL));
     bool is_deleted = json_is_true(json_object_get(record, "deleted"));
     json_decref(space->standard);
     space->standard = json_incref(json_object_get(record, "bundles"));
     json_decref(record);
-    if (!is_deleted) return local_read(space);
+    if (!is_deleted) return local_policies_read(space);
     json_decref(space->bundles);
     space->bundles = NULL;
     read_complete(space, RT_OK);
@@ -185,7 +185,7 @@ static void policies_read(struct broker_bundle_ranges_space *space) {
     space->bounds->busy++;
     rt_arena_clear(&space->arena);
     meta_record_read(space->bounds->access->records, &space->op, path_of(space, "/admin/policies"),
-                     &space->arena, &space->watch, on_policies);
+                     &space->arena, &space->watch, on_policies_read);
 }
 
 static void read_again(struct broker_bundle_ranges_space *space) {
@@ -235,7 +235,7 @@ void broker_bundle_ranges_get(struct broker_bundle_ranges *bounds, struct rt_byt
     rt_defer(bounds->loop, &space->tell);
 }
 
-const struct broker_bundle_ranges_space *broker_bundle_ranges_known(
+const struct broker_bundle_ranges_space *broker_bundle_ranges_get_cached(
     const struct broker_bundle_ranges *bounds, struct rt_bytes name) {
     struct broker_bundle_ranges_space *space = NULL;
     HASH_FIND(hh, bounds->items, name.data, name.size, space);
@@ -261,5 +261,5 @@ void broker_bundle_ranges_close(struct broker_bundle_ranges *bounds, struct rt_t
     HASH_ITER (hh, bounds->items, space, next) {
         if (space->is_busy) meta_record_cancel(&space->op);
     }
-    maybe_closed(bounds);
+    close_finish_if_idle(bounds);
 }

@@ -62,7 +62,7 @@ void broker_bundle_ranges_open(struct broker_bundle_ranges *bounds, struct rt_lo
 void broker_bundle_ranges_get(struct broker_bundle_ranges *bounds, struct rt_bytes name,
                               struct broker_bundle_ranges_wait *wait);
 // Returns the cached ranges. If the result is NULL, use broker_bundle_ranges_get.
-const struct broker_bundle_ranges_space *broker_bundle_ranges_known(
+const struct broker_bundle_ranges_space *broker_bundle_ranges_get_cached(
     const struct broker_bundle_ranges *bounds, struct rt_bytes name);
 // Reads the bundles of a namespace if they are not known, and reports them through `changed`.
 void broker_bundle_ranges_follow(struct broker_bundle_ranges *bounds, struct rt_bytes name);

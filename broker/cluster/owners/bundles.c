@@ -69,7 +69,7 @@ json_t *broker_bundles_new(uint32_t count) {
     return json_pack("{s:o, s:i}", "boundaries", boundaries, "numBundles", (int)count);
 }
 
-json_t *broker_bundles_take(const json_t *given, int64_t standard) {
+json_t *broker_bundles_normalize(const json_t *given, int64_t standard) {
     const json_t *boundaries = json_object_get(given, "boundaries");
     const json_t *count = json_object_get(given, "numBundles");
     size_t size = json_array_size(boundaries);

@@ -20,7 +20,7 @@ bool broker_range_parse(const char *text, struct broker_range *range);
 json_t *broker_bundles_new(uint32_t count);
 // Validates and completes bundles from a client or a record. `standard` is the number of bundles if
 // `given` has none. Returns NULL if they are invalid.
-json_t *broker_bundles_take(const json_t *given, int64_t standard);
+json_t *broker_bundles_normalize(const json_t *given, int64_t standard);
 size_t broker_bundles_count(const json_t *bundles);
 // Return false if the boundaries are invalid.
 bool broker_bundle_at(const json_t *bundles, size_t at, struct broker_range *range);

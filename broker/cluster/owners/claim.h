@@ -17,7 +17,8 @@ enum broker_claim_state {
     BROKER_CLAIM_GONE,   // given up, and the record of this broker is deleted
 };
 
-// What was read at the path of the record. broker_claim_next decides from it what to do next. Pure.
+// What was read at the path of the record. broker_claim_next_action decides from it what to do
+// next. Pure.
 struct broker_claim_view {
     bool is_there;
     bool is_own;      // created by this session
@@ -25,8 +26,9 @@ struct broker_claim_view {
     bool is_current;  // its content is what it should be
 };
 enum broker_claim_move { CLAIM_RESTS, CLAIM_CREATES, CLAIM_WRITES, CLAIM_DELETES };
-enum broker_claim_move broker_claim_next(bool is_wanted, const struct broker_claim_view *view,
-                                         enum broker_claim_state *state);
+enum broker_claim_move broker_claim_next_action(bool is_wanted,
+                                                const struct broker_claim_view *view,
+                                                enum broker_claim_state *state);
 
 struct broker_claim {
     enum broker_claim_state state;

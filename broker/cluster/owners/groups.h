@@ -7,6 +7,6 @@
 #include "broker/cluster/owners/owners.h"
 
 // Returns the number of bundles of "tenant/namespace"; 0: its record has not been read.
-size_t broker_owners_bundles_of(const struct broker_owners *owners, const char *space);
+size_t broker_owners_bundle_count(const struct broker_owners *owners, const char *space);
 
 #endif

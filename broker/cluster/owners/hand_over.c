@@ -13,7 +13,7 @@ bool owners_may_hand_over(const struct broker_owners *owners) {
     return has_other && !owners->is_stopping;
 }
 
-bool owned_has_better_place(const struct owned *owned) {
+bool owned_has_better_broker(const struct owned *owned) {
     struct broker_peers *peers = &owned->owners->peers;
     const struct broker_peer *self = broker_peers_find(peers, peers->registration->id);
     if (!rt_bytes_equal(owned->eviction.space, RT_BYTES_LITERAL(BROKER_LEADER_SPACE))) return false;

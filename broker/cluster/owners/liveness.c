@@ -48,17 +48,18 @@ int64_t broker_liveness_session(const struct meta_record_op *read) {
     return read->session ? read->session : -read->made_ms;
 }
 
-static uint64_t after_ms(const struct broker_life *life, uint64_t ms) {
+static uint64_t deadline_ns_after_ms(const struct broker_life *life, uint64_t ms) {
     return rt_loop_now(life->liveness->loop) + ms * RT_NS_PER_MS;
 }
 
-static struct broker_life *life_find(const struct broker_liveness *liveness, int64_t session) {
+static struct broker_life *tracked_broker_find(const struct broker_liveness *liveness,
+                                               int64_t session) {
     struct broker_life *life = NULL;
     HASH_FIND(hh, liveness->items, &session, sizeof(session), life);
     return life;
 }
 
-static void life_free(struct broker_life *life) {
+static void tracked_broker_free(struct broker_life *life) {
     HASH_DEL(life->liveness->items, life);
     rt_timer_cancel(&life->timer);
     rt_arena_fini(&life->arena);
@@ -68,7 +69,7 @@ static void life_free(struct broker_life *life) {
 
 // ANSWERS
 
-static void wait_done(struct rt_task *task) {
+static void wait_callback_run(struct rt_task *task) {
     struct broker_life_wait *wait = rt_container_of(task, struct broker_life_wait, task);
     wait->done(wait, wait->is_dead);
 }
@@ -76,14 +77,14 @@ static void wait_done(struct rt_task *task) {
 static void wait_answer(const struct broker_liveness *liveness, struct broker_life_wait *wait,
                         bool is_dead) {
     wait->is_dead = is_dead;
-    rt_task_init(&wait->task, wait_done, "broker.life");
+    rt_task_init(&wait->task, wait_callback_run, "broker.life");
     rt_defer(liveness->loop, &wait->task);
 }
 
-static void maybe_closed(struct broker_liveness *liveness) {
+static void close_finish_if_idle(struct broker_liveness *liveness) {
     struct broker_life *life, *next;
     if (!liveness->closed || liveness->busy) return;
-    HASH_ITER (hh, liveness->items, life, next) life_free(life);
+    HASH_ITER (hh, liveness->items, life, next) tracked_broker_free(life);
     rt_defer(liveness->loop, liveness->closed);
 }
 
@@ -92,7 +93,7 @@ static void probe_complete(struct broker_life *life, uint64_t trusted_ms) {
     struct broker_liveness *liveness = life->liveness;
     life->is_busy = false;
     life->refusals = 0;
-    life->trusted_until_ns = after_ms(life, trusted_ms);
+    life->trusted_until_ns = deadline_ns_after_ms(life, trusted_ms);
     while (!rt_list_is_empty(&life->waiting))
         wait_answer(
             liveness,
@@ -100,7 +101,7 @@ static void probe_complete(struct broker_life *life, uint64_t trusted_ms) {
             life->is_dead);
     liveness->busy--;
     if (life->is_dead && !liveness->closed) liveness->died(liveness);
-    maybe_closed(liveness);
+    close_finish_if_idle(liveness);
 }
 
 // THE REGISTRATION of a broker that refuses connections is deleted. If it reappears, the broker is
@@ -114,13 +115,13 @@ static uint64_t grace_period_ns(const struct broker_life *life) {
 
 // RT_EAGAIN means that a load report was written since the registration was read, so it is read
 // again.
-static void on_deleted(struct meta_record_op *op, rt_err err) {
+static void on_registration_deleted(struct meta_record_op *op, rt_err err) {
     struct broker_life *life = rt_container_of(op, struct broker_life, op);
     if (err == RT_EAGAIN && !life->liveness->closed) return registration_read(life);
     if ((err && err != RT_ENOTFOUND) || life->liveness->closed)
         return probe_complete(life, DOUBT_MS);
     life->was_deleted = true;
-    life->missing_ns = after_ms(life, 0);
+    life->missing_ns = deadline_ns_after_ms(life, 0);
     rt_timer_after(&life->timer, grace_period_ns(life));
 }
 
@@ -128,7 +129,7 @@ static void on_deleted(struct meta_record_op *op, rt_err err) {
 // because other brokers may run the same test and delete the registration again after it has
 // reappeared.
 static uint64_t grace_ns_left(struct broker_life *life) {
-    uint64_t now_ns = after_ms(life, 0);
+    uint64_t now_ns = deadline_ns_after_ms(life, 0);
     if (!life->missing_ns) life->missing_ns = now_ns;
     uint64_t missing_ns = now_ns - life->missing_ns;
     return missing_ns < grace_period_ns(life) ? grace_period_ns(life) - missing_ns : 0;
@@ -141,14 +142,14 @@ static bool is_registered(const struct broker_life *life, const struct meta_reco
     return broker_liveness_session(read) == life->session;
 }
 
-static void on_read(struct meta_record_op *op, rt_err err) {
+static void on_registration_read(struct meta_record_op *op, rt_err err) {
     struct broker_life *life = rt_container_of(op, struct broker_life, op);
     bool is_there = !err && is_registered(life, op);
     if ((err && err != RT_ENOTFOUND) || life->liveness->closed)
         return probe_complete(life, DOUBT_MS);
     if (is_there && !life->was_deleted)
         return meta_record_delete(life->liveness->access->records, op, rt_bytes_of(life->path),
-                                  op->version, on_deleted);
+                                  op->version, on_registration_deleted);
     uint64_t left_ns = is_there ? 0 : grace_ns_left(life);
     if (left_ns) return rt_timer_after(&life->timer, left_ns);
     life->is_dead = !is_there;
@@ -164,12 +165,12 @@ static void on_read(struct meta_record_op *op, rt_err err) {
 static void registration_read(struct broker_life *life) {
     rt_arena_clear(&life->arena);
     meta_record_follow(life->liveness->access->records, &life->op, rt_bytes_of(life->path),
-                       &life->arena, NULL, on_read);
+                       &life->arena, NULL, on_registration_read);
 }
 
 // CONNECTING
 
-static void on_open(struct rt_conn *conn) {
+static void on_probe_connected(struct rt_conn *conn) {
     struct broker_life *life = rt_container_of(conn, struct broker_life, conn);
     life->is_open = true;
     life->was_reached = true;
@@ -182,7 +183,7 @@ static void on_frame(struct rt_conn *conn, const struct rt_frame *frame) {
     (void)frame;
 }
 
-static void on_closed(struct rt_conn *conn, rt_err why) {
+static void on_probe_closed(struct rt_conn *conn, rt_err why) {
     struct broker_life *life = rt_container_of(conn, struct broker_life, conn);
     if (life->liveness->closed || life->is_open) return probe_complete(life, FRESH_MS);
     bool may_be_dead = life->was_reached || (has_no_session(life->session) && !life->is_deceptive);
@@ -192,9 +193,11 @@ static void on_closed(struct rt_conn *conn, rt_err why) {
     rt_timer_after(&life->timer, PROBE_INTERVAL_MS * RT_NS_PER_MS);
 }
 
-static void dial(struct broker_life *life) {
-    static const struct rt_conn_events events = {
-        .name = "liveness", .on_open = on_open, .on_frame = on_frame, .on_closed = on_closed};
+static void probe_dial(struct broker_life *life) {
+    static const struct rt_conn_events events = {.name = "liveness",
+                                                 .on_open = on_probe_connected,
+                                                 .on_frame = on_frame,
+                                                 .on_closed = on_probe_closed};
     static const struct rt_stream_options options = {.framing = RT_FRAMES_RAW,
                                                      .open_timeout_ms = OPEN_MS};
     life->is_open = false;
@@ -206,13 +209,13 @@ static void probe_fire(struct rt_timer *timer) {
     if (life->refusals == REFUSALS)
         registration_read(life);
     else
-        dial(life);
+        probe_dial(life);
 }
 
 static void probe_start(struct broker_life *life) {
     life->is_busy = true;
     life->liveness->busy++;
-    dial(life);
+    probe_dial(life);
 }
 
 // REQUESTS
@@ -243,10 +246,11 @@ void broker_liveness_track(struct broker_liveness *liveness, int64_t session, co
     HASH_ITER (hh, liveness->items, life, next) {
         if (strcmp(id_of(life), id) == 0)
             is_deceptive |= life->is_deceptive || (life->is_busy && life->was_deleted);
-        if (!life->is_busy && after_ms(life, 0) - life->asked_ns > KEPT_MS * RT_NS_PER_MS)
-            life_free(life);
+        if (!life->is_busy &&
+            deadline_ns_after_ms(life, 0) - life->asked_ns > KEPT_MS * RT_NS_PER_MS)
+            tracked_broker_free(life);
     }
-    life = life_find(liveness, session);
+    life = tracked_broker_find(liveness, session);
     if (life) mark_alive(life);
     if (!session || !place || liveness->closed || life) return;
     life = RT_NEW(struct broker_life);
@@ -254,7 +258,7 @@ void broker_liveness_track(struct broker_liveness *liveness, int64_t session, co
     life->session = session;
     life->address = rt_arena_print(&life->texts, "tcp%s", place);
     life->path = rt_arena_print(&life->texts, BROKERS "%s", id);
-    life->asked_ns = after_ms(life, 0);
+    life->asked_ns = deadline_ns_after_ms(life, 0);
     life->is_deceptive = is_deceptive;
     rt_list_init(&life->waiting);
     rt_timer_init(&life->timer, liveness->loop, probe_fire, "broker.liveness");
@@ -263,16 +267,16 @@ void broker_liveness_track(struct broker_liveness *liveness, int64_t session, co
 }
 
 void broker_liveness_mark_missing(struct broker_liveness *liveness, int64_t session) {
-    struct broker_life *life = life_find(liveness, session);
-    if (life) life->missing_ns = after_ms(life, 0);
+    struct broker_life *life = tracked_broker_find(liveness, session);
+    if (life) life->missing_ns = deadline_ns_after_ms(life, 0);
 }
 
 void broker_liveness_ask(struct broker_liveness *liveness, int64_t session,
                          struct broker_life_wait *wait) {
-    struct broker_life *life = life_find(liveness, session);
+    struct broker_life *life = tracked_broker_find(liveness, session);
     rt_list_init(&wait->link);
     if (!life || liveness->closed) return wait_answer(liveness, wait, false);
-    life->asked_ns = after_ms(life, 0);
+    life->asked_ns = deadline_ns_after_ms(life, 0);
     bool is_known = life->is_dead || (!life->is_busy && life->asked_ns < life->trusted_until_ns);
     if (is_known) return wait_answer(liveness, wait, life->is_dead);
     rt_list_push_back(&life->waiting, &wait->link);
@@ -280,13 +284,15 @@ void broker_liveness_ask(struct broker_liveness *liveness, int64_t session,
 }
 
 void broker_liveness_check(struct broker_liveness *liveness, int64_t session) {
-    struct broker_life *life = has_no_session(session) ? life_find(liveness, session) : NULL;
+    struct broker_life *life =
+        has_no_session(session) ? tracked_broker_find(liveness, session) : NULL;
     if (!life || liveness->closed || life->is_busy || life->is_dead) return;
-    if (after_ms(life, 0) > life->trusted_until_ns + CHECK_MS * RT_NS_PER_MS) probe_start(life);
+    if (deadline_ns_after_ms(life, 0) > life->trusted_until_ns + CHECK_MS * RT_NS_PER_MS)
+        probe_start(life);
 }
 
 bool broker_liveness_is_dead(const struct broker_liveness *liveness, int64_t session) {
-    const struct broker_life *life = life_find(liveness, session);
+    const struct broker_life *life = tracked_broker_find(liveness, session);
     return life && life->is_dead;
 }
 
@@ -306,5 +312,5 @@ void broker_liveness_close(struct broker_liveness *liveness, struct rt_task *clo
         }
     }
     liveness->busy--;
-    maybe_closed(liveness);
+    close_finish_if_idle(liveness);
 }

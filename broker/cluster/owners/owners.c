@@ -12,7 +12,7 @@ enum { REPORT_MS = 1000, EAGER_MS = 15000 };
 
 // REQUESTS
 
-static void ask_done(struct rt_task *task) {
+static void ask_callback_run(struct rt_task *task) {
     struct broker_ask *ask = rt_container_of(task, struct broker_ask, task);
     ask->done(ask, ask->err);
 }
@@ -20,7 +20,7 @@ static void ask_done(struct rt_task *task) {
 void owners_ask_end(struct broker_ask *ask, rt_err err) {
     ask->err = err;
     rt_list_remove(&ask->open);
-    rt_task_init(&ask->task, ask_done, "broker.owner_known");
+    rt_task_init(&ask->task, ask_callback_run, "broker.owner_known");
     if (ask->loop == ask->owners->loop)
         rt_defer(ask->loop, &ask->task);
     else
@@ -31,13 +31,13 @@ void owners_ask_end(struct broker_ask *ask, rt_err err) {
 // broker's protocols.
 static const json_t *registration_find(const struct broker_owners *owners, const json_t *record) {
     for (const struct broker_peer *peer = owners->peers.items; peer; peer = peer->hh.next) {
-        if (peer->record && broker_records_name_one_broker(peer->record, record))
+        if (peer->record && broker_records_are_of_same_broker(peer->record, record))
             return peer->record;
     }
     return NULL;
 }
 
-void owners_ask_locate(struct broker_ask *ask, const json_t *record) {
+void owners_ask_end_with_urls(struct broker_ask *ask, const json_t *record) {
     const char *listener = ask->listener && !ask->protocol ? ask->listener : "";
     ask->has_listener = broker_urls_read(record, listener, &ask->arena, &ask->urls);
     if (!ask->protocol || !record || ask->owner == BROKER_OWNER_SELF)
@@ -49,42 +49,42 @@ void owners_ask_locate(struct broker_ask *ask, const json_t *record) {
     owners_ask_end(ask, RT_OK);
 }
 
-static bool is_other(const struct broker_peers *peers, const struct broker_peer *peer) {
+static bool is_other_broker(const struct broker_peers *peers, const struct broker_peer *peer) {
     return broker_peers_find(peers, peer->id) && !broker_peer_is_self(peer);
 }
 
 // Returns another broker, or NULL if there is none. It rotates among them, since one may have died
 // unnoticed.
-static const struct broker_peer *next_other(struct broker_owners *owners) {
+static const struct broker_peer *other_broker_pick_next(struct broker_owners *owners) {
     const struct broker_peers *peers = &owners->peers;
     const struct broker_peer *peer = peers->items;
     unsigned count = 0;
-    for (; peer; peer = peer->hh.next) count += is_other(peers, peer);
+    for (; peer; peer = peer->hh.next) count += is_other_broker(peers, peer);
     unsigned skipped = count ? owners->referrals++ % count : 0;
     for (peer = peers->items; peer; peer = peer->hh.next) {
-        if (is_other(peers, peer) && skipped-- == 0) break;
+        if (is_other_broker(peers, peer) && skipped-- == 0) break;
     }
     return peer;
 }
 
-void owners_ask_refer(struct broker_ask *ask) {
-    const struct broker_peer *peer = next_other(ask->owners);
+void owners_ask_redirect(struct broker_ask *ask) {
+    const struct broker_peer *peer = other_broker_pick_next(ask->owners);
     if (!peer || ask->only_looks || ask->only_finds_bundle)
         return owners_ask_end(ask, RT_ECANCELED);
     ask->owner = BROKER_OWNER_CHOSEN;
     ask->is_assigned = false;
-    owners_ask_locate(ask, peer->record);
+    owners_ask_end_with_urls(ask, peer->record);
 }
 
-static void on_bundle_ranges(struct broker_bundle_ranges_wait *wait,
-                             const struct broker_bundle_ranges_space *space, rt_err err) {
+static void on_bundle_ranges_read(struct broker_bundle_ranges_wait *wait,
+                                  const struct broker_bundle_ranges_space *space, rt_err err) {
     struct broker_ask *ask = rt_container_of(wait, struct broker_ask, wait);
     struct broker_range range = {0, 0};
     if (!err && !space->bundles) err = RT_ENOTFOUND;
     if (!err && !broker_bundle_of(space->bundles, ask->hash, &range)) err = RT_ECORRUPT;
     ask->range = range;
     if (err || ask->only_finds_bundle) return owners_ask_end(ask, err);
-    owned_ask(ask->owners, ask->space, &range, ask);
+    owned_add_ask(ask->owners, ask->space, &range, ask);
 }
 
 void owners_asks_cancel(struct broker_owners *owners) {
@@ -101,12 +101,12 @@ void owners_ask_again(struct broker_ask *ask) {
     bool is_cut_off =
         owners->is_aside && !meta_records_are_reachable(owners->options.access->records, NULL);
     if (owners->is_stopping) return owners_ask_end(ask, RT_ECANCELED);
-    if (is_cut_off) return owners_ask_refer(ask);
+    if (is_cut_off) return owners_ask_redirect(ask);
     if (!owners->is_started) return;
     if (owners->ways && ask->is_of_leader) return owners->ways->ask_leader(ask);
     const struct broker_bundle_ranges_space *space =
-        broker_bundle_ranges_known(&owners->bounds, ask->space);
-    if (space) return on_bundle_ranges(&ask->wait, space, RT_OK);
+        broker_bundle_ranges_get_cached(&owners->bounds, ask->space);
+    if (space) return on_bundle_ranges_read(&ask->wait, space, RT_OK);
     broker_bundle_ranges_get(&owners->bounds, ask->space, &ask->wait);
 }
 
@@ -119,10 +119,10 @@ static void ask_begin(struct rt_task *task) {
 void broker_ask_set_topic(struct broker_ask *ask, const struct broker_name *name) {
     ask->space = broker_name_namespace(name);
     ask->hash = broker_bundle_hash(name->full);
-    ask->is_of_leader = broker_name_is_of_leader(name);
+    ask->is_of_leader = broker_name_is_leader_topic(name);
 }
 
-bool broker_owner_matters(const struct broker_name *name) {
+bool broker_topic_needs_bundle_owner(const struct broker_name *name) {
     return !rt_bytes_starts_with(name->full, RT_BYTES_LITERAL(BROKER_HEALTH_TOPIC));
 }
 
@@ -130,7 +130,7 @@ void broker_owners_ask(struct broker_owners *owners, struct rt_loop *loop, struc
     ask->owners = owners;
     ask->loop = loop;
     ask->epoch = 0;
-    ask->wait.done = on_bundle_ranges;
+    ask->wait.done = on_bundle_ranges_read;
     rt_list_init(&ask->link);
     rt_list_init(&ask->open);
     rt_list_init(&ask->wait.link);
@@ -141,32 +141,32 @@ void broker_owners_ask(struct broker_owners *owners, struct rt_loop *loop, struc
         rt_post(owners->loop, &ask->task);
 }
 
-static const struct owned *held_find(const struct broker_owners *owners,
-                                     const struct broker_ask *ask) {
+static const struct owned *held_bundle_find(const struct broker_owners *owners,
+                                            const struct broker_ask *ask) {
     struct broker_range range = {0, 0};
     const struct broker_bundle_ranges_space *space =
-        broker_bundle_ranges_known(&owners->bounds, ask->space);
+        broker_bundle_ranges_get_cached(&owners->bounds, ask->space);
     if (!space || !broker_bundle_of(space->bundles, ask->hash, &range)) return NULL;
     const struct owned *owned = owned_find(owners, ask->space, &range);
     return owned && owned->state == OWNED_HELD ? owned : NULL;
 }
 
-bool broker_owners_have(const struct broker_owners *owners, const struct rt_loop *loop,
-                        const struct broker_ask *ask) {
+bool broker_owners_own_topic(const struct broker_owners *owners, const struct rt_loop *loop,
+                             const struct broker_ask *ask) {
     if (loop != owners->loop || !owners->is_started || owners->is_stopping) return false;
     if (owners->ways && ask->is_of_leader) return owners->ways->lead(owners);
-    return held_find(owners, ask) != NULL;
+    return held_bundle_find(owners, ask) != NULL;
 }
 
 int64_t broker_owners_own_epoch(const struct broker_owners *owners, const struct broker_ask *ask) {
-    const struct owned *owned = owners->is_started ? held_find(owners, ask) : NULL;
+    const struct owned *owned = owners->is_started ? held_bundle_find(owners, ask) : NULL;
     return owned ? owned->claim.made_zxid : 0;
 }
 
 // LOAD REPORTS. Other brokers use them to choose a broker for a bundle.
 
-const char **broker_owners_held(const struct broker_owners *owners, struct rt_arena *arena,
-                                size_t *count) {
+const char **broker_owners_list_held_bundles(const struct broker_owners *owners,
+                                             struct rt_arena *arena, size_t *count) {
     const char **names = rt_arena_zero(arena, HASH_COUNT(owners->items) + 1, sizeof(*names));
     *count = 0;
     for (const struct owned *owned = owners->items; owned; owned = owned->hh.next) {
@@ -178,7 +178,7 @@ const char **broker_owners_held(const struct broker_owners *owners, struct rt_ar
 static void report_print(struct broker_owners *owners, struct rt_buf *report) {
     struct rt_arena arena = {0};
     size_t count = 0;
-    const char **names = broker_owners_held(owners, &arena, &count);
+    const char **names = broker_owners_list_held_bundles(owners, &arena, &count);
     struct broker_load_stats *stats = rt_arena_zero(&arena, count + 1, sizeof(*stats));
     const struct rt_machine *machine = rt_loop_machine(owners->loop);
     const struct broker_load load = {.version = owners->options.version,
@@ -225,9 +225,9 @@ void owners_report_later(struct broker_owners *owners) {
     rt_timer_after(&owners->report, REPORT_MS * RT_NS_PER_MS);
 }
 
-void broker_owners_measured(struct broker_owners *owners, const struct broker_load_usage *usage,
-                            const char *const *names, const struct broker_load_stats *stats,
-                            size_t count, double pinned) {
+void broker_owners_record_load(struct broker_owners *owners, const struct broker_load_usage *usage,
+                               const char *const *names, const struct broker_load_stats *stats,
+                               size_t count, double pinned) {
     struct broker_load_totals now = {.usage = broker_load_usage_of(usage, owners->peers.settings),
                                      .at_ns = rt_loop_now(owners->loop)};
     memcpy(owners->usage, usage, sizeof(owners->usage));
@@ -250,14 +250,14 @@ const struct broker_load_usage *broker_owners_usage(const struct broker_owners *
 
 // GIVING UP
 
-static void release_done(struct rt_task *task) {
+static void release_callback_run(struct rt_task *task) {
     struct broker_release *release = rt_container_of(task, struct broker_release, task);
     release->done(release);
 }
 
-void owners_released(struct broker_owners *owners, struct broker_release *release) {
+void owners_release_count_down(struct broker_owners *owners, struct broker_release *release) {
     if (--release->left) return;
-    rt_task_init(&release->task, release_done, "broker.released");
+    rt_task_init(&release->task, release_callback_run, "broker.released");
     rt_defer(owners->loop, &release->task);
 }
 
@@ -283,9 +283,9 @@ void broker_owners_release(struct broker_owners *owners, struct rt_bytes space,
         // range, so it would not match the bundle that the range was split from.
         if (own->range.low == range->low && own->range.high == range->high)
             owned->eviction.moves |= release->moves;
-        if (owned->state == OWNED_HELD) owned_leave(owned);
+        if (owned->state == OWNED_HELD) owned_start_eviction(owned);
     }
-    owners_released(owners, release);
+    owners_release_count_down(owners, release);
 }
 
 static void hand_over_later(struct broker_owners *owners) {
@@ -299,13 +299,13 @@ static void hand_over_fire(struct rt_timer *timer) {
     struct owned *owned, *next;
     hand_over_later(owners);
     HASH_ITER (hh, owners->items, owned, next) {
-        if (owned->state != OWNED_HELD || !owned_has_better_place(owned)) continue;
+        if (owned->state != OWNED_HELD || !owned_has_better_broker(owned)) continue;
         rt_log_info("broker", "a bundle is left to brokers with the MQTT listener bundle=%s",
                     owned->name);
         if (owners->ways)
             owners->ways->release(owned, NULL);
         else
-            owned_leave(owned);
+            owned_start_eviction(owned);
     }
 }
 
@@ -340,7 +340,7 @@ static void versions_compare(struct broker_owners *owners) {
     owners->is_mixed = is_mixed;
 }
 
-static void on_peers(struct broker_peers *peers) {
+static void on_peers_changed(struct broker_peers *peers) {
     struct broker_owners *owners = rt_container_of(peers, struct broker_owners, peers);
     struct owned *owned, *next;
     size_t brokers = HASH_COUNT(peers->cluster.members);
@@ -350,11 +350,12 @@ static void on_peers(struct broker_peers *peers) {
     owners->brokers = brokers;
     versions_compare(owners);
     hand_over_later(owners);
-    HASH_ITER (hh, owners->items, owned, next) owned_decide(owned);
+    HASH_ITER (hh, owners->items, owned, next) owned_decide_owner(owned);
     if (owners->ways) owners->ways->peers_changed(owners);
 }
 
-static void on_conflict(struct broker_peers *peers, const char *id, const char *manager) {
+static void on_load_manager_conflict(struct broker_peers *peers, const char *id,
+                                     const char *manager) {
     struct broker_owners *owners = rt_container_of(peers, struct broker_owners, peers);
     if (!owners->options.conflicts || owners->is_stopping || owners->has_conflict) return;
     owners->has_conflict = true;
@@ -369,8 +370,8 @@ struct broker_owners *broker_owners_new(struct rt_loop *loop,
     owners->began_ms = rt_machine_wall_ns(rt_loop_machine(loop)) / RT_NS_PER_MS;
     owners->bounds.standard = options->bundles_default;
     owners->bounds.changed = on_ranges_changed;
-    owners->peers.changed = on_peers;
-    owners->peers.conflicts = on_conflict;
+    owners->peers.changed = on_peers_changed;
+    owners->peers.conflicts = on_load_manager_conflict;
     owners->peers.began_ms = (int64_t)owners->began_ms;
     owners->peers.records.cluster = options->cluster;
     owners->peers.records.uses_domains = options->uses_domains;
@@ -420,9 +421,9 @@ void broker_owners_stop(struct broker_owners *owners) {
     if (owners->ways) owners->ways->stop(owners);
     owners_asks_cancel(owners);
     HASH_ITER (hh, owners->items, owned, next) {
-        owned_released(owned);
+        owned_complete_releases(owned);
         if (owned->state == OWNED_CLAIMING) owned->is_unwanted = true;
-        if (owned->state == OWNED_HELD) owned_leave(owned);
+        if (owned->state == OWNED_HELD) owned_start_eviction(owned);
     }
 }
 
@@ -430,15 +431,15 @@ void owners_child_closed(struct broker_owners *owners) {
     if (--owners->closing == 0 && owners->closed) rt_defer(owners->loop, owners->closed);
 }
 
-static void bounds_closed(struct rt_task *task) {
+static void on_bundle_ranges_closed(struct rt_task *task) {
     owners_child_closed(rt_container_of(task, struct broker_owners, part_closed[0]));
 }
 
-static void peers_closed(struct rt_task *task) {
+static void on_peers_closed(struct rt_task *task) {
     owners_child_closed(rt_container_of(task, struct broker_owners, part_closed[1]));
 }
 
-static void adoption_closed(struct rt_task *task) {
+static void on_adoption_closed(struct rt_task *task) {
     owners_child_closed(rt_container_of(task, struct broker_owners, part_closed[2]));
 }
 
@@ -452,11 +453,11 @@ void broker_owners_close(struct broker_owners *owners, struct rt_task *closed) {
         owners->closing += 2;
         if (owners->options.gained) {
             owners->closing++;
-            rt_task_init(&owners->part_closed[2], adoption_closed, "broker.adoption_closed");
+            rt_task_init(&owners->part_closed[2], on_adoption_closed, "broker.adoption_closed");
             broker_adoption_close(&owners->adoption, &owners->part_closed[2]);
         }
-        rt_task_init(&owners->part_closed[0], bounds_closed, "broker.bounds_closed");
-        rt_task_init(&owners->part_closed[1], peers_closed, "broker.peers_closed");
+        rt_task_init(&owners->part_closed[0], on_bundle_ranges_closed, "broker.bounds_closed");
+        rt_task_init(&owners->part_closed[1], on_peers_closed, "broker.peers_closed");
         broker_bundle_ranges_close(&owners->bounds, &owners->part_closed[0]);
         broker_peers_close(&owners->peers, &owners->part_closed[1]);
     }

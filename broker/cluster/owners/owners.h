@@ -95,15 +95,15 @@ void broker_owners_free(struct broker_owners *owners);  // NULL is fine
 
 // Returns the names of the bundles that this broker owns, in an array in the arena. Only on the
 // owners' loop.
-const char **broker_owners_held(const struct broker_owners *owners, struct rt_arena *arena,
-                                size_t *count);
+const char **broker_owners_list_held_bundles(const struct broker_owners *owners,
+                                             struct rt_arena *arena, size_t *count);
 
 // The load of this broker was measured: `usage` has BROKER_LOAD_RESOURCES items, and `stats` are
 // those of the bundles `names`. `pinned` is the work per second that is in no bundle. A load report
 // is written if the load has changed enough. Only on the owners' loop.
-void broker_owners_measured(struct broker_owners *owners, const struct broker_load_usage *usage,
-                            const char *const *names, const struct broker_load_stats *stats,
-                            size_t count, double pinned);
+void broker_owners_record_load(struct broker_owners *owners, const struct broker_load_usage *usage,
+                               const char *const *names, const struct broker_load_stats *stats,
+                               size_t count, double pinned);
 
 // With an ownership table: another broker, or this one, has reported its load (LocalBrokerData
 // without `bundles`).
@@ -163,11 +163,11 @@ struct broker_ask {
 void broker_ask_set_topic(struct broker_ask *ask, const struct broker_name *name);
 // Topics of health checks. Each broker serves its own one, whichever broker owns their bundle.
 #define BROKER_HEALTH_TOPIC "persistent://pulsar/system/__healthcheck-"
-bool broker_owner_matters(const struct broker_name *name);
+bool broker_topic_needs_bundle_owner(const struct broker_name *name);
 void broker_owners_ask(struct broker_owners *owners, struct rt_loop *loop, struct broker_ask *ask);
 // Returns true if this broker is known to own the topic. Otherwise use broker_owners_ask.
-bool broker_owners_have(const struct broker_owners *owners, const struct rt_loop *loop,
-                        const struct broker_ask *ask);
+bool broker_owners_own_topic(const struct broker_owners *owners, const struct rt_loop *loop,
+                             const struct broker_ask *ask);
 // Returns the `epoch` of this broker for the topic; 0: it has none. Only on the owners' loop.
 int64_t broker_owners_own_epoch(const struct broker_owners *owners, const struct broker_ask *ask);
 

@@ -89,14 +89,14 @@ struct broker_owners {
 void owners_ask_again(struct broker_ask *ask);
 // Completes a request with the addresses of the broker in `record`, which is an ownership record or
 // a registration, or NULL.
-void owners_ask_locate(struct broker_ask *ask, const json_t *record);
+void owners_ask_end_with_urls(struct broker_ask *ask, const json_t *record);
 void owners_ask_end(struct broker_ask *ask, rt_err err);
-void owners_ask_refer(struct broker_ask *ask);  // to another broker, since this one is aside
+void owners_ask_redirect(struct broker_ask *ask);  // to another broker, since this one is aside
 void owners_asks_cancel(struct broker_owners *owners);  // all open requests
 void owners_registration_print(struct broker_owners *owners, struct rt_buf *record);
 void owners_report_later(struct broker_owners *owners);
 void owners_child_closed(struct broker_owners *owners);
-void owners_released(struct broker_owners *owners, struct broker_release *release);
+void owners_release_count_down(struct broker_owners *owners, struct broker_release *release);
 
 static inline bool owners_take_bundles(const struct broker_owners *owners) {
     return !owners->is_stopping && !owners->is_aside;
@@ -105,43 +105,49 @@ static inline bool owners_take_bundles(const struct broker_owners *owners) {
 // hand_over.c
 // Whether another broker has the MQTT listener, and this one has not.
 bool owners_may_hand_over(const struct broker_owners *owners);
-bool owned_has_better_place(const struct owned *owned);
+bool owned_has_better_broker(const struct owned *owned);
 
 // groups.c
 // Whether the anti-affinity groups are known that matter for this bundle. If not, they are read,
-// and owned_decide is called for all bundles afterwards.
+// and owned_decide_owner is called for all bundles afterwards.
 bool owners_groups_ensure(struct broker_owners *owners, const char *bundle);
 
-// bundle.c: these functions reply to the waiting requests, and retry none. owned_answer and
-// owned_fail... also remove the bundle. `record` is that of the other broker, or NULL.
-void owned_reply(struct owned *owned, enum broker_owner owner, const json_t *record,
-                 bool is_assigned);
-void owned_answer(struct owned *owned, enum broker_owner owner, const json_t *record,
-                  bool is_assigned);
-void owned_refuse(struct owned *owned, rt_err err);  // the requests; the bundle stays
-void owned_fail(struct owned *owned, rt_err err);
-void owned_refer(struct owned *owned);  // the requests; removes a bundle that is only looked up
-void owned_fail_unplaced(struct owned *owned);    // isolation policies leave no broker for it
+// bundle.c: these functions reply to the waiting requests, and retry none.
+// owned_answer_asks_and_close and owned_fail_asks_and_close... also remove the bundle. `record` is
+// that of the other broker, or NULL.
+void owned_answer_asks(struct owned *owned, enum broker_owner owner, const json_t *record,
+                       bool is_assigned);
+void owned_answer_asks_and_close(struct owned *owned, enum broker_owner owner, const json_t *record,
+                                 bool is_assigned);
+void owned_fail_asks(struct owned *owned, rt_err err);  // the requests; the bundle stays
+void owned_fail_asks_and_close(struct owned *owned, rt_err err);
+void owned_redirect_asks(
+    struct owned *owned);  // the requests; removes a bundle that is only looked up
+void owned_fail_no_allowed_broker(
+    struct owned *owned);                         // isolation policies leave no broker for it
 bool owned_is_wanted(const struct owned *owned);  // a request does more than look
 bool owned_is_assigned_here(const struct owned *owned);  // this broker was told to take it
-void owned_finish(struct owned *owned);     // removes the bundle and repeats waiting requests
+void owned_close_and_retry_asks(
+    struct owned *owned);                   // removes the bundle and repeats waiting requests
 void owned_mark_held(struct owned *owned);  // this broker has it now
 struct owned *owned_new(struct broker_owners *owners, struct rt_bytes space,
                         const struct broker_range *range);  // NULL: the name is too long
 struct owned *owned_find(const struct broker_owners *owners, struct rt_bytes space,
                          const struct broker_range *range);
-void owned_ask(struct broker_owners *owners, struct rt_bytes space,
-               const struct broker_range *range, struct broker_ask *ask);
-void owned_decide(struct owned *owned);  // does nothing while it cannot be decided
-void owned_leave(struct owned *owned);
-void owned_released(struct owned *owned);  // completes the releases that wait
+void owned_add_ask(struct broker_owners *owners, struct rt_bytes space,
+                   const struct broker_range *range, struct broker_ask *ask);
+void owned_decide_owner(struct owned *owned);  // does nothing while it cannot be decided
+void owned_start_eviction(struct owned *owned);
+void owned_complete_releases(struct owned *owned);  // completes the releases that wait
 void owned_ranges_changed(struct broker_owners *owners,
                           const struct broker_bundle_ranges_space *space);
 void owned_close(struct owned *owned);  // ends with owners_child_closed
-// Asks whether the broker of this session is dead. `done` has to call owned_end if is_over is set.
+// Asks whether the broker of this session is dead. `done` has to call owned_free_after_close if
+// is_over is set.
 void owned_check_liveness(struct owned *owned, int64_t session,
                           void (*done)(struct broker_life_wait *wait, bool is_dead));
-void owned_end(struct owned *owned);  // frees a bundle that was closed while it was busy
+void owned_free_after_close(
+    struct owned *owned);  // frees a bundle that was closed while it was busy
 
 // The steps that differ if the owners are in an ownership table. units.c implements them.
 struct owned_ways {
@@ -161,11 +167,11 @@ struct owned_ways {
 
 // unit_bundle.c
 void unit_decide(struct owned *owned);
-void unit_evicted(struct owned *owned);
+void unit_on_topics_evicted(struct owned *owned);
 void unit_release(struct owned *owned, const char *to);
 void unit_timeout(struct rt_timer *timer);
 void unit_ranges_changed(struct owned *owned, bool has_bundles);
-void unit_leave(struct owned *owned);  // this broker stops
+void unit_hand_over(struct owned *owned);  // this broker stops
 void unit_rejoin(struct broker_owners *owners);
 void unit_changed(struct broker_owners *owners, const char *name, const struct broker_unit *unit);
 // `space` borrows from `name`.

@@ -70,7 +70,8 @@ void broker_peers_open(struct broker_peers *peers, struct rt_loop *loop,
                        struct ledger_access *access, const struct broker_registration *registration,
                        struct rt_bytes report);
 void broker_peers_report(struct broker_peers *peers, struct rt_bytes report);
-bool broker_peers_lead(const struct broker_peers *peers);  // whether this broker is the leader
+bool broker_peers_is_self_leader(
+    const struct broker_peers *peers);  // whether this broker is the leader
 // Return NULL if the broker is not registered.
 const struct broker_peer *broker_peers_find(const struct broker_peers *peers, const char *id);
 const struct broker_peer *broker_peers_leader(const struct broker_peers *peers);

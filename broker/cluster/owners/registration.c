@@ -145,11 +145,12 @@ static const json_t *client_url_of(const json_t *record) {
     return NULL;
 }
 
-bool broker_records_name_one_broker(const json_t *record, const json_t *other) {
+bool broker_records_are_of_same_broker(const json_t *record, const json_t *other) {
     return json_equal(client_url_of(record), client_url_of(other));
 }
 
-bool broker_urls_read_sole(const json_t *record, struct rt_arena *arena, struct broker_urls *urls) {
+bool broker_urls_read_if_unambiguous(const json_t *record, struct rt_arena *arena,
+                                     struct broker_urls *urls) {
     return !json_object_size(json_object_get(record, "advertisedListeners")) &&
            broker_urls_read(record, "", arena, urls);
 }

@@ -56,10 +56,11 @@ bool broker_urls_read(const json_t *record, const char *listener, struct rt_aren
 bool broker_urls_read_protocol(const json_t *registration, const char *protocol,
                                struct rt_arena *arena, struct broker_urls *urls);
 // Whether two records of either format have the same address for Pulsar's clients.
-bool broker_records_name_one_broker(const json_t *record, const json_t *other);
+bool broker_records_are_of_same_broker(const json_t *record, const json_t *other);
 // Like broker_urls_read, for clients that are redirected without a lookup. Returns false if the
 // broker has advertised listeners, since only a lookup tells which listener a client uses.
-bool broker_urls_read_sole(const json_t *record, struct rt_arena *arena, struct broker_urls *urls);
+bool broker_urls_read_if_unambiguous(const json_t *record, struct rt_arena *arena,
+                                     struct broker_urls *urls);
 // Copies the addresses for clients; the web addresses are "" then.
 struct broker_urls broker_urls_copy(const struct broker_urls *urls, struct rt_arena *arena);
 // Returns whether a record was left behind by a former process of this broker. This is certain if

@@ -34,9 +34,9 @@ static void record_parse(const struct meta_record_op *op, const char *what, json
 
 // FAILURE DOMAINS: a record for each, with the ids of its brokers
 
-static void domain_next(struct broker_rule_records *records);
+static void failure_domain_read_next(struct broker_rule_records *records);
 
-static void on_domain(struct meta_record_op *op, rt_err err) {
+static void on_failure_domain_read(struct meta_record_op *op, rt_err err) {
     struct broker_rule_records *records = rt_container_of(op, struct broker_rule_records, op);
     struct rt_bytes name = records->names[records->name++];
     json_t *record = NULL, *id;
@@ -49,25 +49,25 @@ static void on_domain(struct meta_record_op *op, rt_err err) {
                                 json_stringn((const char *)name.data, name.size));
     }
     json_decref(record);
-    domain_next(records);
+    failure_domain_read_next(records);
 }
 
-static void domain_next(struct broker_rule_records *records) {
+static void failure_domain_read_next(struct broker_rule_records *records) {
     if (records->name == records->name_count) return read_end(records, RT_OK);
     struct rt_bytes name = records->names[records->name];
     const char *path = rt_arena_print(&records->arena, "/admin/clusters/%s/failureDomain/%.*s",
                                       records->cluster, (int)name.size, (const char *)name.data);
     meta_record_read(records->access->records, &records->op, rt_bytes_of(path), &records->arena,
-                     &records->watch, on_domain);
+                     &records->watch, on_failure_domain_read);
 }
 
-static void on_domains(struct meta_record_op *op, rt_err err) {
+static void on_failure_domains_listed(struct meta_record_op *op, rt_err err) {
     struct broker_rule_records *records = rt_container_of(op, struct broker_rule_records, op);
     if (err && err != RT_ENOTFOUND) return read_end(records, err);
     records->names = op->names;
     records->name_count = err ? 0 : op->name_count;
     records->name = 0;
-    domain_next(records);
+    failure_domain_read_next(records);
 }
 
 static const char *domains_path(struct broker_rule_records *records) {
@@ -76,16 +76,16 @@ static const char *domains_path(struct broker_rule_records *records) {
 
 // Lists the domains if their parent exists. The parent was read first, because only a read can
 // watch a missing record.
-static void on_domains_exist(struct meta_record_op *op, rt_err err) {
+static void on_domains_parent_read(struct meta_record_op *op, rt_err err) {
     struct broker_rule_records *records = rt_container_of(op, struct broker_rule_records, op);
     if (err) return read_end(records, err == RT_ENOTFOUND ? RT_OK : err);
     meta_record_list(records->access->records, op, rt_bytes_of(domains_path(records)),
-                     &records->arena, &records->watch, on_domains);
+                     &records->arena, &records->watch, on_failure_domains_listed);
 }
 
 // ISOLATION POLICIES
 
-static void on_isolation(struct meta_record_op *op, rt_err err) {
+static void on_isolation_policies_read(struct meta_record_op *op, rt_err err) {
     struct broker_rule_records *records = rt_container_of(op, struct broker_rule_records, op);
     json_t *record = NULL;
     if (err && err != RT_ENOTFOUND) return read_end(records, err);
@@ -95,7 +95,7 @@ static void on_isolation(struct meta_record_op *op, rt_err err) {
     if (!records->uses_domains) return read_end(records, RT_OK);
     records->domains = json_object();
     meta_record_follow(records->access->records, op, rt_bytes_of(domains_path(records)),
-                       &records->arena, &records->watch, on_domains_exist);
+                       &records->arena, &records->watch, on_domains_parent_read);
 }
 
 static void read_all(struct broker_rule_records *records) {
@@ -106,7 +106,7 @@ static void read_all(struct broker_rule_records *records) {
     const char *path = rt_arena_print(
         &records->arena, "/admin/clusters/%s/namespaceIsolationPolicies", records->cluster);
     meta_record_follow(records->access->records, &records->op, rt_bytes_of(path), &records->arena,
-                       &records->watch, on_isolation);
+                       &records->watch, on_isolation_policies_read);
 }
 
 static void on_watch_event(struct meta_client_watch *watch, const struct proto_zk_event *event) {

@@ -29,8 +29,8 @@ static void abandon_if_obsolete(struct owned *owned);
 
 void unit_timeout(struct rt_timer *timer) {
     struct owned *owned = rt_container_of(timer, struct owned, timeout);
-    if (owned->state == OWNED_LOOKING) return owned_fail(owned, RT_ETIMEDOUT);
-    owned_refuse(owned, RT_ETIMEDOUT);
+    if (owned->state == OWNED_LOOKING) return owned_fail_asks_and_close(owned, RT_ETIMEDOUT);
+    owned_fail_asks(owned, RT_ETIMEDOUT);
     if (owned->state != OWNED_HELD) return;
     if (rt_list_is_empty(&owned->releases)) return abandon_if_obsolete(owned);
     // Writes the releasing row again: it was lost, or another row came first.
@@ -40,16 +40,17 @@ void unit_timeout(struct rt_timer *timer) {
 }
 
 // Assigns a bundle without an owner to the least loaded broker. The requests wait for the row.
-static void assign(struct owned *owned, const struct broker_unit *unit) {
+static void bundle_assign(struct owned *owned, const struct broker_unit *unit) {
     struct broker_owners *owners = owned->owners;
     int64_t version = unit ? unit->version : 0;
-    if (!owned_is_wanted(owned)) return owned_answer(owned, BROKER_OWNER_NOBODY, NULL, false);
-    if (owners->is_aside) return owned_refer(owned);
+    if (!owned_is_wanted(owned))
+        return owned_answer_asks_and_close(owned, BROKER_OWNER_NOBODY, NULL, false);
+    if (owners->is_aside) return owned_redirect_asks(owned);
     if (owned->asked_version > version || !owners_groups_ensure(owners, owned->name)) return;
     const struct broker_peer *chosen =
         owned_is_assigned_here(owned) ? broker_peers_find(&owners->peers, owners->registration.id)
                                       : broker_peers_choose(&owners->peers, owned->name);
-    if (!chosen) return owned_fail_unplaced(owned);
+    if (!chosen) return owned_fail_no_allowed_broker(owned);
     owned->asked_version = version + 1;
     unit_put(owners, owned->name,
              (struct broker_unit){.state = BROKER_UNIT_ASSIGNING, .to = chosen->id});
@@ -57,11 +58,11 @@ static void assign(struct owned *owned, const struct broker_unit *unit) {
 
 // Called with the owner's liveness. If it is dead, the requests wait until the leader has assigned
 // the bundle to another broker.
-static void on_liveness(struct broker_life_wait *wait, bool is_dead) {
+static void on_owner_liveness(struct broker_life_wait *wait, bool is_dead) {
     struct owned *owned = rt_container_of(wait, struct owned, life);
     owned->asks_life = false;
-    if (owned->is_over && owned->is_evicting) return;  // ended by unit_evicted
-    if (owned->is_over) return owned_end(owned);
+    if (owned->is_over && owned->is_evicting) return;  // ended by unit_on_topics_evicted
+    if (owned->is_over) return owned_free_after_close(owned);
     owned->is_confirmed = !is_dead;
     if (!is_dead) unit_decide(owned);
 }
@@ -75,35 +76,36 @@ void unit_decide(struct owned *owned) {
     if (owned->state == OWNED_HELD || rt_list_is_empty(&owned->waiting)) return;
     // Refers clients to another broker, because the table of a broker that is cut off may never
     // name the next owner.
-    if (owners->is_aside && (!units->is_known || is_self(owners, owner))) return owned_refer(owned);
+    if (owners->is_aside && (!units->is_known || is_self(owners, owner)))
+        return owned_redirect_asks(owned);
     if (!rt_timer_is_armed(&owned->timeout))
         rt_timer_after(&owned->timeout, TIMEOUT_MS * RT_NS_PER_MS);
     if (!units->is_known || !broker_peers_can_choose(&owners->peers)) return;
     const struct broker_peer *peer = owner ? broker_peers_find(&owners->peers, owner) : NULL;
     if (peer && !is_self(owners, owner)) {
         if (owned->state == OWNED_LEAVING)
-            owned_reply(owned, BROKER_OWNER_OTHER, peer->record, false);
+            owned_answer_asks(owned, BROKER_OWNER_OTHER, peer->record, false);
         else if (owned->asks_life)
             return;
         else if (!owned->is_confirmed)
-            owned_check_liveness(owned, peer->session, on_liveness);
+            owned_check_liveness(owned, peer->session, on_owner_liveness);
         else
-            owned_answer(owned, BROKER_OWNER_OTHER, peer->record, false);
+            owned_answer_asks_and_close(owned, BROKER_OWNER_OTHER, peer->record, false);
     } else if (owned->state == OWNED_LOOKING &&
                (!unit || unit->state == BROKER_UNIT_FREE || unit->state == BROKER_UNIT_INIT)) {
-        assign(owned, unit);
+        bundle_assign(owned, unit);
     }
 }
 
 // GIVING UP
 
 // Reports the bundle's new broker to the clients that wait for its address during a move.
-static void departure_notify(const struct owned *owned, const char *to) {
+static void new_owner_announce(const struct owned *owned, const char *to) {
     struct broker_owners *owners = owned->owners;
     const struct broker_peer *peer = to ? broker_peers_find(&owners->peers, to) : NULL;
     struct rt_arena arena = {0};
     struct broker_urls urls;
-    bool is_known = peer && broker_urls_read_sole(peer->record, &arena, &urls);
+    bool is_known = peer && broker_urls_read_if_unambiguous(peer->record, &arena, &urls);
     if (owned->eviction.moves)
         owners->table.departed(owners, &owned->eviction, is_known ? &urls : NULL);
     rt_arena_fini(&arena);
@@ -112,14 +114,14 @@ static void departure_notify(const struct owned *owned, const char *to) {
 static void release_complete(struct owned *owned, const char *to) {
     rt_log_info("broker", "has given up a bundle name=%s to=%s", owned->name, to ? to : "");
     struct broker_owners *owners = owned->owners;
-    departure_notify(owned, to);
-    owned_finish(owned);
+    new_owner_announce(owned, to);
+    owned_close_and_retry_asks(owned);
     owners->given_up(owners);
 }
 
 // Writes the row that follows Releasing, once the bundle's topics are closed.
-static void release_end(struct broker_owners *owners, const char *name,
-                        const struct broker_unit *unit) {
+static void row_write_after_release(struct broker_owners *owners, const char *name,
+                                    const struct broker_unit *unit) {
     unit_put(owners, name,
              (struct broker_unit){.state = unit->to ? BROKER_UNIT_ASSIGNING : BROKER_UNIT_FREE,
                                   .to = unit->to,
@@ -128,35 +130,35 @@ static void release_end(struct broker_owners *owners, const char *name,
 
 // Returns whether the bundle no longer exists in its namespace: the broker that assigned it did not
 // know that it was split.
-static bool is_obsolete(const struct owned *owned) {
+static bool is_bundle_obsolete(const struct owned *owned) {
     const struct broker_eviction *own = &owned->eviction;
     const struct broker_bundle_ranges_space *space =
-        broker_bundle_ranges_known(&owned->owners->bounds, own->space);
+        broker_bundle_ranges_get_cached(&owned->owners->bounds, own->space);
     return space && space->bundles && !broker_bundles_have(space->bundles, &own->range) &&
            !unit_is_being_split(owned->owners, owned);
 }
 
 // Takes a bundle that is new, or that came back while it was being given up.
 static void ownership_take(struct owned *owned) {
-    if (owned->state == OWNED_LEAVING) departure_notify(owned, NULL);
-    owned_released(owned);
+    if (owned->state == OWNED_LEAVING) new_owner_announce(owned, NULL);
+    owned_complete_releases(owned);
     owned_mark_held(owned);
     if (owned->owners->is_leaving)
-        unit_leave(owned);
-    else if (is_obsolete(owned))
+        unit_hand_over(owned);
+    else if (is_bundle_obsolete(owned))
         unit_release(owned, NULL);
     else
         broker_bundle_ranges_follow(&owned->owners->bounds, owned->eviction.space);
 }
 
-void unit_evicted(struct owned *owned) {
+void unit_on_topics_evicted(struct owned *owned) {
     struct broker_owners *owners = owned->owners;
     const struct broker_unit *unit = broker_units_find(owners->table.units, owned->name);
-    if (owned->is_over && owned->asks_life) return;  // ended by on_liveness
-    if (owned->is_over) return owned_end(owned);
+    if (owned->is_over && owned->asks_life) return;  // ended by on_owner_liveness
+    if (owned->is_over) return owned_free_after_close(owned);
     if (unit && unit->state == BROKER_UNIT_RELEASING && is_self(owners, unit->from)) {
-        if (is_obsolete(owned)) return broker_units_remove(owners->table.units, owned->name);
-        return release_end(owners, owned->name, unit);
+        if (is_bundle_obsolete(owned)) return broker_units_remove(owners->table.units, owned->name);
+        return row_write_after_release(owners, owned->name, unit);
     }
     bool is_back = unit && unit->state == BROKER_UNIT_OWNED && is_self(owners, unit->to);
     if (is_back && owners_take_bundles(owners)) return ownership_take(owned);
@@ -171,7 +173,7 @@ void unit_release(struct owned *owned, const char *to) {
                  .state = BROKER_UNIT_RELEASING, .to = to, .from = owners->registration.id});
 }
 
-void unit_leave(struct owned *owned) {
+void unit_hand_over(struct owned *owned) {
     struct broker_peers *peers = &owned->owners->peers;
     broker_load_bundle_unassign(broker_load_bundle_get(&peers->cluster, owned->name),
                                 rt_loop_now(owned->owners->loop));
@@ -181,7 +183,7 @@ void unit_leave(struct owned *owned) {
 
 static void eviction_start(struct owned *owned, bool moves) {
     owned->eviction.moves = moves;
-    owned_leave(owned);
+    owned_start_eviction(owned);
 }
 
 // ROWS
@@ -193,8 +195,8 @@ bool unit_name_read(const char *name, struct rt_bytes *space, struct broker_rang
     return true;
 }
 
-static void on_owned(struct broker_owners *owners, const char *name, struct owned *owned,
-                     const struct broker_unit *unit) {
+static void on_row_owned(struct broker_owners *owners, const char *name, struct owned *owned,
+                         const struct broker_unit *unit) {
     struct rt_bytes space;
     struct broker_range range;
     if (is_self(owners, unit->to)) {
@@ -212,12 +214,12 @@ static void on_owned(struct broker_owners *owners, const char *name, struct owne
     }
 }
 
-static void on_releasing(struct broker_owners *owners, const char *name, struct owned *owned,
-                         const struct broker_unit *unit) {
+static void on_row_releasing(struct broker_owners *owners, const char *name, struct owned *owned,
+                             const struct broker_unit *unit) {
     if (!is_self(owners, unit->from)) {
         if (owned) unit_decide(owned);
     } else if (!owned || owned->state == OWNED_LOOKING) {
-        release_end(owners, name, unit);  // a former process of this broker had it
+        row_write_after_release(owners, name, unit);  // a former process of this broker had it
     } else if (owned->state == OWNED_HELD) {
         eviction_start(owned, unit->to != NULL);
     }
@@ -248,21 +250,22 @@ static bool has_all_children(const struct owned *whole) {
 
 // Called when a split ends with the Deleted row of the old bundle. Lookups wait until the new
 // ranges are read; otherwise they would find the old bundle without an owner.
-static void on_deleted(struct broker_owners *owners, const char *name, struct owned *owned,
-                       const struct broker_unit *unit) {
+static void on_row_deleted(struct broker_owners *owners, const char *name, struct owned *owned,
+                           const struct broker_unit *unit) {
     struct rt_bytes space;
     struct broker_range range;
     if (unit_name_read(name, &space, &range)) broker_bundle_ranges_expire(&owners->bounds, space);
     if (is_self(owners, unit->from)) broker_units_remove(owners->table.units, name);
     if (!owned || owned->is_evicting) return;
     if (owned->state == OWNED_HELD && !has_all_children(owned)) return eviction_start(owned, false);
-    owned_finish(owned);
+    owned_close_and_retry_asks(owned);
 }
 
 // Called when the table says that the bundle has no broker.
-static void on_free(struct owned *owned) {
+static void on_row_free(struct owned *owned) {
     if (!owned || owned->is_evicting) return;
-    if (owned->state == OWNED_HELD && is_split_child(owned)) return owned_finish(owned);
+    if (owned->state == OWNED_HELD && is_split_child(owned))
+        return owned_close_and_retry_asks(owned);
     if (owned->state == OWNED_HELD) return eviction_start(owned, false);
     if (owned->state == OWNED_LEAVING) return release_complete(owned, NULL);
     unit_decide(owned);
@@ -271,7 +274,7 @@ static void on_free(struct owned *owned) {
 // Gives up a bundle that no longer exists. Its topics stay open if this broker owns the bundle that
 // now contains them. The row may get lost, so unit_timeout checks again.
 static void abandon_if_obsolete(struct owned *owned) {
-    if (!is_obsolete(owned)) return;
+    if (!is_bundle_obsolete(owned)) return;
     if (!is_split_child(owned)) return unit_release(owned, NULL);
     rt_timer_after(&owned->timeout, TIMEOUT_MS * RT_NS_PER_MS);
     broker_units_remove(owned->owners->table.units, owned->name);
@@ -279,7 +282,7 @@ static void abandon_if_obsolete(struct owned *owned) {
 
 // Gives up the sub-ranges of `name` that are not bundles. Their rows can remain when a forced row
 // ends a split: either their removals were lost, or the leader wrote the forced row.
-static void children_abandon(struct broker_owners *owners, const char *name) {
+static void obsolete_subranges_abandon(struct broker_owners *owners, const char *name) {
     struct rt_bytes space;
     struct broker_range whole;
     if (!unit_name_read(name, &space, &whole)) return;
@@ -294,8 +297,8 @@ static void children_abandon(struct broker_owners *owners, const char *name) {
 }
 
 // Makes the load manager count a bundle at its new broker, before that broker reports it.
-static void load_move(struct broker_owners *owners, const char *name,
-                      const struct broker_unit *unit) {
+static void bundle_load_reassign(struct broker_owners *owners, const char *name,
+                                 const struct broker_unit *unit) {
     struct broker_load_cluster *cluster = &owners->peers.cluster;
     if (!broker_unit_owner(unit))
         return broker_load_bundle_unassign(broker_load_bundle_get(cluster, name),
@@ -309,7 +312,7 @@ static void load_move(struct broker_owners *owners, const char *name,
 static void row_apply(struct broker_owners *owners, const char *name, struct owned *owned,
                       const struct broker_unit *unit) {
     switch ((int)(unit ? unit->state : BROKER_UNIT_INIT)) {
-    case BROKER_UNIT_OWNED: return on_owned(owners, name, owned, unit);
+    case BROKER_UNIT_OWNED: return on_row_owned(owners, name, owned, unit);
     case BROKER_UNIT_ASSIGNING:
         if (is_self(owners, unit->to) && owners_take_bundles(owners))
             unit_put(owners, name,
@@ -317,21 +320,21 @@ static void row_apply(struct broker_owners *owners, const char *name, struct own
                          .state = BROKER_UNIT_OWNED, .to = unit->to, .from = unit->from});
         if (owned) unit_decide(owned);
         return;
-    case BROKER_UNIT_RELEASING: return on_releasing(owners, name, owned, unit);
+    case BROKER_UNIT_RELEASING: return on_row_releasing(owners, name, owned, unit);
     case BROKER_UNIT_SPLITTING: return;  // unit_split_changed
-    case BROKER_UNIT_DELETED: return on_deleted(owners, name, owned, unit);
-    default: return on_free(owned);
+    case BROKER_UNIT_DELETED: return on_row_deleted(owners, name, owned, unit);
+    default: return on_row_free(owned);
     }
 }
 
 void unit_changed(struct broker_owners *owners, const char *name, const struct broker_unit *unit) {
     struct owned *owned = NULL;
     HASH_FIND_STR(owners->items, name, owned);
-    load_move(owners, name, unit);
+    bundle_load_reassign(owners, name, unit);
     if (owned) owned->is_confirmed = false;
     row_apply(owners, name, owned, unit);
     unit_split_changed(owners, name, unit);
-    if (unit && unit->is_forced) children_abandon(owners, name);
+    if (unit && unit->is_forced) obsolete_subranges_abandon(owners, name);
 }
 
 // Releases the bundles whose rows still name this broker, instead of loading their topics, since
@@ -351,7 +354,7 @@ void unit_rejoin(struct broker_owners *owners) {
 // broker other than its owner has split it. But during a split that involves it, it is only briefly
 // missing and is kept.
 void unit_ranges_changed(struct owned *owned, bool has_bundles) {
-    if (owned->state == OWNED_LOOKING) return owned_finish(owned);
+    if (owned->state == OWNED_LOOKING) return owned_close_and_retry_asks(owned);
     if (owned->state != OWNED_HELD) return;
     if (!has_bundles || !unit_is_being_split(owned->owners, owned)) unit_release(owned, NULL);
 }

@@ -47,14 +47,14 @@ static void split_free(struct unit_split *split) {
     rt_free(split);
 }
 
-static void split_done(struct rt_task *task) {
+static void split_callback_run(struct rt_task *task) {
     struct broker_split *asked = rt_container_of(task, struct broker_split, task);
     asked->done(asked, asked->err);
 }
 
 static void split_answer(struct broker_owners *owners, struct broker_split *asked, rt_err err) {
     asked->err = err;
-    rt_task_init(&asked->task, split_done, "broker.split");
+    rt_task_init(&asked->task, split_callback_run, "broker.split");
     rt_defer(owners->loop, &asked->task);
 }
 
@@ -77,7 +77,7 @@ static void split_end(struct unit_split *split, rt_err err) {
 }
 
 // Returns true if the split has ended while its operation was under way.
-static bool free_if_over(struct unit_split *split) {
+static bool free_if_ended(struct unit_split *split) {
     struct broker_owners *owners = split->owners;
     split->is_busy = false;
     if (!split->is_over) return false;
@@ -137,9 +137,9 @@ static void try_later(struct unit_split *split) {
     rt_timer_retry(&split->timer, RT_RETRY_NORMAL);
 }
 
-static void on_written(struct meta_record_op *op, rt_err err) {
+static void on_bundle_ranges_written(struct meta_record_op *op, rt_err err) {
     struct unit_split *split = rt_container_of(op, struct unit_split, op);
-    if (free_if_over(split)) return;
+    if (free_if_ended(split)) return;
     if (!err) return split_conclude(split, split->bundles);
     if (err != RT_EAGAIN && err != RT_ENOTFOUND) split->refusal = err;
     ranges_get(split);
@@ -168,23 +168,23 @@ static void ranges_write(struct unit_split *split, json_t *record) {
     const char *path = rt_arena_print(&split->arena, "/admin/local-policies/%.*s",
                                       (int)split->space.size, (const char *)split->space.data);
     meta_record_write(split->owners->options.access->records, &split->op, rt_bytes_of(path),
-                      rt_buf_bytes(&text), split->op.version, on_written);
+                      rt_buf_bytes(&text), split->op.version, on_bundle_ranges_written);
     rt_buf_fini(&text);
 }
 
-static void on_record(struct meta_record_op *op, rt_err err) {
+static void on_local_policies_read(struct meta_record_op *op, rt_err err) {
     struct unit_split *split = rt_container_of(op, struct unit_split, op);
     struct broker_bundle_ranges *bounds = &split->owners->bounds;
     json_t *record = NULL;
-    if (free_if_over(split)) return;
+    if (free_if_ended(split)) return;
     if (err == RT_ENOTFOUND) return split_conclude(split, NULL);
     if (err || rt_json_parse(op->data, &record, NULL)) return try_later(split);
     const struct broker_bundle_ranges_space *space =
-        broker_bundle_ranges_known(bounds, split->space);
+        broker_bundle_ranges_get_cached(bounds, split->space);
     const json_t *own = json_object_get(record, "bundles");
     if (!json_is_object(own)) own = space ? space->bundles : NULL;
     json_decref(split->bundles);
-    split->bundles = own ? broker_bundles_take(own, bounds->standard) : NULL;
+    split->bundles = own ? broker_bundles_normalize(own, bounds->standard) : NULL;
     if (!split->bundles) {
         try_later(split);
     } else if (split->refusal || !broker_bundles_have(split->bundles, &split->range)) {
@@ -200,8 +200,8 @@ static void on_record(struct meta_record_op *op, rt_err err) {
 
 // The local policies exist now, unless the namespace was deleted. They are read after a sync, since
 // a server of the metadata service may be behind.
-static void on_bundle_ranges(struct broker_bundle_ranges_wait *wait,
-                             const struct broker_bundle_ranges_space *space, rt_err err) {
+static void on_bundle_ranges_read(struct broker_bundle_ranges_wait *wait,
+                                  const struct broker_bundle_ranges_space *space, rt_err err) {
     struct unit_split *split = rt_container_of(wait, struct unit_split, wait);
     (void)space;
     if (err && err != RT_ENOTFOUND) return try_later(split);
@@ -210,7 +210,7 @@ static void on_bundle_ranges(struct broker_bundle_ranges_wait *wait,
     const char *path = rt_arena_print(&split->arena, "/admin/local-policies/%.*s",
                                       (int)split->space.size, (const char *)split->space.data);
     meta_record_follow(split->owners->options.access->records, &split->op, rt_bytes_of(path),
-                       &split->arena, NULL, on_record);
+                       &split->arena, NULL, on_local_policies_read);
 }
 
 static void ranges_get(struct unit_split *split) {
@@ -222,7 +222,7 @@ static void ranges_get(struct unit_split *split) {
 
 // THE PARTS: the new bundles get owners before clients can ask for them.
 
-static void children_check(struct unit_split *split, bool writes) {
+static void child_rows_check(struct unit_split *split, bool writes) {
     struct broker_owners *owners = split->owners;
     const char *range;
     const json_t *to;
@@ -242,10 +242,10 @@ static void children_check(struct unit_split *split, bool writes) {
     if (writes) rt_timer_after(&split->timer, TIMEOUT_MS * RT_NS_PER_MS);
 }
 
-static void split_fire(struct rt_timer *timer) {
+static void split_retry_fire(struct rt_timer *timer) {
     struct unit_split *split = rt_container_of(timer, struct unit_split, timer);
     if (split->has_parts) return ranges_get(split);
-    children_check(split, true);
+    child_rows_check(split, true);
 }
 
 // Times out the request. The split itself goes on, unless its row was lost.
@@ -261,9 +261,9 @@ static struct unit_split *split_new(struct broker_owners *owners, const char *na
     struct unit_split *split = rt_alloc_zero(1, sizeof(*split) + strlen(name) + 1);
     memcpy(split->name, name, strlen(name));
     split->owners = owners;
-    split->wait.done = on_bundle_ranges;
+    split->wait.done = on_bundle_ranges_read;
     rt_list_init(&split->wait.link);
-    rt_timer_init(&split->timer, owners->loop, split_fire, "broker.split");
+    rt_timer_init(&split->timer, owners->loop, split_retry_fire, "broker.split");
     rt_timer_init(&split->timeout, owners->loop, timeout_fire, "broker.split_timeout");
     (void)unit_name_read(split->name, &split->space, &split->range);  // checked by the caller
     rt_list_push_back(&owners->splits, &split->link);
@@ -279,14 +279,14 @@ void unit_split_changed(struct broker_owners *owners, const char *name,
     struct rt_bytes space;
     struct broker_range range;
     rt_list_each (node, &owners->splits)
-        children_check(rt_container_of(node, struct unit_split, link), false);
+        child_rows_check(rt_container_of(node, struct unit_split, link), false);
     if (split && !is_ours) split_end(split, RT_EBUSY);  // another row came first
     if (!is_ours || !unit_name_read(name, &space, &range)) return;
     if (!split) split = split_new(owners, name);
     if (split->parts) return;
     split->parts = unit->parts ? json_incref((json_t *)unit->parts) : json_object();
     if (split->asked) rt_timer_after(&split->timeout, ANSWER_MS * RT_NS_PER_MS);
-    children_check(split, true);
+    child_rows_check(split, true);
 }
 
 void unit_splits_stop(struct broker_owners *owners) {

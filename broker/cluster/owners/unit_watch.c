@@ -19,17 +19,18 @@ enum {
     TRUST_MS = 10000
 };
 
-static bool is_missing(const struct broker_owners *owners, const char *id) {
+static bool is_broker_missing(const struct broker_owners *owners, const char *id) {
     return id && !broker_peers_find(&owners->peers, id);
 }
 
 // Returns the dead broker that has to act for the bundle; NULL: none.
 static const char *missing_broker_of(const struct broker_owners *owners,
                                      const struct broker_unit *unit) {
-    if (unit->state == BROKER_UNIT_OWNED) return is_missing(owners, unit->to) ? unit->to : NULL;
+    if (unit->state == BROKER_UNIT_OWNED)
+        return is_broker_missing(owners, unit->to) ? unit->to : NULL;
     if (!broker_unit_is_moving(unit)) return NULL;
-    if (is_missing(owners, unit->from)) return unit->from;
-    return is_missing(owners, unit->to) ? unit->to : NULL;
+    if (is_broker_missing(owners, unit->from)) return unit->from;
+    return is_broker_missing(owners, unit->to) ? unit->to : NULL;
 }
 
 static bool is_same(const char *a, const char *b) {
@@ -38,7 +39,7 @@ static bool is_same(const char *a, const char *b) {
 
 // Writes a forced row for the bundle. It names the former owner as the source, which closes the
 // topics if it is still alive.
-static void row_override(struct broker_owners *owners, const struct broker_unit_row *row) {
+static void row_force_reassign(struct broker_owners *owners, const struct broker_unit_row *row) {
     const struct broker_unit *unit = &row->unit;
     struct broker_load_bundle *bundle = broker_load_bundle_get(&owners->peers.cluster, row->name);
     const char *former = unit->state == BROKER_UNIT_OWNED ? unit->to : unit->from;
@@ -70,7 +71,7 @@ static void row_check(struct broker_owners *owners, struct broker_unit_row *row,
     bool is_stuck = broker_unit_is_moving(unit) && age_ms > STUCK_MS;
     row->strikes = is_stuck || missing_broker_of(owners, unit) ? row->strikes + 1 : 0;
     if (row->strikes % (STRIKES + 1) == STRIKES && owners_groups_ensure(owners, row->name))
-        row_override(owners, row);
+        row_force_reassign(owners, row);
 }
 
 static bool may_act(struct broker_owners *owners) {
@@ -79,7 +80,7 @@ static bool may_act(struct broker_owners *owners) {
     if (!meta_records_are_reachable(peers->access->records, &since_ns))
         owners->trusted_ns = now_ns + TRUST_MS * RT_NS_PER_MS;
     return now_ns >= owners->trusted_ns && owners->table.units->is_known &&
-           broker_peers_can_choose(peers) && broker_peers_lead(peers);
+           broker_peers_can_choose(peers) && broker_peers_is_self_leader(peers);
 }
 
 void unit_watch_fire(struct rt_timer *timer) {

@@ -11,18 +11,19 @@ enum { LEAVING_MS = 30000 };
 // TOPICS OF THE LEADER. They carry the ownership table, so they cannot depend on it.
 
 static bool is_leader(const struct broker_owners *owners) {
-    return !owners->is_aside && owners->peers.is_known && broker_peers_lead(&owners->peers);
+    return !owners->is_aside && owners->peers.is_known &&
+           broker_peers_is_self_leader(&owners->peers);
 }
 
-// Replies with the leader's address. Without a leader the request waits, and peers_changed retries
-// it.
-static void ask_leader(struct broker_ask *ask) {
+// Replies with the leader's address. Without a leader the request waits, and on_peers_changed
+// retries it.
+static void ask_answer_with_leader(struct broker_ask *ask) {
     struct broker_owners *owners = ask->owners;
     const struct broker_peer *leader = broker_peers_leader(&owners->peers);
     if (!owners->peers.is_known || !leader) return;
-    if (owners->is_aside && broker_peer_is_self(leader)) return owners_ask_refer(ask);
+    if (owners->is_aside && broker_peer_is_self(leader)) return owners_ask_redirect(ask);
     ask->owner = is_leader(owners) ? BROKER_OWNER_SELF : BROKER_OWNER_OTHER;
-    owners_ask_locate(ask, leader->record);
+    owners_ask_end_with_urls(ask, leader->record);
 }
 
 struct closing {
@@ -30,7 +31,7 @@ struct closing {
     struct broker_owners *owners;
 };
 
-static void on_closed(struct broker_eviction *eviction) {
+static void on_topics_closed(struct broker_eviction *eviction) {
     struct closing *closing = rt_container_of(eviction, struct closing, eviction);
     struct broker_owners *owners = closing->owners;
     rt_free(closing);
@@ -46,13 +47,13 @@ static void topics_close(struct broker_owners *owners) {
         closing->eviction =
             (struct broker_eviction){.space = RT_BYTES_LITERAL(BROKER_LEADER_SPACE),
                                      .range = {hash, hash == UINT32_MAX ? hash : hash + 1},
-                                     .done = on_closed};
+                                     .done = on_topics_closed};
         owners->closing++;
         owners->options.evict(owners, &closing->eviction);
     }
 }
 
-static void peers_changed(struct broker_owners *owners) {
+static void on_peers_changed(struct broker_owners *owners) {
     bool leads = is_leader(owners);
     if (owners->serves_channel && !leads && !owners->closed) topics_close(owners);
     owners->serves_channel = leads;
@@ -62,7 +63,7 @@ static void peers_changed(struct broker_owners *owners) {
         unit_watch_fire(&owners->watch);
     rt_list_each_safe (node, &owners->open) {
         struct broker_ask *ask = rt_container_of(node, struct broker_ask, open);
-        if (ask->is_of_leader) ask_leader(ask);
+        if (ask->is_of_leader) ask_answer_with_leader(ask);
     }
 }
 
@@ -77,7 +78,7 @@ void broker_owners_apply_report(struct broker_owners *owners, const char *id, js
         if (owner && strcmp(owner, id) == 0) json_array_append_new(names, json_string(row->name));
     }
     json_object_set_new(report, "bundles", names);
-    broker_load_cluster_report(&owners->peers.cluster, id, report, rt_loop_now(owners->loop));
+    broker_load_cluster_apply_report(&owners->peers.cluster, id, report, rt_loop_now(owners->loop));
 }
 
 // LEAVING
@@ -102,39 +103,39 @@ static void on_leave_timeout(struct rt_timer *timer) {
     leave_complete(owners);
 }
 
-static void leave_check(struct broker_owners *owners) {
+static void leave_complete_if_no_bundles(struct broker_owners *owners) {
     if (owners->left && !has_bundles(owners)) leave_complete(owners);
 }
 
-static void on_row(struct broker_units_owner *owner, const char *name,
-                   const struct broker_unit *unit) {
+static void on_row_changed(struct broker_units_owner *owner, const char *name,
+                           const struct broker_unit *unit) {
     unit_changed(rt_container_of(owner, struct broker_owners, units_owner), name, unit);
 }
 
 static void on_table_loaded(struct broker_units_owner *owner) {
     const struct broker_owners *owners = rt_container_of(owner, struct broker_owners, units_owner);
     struct owned *owned, *next;
-    HASH_ITER (hh, owners->items, owned, next) owned_decide(owned);
+    HASH_ITER (hh, owners->items, owned, next) owned_decide_owner(owned);
 }
 
 void broker_owners_use_table(struct broker_owners *owners,
                              const struct broker_owners_table *table) {
     static const struct owned_ways ways = {.decide = unit_decide,
-                                           .evicted = unit_evicted,
+                                           .evicted = unit_on_topics_evicted,
                                            .release = unit_release,
                                            .timeout = unit_timeout,
                                            .rebound = unit_ranges_changed,
                                            .lead = is_leader,
-                                           .ask_leader = ask_leader,
-                                           .peers_changed = peers_changed,
+                                           .ask_leader = ask_answer_with_leader,
+                                           .peers_changed = on_peers_changed,
                                            .rejoin = unit_rejoin,
                                            .stop = unit_splits_stop};
     owners->ways = &ways;
     owners->table = *table;
-    owners->given_up = leave_check;
+    owners->given_up = leave_complete_if_no_bundles;
     rt_list_init(&owners->splits);
     rt_timer_init(&owners->watch, owners->loop, unit_watch_fire, "broker.unit_watch");
-    owners->units_owner = (struct broker_units_owner){on_row, on_table_loaded};
+    owners->units_owner = (struct broker_units_owner){on_row_changed, on_table_loaded};
     owners->table.units->owner = &owners->units_owner;
     owners->peers.is_extensible = true;
     owners->bounds.tells_first = true;  // the table may name this broker before
@@ -150,7 +151,7 @@ void broker_owners_leave(struct broker_owners *owners, struct rt_task *left) {
     owners->is_leaving = owners->peers.avoids_self = true;
     rt_timer_after(&owners->leaving, LEAVING_MS * RT_NS_PER_MS);
     HASH_ITER (hh, owners->items, owned, next) {
-        if (owned->state == OWNED_HELD) unit_leave(owned);
+        if (owned->state == OWNED_HELD) unit_hand_over(owned);
     }
 }
 

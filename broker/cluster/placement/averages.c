@@ -21,7 +21,8 @@ void broker_load_averages_print(const struct broker_load_bundle *bundle, struct 
     json_decref(record);
 }
 
-static void mean_load(struct broker_load_mean *mean, unsigned samples_max, const json_t *record) {
+static void mean_restore_from_record(struct broker_load_mean *mean, unsigned samples_max,
+                                     const json_t *record) {
     json_int_t samples = json_integer_value(json_object_get(record, "numSamples"));
     if (samples <= (json_int_t)mean->samples) return;
     mean->samples = samples < (json_int_t)samples_max ? (unsigned)samples : samples_max;
@@ -35,8 +36,8 @@ void broker_load_averages_restore(struct broker_load_cluster *cluster, const cha
     if (!recent || !usual) return;
     struct broker_load_bundle *found = broker_load_bundle_get(cluster, bundle);
     if (!found->at && !found->free_since_ns) found->free_since_ns = now_ns;
-    mean_load(&found->recent, BROKER_LOAD_SHORT, recent);
-    mean_load(&found->usual, BROKER_LOAD_LONG, usual);
+    mean_restore_from_record(&found->recent, BROKER_LOAD_SHORT, recent);
+    mean_restore_from_record(&found->usual, BROKER_LOAD_LONG, usual);
 }
 
 static void traffic_sum(struct broker_load_traffic *sum, const struct broker_load_mean *mean) {

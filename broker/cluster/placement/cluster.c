@@ -73,7 +73,7 @@ static struct broker_load_member *member_ensure(struct broker_load_cluster *clus
     member = rt_alloc_zero(1, sizeof(*member) + strlen(id) + 1);
     memcpy(member->id, id, strlen(id));
     HASH_ADD_STR(cluster->members, id, member);
-    broker_load_restarts_recall(cluster, member);
+    broker_load_restarts_restore(cluster, member);
     return member;
 }
 
@@ -106,8 +106,8 @@ static struct broker_load_space *namespace_ensure(struct broker_load_cluster *cl
     return space;
 }
 
-static void namespace_leave(struct broker_load_cluster *cluster,
-                            struct broker_load_bundle *bundle) {
+static void bundle_unlink_from_namespace(struct broker_load_cluster *cluster,
+                                         struct broker_load_bundle *bundle) {
     struct broker_load_space *space = bundle->space;
     rt_list_remove(&bundle->sibling);
     if (!rt_list_is_empty(&space->bundles)) return;
@@ -131,20 +131,20 @@ struct broker_load_bundle *broker_load_bundle_get(struct broker_load_cluster *cl
 }
 
 static void bundle_free(struct broker_load_cluster *cluster, struct broker_load_bundle *bundle) {
-    namespace_leave(cluster, bundle);
+    bundle_unlink_from_namespace(cluster, bundle);
     HASH_DEL(cluster->bundles, bundle);
     rt_free(bundle);
 }
 
-static void bundle_put(struct broker_load_bundle *bundle, struct broker_load_member *at,
-                       uint64_t now_ns) {
+static void bundle_set_broker(struct broker_load_bundle *bundle, struct broker_load_member *at,
+                              uint64_t now_ns) {
     if (bundle->at != at && bundle->is_reported) bundle->arrived_ns = now_ns;
     bundle->at = at;
 }
 
 void broker_load_bundle_promise(struct broker_load_bundle *bundle, struct broker_load_member *to,
                                 uint64_t now_ns) {
-    bundle_put(bundle, to, now_ns);
+    bundle_set_broker(bundle, to, now_ns);
     bundle->is_promised = true;
     bundle->promised_ns = now_ns;
 }
@@ -171,7 +171,7 @@ void broker_load_cluster_leave(struct broker_load_cluster *cluster, const char *
     rt_free(member);
 }
 
-void broker_load_cluster_forget(struct broker_load_cluster *cluster, uint64_t before_ns) {
+void broker_load_cluster_forget_unowned(struct broker_load_cluster *cluster, uint64_t before_ns) {
     struct broker_load_bundle *bundle, *next;
     HASH_ITER (hh, cluster->bundles, bundle, next) {
         if (!bundle->at && bundle->free_since_ns < before_ns) bundle_free(cluster, bundle);
@@ -204,8 +204,8 @@ void broker_load_traffic_read(const json_t *object, struct broker_load_traffic *
 
 // Called when a broker reports a bundle, which may have been promised to another broker after the
 // report was written.
-static void bundle_seen(struct broker_load_bundle *bundle, struct broker_load_member *at,
-                        uint64_t now_ns) {
+static void bundle_record_reported(struct broker_load_bundle *bundle, struct broker_load_member *at,
+                                   uint64_t now_ns) {
     bool is_elsewhere = bundle->is_promised && bundle->at != at;
     bundle->seen_by = at;
     if (is_elsewhere && now_ns - bundle->promised_ns < PROMISE_NS) return;
@@ -216,7 +216,7 @@ static void bundle_seen(struct broker_load_bundle *bundle, struct broker_load_me
         bundle->holder = at;
     }
     if (bundle->is_promised && bundle->at == at && bundle->holder == at) at->retries = 0;
-    bundle_put(bundle, at, now_ns);
+    bundle_set_broker(bundle, at, now_ns);
     bundle->was_given_up = bundle->is_promised = bundle->is_expected = false;
 }
 
@@ -232,7 +232,7 @@ void broker_load_cluster_sample(struct broker_load_cluster *cluster) {
 }
 
 // Reads a bundle's work and its cuts, up to the first cut that is out of order.
-static void work_read(const json_t *object, struct broker_load_stats *stats) {
+static void work_and_cuts_read(const json_t *object, struct broker_load_stats *stats) {
     const json_t *cuts = json_object_get(object, BROKER_LOAD_CUTS_FIELD);
     json_int_t last_at = 0, last_below = 0;
     stats->work = json_object_get(object, BROKER_LOAD_WORK_FIELD)
@@ -261,7 +261,7 @@ static void stats_apply(struct broker_load_cluster *cluster, struct broker_load_
         bundle->stats.topics = (uint64_t)number_of(stats, "topics");
         bundle->stats.producers = (uint64_t)number_of(stats, "producerCount");
         bundle->stats.consumers = (uint64_t)number_of(stats, "consumerCount");
-        work_read(stats, &bundle->stats);
+        work_and_cuts_read(stats, &bundle->stats);
         broker_load_bundle_weigh(bundle, now_ns);
         bundle->is_reported = true;
         if (!bundle->usual.samples) bundle_sample(bundle);
@@ -276,8 +276,8 @@ void broker_load_usage_read(const json_t *report,
     }
 }
 
-void broker_load_cluster_report(struct broker_load_cluster *cluster, const char *id,
-                                const json_t *report, uint64_t now_ns) {
+void broker_load_cluster_apply_report(struct broker_load_cluster *cluster, const char *id,
+                                      const json_t *report, uint64_t now_ns) {
     struct broker_load_member *member = member_ensure(cluster, id);
     const json_t *names = json_object_get(report, "bundles");
     struct broker_load_bundle *bundle, *next;
@@ -290,7 +290,7 @@ void broker_load_cluster_report(struct broker_load_cluster *cluster, const char 
     broker_load_weight_set(&member->pinned, number_of(report, BROKER_LOAD_PINNED_FIELD));
     for (size_t i = 0; i < json_array_size(names); i++) {
         const char *name = json_string_value(json_array_get(names, i));
-        if (name) bundle_seen(broker_load_bundle_get(cluster, name), member, now_ns);
+        if (name) bundle_record_reported(broker_load_bundle_get(cluster, name), member, now_ns);
     }
     // The remaining bundles of this broker are not in the report: it has given them up.
     HASH_ITER (hh, cluster->bundles, bundle, next) {
@@ -340,7 +340,7 @@ static void traffic_add(json_t *object, const struct broker_load_traffic *traffi
     json_object_set_new(object, "msgThroughputOut", json_real(traffic->bytes_out));
 }
 
-static void work_add(json_t *object, const struct broker_load_stats *stats) {
+static void work_and_cuts_write(json_t *object, const struct broker_load_stats *stats) {
     json_object_set_new(object, BROKER_LOAD_WORK_FIELD, json_real(stats->work));
     if (!stats->cut_count) return;
     json_t *cuts = json_array();
@@ -357,7 +357,7 @@ static json_t *stats_json(const struct broker_load_stats *stats) {
     json_object_set_new(object, "producerCount", json_integer((json_int_t)stats->producers));
     json_object_set_new(object, "topics", json_integer((json_int_t)stats->topics));
     json_object_set_new(object, "cacheSize", json_integer(0));
-    work_add(object, stats);
+    work_and_cuts_write(object, stats);
     return object;
 }
 

@@ -147,8 +147,8 @@ struct broker_load_cluster {
 
 void broker_load_cluster_fini(struct broker_load_cluster *cluster);
 // Called when a broker has written a new load report.
-void broker_load_cluster_report(struct broker_load_cluster *cluster, const char *id,
-                                const json_t *report, uint64_t now_ns);
+void broker_load_cluster_apply_report(struct broker_load_cluster *cluster, const char *id,
+                                      const json_t *report, uint64_t now_ns);
 // Adds a broker that has no load report yet.
 void broker_load_cluster_join(struct broker_load_cluster *cluster, const char *id);
 // Called when a broker has left. Its bundles have no broker until they are assigned.
@@ -157,7 +157,7 @@ void broker_load_cluster_leave(struct broker_load_cluster *cluster, const char *
 // Adds the load that was reported last to the means of all bundles. Call it once a minute.
 void broker_load_cluster_sample(struct broker_load_cluster *cluster);
 // Drops what is known about bundles that have been at no broker since before this time.
-void broker_load_cluster_forget(struct broker_load_cluster *cluster, uint64_t before_ns);
+void broker_load_cluster_forget_unowned(struct broker_load_cluster *cluster, uint64_t before_ns);
 struct broker_load_member *broker_load_member_find(const struct broker_load_cluster *cluster,
                                                    const char *id);
 // Sets the anti-affinity group of a namespace. NULL or "": none.

@@ -132,6 +132,7 @@ bool broker_isolation_is_primary(const struct broker_isolation *isolation, const
     return false;
 }
 
-bool broker_isolation_fails_over(const struct broker_isolation_policy *policy, unsigned primaries) {
+bool broker_isolation_needs_failover(const struct broker_isolation_policy *policy,
+                                     unsigned primaries) {
     return (long)primaries < policy->primaries_min;
 }

@@ -34,7 +34,8 @@ enum broker_isolation_role broker_isolation_role(const struct broker_isolation_p
                                                  const char *id);
 bool broker_isolation_is_primary(const struct broker_isolation *isolation, const char *id);
 // Whether secondary brokers serve the namespaces, too.
-bool broker_isolation_fails_over(const struct broker_isolation_policy *policy, unsigned primaries);
+bool broker_isolation_needs_failover(const struct broker_isolation_policy *policy,
+                                     unsigned primaries);
 
 // These take a single pattern, and are for infrequent use. An invalid pattern matches nothing;
 // `why` says what is wrong.

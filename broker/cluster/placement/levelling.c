@@ -44,7 +44,7 @@ static double work_of(const struct levelling *self, const struct broker_load_wei
 }
 
 // Sets the share of each bundle and each broker.
-static void shares_count(struct levelling *self) {
+static void load_shares_compute(struct levelling *self) {
     struct broker_load_member *member, *members = self->plan->cluster->members;
     struct broker_load_bundle *bundle, *bundles = self->plan->cluster->bundles;
     double topics = 0, count = 0;
@@ -73,8 +73,8 @@ static void shares_count(struct levelling *self) {
 
 // Returns whether the two brokers' shares differ by at least `least`. The threshold is scaled up
 // for brokers that isolation policies keep far above the mean, because they have more noise.
-static bool is_gap(const struct broker_load_member *from, const struct broker_load_member *to,
-                   double least) {
+static bool has_load_gap(const struct broker_load_member *from, const struct broker_load_member *to,
+                         double least) {
     double level = (from->has.share + to->has.share) / 2;
     return from->has.share - to->has.share >= least * (level > 1 ? level : 1);
 }
@@ -86,12 +86,12 @@ static bool is_uneven(const struct levelling *self) {
         if (member->has.share > most->has.share) most = member;
         if (member->has.share < least->has.share) least = member;
     }
-    return is_gap(most, least, self->uneven);
+    return has_load_gap(most, least, self->uneven);
 }
 
-static void benefit_add(struct levelling *self, const struct broker_load_member *from,
-                        const struct broker_load_member *to, double share) {
-    if (!is_gap(from, to, self->uneven)) return;
+static void move_benefit_add(struct levelling *self, const struct broker_load_member *from,
+                             const struct broker_load_member *to, double share) {
+    if (!has_load_gap(from, to, self->uneven)) return;
     self->helped += share;
     self->is_urgent |= self->is_spreading && to->has.share < STARVED;
 }
@@ -118,8 +118,8 @@ static struct broker_load_member *least_loaded(const struct broker_load_plan *pl
 static bool may_move(struct levelling *self, const struct broker_load_bundle *bundle,
                      const struct broker_load_member *from, struct broker_load_member *to) {
     bool may = broker_load_may_move_to(self->plan, bundle, to) &&
-               (to == bundle->at || broker_load_may_get(self->plan, bundle, to));
-    self->is_hindered |= !may && !bundle->is_planned && is_gap(from, to, UNEVEN);
+               (to == bundle->at || broker_load_target_accepts(self->plan, bundle, to));
+    self->is_hindered |= !may && !bundle->is_planned && has_load_gap(from, to, UNEVEN);
     return may;
 }
 
@@ -134,7 +134,8 @@ static struct broker_load_bundle *best_bundle_for(struct levelling *self,
         double gap = bundle->at->has.share - to->has.share;
         double gain = bundle->share * (gap - bundle->share);
         if (gain <= most || bundle->share > PART_OF_GAP * gap) continue;
-        if (!is_gap(bundle->at, to, EVEN) || !may_move(self, bundle, bundle->at, to)) continue;
+        if (!has_load_gap(bundle->at, to, EVEN) || !may_move(self, bundle, bundle->at, to))
+            continue;
         most = gain;
         best = bundle;
     }
@@ -153,7 +154,7 @@ static void moves_plan(struct levelling *self) {
             continue;
         }
         broker_load_plan_add(plan, bundle, to, reason_of(plan, bundle->at, to));
-        benefit_add(self, bundle->at, to, bundle->share);
+        move_benefit_add(self, bundle->at, to, bundle->share);
         self->is_partial |= bundle->space->group || plan->count == plan->count_max;
         bundle->at->has.share -= bundle->share;
         to->has.share += bundle->share;
@@ -179,7 +180,7 @@ static struct broker_load_member *recipient_of(struct levelling *self,
     const struct broker_load_plan *plan = self->plan;
     struct broker_load_member *best = NULL, *to = plan->cluster->members;
     for (; to; to = to->hh.next) {
-        if (!is_gap(from, to, UNEVEN) || (best && to->has.share >= best->has.share)) continue;
+        if (!has_load_gap(from, to, UNEVEN) || (best && to->has.share >= best->has.share)) continue;
         if (may_move(self, bundle, from, to)) best = to;
     }
     return best;
@@ -216,7 +217,7 @@ static void split_plan(struct levelling *self, struct broker_load_bundle *bundle
     split.reason = reason_of(plan, from, to);
     plan->splits[plan->split_count++] = split;
     from->has.is_settled = true;
-    benefit_add(self, from, to, WORTHWHILE);
+    move_benefit_add(self, from, to, WORTHWHILE);
 }
 
 // Plans splits in place of the moves, because smaller bundles can be spread better.
@@ -239,7 +240,7 @@ static void splits_plan(struct levelling *self) {
 
 // CALM SHARES
 
-static bool has_changed(const struct broker_load_member *member) {
+static bool has_load_share_changed(const struct broker_load_member *member) {
     double most = CHANGE * (member->calm_share > 1 ? member->calm_share : 1);
     double change = member->has.share - member->calm_share;
     return change > most || change < -most;
@@ -254,7 +255,7 @@ static bool stability_update(const struct levelling *self, struct broker_load_tr
         if (trend->calm < ROUNDS)
             member->calm_share += (member->has.share - member->calm_share) / (trend->calm + 1);
         else
-            is_changed |= has_changed(member);
+            is_changed |= has_load_share_changed(member);
     }
     trend->changed = is_changed ? trend->changed + 1 : 0;
     return trend->calm == ROUNDS && trend->changed < ROUNDS;
@@ -268,7 +269,7 @@ void broker_load_level_plan(struct broker_load_plan *plan, struct broker_load_tr
                                  broker_load_is_spreading(plan->joined_ns, plan->now_ns)};
     bool is_calm = false;
     if (self.brokers >= 2 && plan->cluster->bundles) {
-        shares_count(&self);
+        load_shares_compute(&self);
         is_calm = stability_update(&self, trend);
         bool may_split = plan->settings->splits && self.work >= BUSY * self.brokers;
         if (is_uneven(&self)) moves_plan(&self);

@@ -55,7 +55,7 @@ static bool is_namespace_listed(const char *list, const struct broker_load_bundl
 
 // Returns whether the bundle is in a broker's own namespace for health checks:
 // pulsar/CLUSTER/HOST:PORT or pulsar/HOST:PORT.
-static bool is_private(const struct broker_load_bundle *bundle) {
+static bool is_health_check_bundle(const struct broker_load_bundle *bundle) {
     static const char tenant[] = "pulsar/";
     return strncmp(bundle->name, tenant, strlen(tenant)) == 0 &&
            memchr(bundle->name, ':', bundle->namespace_size);
@@ -73,20 +73,21 @@ static bool is_group_planned(const struct broker_load_plan *plan,
     return false;
 }
 
-static bool is_held(const struct broker_load_plan *plan, const struct broker_load_bundle *bundle) {
+static bool is_in_hold_after_move(const struct broker_load_plan *plan,
+                                  const struct broker_load_bundle *bundle) {
     return bundle->moved_ns && plan->now_ns - bundle->moved_ns < plan->settings->hold_ns;
 }
 
 static bool is_movable(const struct broker_load_plan *plan,
                        const struct broker_load_bundle *bundle) {
     return bundle->at && bundle->is_reported && !bundle->is_promised && !bundle->is_planned &&
-           !is_private(bundle) && !is_group_planned(plan, bundle) &&
+           !is_health_check_bundle(bundle) && !is_group_planned(plan, bundle) &&
            !is_namespace_listed(plan->settings->excluded, bundle);
 }
 
 bool broker_load_may_move(const struct broker_load_plan *plan,
                           const struct broker_load_bundle *bundle) {
-    return !is_held(plan, bundle) && is_movable(plan, bundle);
+    return !is_in_hold_after_move(plan, bundle) && is_movable(plan, bundle);
 }
 
 // Returns whether a recently moved bundle may move again, to a new or empty broker. It may if a
@@ -106,24 +107,25 @@ static bool may_override_hold(const struct broker_load_plan *plan,
 bool broker_load_may_move_to(const struct broker_load_plan *plan,
                              const struct broker_load_bundle *bundle,
                              const struct broker_load_member *to) {
-    return (!is_held(plan, bundle) || may_override_hold(plan, bundle, to)) &&
+    return (!is_in_hold_after_move(plan, bundle) || may_override_hold(plan, bundle, to)) &&
            is_movable(plan, bundle);
 }
 
 // Whether a move leaves the namespaces of the bundle's anti-affinity group as well separated as
 // they are.
-static bool keeps_apart(const struct broker_load_plan *plan,
-                        const struct broker_load_bundle *bundle,
-                        const struct broker_load_member *to) {
+static bool move_keeps_anti_affinity(const struct broker_load_plan *plan,
+                                     const struct broker_load_bundle *bundle,
+                                     const struct broker_load_member *to) {
     if (!bundle->space->group) return true;
-    broker_load_apart_count(plan->rules, plan->cluster, bundle);
-    return broker_load_apart_compare(to, bundle->at) <= 0;
+    broker_load_anti_affinity_count(plan->rules, plan->cluster, bundle);
+    return broker_load_anti_affinity_compare(to, bundle->at) <= 0;
 }
 
 // Returns whether the bundle may move to this broker. With Pulsar's extensible load manager a
 // broker can take bundles only after its first load report, some time after it registers.
-bool broker_load_may_get(const struct broker_load_plan *plan,
-                         const struct broker_load_bundle *bundle, struct broker_load_member *to) {
+bool broker_load_target_accepts(const struct broker_load_plan *plan,
+                                const struct broker_load_bundle *bundle,
+                                struct broker_load_member *to) {
     double usage = broker_load_usage(to, plan->settings);
     bool has_room =
         usage <= plan->settings->overloaded ||
@@ -134,5 +136,5 @@ bool broker_load_may_get(const struct broker_load_plan *plan,
            plan->now_ns >= to->joined_ns && has_room && suits &&
            to->topics + bundle->stats.topics <= plan->settings->topics_max &&
            broker_load_permits(plan->rules, plan->cluster, bundle, to) &&
-           keeps_apart(plan, bundle, to);
+           move_keeps_anti_affinity(plan, bundle, to);
 }

@@ -53,7 +53,8 @@ bool broker_load_may_move(const struct broker_load_plan *plan,
 bool broker_load_may_move_to(const struct broker_load_plan *plan,
                              const struct broker_load_bundle *bundle,
                              const struct broker_load_member *to);
-bool broker_load_may_get(const struct broker_load_plan *plan,
-                         const struct broker_load_bundle *bundle, struct broker_load_member *to);
+bool broker_load_target_accepts(const struct broker_load_plan *plan,
+                                const struct broker_load_bundle *bundle,
+                                struct broker_load_member *to);
 
 #endif

@@ -26,7 +26,7 @@ struct order {
     uint32_t seed;
 };
 
-static int compare(double a, double b) {
+static int double_compare(double a, double b) {
     return (a > b) - (a < b);
 }
 
@@ -50,13 +50,13 @@ static int member_compare(const struct order *order, const struct broker_load_me
     if (!result) result = a->is_waiting - b->is_waiting;
     if (!result) result = is_crowded_a - is_crowded_b;
     if (!result) result = is_full_a - is_full_b;
-    if (!result) result = broker_load_apart_compare(a, b);
-    if (!result && order->spreads) result = compare(a->has.siblings, b->has.siblings);
-    if (!result) result = compare(a->has.rate, b->has.rate);
-    if (!result) result = compare(a->has.bundles, b->has.bundles);
+    if (!result) result = broker_load_anti_affinity_compare(a, b);
+    if (!result && order->spreads) result = double_compare(a->has.siblings, b->has.siblings);
+    if (!result) result = double_compare(a->has.rate, b->has.rate);
+    if (!result) result = double_compare(a->has.bundles, b->has.bundles);
     if (!result)
-        result = compare(rt_hash(a->id, strlen(a->id)) ^ order->seed,
-                         rt_hash(b->id, strlen(b->id)) ^ order->seed);
+        result = double_compare(rt_hash(a->id, strlen(a->id)) ^ order->seed,
+                                rt_hash(b->id, strlen(b->id)) ^ order->seed);
     return result;
 }
 
@@ -77,7 +77,7 @@ struct broker_load_member *broker_load_place(struct broker_load_cluster *cluster
         (!rules->permits || rules->permits(rules, bundle, bundle->at)))
         return bundle->at;
     broker_load_members_count(cluster, bundle);
-    broker_load_apart_count(rules, cluster, bundle);
+    broker_load_anti_affinity_count(rules, cluster, bundle);
     for (; member; member = member->hh.next) {
         double usage = broker_load_usage(member, settings);
         if (broker_load_permits(rules, cluster, bundle, member) && usage < order.least_usage)

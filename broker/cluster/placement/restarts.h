@@ -9,8 +9,8 @@
 #include "broker/cluster/placement/cluster.h"
 
 // Sets `short_lives` and `is_waiting` of a new member.
-void broker_load_restarts_recall(struct broker_load_cluster *cluster,
-                                 struct broker_load_member *member);
+void broker_load_restarts_restore(struct broker_load_cluster *cluster,
+                                  struct broker_load_member *member);
 // Records a member's departure. Call it before the member is freed.
 void broker_load_restarts_record(struct broker_load_cluster *cluster,
                                  const struct broker_load_member *member, uint64_t now_ns);

@@ -29,7 +29,7 @@ bool broker_load_rounds_tick(struct broker_load_rounds *rounds, struct broker_lo
     if (now_ns >= rounds->sample_ns) {
         uint64_t kept_ns = FORGET_MS * RT_NS_PER_MS;
         broker_load_cluster_sample(cluster);
-        if (now_ns > kept_ns) broker_load_cluster_forget(cluster, now_ns - kept_ns);
+        if (now_ns > kept_ns) broker_load_cluster_forget_unowned(cluster, now_ns - kept_ns);
         rounds->sample_ns = now_ns + SAMPLE_MS * RT_NS_PER_MS;
     }
     if (!leads) rounds->waits_until_ns = now_ns + ELECTED_MS * RT_NS_PER_MS;

@@ -13,7 +13,8 @@ static const struct broker_isolation_policy *policy_of(const struct broker_load_
     return space->policy;
 }
 
-static bool is_reserved(const struct broker_load_rules *rules, struct broker_load_member *member) {
+static bool is_reserved_by_isolation(const struct broker_load_rules *rules,
+                                     struct broker_load_member *member) {
     if (member->reserved_version != rules->version) {
         member->is_reserved = broker_isolation_is_primary(rules->isolation, member->id);
         member->reserved_version = rules->version;
@@ -46,10 +47,10 @@ bool broker_load_permits(const struct broker_load_rules *rules,
     if (!is_available(rules, bundle, member)) return false;
     if (!rules->isolation) return true;
     const struct broker_isolation_policy *policy = policy_of(rules, bundle->space);
-    if (!policy) return !is_reserved(rules, member);
+    if (!policy) return !is_reserved_by_isolation(rules, member);
     enum broker_isolation_role role = broker_isolation_role(policy, member->id);
     if (role != BROKER_ISOLATION_SECONDARY) return role == BROKER_ISOLATION_PRIMARY;
-    return broker_isolation_fails_over(policy, primaries_count(rules, cluster, bundle, policy));
+    return broker_isolation_needs_failover(policy, primaries_count(rules, cluster, bundle, policy));
 }
 
 void broker_load_rules_set_isolation(struct broker_load_rules *rules,
@@ -90,9 +91,9 @@ static void domains_count(const struct broker_load_rules *rules,
     }
 }
 
-void broker_load_apart_count(const struct broker_load_rules *rules,
-                             const struct broker_load_cluster *cluster,
-                             const struct broker_load_bundle *bundle) {
+void broker_load_anti_affinity_count(const struct broker_load_rules *rules,
+                                     const struct broker_load_cluster *cluster,
+                                     const struct broker_load_bundle *bundle) {
     const char *group = bundle->space->group;
     struct broker_load_member *member = cluster->members;
     for (; member; member = member->hh.next) member->apart = (struct broker_load_apart){0};
@@ -110,8 +111,8 @@ void broker_load_apart_count(const struct broker_load_rules *rules,
     if (group && rules->domains) domains_count(rules, cluster, bundle);
 }
 
-int broker_load_apart_compare(const struct broker_load_member *a,
-                              const struct broker_load_member *b) {
+int broker_load_anti_affinity_compare(const struct broker_load_member *a,
+                                      const struct broker_load_member *b) {
     if (a->apart.domain != b->apart.domain) return a->apart.domain < b->apart.domain ? -1 : 1;
     return (a->apart.own > b->apart.own) - (a->apart.own < b->apart.own);
 }

@@ -40,11 +40,11 @@ static inline bool broker_load_suits(const struct broker_load_rules *rules,
 
 // Sets `apart` of each broker: how many namespaces of the bundle's anti-affinity group it has
 // without this bundle. All are 0 if the namespace is in no group.
-void broker_load_apart_count(const struct broker_load_rules *rules,
-                             const struct broker_load_cluster *cluster,
-                             const struct broker_load_bundle *bundle);
+void broker_load_anti_affinity_count(const struct broker_load_rules *rules,
+                                     const struct broker_load_cluster *cluster,
+                                     const struct broker_load_bundle *bundle);
 // Returns a negative number if the bundle is better kept apart from its group at `a` than at `b`.
-int broker_load_apart_compare(const struct broker_load_member *a,
-                              const struct broker_load_member *b);
+int broker_load_anti_affinity_compare(const struct broker_load_member *a,
+                                      const struct broker_load_member *b);
 
 #endif

@@ -44,7 +44,7 @@ static struct broker_load_member *destination_choose(const struct broker_load_pl
     for (; member; member = member->hh.next) {
         if (member->planned + usage > from->planned - usage) continue;
         if (best && member->planned >= best->planned) continue;
-        if (broker_load_may_get(plan, bundle, member)) best = member;
+        if (broker_load_target_accepts(plan, bundle, member)) best = member;
     }
     return best;
 }
@@ -93,7 +93,7 @@ void broker_load_shed(struct broker_load_plan *plan) {
         member_shed(plan, member, mean);
 }
 
-void broker_load_moved(struct broker_load_move *move, uint64_t now_ns) {
+void broker_load_record_move(struct broker_load_move *move, uint64_t now_ns) {
     double usage = usage_of(move->bundle);
     move->from->remembered -= usage;
     move->to->remembered += usage;

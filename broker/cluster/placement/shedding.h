@@ -12,7 +12,7 @@ void broker_load_smooth_usage(struct broker_load_cluster *cluster,
                               const struct broker_load_settings *settings);
 void broker_load_shed(struct broker_load_plan *plan);
 // Called when a planned move is carried out. Corrects the remembered usage of both brokers.
-void broker_load_moved(struct broker_load_move *move, uint64_t now_ns);
+void broker_load_record_move(struct broker_load_move *move, uint64_t now_ns);
 // Called when the request for a move has failed, so the bundle is most likely still at its former
 // broker. `from` and `to` are NULL if these brokers have left.
 void broker_load_move_failed(struct broker_load_bundle *bundle, struct broker_load_member *from,

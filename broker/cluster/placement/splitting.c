@@ -62,7 +62,8 @@ size_t broker_load_find_splits(const struct broker_load_cluster *cluster,
 
 // Returns the fraction of the work below cut `index`. The index after the last cut stands for the
 // end of the bundle.
-static double below_of(const struct broker_load_cut *cuts, unsigned count, unsigned index) {
+static double work_fraction_below_cut(const struct broker_load_cut *cuts, unsigned count,
+                                      unsigned index) {
     return index < count ? (double)cuts[index].below : 1;
 }
 
@@ -75,7 +76,8 @@ bool broker_load_cuts_choose(struct broker_load_split *split, struct broker_load
     split->cut_count = 0;
     for (unsigned i = 0; i < stats->cut_count && split->cut_count < count_max; i++) {
         double end = (double)stats->cuts[i].below;
-        if (below_of(stats->cuts, stats->cut_count, i + 1) - begin <= grain.wanted) continue;
+        if (work_fraction_below_cut(stats->cuts, stats->cut_count, i + 1) - begin <= grain.wanted)
+            continue;
         if (end - begin < grain.least || 1 - end < grain.least) continue;
         split->cuts[split->cut_count++] = stats->cuts[i];
         is_of_use |= end - begin <= grain.most;
@@ -88,9 +90,9 @@ bool broker_load_cuts_choose(struct broker_load_split *split, struct broker_load
 
 // Adds one of the new bundles of a split. The topics stay open, so its weight counts as settled
 // from its first measurement, but not before the parent bundle's would have.
-static void child_bundle_expect(struct broker_load_cluster *cluster,
-                                const struct broker_load_bundle *whole, const uint32_t range[2],
-                                double width, double fraction, uint64_t now_ns) {
+static void split_child_bundle_add(struct broker_load_cluster *cluster,
+                                   const struct broker_load_bundle *whole, const uint32_t range[2],
+                                   double width, double fraction, uint64_t now_ns) {
     struct rt_arena arena = {0};
     struct broker_load_bundle *part =
         broker_load_bundle_get(cluster, rt_arena_print(&arena, "%s/0x%08" PRIx32 "_0x%08" PRIx32,
@@ -122,8 +124,8 @@ void broker_load_split_begin(struct broker_load_cluster *cluster,
     for (unsigned i = 0; i <= count; i++) {
         const uint32_t range[2] = {i ? cuts[i - 1].at : low, i < count ? cuts[i].at : high};
         double begin = i ? (double)cuts[i - 1].below : 0;
-        child_bundle_expect(cluster, whole, range, (double)(range[1] - range[0]) / (high - low),
-                            below_of(cuts, count, i) - begin, now_ns);
+        split_child_bundle_add(cluster, whole, range, (double)(range[1] - range[0]) / (high - low),
+                               work_fraction_below_cut(cuts, count, i) - begin, now_ns);
     }
 }
 

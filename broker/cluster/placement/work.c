@@ -19,8 +19,8 @@ static int spot_compare(const void *a, const void *b) {
 }
 
 // Sets the cuts of the first bundle in `spots`, and returns how many spots belong to it.
-static size_t cuts_find(const struct broker_load_spot *spots, size_t count, double least,
-                        struct broker_load_stats *stats) {
+static size_t bundle_cut_points_find(const struct broker_load_spot *spots, size_t count,
+                                     double least, struct broker_load_stats *stats) {
     double most = stats->work / PART_OF_BUNDLE > least ? stats->work / PART_OF_BUNDLE : least;
     double below = spots[0].work, slice = below;
     size_t i = 1;
@@ -46,5 +46,6 @@ void broker_load_spots_sum(struct broker_load_spot *spots, size_t count,
     }
     if (count) qsort(spots, count, sizeof(*spots), spot_compare);
     for (size_t i = 0; i < count;)
-        i += cuts_find(spots + i, count - i, all / PART_OF_BROKER, &stats[spots[i].bundle]);
+        i += bundle_cut_points_find(spots + i, count - i, all / PART_OF_BROKER,
+                                    &stats[spots[i].bundle]);
 }

@@ -13,7 +13,7 @@ struct broker_unit_channel {
     struct rt_task step, *closed;
 };
 
-static void append(struct broker_unit_log *log, const char *name, struct rt_bytes value) {
+static void row_append(struct broker_unit_log *log, const char *name, struct rt_bytes value) {
     const struct broker_unit_channel *channel =
         rt_container_of(log, struct broker_unit_channel, log);
     topic_writer_send(channel->writer, name, value);
@@ -23,7 +23,7 @@ static struct broker_units *units_of(struct topic_reader_owner *owner) {
     return rt_container_of(owner, struct broker_unit_channel, owner)->units;
 }
 
-static void on_began(struct topic_reader_owner *owner) {
+static void on_reading_began(struct topic_reader_owner *owner) {
     broker_units_reload_begin(units_of(owner));
 }
 
@@ -38,8 +38,8 @@ static void on_caught_up(struct topic_reader_owner *owner) {
 struct broker_unit_channel *broker_unit_channel_open(struct client *client,
                                                      struct broker_units *units) {
     struct broker_unit_channel *channel = RT_NEW(struct broker_unit_channel);
-    channel->log.append = append;
-    channel->owner = (struct topic_reader_owner){on_began, on_message, on_caught_up};
+    channel->log.append = row_append;
+    channel->owner = (struct topic_reader_owner){on_reading_began, on_message, on_caught_up};
     channel->units = units;
     units->log = &channel->log;
     channel->writer = topic_writer_open(units->loop, client, BROKER_CHANGES_TOPIC);
@@ -47,21 +47,21 @@ struct broker_unit_channel *broker_unit_channel_open(struct client *client,
     return channel;
 }
 
-static void reader_closed(struct rt_task *task) {
+static void on_reader_closed(struct rt_task *task) {
     struct broker_unit_channel *channel = rt_container_of(task, struct broker_unit_channel, step);
     rt_defer(channel->units->loop, channel->closed);
     rt_free(channel);
 }
 
-static void writer_closed(struct rt_task *task) {
+static void on_writer_closed(struct rt_task *task) {
     struct broker_unit_channel *channel = rt_container_of(task, struct broker_unit_channel, step);
-    rt_task_init(&channel->step, reader_closed, "broker.unit_channel");
+    rt_task_init(&channel->step, on_reader_closed, "broker.unit_channel");
     topic_reader_close(channel->reader, &channel->step);
 }
 
 void broker_unit_channel_close(struct broker_unit_channel *channel, struct rt_task *closed) {
     channel->closed = closed;
     channel->units->log = NULL;
-    rt_task_init(&channel->step, writer_closed, "broker.unit_channel");
+    rt_task_init(&channel->step, on_writer_closed, "broker.unit_channel");
     topic_writer_close(channel->writer, &channel->step);
 }

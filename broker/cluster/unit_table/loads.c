@@ -32,7 +32,7 @@ json_t *broker_unit_load_of(const json_t *report, double smoothed, json_int_t no
     return load;
 }
 
-json_t *broker_unit_top_of(const json_t *report) {
+json_t *broker_unit_top_bundles_of(const json_t *report) {
     json_t *list = json_array(), *stats;
     const char *name;
     json_object_foreach(json_object_get(report, "lastStats"), name, stats)
@@ -80,7 +80,7 @@ struct broker_unit_loads {
     struct rt_task step, *closed;
 };
 
-static void on_began(struct topic_reader_owner *owner) {
+static void on_reading_began(struct topic_reader_owner *owner) {
     (void)owner;
 }
 
@@ -111,7 +111,7 @@ struct broker_unit_loads *broker_unit_loads_open(struct rt_loop *loop, struct cl
         struct feed *feed = &loads->feeds[i];
         feed->loads = loads;
         feed->last = json_object();
-        feed->owner = (struct topic_reader_owner){on_began, on_message, on_began};
+        feed->owner = (struct topic_reader_owner){on_reading_began, on_message, on_reading_began};
         feed->writer = topic_writer_open(loop, client, topics[i]);
         feed->reader = topic_reader_open(loop, client, topics[i], &feed->owner);
     }
@@ -140,7 +140,7 @@ void broker_unit_loads_write(struct broker_unit_loads *loads, const char *id,
     message_write(&loads->feeds[LOAD], id,
                   broker_unit_load_of(parsed, loads->smoothed,
                                       (json_int_t)(rt_machine_wall_ns(machine) / RT_NS_PER_MS)));
-    message_write(&loads->feeds[TOP], id, broker_unit_top_of(parsed));
+    message_write(&loads->feeds[TOP], id, broker_unit_top_bundles_of(parsed));
     json_decref(parsed);
 }
 

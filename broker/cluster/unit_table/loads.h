@@ -16,7 +16,7 @@
 
 // `smoothed`: the usage of the broker, 0 to 1, with its history.
 json_t *broker_unit_load_of(const json_t *report, double smoothed, json_int_t now_ms);
-json_t *broker_unit_top_of(const json_t *report);
+json_t *broker_unit_top_bundles_of(const json_t *report);
 // `load` and `top` are NULL if they are not known.
 json_t *broker_unit_report_of(const json_t *load, const json_t *top);
 

@@ -49,7 +49,7 @@ static void consumer_end(struct topic_reader *reader) {
     client_consumer_close(reader->consumer, &reader->ended);
 }
 
-static void fail(struct topic_reader *reader, const char *why) {
+static void reader_fail(struct topic_reader *reader, const char *why) {
     if (!reader->has_failed)
         rt_log_warn("broker", "a topic cannot be read, trying again topic=%s why=%s", reader->topic,
                     why);
@@ -65,7 +65,7 @@ static void on_has_more(struct client_more *more, client_result result, bool has
     struct topic_reader *reader = rt_container_of(more, struct topic_reader, more);
     reader->is_asking = false;
     if (reader->is_ending) return;
-    if (result) return fail(reader, client_result_text(result));
+    if (result) return reader_fail(reader, client_result_text(result));
     reader->has_failed = false;
     reader->awaits_message = has_more;
     reader->is_caught_up = !has_more;
@@ -92,14 +92,15 @@ static void read_continue(struct topic_reader *reader) {
     client_consumer_has_more(reader->consumer, &reader->more);
 }
 
-static void on_arrived(struct client_consumer_owner *owner) {
+static void on_message_arrived(struct client_consumer_owner *owner) {
     read_continue(rt_container_of(owner, struct topic_reader, consumer_owner));
 }
 
-static void on_opened(struct client_consumer_owner *owner, client_result result, const char *why) {
+static void on_consumer_opened(struct client_consumer_owner *owner, client_result result,
+                               const char *why) {
     struct topic_reader *reader = rt_container_of(owner, struct topic_reader, consumer_owner);
     if (reader->is_ending) return;
-    if (result) return fail(reader, why);
+    if (result) return reader_fail(reader, why);
     reader->is_open = true;
     reader->is_caught_up = !is_persistent(reader);
     reader->awaits_message = false;
@@ -108,10 +109,11 @@ static void on_opened(struct client_consumer_owner *owner, client_result result,
     read_continue(reader);
 }
 
-static void on_lost(struct client_consumer_owner *owner, client_result result, const char *why) {
+static void on_consumer_lost(struct client_consumer_owner *owner, client_result result,
+                             const char *why) {
     struct topic_reader *reader = rt_container_of(owner, struct topic_reader, consumer_owner);
     (void)result;
-    if (!reader->is_ending) fail(reader, why);
+    if (!reader->is_ending) reader_fail(reader, why);
 }
 
 // OPENING AND CLOSING
@@ -135,7 +137,7 @@ struct topic_reader *topic_reader_open(struct rt_loop *loop, struct client *clie
     reader->topic = topic;
     reader->owner = owner;
     reader->consumer_owner = (struct client_consumer_owner){
-        .opened = on_opened, .arrived = on_arrived, .ended = on_lost};
+        .opened = on_consumer_opened, .arrived = on_message_arrived, .ended = on_consumer_lost};
     rt_timer_init(&reader->retry, loop, consumer_open, "broker.topic_reader");
     consumer_open(&reader->retry);
     return reader;

@@ -43,7 +43,8 @@ static void maybe_free(struct topic_writer *writer) {
 
 // SENDING
 
-static void on_sent(struct client_send *send, client_result result, const struct client_id *id) {
+static void on_message_sent(struct client_send *send, client_result result,
+                            const struct client_id *id) {
     struct letter *letter = rt_container_of(send, struct letter, send);
     struct topic_writer *writer = letter->writer;
     (void)id;
@@ -64,11 +65,11 @@ static void outbox_send(struct topic_writer *writer) {
                                                .has_key = true,
                                                .is_null = !letter->value.size};
         client_result result =
-            client_producer_send(writer->producer, &payload, &letter->send, on_sent);
+            client_producer_send(writer->producer, &payload, &letter->send, on_message_sent);
         if (result == CLIENT_QUEUE_FULL) return;  // has_room continues
         HASH_DEL(writer->outbox, letter);
         writer->sending++;
-        if (result) on_sent(&letter->send, result, NULL);
+        if (result) on_message_sent(&letter->send, result, NULL);
     }
 }
 
@@ -87,13 +88,13 @@ void topic_writer_send(struct topic_writer *writer, const char *key, struct rt_b
     outbox_send(writer);
 }
 
-static void on_capacity(struct client_producer_owner *owner) {
+static void on_producer_has_room(struct client_producer_owner *owner) {
     outbox_send(rt_container_of(owner, struct topic_writer, owner));
 }
 
 // THE PRODUCER. It connects again by itself. Only one that could not be opened is replaced.
 
-static void on_ended(struct rt_task *task) {
+static void on_producer_closed(struct rt_task *task) {
     struct topic_writer *writer = rt_container_of(task, struct topic_writer, ended);
     writer->producer = NULL;
     writer->is_ending = false;
@@ -105,11 +106,12 @@ static void producer_end(struct topic_writer *writer) {
     writer->is_open = false;
     if (!writer->producer || writer->is_ending) return;
     writer->is_ending = true;
-    rt_task_init(&writer->ended, on_ended, "broker.topic_writer");
+    rt_task_init(&writer->ended, on_producer_closed, "broker.topic_writer");
     client_producer_close(writer->producer, &writer->ended);
 }
 
-static void on_opened(struct client_producer_owner *owner, client_result result, const char *why) {
+static void on_producer_opened(struct client_producer_owner *owner, client_result result,
+                               const char *why) {
     struct topic_writer *writer = rt_container_of(owner, struct topic_writer, owner);
     if (writer->is_ending) return;
     if (result && !writer->has_failed)
@@ -122,7 +124,8 @@ static void on_opened(struct client_producer_owner *owner, client_result result,
 }
 
 // Called when the producer was closed, for example because the topic was deleted.
-static void on_lost(struct client_producer_owner *owner, client_result result, const char *why) {
+static void on_producer_lost(struct client_producer_owner *owner, client_result result,
+                             const char *why) {
     struct topic_writer *writer = rt_container_of(owner, struct topic_writer, owner);
     (void)result;
     if (writer->is_ending) return;
@@ -146,7 +149,7 @@ struct topic_writer *topic_writer_open(struct rt_loop *loop, struct client *clie
     writer->client = client;
     writer->topic = topic;
     writer->owner = (struct client_producer_owner){
-        .opened = on_opened, .has_room = on_capacity, .ended = on_lost};
+        .opened = on_producer_opened, .has_room = on_producer_has_room, .ended = on_producer_lost};
     rt_timer_init(&writer->retry, loop, producer_open, "broker.topic_writer");
     producer_open(&writer->retry);
     return writer;

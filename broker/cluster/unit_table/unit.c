@@ -41,7 +41,7 @@ void broker_unit_print(const struct broker_unit *unit, struct rt_buf *text) {
 
 // THE RULE
 
-static bool is_transition(enum broker_unit_state from, enum broker_unit_state to) {
+static bool is_legal_transition(enum broker_unit_state from, enum broker_unit_state to) {
     enum { FREE = 1 << BROKER_UNIT_FREE, ASSIGNING = 1 << BROKER_UNIT_ASSIGNING };
     static const unsigned next[BROKER_UNIT_STATES] = {
         [BROKER_UNIT_INIT] = ~1U,  // compaction may have removed the rows before
@@ -59,7 +59,7 @@ static bool is_same(const char *a, const char *b) {
 }
 
 // For a legal change of state, returns whether the row's brokers match those of the previous row.
-static bool brokers_fit(const struct broker_unit *from, const struct broker_unit *to) {
+static bool transition_brokers_match(const struct broker_unit *from, const struct broker_unit *to) {
     if (from->state == BROKER_UNIT_INIT || from->state == BROKER_UNIT_DELETED) return true;
     if (from->state == BROKER_UNIT_FREE)
         return to->state != BROKER_UNIT_ASSIGNING || (to->to && !to->from);
@@ -79,7 +79,8 @@ bool broker_unit_may_follow(const struct broker_unit *former, const struct broke
     }
     if (next->is_forced) return true;
     if (!former) former = &none;
-    return is_transition(former->state, next->state) && brokers_fit(former, next);
+    return is_legal_transition(former->state, next->state) &&
+           transition_brokers_match(former, next);
 }
 
 const char *broker_unit_owner(const struct broker_unit *unit) {

@@ -48,14 +48,14 @@ static uint64_t wall_ms(const struct txn_coordinator *self) {
 
 // REQUESTS
 
-static void request_callback(struct rt_task *task) {
+static void request_callback_run(struct rt_task *task) {
     struct txn_request *request = rt_container_of(task, struct txn_request, task);
     request->done(request, request->result);
 }
 
 void txn_request_end(struct rt_loop *loop, struct txn_request *request, enum txn_result result) {
     request->result = result;
-    rt_task_init(&request->task, request_callback, "broker.txn_request");
+    rt_task_init(&request->task, request_callback_run, "broker.txn_request");
     rt_defer(loop, &request->task);
 }
 
@@ -73,8 +73,8 @@ static void requests_end(struct txn_coordinator *self, struct rt_list *requests,
 
 // Stores a record. `request`, if any, is answered in `done`, or with TXN_NO_COORDINATOR if the log
 // is lost.
-static bool change_store(struct txn_coordinator *self, struct txn_record *record,
-                         struct txn_request *request, void (*done)(struct txn_append *append)) {
+static bool txn_record_store(struct txn_coordinator *self, struct txn_record *record,
+                             struct txn_request *request, void (*done)(struct txn_append *append)) {
     struct change *change = RT_NEW(struct change);
     change->owner = self;
     change->request = request;
@@ -88,14 +88,14 @@ static bool change_store(struct txn_coordinator *self, struct txn_record *record
     return true;
 }
 
-static void change_answer(const struct change *change, enum txn_result result) {
+static void stored_request_answer(const struct change *change, enum txn_result result) {
     rt_list_remove(&change->request->link);
     request_end(change->owner, change->request, result);
 }
 
 // ENDING
 
-static void run_free(struct txn_run *run) {
+static void txn_run_free(struct txn_run *run) {
     for (size_t i = 0; i < run->notice_count; i++) txn_notice_cancel(&run->notices[i].base);
     rt_timer_cancel(&run->timer);
     run->txn->run = NULL;
@@ -103,7 +103,7 @@ static void run_free(struct txn_run *run) {
     rt_free(run);
 }
 
-static void held_begin(struct txn_coordinator *self);
+static void queued_txns_begin(struct txn_coordinator *self);
 
 // Called when the COMMITTED or ABORTED record is stored. Acknowledges the transaction's records,
 // the final one last: without it, a replay would see the transaction as open.
@@ -124,12 +124,12 @@ static void txn_finish(struct txn_coordinator *self, struct txn *txn) {
     }
     requests_end(self, &txn->run->waiters, TXN_DONE);
     if (txn->run->role) txn_role_remove_txn(&self->roles, txn->run->role, txn->run->bytes);
-    run_free(txn->run);
+    txn_run_free(txn->run);
     txn_table_end(&self->table, txn, now_ms);
-    held_begin(self);
+    queued_txns_begin(self);
 }
 
-static void on_final_stored(struct txn_append *append) {
+static void on_final_status_stored(struct txn_append *append) {
     (void)append;  // txn_finish has done everything
 }
 
@@ -141,17 +141,17 @@ static void final_status_store(struct txn_run *run) {
                                 .new_status = commits ? TXN_COMMITTED : TXN_ABORTED,
                                 .has_expected_status = true,
                                 .has_new_status = true};
-    if (!change_store(run->owner, &record, NULL, on_final_stored))
+    if (!txn_record_store(run->owner, &record, NULL, on_final_status_stored))
         rt_timer_retry(&run->timer, RT_RETRY_NORMAL);
 }
 
-static void on_notified(struct txn_notice *notice) {
+static void on_participant_notified(struct txn_notice *notice) {
     struct txn_run *run = rt_container_of(notice, struct run_notice, base)->run;
     if (--run->left == 0) final_status_store(run);
 }
 
 // Called when the record COMMITTING or ABORTING is stored. Tells the participants the outcome.
-static void run_notify(struct txn_run *run) {
+static void participants_notify_outcome(struct txn_run *run) {
     const struct txn_coordinator *self = run->owner;
     struct txn_participant *participant, *next;
     size_t count = HASH_COUNT(run->txn->participants), i = 0;
@@ -168,15 +168,15 @@ static void run_notify(struct txn_run *run) {
                                            .commits = run->txn->status == TXN_COMMITTING,
                                            .topic = participant->topic,
                                            .subscription = participant->subscription,
-                                           .done = on_notified};
+                                           .done = on_participant_notified};
     }
     for (i = 0; i < count; i++)
         txn_participants_notify(self->options.participants, &run->notices[i].base);
 }
 
-static void on_target_stored(struct txn_append *append) {
+static void on_end_status_stored(struct txn_append *append) {
     const struct change *change = rt_container_of(append, const struct change, append);
-    run_notify(txn_table_find(&change->owner->table, change->sequence)->run);
+    participants_notify_outcome(txn_table_find(&change->owner->table, change->sequence)->run);
 }
 
 // Begins to commit or abort the transaction. Returns false if the record cannot be stored now.
@@ -187,12 +187,12 @@ static bool end_status_store(struct txn_run *run, enum txn_status target) {
                                 .new_status = target,
                                 .has_expected_status = true,
                                 .has_new_status = true};
-    if (!change_store(run->owner, &record, NULL, on_target_stored)) return false;
+    if (!txn_record_store(run->owner, &record, NULL, on_end_status_stored)) return false;
     run->target = target;
     return true;
 }
 
-static void run_fire(struct rt_timer *timer) {
+static void txn_timer_fire(struct rt_timer *timer) {
     struct txn_run *run = rt_container_of(timer, struct txn_run, timer);
     if (run->txn->status != TXN_OPEN) return final_status_store(run);
     if (run->target) return;
@@ -216,24 +216,24 @@ static uint64_t participant_bytes(size_t names_size) {
     return sizeof(struct txn_participant) + sizeof(struct txn_place) + names_size;
 }
 
-static void run_charge(struct txn_run *run, uint64_t participants, uint64_t bytes) {
+static void participants_charge(struct txn_run *run, uint64_t participants, uint64_t bytes) {
     run->joined += participants;
     run->bytes += bytes;
     if (run->role) run->role->bytes += bytes;
 }
 
 // Charges the participants of a transaction that the replay has found.
-static void run_charge_stored(struct txn_run *run) {
+static void replayed_participants_charge(struct txn_run *run) {
     const struct txn_participant *participant = run->txn->participants;
     for (; participant; participant = participant->hh.next)
-        run_charge(run, 1, participant_bytes(participant->hh.keylen));
+        participants_charge(run, 1, participant_bytes(participant->hh.keylen));
 }
 
 static bool exceeds(uint64_t value, uint64_t limit) {
     return limit && value > limit;
 }
 
-static bool is_limited(const struct txn_request *request) {
+static bool is_subject_to_role_limits(const struct txn_request *request) {
     return request->role && !request->is_superuser;
 }
 
@@ -241,7 +241,7 @@ static bool is_limited(const struct txn_request *request) {
 static enum txn_result begin_check(const struct txn_coordinator *self,
                                    const struct txn_request *request) {
     const struct txn_limits *limits = &self->options.limits;
-    if (!is_limited(request)) return TXN_DONE;
+    if (!is_subject_to_role_limits(request)) return TXN_DONE;
     if (exceeds(request->timeout_ms, limits->timeout_ms)) return TXN_TIMEOUT_TOO_LONG;
     const struct txn_role *role = txn_role_find(self->roles, request->role);
     return role && exceeds(role->open + 1, (uint64_t)limits->role_open) ? TXN_TOO_MANY_OPEN
@@ -249,8 +249,8 @@ static enum txn_result begin_check(const struct txn_coordinator *self,
 }
 
 // Returns how many participants of the request are new, and sets `bytes` to their memory.
-static uint64_t joining_count(const struct txn *txn, const struct txn_request *request,
-                              uint64_t *bytes) {
+static uint64_t new_participants_count(const struct txn *txn, const struct txn_request *request,
+                                       uint64_t *bytes) {
     uint64_t count = 0;
     *bytes = 0;
     for (size_t i = 0; i < request->partition_count; i++) {
@@ -276,8 +276,8 @@ static bool is_within_limits(const struct txn_run *run, uint64_t participants, u
 
 // THE LOG
 
-static void on_stored(struct txn_log *log, const struct txn_record *record,
-                      struct txn_place place) {
+static void on_record_stored(struct txn_log *log, const struct txn_record *record,
+                             struct txn_place place) {
     struct txn_coordinator *self = rt_container_of(log, struct txn_coordinator, log);
     struct txn *txn = txn_table_apply(&self->table, record, place);
     if (!txn) return txn_log_ack(log, place);
@@ -286,7 +286,7 @@ static void on_stored(struct txn_log *log, const struct txn_record *record,
         txn->run->owner = self;
         txn->run->txn = txn;
         rt_list_init(&txn->run->waiters);
-        rt_timer_init(&txn->run->timer, self->options.context->loop, run_fire, "broker.txn");
+        rt_timer_init(&txn->run->timer, self->options.context->loop, txn_timer_fire, "broker.txn");
         bool is_new = self->state == TXN_COORDINATOR_READY;  // `begin` has counted it
         if (txn->owner)
             txn->run->role = is_new ? txn_role_find(self->roles, txn->owner)
@@ -296,13 +296,13 @@ static void on_stored(struct txn_log *log, const struct txn_record *record,
     if (txn->status == TXN_COMMITTED || txn->status == TXN_ABORTED) txn_finish(self, txn);
 }
 
-static bool began_before_cut(const struct txn_coordinator *self, const struct txn *txn) {
+static bool began_before_restore_point(const struct txn_coordinator *self, const struct txn *txn) {
     const struct proto_ml_position first =
         broker_position_of(managed_ledger_spans(self->log.ledger), txn->places[0].ordinal);
     return broker_recovery_follows(self->options.recovery, first.ledger);
 }
 
-static void on_opened(struct txn_log *log, rt_err err, const char *why) {
+static void on_log_opened(struct txn_log *log, rt_err err, const char *why) {
     struct txn_coordinator *self = rt_container_of(log, struct txn_coordinator, log);
     struct txn *txn, *next;
     if (err) return self->events->failed(self, err, why);
@@ -312,25 +312,25 @@ static void on_opened(struct txn_log *log, rt_err err, const char *why) {
     if ((uint64_t)self->options.recovery.first_txn > self->table.next)
         self->table.next = (uint64_t)self->options.recovery.first_txn;
     HASH_ITER (hh, self->table.items, txn, next) {
-        txn->run->must_abort = txn->status == TXN_OPEN && began_before_cut(self, txn);
+        txn->run->must_abort = txn->status == TXN_OPEN && began_before_restore_point(self, txn);
         txn->run->target = txn->status;
-        run_charge_stored(txn->run);
+        replayed_participants_charge(txn->run);
         if (txn->status == TXN_OPEN)
             timeout_start(txn->run);
         else
-            run_notify(txn->run);
+            participants_notify_outcome(txn->run);
     }
     rt_timer_after(&self->trimming, TRIM_MS * RT_NS_PER_MS);
     self->events->ready(self);
 }
 
-static void on_lost(struct txn_log *log, rt_err err) {
+static void on_log_lost(struct txn_log *log, rt_err err) {
     struct txn_coordinator *self = rt_container_of(log, struct txn_coordinator, log);
     self->events->failed(self, err, rt_err_text(err));
 }
 
 static const struct txn_log_events log_events = {
-    .stored = on_stored, .opened = on_opened, .lost = on_lost};
+    .stored = on_record_stored, .opened = on_log_opened, .lost = on_log_lost};
 
 static void trimming_fire(struct rt_timer *timer) {
     struct txn_coordinator *self = rt_container_of(timer, struct txn_coordinator, trimming);
@@ -340,14 +340,14 @@ static void trimming_fire(struct rt_timer *timer) {
 
 // COMMANDS
 
-static void on_begun(struct txn_append *append) {
+static void on_new_txn_stored(struct txn_append *append) {
     const struct change *change = rt_container_of(append, const struct change, append);
     change->owner->creating--;
     change->owner->counts.created++;
-    change_answer(change, TXN_DONE);
+    stored_request_answer(change, TXN_DONE);
 }
 
-static void begin_handle(struct txn_coordinator *self, struct txn_request *request) {
+static void new_txn_handle(struct txn_coordinator *self, struct txn_request *request) {
     enum txn_result refusal = begin_check(self, request);
     if (refusal) return request_end(self, request, refusal);
     struct txn_record record = {.kind = TXN_RECORD_NEW,
@@ -359,18 +359,19 @@ static void begin_handle(struct txn_coordinator *self, struct txn_request *reque
                                 .has_start_ms = true,
                                 .has_owner = request->role != NULL};
     request->sequence = record.sequence;
-    if (!change_store(self, &record, request, on_begun))
+    if (!txn_record_store(self, &record, request, on_new_txn_stored))
         return request_end(self, request, TXN_NO_COORDINATOR);
     self->creating++;
     if (request->role) (void)txn_role_add_txn(&self->roles, request->role);
 }
 
-static bool is_full(const struct txn_coordinator *self) {
+static bool is_at_active_txn_limit(const struct txn_coordinator *self) {
     uint64_t max = self->options.active_max;
     return max && HASH_COUNT(self->table.items) + self->creating >= max;
 }
 
-static bool is_late(const struct txn_coordinator *self, const struct txn_request *request) {
+static bool has_client_given_up(const struct txn_coordinator *self,
+                                const struct txn_request *request) {
     uint64_t waited_ns = rt_loop_now(self->options.context->loop) - request->began_ns;
     return waited_ns >= GIVEN_UP_MS * RT_NS_PER_MS ||
            (request->is_wanted && !request->is_wanted(request));
@@ -379,10 +380,10 @@ static bool is_late(const struct txn_coordinator *self, const struct txn_request
 // Returns the first queued request whose client still waits, and fails the earlier ones. A client
 // that has given up would never end its transaction, which would then block other clients until it
 // times out.
-static struct txn_request *held_first_timely(struct txn_coordinator *self) {
+static struct txn_request *first_live_queued_request(struct txn_coordinator *self) {
     while (!rt_list_is_empty(&self->held)) {
         struct txn_request *request = rt_container_of(self->held.next, struct txn_request, link);
-        if (!is_late(self, request)) return request;
+        if (!has_client_given_up(self, request)) return request;
         rt_list_remove(&request->link);
         request_end(self, request, TXN_TOO_LATE);
     }
@@ -390,30 +391,30 @@ static struct txn_request *held_first_timely(struct txn_coordinator *self) {
 }
 
 // Begins the transactions that wait because of the limit. Called when a transaction has ended.
-static void held_begin(struct txn_coordinator *self) {
+static void queued_txns_begin(struct txn_coordinator *self) {
     struct txn_request *request;
-    while (!is_full(self) && (request = held_first_timely(self)) != NULL) {
+    while (!is_at_active_txn_limit(self) && (request = first_live_queued_request(self)) != NULL) {
         rt_list_remove(&request->link);
-        begin_handle(self, request);
+        new_txn_handle(self, request);
     }
 }
 
-static void request_hold(struct txn_coordinator *self, struct txn_request *request) {
-    (void)held_first_timely(self);  // frees those of clients that have given up
+static void new_txn_request_queue(struct txn_coordinator *self, struct txn_request *request) {
+    (void)first_live_queued_request(self);  // frees those of clients that have given up
     request->began_ns = rt_loop_now(self->options.context->loop);
     rt_list_push_back(&self->held, &request->link);
 }
 
-static bool may_use(const struct txn_request *request, const char *owner) {
+static bool may_use_txn(const struct txn_request *request, const char *owner) {
     return !owner || request->is_superuser || (request->role && strcmp(request->role, owner) == 0);
 }
 
-static void on_joined(struct txn_append *append) {
-    change_answer(rt_container_of(append, const struct change, append), TXN_DONE);
+static void on_participants_stored(struct txn_append *append) {
+    stored_request_answer(rt_container_of(append, const struct change, append), TXN_DONE);
 }
 
-static void join_handle(struct txn_coordinator *self, struct txn_run *run,
-                        struct txn_request *request) {
+static void add_participants_handle(struct txn_coordinator *self, struct txn_run *run,
+                                    struct txn_request *request) {
     struct txn_record record = {.kind = request->partition_count ? TXN_RECORD_ADD_PARTITION
                                                                  : TXN_RECORD_ADD_SUBSCRIPTION,
                                 .sequence = request->sequence,
@@ -422,17 +423,17 @@ static void join_handle(struct txn_coordinator *self, struct txn_run *run,
                                 .subscriptions = request->subscriptions,
                                 .subscription_count = request->subscription_count};
     if (run->target || run->must_abort) return request_end(self, request, TXN_WRONG_STATUS);
-    uint64_t bytes, count = joining_count(run->txn, request, &bytes);
+    uint64_t bytes, count = new_participants_count(run->txn, request, &bytes);
     if (!count) return request_end(self, request, TXN_DONE);
-    if (is_limited(request) && !is_within_limits(run, count, bytes))
+    if (is_subject_to_role_limits(request) && !is_within_limits(run, count, bytes))
         return request_end(self, request, TXN_TOO_MANY_PARTICIPANTS);
-    if (!change_store(self, &record, request, on_joined))
+    if (!txn_record_store(self, &record, request, on_participants_stored))
         return request_end(self, request, TXN_NO_COORDINATOR);
-    run_charge(run, count, bytes);
+    participants_charge(run, count, bytes);
 }
 
-static void end_handle(struct txn_coordinator *self, struct txn_run *run,
-                       struct txn_request *request) {
+static void end_txn_handle(struct txn_coordinator *self, struct txn_run *run,
+                           struct txn_request *request) {
     enum txn_status target = request->commits ? TXN_COMMITTING : TXN_ABORTING;
     if (run->must_abort && request->commits) return request_end(self, request, TXN_WRONG_STATUS);
     if (run->target && run->target != target) return request_end(self, request, TXN_WRONG_STATUS);
@@ -451,19 +452,19 @@ static enum txn_result repeated_end_result(const struct txn_coordinator *self,
     enum txn_status wanted = request->commits ? TXN_COMMITTED : TXN_ABORTED;
     bool is_same = request->kind == TXN_END && outcome && outcome->status == wanted;
     bool is_known = is_same && request->client && request->client == outcome->client;
-    return is_same && !is_known && may_use(request, outcome->owner) ? TXN_DONE : TXN_UNKNOWN;
+    return is_same && !is_known && may_use_txn(request, outcome->owner) ? TXN_DONE : TXN_UNKNOWN;
 }
 
-static void on_absence_proven(struct txn_append *append) {
-    change_answer(rt_container_of(append, const struct change, append), TXN_UNKNOWN);
+static void on_fencing_probe_stored(struct txn_append *append) {
+    stored_request_answer(rt_container_of(append, const struct change, append), TXN_UNKNOWN);
 }
 
 // Before replying that the transaction is unknown, stores a no-op record to prove that the log is
 // not fenced. Another broker may have taken the log over and begun the transaction, and the reply
 // would make a topic abort it.
-static void absence_prove(struct txn_coordinator *self, struct txn_request *request) {
+static void fencing_probe_store(struct txn_coordinator *self, struct txn_request *request) {
     struct txn_record record = {.kind = TXN_RECORD_ADD_PARTITION, .sequence = request->sequence};
-    if (!change_store(self, &record, request, on_absence_proven))
+    if (!txn_record_store(self, &record, request, on_fencing_probe_stored))
         request_end(self, request, TXN_NO_COORDINATOR);
 }
 
@@ -471,18 +472,18 @@ void txn_coordinator_ask(struct txn_coordinator *self, struct txn_request *reque
     rt_list_init(&request->link);
     if (self->state != TXN_COORDINATOR_READY) return request_end(self, request, TXN_NO_COORDINATOR);
     if (request->kind == TXN_BEGIN) {
-        if (!is_full(self)) return begin_handle(self, request);
-        return request_hold(self, request);
+        if (!is_at_active_txn_limit(self)) return new_txn_handle(self, request);
+        return new_txn_request_queue(self, request);
     }
     const struct txn *txn = txn_table_find(&self->table, request->sequence);
     if (!txn && !txn_table_outcome(&self->table, request->sequence))
-        return absence_prove(self, request);
+        return fencing_probe_store(self, request);
     if (!txn) return request_end(self, request, repeated_end_result(self, request));
-    if (!may_use(request, txn->owner)) return request_end(self, request, TXN_UNKNOWN);
+    if (!may_use_txn(request, txn->owner)) return request_end(self, request, TXN_UNKNOWN);
     if (request->kind == TXN_JOIN)
-        join_handle(self, txn->run, request);
+        add_participants_handle(self, txn->run, request);
     else
-        end_handle(self, txn->run, request);
+        end_txn_handle(self, txn->run, request);
 }
 
 const char *txn_coordinator_last_error(const struct txn *txn,
@@ -525,7 +526,7 @@ void txn_coordinator_close(struct txn_coordinator *self, struct rt_task *closed)
     requests_end(self, &self->held, TXN_NO_COORDINATOR);
     HASH_ITER (hh, self->table.items, txn, next) {
         requests_end(self, &txn->run->waiters, TXN_NO_COORDINATOR);
-        run_free(txn->run);
+        txn_run_free(txn->run);
     }
     txn_roles_free(&self->roles);
     txn_table_fini(&self->table);

@@ -25,8 +25,8 @@ struct txn_coordinators {
     struct rt_task *closed, gone;
 };
 
-static void seat_check(struct txn_seat *seat);
-static void maybe_closed(struct txn_coordinators *self);
+static void coordinator_ownership_check(struct txn_seat *seat);
+static void close_finish_if_idle(struct txn_coordinators *self);
 
 // EVICTIONS
 
@@ -48,27 +48,27 @@ static void evictions_notify(struct txn_coordinators *self, uint64_t id) {
 
 // SEATS
 
-static void waiting_end(struct txn_seat *seat, enum txn_result result) {
+static void waiting_requests_end(struct txn_seat *seat, enum txn_result result) {
     struct rt_list *node;
     while ((node = rt_list_pop_front(&seat->waiting)))
         txn_request_end(seat->all->loop, rt_container_of(node, struct txn_request, link), result);
 }
 
-static void seat_free(struct txn_seat *seat, enum txn_result result) {
+static void coordinator_slot_free(struct txn_seat *seat, enum txn_result result) {
     struct txn_coordinators *self = seat->all;
-    waiting_end(seat, result);
+    waiting_requests_end(seat, result);
     rt_timer_cancel(&seat->retry);
     rt_arena_fini(&seat->arena);
     HASH_DEL(self->seats, seat);
     rt_free(seat);
-    maybe_closed(self);
+    close_finish_if_idle(self);
 }
 
 static void retry_fire(struct rt_timer *timer) {
-    seat_check(rt_container_of(timer, struct txn_seat, retry));
+    coordinator_ownership_check(rt_container_of(timer, struct txn_seat, retry));
 }
 
-static struct txn_seat *seat_ensure(struct txn_coordinators *self, uint64_t id) {
+static struct txn_seat *coordinator_slot_ensure(struct txn_coordinators *self, uint64_t id) {
     struct txn_seat *seat = NULL;
     HASH_FIND(hh, self->seats, &id, sizeof(id), seat);
     if (seat) return seat;
@@ -83,43 +83,44 @@ static struct txn_seat *seat_ensure(struct txn_coordinators *self, uint64_t id) 
 
 // Fails the waiting requests and retries later, without limit, because open transactions need their
 // coordinator.
-static void seat_retry(struct txn_seat *seat) {
+static void coordinator_retry_later(struct txn_seat *seat) {
     seat->failures++;
-    waiting_end(seat, TXN_NO_COORDINATOR);
+    waiting_requests_end(seat, TXN_NO_COORDINATOR);
     rt_timer_backoff(&seat->retry, RT_RETRY_NORMAL, seat->failures);
 }
 
 // OPENING AND CLOSING A COORDINATOR
 
-static void on_ready(struct txn_coordinator *coordinator) {
+static void on_coordinator_ready(struct txn_coordinator *coordinator) {
     struct txn_seat *seat = rt_container_of(coordinator, struct txn_seat, coordinator);
     rt_log_info("broker", "transaction coordinator is ready id=%llu open=%u",
                 (unsigned long long)seat->id, HASH_COUNT(coordinator->table.items));
     seat->failures = 0;
     seat->trouble[0] = '\0';
-    waiting_end(seat, TXN_DONE);
+    waiting_requests_end(seat, TXN_DONE);
 }
 
-static void on_closed(struct rt_task *task) {
+static void on_coordinator_closed(struct rt_task *task) {
     struct txn_seat *seat = rt_container_of(task, struct txn_seat, closed);
     struct txn_coordinators *self = seat->all;
     bool is_evicted = seat->is_evicted;
     seat->is_open = seat->is_closing = seat->is_evicted = false;
     if (is_evicted) evictions_notify(self, seat->id);
     if (self->closed || (is_evicted && rt_list_is_empty(&seat->waiting)))
-        return seat_free(seat, TXN_NOT_OWNER);
-    if (is_evicted || seat->creates) return seat_check(seat);
-    seat_retry(seat);
+        return coordinator_slot_free(seat, TXN_NOT_OWNER);
+    if (is_evicted || seat->creates) return coordinator_ownership_check(seat);
+    coordinator_retry_later(seat);
 }
 
-static void seat_close(struct txn_seat *seat) {
+static void coordinator_close(struct txn_seat *seat) {
     if (seat->is_closing) return;
     seat->is_closing = true;
-    rt_task_init(&seat->closed, on_closed, "broker.txn_coordinator_closed");
+    rt_task_init(&seat->closed, on_coordinator_closed, "broker.txn_coordinator_closed");
     txn_coordinator_close(&seat->coordinator, &seat->closed);
 }
 
-static void on_failed(struct txn_coordinator *coordinator, rt_err err, const char *why) {
+static void on_coordinator_failed(struct txn_coordinator *coordinator, rt_err err,
+                                  const char *why) {
     struct txn_seat *seat = rt_container_of(coordinator, struct txn_seat, coordinator);
     bool is_unused = err == RT_ENOTFOUND && !coordinator->options.creates;
     seat->creates = is_unused && !rt_list_is_empty(&seat->waiting);
@@ -130,12 +131,13 @@ static void on_failed(struct txn_coordinator *coordinator, rt_err err, const cha
         rt_log_warn("broker", "transaction coordinator has stopped id=%llu err=%s why=\"%s\"",
                     (unsigned long long)seat->id, rt_err_name(err), why);
     }
-    seat_close(seat);
+    coordinator_close(seat);
 }
 
-static const struct txn_coordinator_events events = {.ready = on_ready, .failed = on_failed};
+static const struct txn_coordinator_events events = {.ready = on_coordinator_ready,
+                                                     .failed = on_coordinator_failed};
 
-static void seat_open(struct txn_seat *seat) {
+static void coordinator_open(struct txn_seat *seat) {
     struct txn_coordinators *self = seat->all;
     struct broker_topics *topics = self->options.topics;
     const struct broker_config *config = self->options.config;
@@ -160,44 +162,45 @@ static void seat_open(struct txn_seat *seat) {
 
 // WHETHER THIS BROKER HAS THE COORDINATOR
 
-static void on_record(struct meta_record_op *op, rt_err err) {
+static void on_coordinator_count_read(struct meta_record_op *op, rt_err err) {
     struct txn_seat *seat = rt_container_of(op, struct txn_seat, op);
     struct txn_coordinators *self = seat->all;
     uint64_t count = err ? 0 : broker_partitions_read(op->data).count;
     seat->is_checking = false;
-    if (self->closed) return seat_free(seat, TXN_NO_COORDINATOR);
-    if (err && err != RT_ENOTFOUND) return seat_retry(seat);
-    if (seat->id >= count) return seat_free(seat, TXN_NO_COORDINATOR);
+    if (self->closed) return coordinator_slot_free(seat, TXN_NO_COORDINATOR);
+    if (err && err != RT_ENOTFOUND) return coordinator_retry_later(seat);
+    if (seat->id >= count) return coordinator_slot_free(seat, TXN_NO_COORDINATOR);
     if (seat->is_evicted) {  // meanwhile
         seat->is_evicted = false;
-        return seat_check(seat);
+        return coordinator_ownership_check(seat);
     }
-    seat_open(seat);
+    coordinator_open(seat);
 }
 
-static void on_owner(struct broker_ask *ask, rt_err err) {
+static void on_owner_known(struct broker_ask *ask, rt_err err) {
     struct txn_seat *seat = rt_container_of(ask, struct txn_seat, ask);
     struct txn_coordinators *self = seat->all;
     bool is_here = !err && ask->owner == BROKER_OWNER_SELF;
     rt_arena_fini(&ask->arena);
     seat->is_checking = seat->is_evicted = false;
-    if (self->closed) return seat_free(seat, TXN_NO_COORDINATOR);
-    if (err && err != RT_ENOTFOUND) return seat_retry(seat);
-    if (!is_here) return seat_free(seat, TXN_NOT_OWNER);
+    if (self->closed) return coordinator_slot_free(seat, TXN_NO_COORDINATOR);
+    if (err && err != RT_ENOTFOUND) return coordinator_retry_later(seat);
+    if (!is_here) return coordinator_slot_free(seat, TXN_NOT_OWNER);
     seat->is_checking = true;
     rt_arena_clear(&seat->arena);
     meta_record_read(self->options.topics->storage->context.records, &seat->op,
-                     RT_BYTES_LITERAL(TXN_ASSIGNMENT_PATH), &seat->arena, NULL, on_record);
+                     RT_BYTES_LITERAL(TXN_ASSIGNMENT_PATH), &seat->arena, NULL,
+                     on_coordinator_count_read);
 }
 
-static void seat_check(struct txn_seat *seat) {
+static void coordinator_ownership_check(struct txn_seat *seat) {
     struct txn_coordinators *self = seat->all;
     struct txn_assigned assigned;
     if (seat->is_open || seat->is_checking) return;
     rt_timer_cancel(&seat->retry);
     seat->is_checking = true;
     txn_assigned_topic(seat->id, &assigned);
-    seat->ask = (struct broker_ask){.only_looks = true, .done = on_owner};
+    seat->ask = (struct broker_ask){.only_looks = true, .done = on_owner_known};
     broker_ask_set_topic(&seat->ask, &assigned.name);
     seat->ask.space = RT_BYTES_LITERAL(TXN_ASSIGNMENT_SPACE);  // the name is gone before the answer
     broker_owners_ask(self->options.topics->owners, self->loop, &seat->ask);
@@ -217,10 +220,10 @@ void txn_coordinators_ask(struct txn_coordinators *self, uint64_t coordinator,
     if (is_ready) return txn_request_end(self->loop, request, TXN_DONE);
     if (request->kind != TXN_CONNECT || self->closed || !self->participants)
         return txn_request_end(self->loop, request, TXN_NO_COORDINATOR);
-    seat = seat_ensure(self, coordinator);
+    seat = coordinator_slot_ensure(self, coordinator);
     if (!seat->is_open) seat->creates = true;
     rt_list_push_back(&seat->waiting, &request->link);
-    seat_check(seat);
+    coordinator_ownership_check(seat);
 }
 
 void txn_coordinators_measure(struct txn_coordinators *self,
@@ -250,7 +253,7 @@ static void load_end(struct load *load) {
     rt_list_remove(&load->link);
     rt_arena_fini(&load->arena);
     rt_free(load);
-    maybe_closed(self);
+    close_finish_if_idle(self);
 }
 
 static void on_assignment_read(struct meta_record_op *op, rt_err err) {
@@ -260,7 +263,8 @@ static void on_assignment_read(struct meta_record_op *op, rt_err err) {
     for (uint64_t i = 0; i < count; i++) {
         bool is_ours =
             broker_coordinator_shard(i, self->options.shard_count) == self->options.shard;
-        if (is_ours && is_in_eviction(&load->bundle, i)) seat_check(seat_ensure(self, i));
+        if (is_ours && is_in_eviction(&load->bundle, i))
+            coordinator_ownership_check(coordinator_slot_ensure(self, i));
     }
     load_end(load);
 }
@@ -288,7 +292,7 @@ void txn_coordinators_evict(struct txn_coordinators *self, struct txn_eviction *
     if (!eviction->left) return eviction->done(eviction);
     rt_list_push_back(&self->evictions, &eviction->link);
     HASH_ITER (hh, self->seats, seat, next) {
-        if (seat->is_open && is_in_eviction(eviction, seat->id)) seat_close(seat);
+        if (seat->is_open && is_in_eviction(eviction, seat->id)) coordinator_close(seat);
     }
 }
 
@@ -311,7 +315,7 @@ static void assignment_create(struct txn_coordinators *self) {
 
 // COORDINATORS WITHOUT A BROKER
 
-static void on_logs(struct meta_record_op *op, rt_err err) {
+static void on_txn_logs_listed(struct meta_record_op *op, rt_err err) {
     struct load *load = rt_container_of(op, struct load, op);
     struct txn_coordinators *self = load->all;
     const struct rt_bytes prefix = RT_BYTES_LITERAL("__transaction_log_");
@@ -327,23 +331,23 @@ static void on_logs(struct meta_record_op *op, rt_err err) {
     load_end(load);
 }
 
-static void search_fire(struct rt_timer *timer) {
+static void txn_logs_search_fire(struct rt_timer *timer) {
     struct txn_coordinators *self = rt_container_of(timer, struct txn_coordinators, search);
     struct load *load = RT_NEW(struct load);
     load->all = self;
     rt_list_push_back(&self->loads, &load->link);
     meta_record_list(self->options.topics->storage->context.records, &load->op,
                      RT_BYTES_LITERAL("/managed-ledgers/" TXN_ASSIGNMENT_SPACE "/persistent"),
-                     &load->arena, NULL, on_logs);
+                     &load->arena, NULL, on_txn_logs_listed);
 }
 
 // TRANSACTIONS THAT STAY OPEN on topics of this loop
 
-static void on_counted(struct meta_record_op *op, rt_err err) {
+static void on_count_read_for_inquiry(struct meta_record_op *op, rt_err err) {
     struct load *load = rt_container_of(op, struct load, op);
     uint64_t count = err ? 0 : broker_partitions_read(op->data).count;
     load->inquiry.is_unassigned = count && load->inquiry.most >= count;
-    if (!load->all->closed) txn_remote_inquire(load->all->remote, &load->inquiry);
+    if (!load->all->closed) txn_remote_inquire_status(load->all->remote, &load->inquiry);
     load_end(load);
 }
 
@@ -368,7 +372,8 @@ static void txn_status_query(struct broker_topics *topics, const char *topic,
             subscription ? rt_arena_text(&load->arena, rt_bytes_of(subscription)) : NULL};
     rt_list_push_back(&self->loads, &load->link);
     meta_record_read(topics->storage->context.records, &load->op,
-                     RT_BYTES_LITERAL(TXN_ASSIGNMENT_PATH), &load->arena, NULL, on_counted);
+                     RT_BYTES_LITERAL(TXN_ASSIGNMENT_PATH), &load->arena, NULL,
+                     on_count_read_for_inquiry);
 }
 
 // STATISTICS
@@ -396,7 +401,7 @@ struct txn_coordinators *txn_coordinators_new(const struct txn_coordinators_opti
     self->options = *options;
     rt_list_init(&self->evictions);
     rt_list_init(&self->loads);
-    rt_timer_init(&self->search, self->loop, search_fire, "broker.txn_search");
+    rt_timer_init(&self->search, self->loop, txn_logs_search_fire, "broker.txn_search");
     return self;
 }
 
@@ -426,7 +431,7 @@ static void close_complete(struct rt_task *task) {
     rt_free(self);
 }
 
-static void maybe_closed(struct txn_coordinators *self) {
+static void close_finish_if_idle(struct txn_coordinators *self) {
     struct txn_remote *remote = self->remote;
     if (!self->closed || self->seats || !rt_list_is_empty(&self->loads)) return;
     if (self->participants) txn_participants_free(self->participants);
@@ -450,10 +455,10 @@ void txn_coordinators_close(struct txn_coordinators *self, struct rt_task *close
     }
     HASH_ITER (hh, self->seats, seat, next) {
         if (seat->is_open)
-            seat_close(seat);
+            coordinator_close(seat);
         else if (!seat->is_checking)
-            seat_free(seat, TXN_NO_COORDINATOR);
+            coordinator_slot_free(seat, TXN_NO_COORDINATOR);
     }
     rt_list_remove(&guard.link);
-    maybe_closed(self);
+    close_finish_if_idle(self);
 }

@@ -55,7 +55,7 @@ static void open_fail_damaged(struct txn_log *log, uint64_t ordinal, rt_err err)
     open_complete(log, err, why);
 }
 
-static bool is_needed(const struct txn_log *log, struct txn_place place) {
+static bool is_record_unacked(const struct txn_log *log, struct txn_place place) {
     const struct broker_acks *acks = managed_cursor_acks(log->cursor);
     if (broker_acks_has(acks, place.ordinal)) return false;
     const struct broker_batch_acks *batch = broker_acks_batch(acks, place.ordinal);
@@ -77,7 +77,7 @@ static rt_err entry_replay(struct txn_log *log, const struct managed_entry *entr
         uint64_t last =
             records[i].has_last_sequence ? records[i].last_sequence : records[i].sequence;
         if (last + 1 > log->next_sequence) log->next_sequence = last + 1;
-        if (is_needed(log, place)) log->events->stored(log, &records[i], place);
+        if (is_record_unacked(log, place)) log->events->stored(log, &records[i], place);
     }
     return err;
 }
@@ -109,7 +109,7 @@ static bool on_gap(struct managed_scan *scan, struct managed_gap gap) {
 
 // Reads what the cursor has not acknowledged, and in any case the last entry, because it has the
 // highest sequence number.
-static unsigned before_read(struct managed_scan *scan) {
+static unsigned scan_skip_acked(struct managed_scan *scan) {
     const struct txn_log *log = log_of(scan);
     const uint64_t next = broker_acks_next_open(managed_cursor_acks(log->cursor), scan->next);
     if (scan->next < log->end) scan->next = next < log->end ? next : log->end;
@@ -131,7 +131,7 @@ static const struct managed_scan_calls scan_calls = {.on_entry = on_entry,
                                                      .on_gap = on_gap,
                                                      .is_canceled = is_closed,
                                                      .on_done = on_replayed,
-                                                     .before_read = before_read};
+                                                     .before_read = scan_skip_acked};
 
 static uint64_t stored_sequence(const struct txn_log *log) {
     struct rt_bytes text = managed_ledger_property(log->ledger, highest_property);
@@ -156,27 +156,27 @@ static void highest_sequence_store(struct txn_log *log, uint64_t next, managed_o
                                 rt_bytes_of(log->highest), done);
 }
 
-static void on_rolled_stored(struct managed_op *op, rt_err err) {
+static void on_rollover_sequence_stored(struct managed_op *op, rt_err err) {
     (void)err;  // the next trim stores it
     op_end(rt_container_of(op, struct txn_log, op));
 }
 
-static void on_rolled(struct managed_events *events) {
+static void on_ledger_rolled_over(struct managed_events *events) {
     struct txn_log *log = rt_container_of(events, struct txn_log, ledger_events);
     log->has_rolled = true;
     if (!log->is_busy && !log->is_lost && !log->closed && log->next_sequence)
-        highest_sequence_store(log, log->next_sequence, on_rolled_stored);
+        highest_sequence_store(log, log->next_sequence, on_rollover_sequence_stored);
 }
 
 static void op_end(struct txn_log *log) {
     log->is_busy = false;
     if (log->closed) return log_close_next(log);
-    if (log->has_rolled) on_rolled(&log->ledger_events);  // meanwhile
+    if (log->has_rolled) on_ledger_rolled_over(&log->ledger_events);  // meanwhile
 }
 
 // OPENING
 
-static void on_cursor(struct managed_cursor_open *open, rt_err err) {
+static void on_cursor_opened(struct managed_cursor_open *open, rt_err err) {
     struct txn_log *log = rt_container_of(open, struct txn_log, open_cursor);
     const struct broker_ledger_list *ledgers = managed_ledger_spans(log->ledger);
     if (err) return open_complete(log, err, open->why.text);
@@ -187,7 +187,7 @@ static void on_cursor(struct managed_cursor_open *open, rt_err err) {
     managed_scan_start(&log->scan, log->ledger, log->trimmed + 1, log->end, &scan_calls);
 }
 
-static void on_ledger(struct managed_open *open, rt_err err) {
+static void on_managed_ledger_opened(struct managed_open *open, rt_err err) {
     struct txn_log *log = rt_container_of(open, struct txn_log, open);
     struct managed_cursor_options options;
     if (err) return open_complete(log, err, open->why.text);
@@ -196,25 +196,27 @@ static void on_ledger(struct managed_open *open, rt_err err) {
     options.creates = true;
     options.events = &log->ledger_events;
     managed_cursor_open(log->ledger, &log->open_cursor, "transaction.subscription", &options,
-                        on_cursor);
+                        on_cursor_opened);
 }
 
 void txn_log_open(struct txn_log *log, const struct txn_log_options *options,
                   const struct txn_log_events *events) {
     char name[80];
-    *log = (struct txn_log){.events = events,
-                            .options = *options,
-                            .context = *options->context,
-                            .ledger_options = *options->ledger,
-                            .ledger_events = {.lost = on_ledger_lost, .rolled = on_rolled},
-                            .is_busy = true};
+    *log =
+        (struct txn_log){.events = events,
+                         .options = *options,
+                         .context = *options->context,
+                         .ledger_options = *options->ledger,
+                         .ledger_events = {.lost = on_ledger_lost, .rolled = on_ledger_rolled_over},
+                         .is_busy = true};
     managed_record_writer_init(&log->writer, options->context->loop, &options->batching);
     log->ledger_options.creates = options->creates;
     log->ledger_options.events = &log->ledger_events;
     log->ledger_options.retention_ms = log->ledger_options.retention_bytes = 0;
     snprintf(name, sizeof(name), "pulsar/system/persistent/__transaction_log_%" PRIu64,
              options->coordinator);
-    managed_ledger_open(&log->context, &log->open, name, &log->ledger_options, on_ledger);
+    managed_ledger_open(&log->context, &log->open, name, &log->ledger_options,
+                        on_managed_ledger_opened);
 }
 
 // APPENDING
@@ -224,7 +226,7 @@ static void append_free(struct txn_append *append) {
     rt_free(append);
 }
 
-static void on_added(struct managed_record *stored, rt_err err) {
+static void on_record_appended(struct managed_record *stored, rt_err err) {
     struct txn_append *append = rt_container_of(stored, struct txn_append, record);
     const struct txn_place place = {stored->ordinal, stored->index, stored->size};
     struct txn_log *log = append->log;
@@ -254,7 +256,9 @@ bool txn_log_append(struct txn_log *log, struct txn_append *append, const struct
     if (bytes.size > RECORD_BYTES_MAX) err = RT_ETOOBIG;
     append->payload = rt_slice_copy(rt_loop_slabs(log->context.loop), NULL, rt_buf_bytes(&bytes));
     rt_buf_fini(&bytes);
-    if (!err) err = managed_record_append(&log->writer, &append->record, append->payload, on_added);
+    if (!err)
+        err = managed_record_append(&log->writer, &append->record, append->payload,
+                                    on_record_appended);
     if (!err) return true;
     append_free(append);
     return false;
@@ -281,7 +285,7 @@ static void on_trimmed(struct managed_op *op, rt_err err) {
     op_end(rt_container_of(op, struct txn_log, op));
 }
 
-static void on_highest_stored(struct managed_op *op, rt_err err) {
+static void on_highest_sequence_stored(struct managed_op *op, rt_err err) {
     struct txn_log *log = rt_container_of(op, struct txn_log, op);
     if (err || log->closed || log->is_lost) return op_end(log);
     managed_ledger_trim(log->ledger, &log->op, log->trimmed, on_trimmed);
@@ -291,7 +295,7 @@ void txn_log_trim(struct txn_log *log, uint64_t next) {
     uint64_t consumed = managed_cursor_acks(log->cursor)->done;
     if (log->is_busy || log->is_lost || log->closed || consumed == log->trimmed || !next) return;
     log->trimmed = consumed;
-    highest_sequence_store(log, next, on_highest_stored);
+    highest_sequence_store(log, next, on_highest_sequence_stored);
 }
 
 // CLOSING

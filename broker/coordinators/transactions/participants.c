@@ -87,7 +87,7 @@ static struct txn_target *target_ensure(struct txn_participants *self,
     return target;
 }
 
-static void target_leave(struct txn_notice *notice) {
+static void notice_detach_from_target(struct txn_notice *notice) {
     struct txn_target *target = notice->target;
     notice->target = NULL;
     if (target->sent || !rt_list_is_empty(&target->waiting)) return;
@@ -100,8 +100,8 @@ static void target_leave(struct txn_notice *notice) {
 // ANSWERS
 
 // Several requests that were under way may fail at once. They count as one failure.
-static void target_failed(struct txn_target *target, const struct txn_notice *notice,
-                          const char *failure) {
+static void target_record_failure(struct txn_target *target, const struct txn_notice *notice,
+                                  const char *failure) {
     snprintf(target->trouble, sizeof(target->trouble), "%s", failure);
     if (rt_timer_is_armed(&target->retry)) return;
     if (++target->failures == REPORT_FAILURES)
@@ -123,7 +123,7 @@ void txn_sending_done(struct txn_notice *notice, const char *failure) {
     if (failure) {
         *(notice->commits ? &self->counts.commit_failures : &self->counts.abort_failures) += 1;
         rt_list_push_front(&target->waiting, &notice->link);
-        target_failed(target, notice, failure);
+        target_record_failure(target, notice, failure);
     } else {
         *(notice->commits ? &self->counts.committed : &self->counts.aborted) += 1;
         self->counts.pending--;
@@ -131,7 +131,7 @@ void txn_sending_done(struct txn_notice *notice, const char *failure) {
         target->trouble[0] = '\0';
         rt_timer_cancel(&target->retry);
         target_wake(target);
-        target_leave(notice);
+        notice_detach_from_target(notice);
         notice->done(notice);
     }
     notices_send(self);
@@ -162,7 +162,7 @@ void txn_notice_cancel(struct txn_notice *notice) {
     } else {
         rt_list_remove(&notice->link);
     }
-    target_leave(notice);
+    notice_detach_from_target(notice);
     notices_send(self);
 }
 

@@ -54,12 +54,12 @@ static void remote_maybe_close(struct txn_remote *self) {
 
 // REQUESTS
 
-static void *carrier_send(void *client, const char *topic,
-                          const struct client_topic_request_events *events, void *owner) {
+static void *topic_request_send(void *client, const char *topic,
+                                const struct client_topic_request_events *events, void *owner) {
     return client_topic_request_send(client, topic, events, owner);
 }
 
-static void carrier_cancel(void *request) {
+static void topic_request_cancel(void *request) {
     client_topic_request_cancel(request);
 }
 
@@ -68,21 +68,21 @@ static void *command_send(const struct txn_remote *self, const char *topic,
     return self->carrier.send(self->carrier.context, topic, events, owner);
 }
 
-static void sending_free(struct sending *sending) {
+static void notice_request_free(struct sending *sending) {
     struct txn_remote *self = sending->remote;
     rt_free(sending);
     self->sending_count--;
     remote_maybe_close(self);
 }
 
-static void sending_end(struct sending *sending, const char *failure) {
+static void notice_request_end(struct sending *sending, const char *failure) {
     struct txn_notice *notice = sending->base.notice;
-    sending_free(sending);
+    notice_request_free(sending);
     txn_sending_done(notice, failure);
 }
 
-static void notice_fill(const struct txn_notice *notice, uint64_t request_id,
-                        struct proto_pulsar_command *command) {
+static void end_txn_command_fill(const struct txn_notice *notice, uint64_t request_id,
+                                 struct proto_pulsar_command *command) {
     enum proto_pulsar_txn_action action =
         notice->commits ? PROTO_PULSAR_TXN_COMMIT : PROTO_PULSAR_TXN_ABORT;
     struct rt_bytes topic = rt_bytes_of(notice->topic);
@@ -119,7 +119,7 @@ static void notice_fill(const struct txn_notice *notice, uint64_t request_id,
 }
 
 static void command_fill(void *owner, uint64_t request_id, struct proto_pulsar_command *command) {
-    notice_fill(((const struct sending *)owner)->base.notice, request_id, command);
+    end_txn_command_fill(((const struct sending *)owner)->base.notice, request_id, command);
 }
 
 // Returns whether the topic cannot exist, and so has no transaction to end. Clients register topics
@@ -135,25 +135,25 @@ static bool is_topic_invalid(const char *topic, client_result result) {
     return is_too_long;
 }
 
-static void on_answer(void *owner, client_result result, const char *why,
-                      const struct proto_pulsar_command *answer) {
+static void on_notice_answer(void *owner, client_result result, const char *why,
+                             const struct proto_pulsar_command *answer) {
     const struct sending *sending = owner;
     (void)answer;
     char failure[160];
     if (is_topic_invalid(sending->base.notice->topic, result)) result = CLIENT_OK;
     snprintf(failure, sizeof(failure), "%s: %s", client_result_name(result), why);
-    sending_end(owner, result ? failure : NULL);
+    notice_request_end(owner, result ? failure : NULL);
 }
 
 static const struct client_topic_request_events request_events = {.fill = command_fill,
-                                                                  .done = on_answer};
+                                                                  .done = on_notice_answer};
 
 static void failure_report(struct rt_task *task) {
     struct sending *sending = rt_container_of(task, struct sending, failing);
     char failure[sizeof(sending->remote->why.text)];
-    if (sending->is_cancelled) return sending_free(sending);
+    if (sending->is_cancelled) return notice_request_free(sending);
     snprintf(failure, sizeof(failure), "%s", sending->remote->why.text);
-    sending_end(sending, failure);
+    notice_request_end(sending, failure);
 }
 
 static struct txn_sending *notice_send(struct txn_transport *transport, struct txn_notice *notice) {
@@ -171,13 +171,13 @@ static struct txn_sending *notice_send(struct txn_transport *transport, struct t
     return &sending->base;
 }
 
-static void cancel(struct txn_transport *transport, struct txn_sending *base) {
+static void notice_cancel(struct txn_transport *transport, struct txn_sending *base) {
     struct sending *sending = rt_container_of(base, struct sending, base);
     (void)transport;
     sending->is_cancelled = true;
     if (!sending->request) return;  // its task frees it
     sending->remote->carrier.cancel(sending->request);
-    sending_free(sending);
+    notice_request_free(sending);
 }
 
 // WAKING COORDINATORS
@@ -190,28 +190,29 @@ struct waking {
     struct txn_assigned assigned;
 };
 
-static void waking_free(struct waking *waking) {
+static void wake_request_free(struct waking *waking) {
     HASH_DEL(waking->remote->wakings, waking);
     rt_free(waking);
 }
 
-static void waking_fill(void *owner, uint64_t request_id, struct proto_pulsar_command *command) {
+static void wake_command_fill(void *owner, uint64_t request_id,
+                              struct proto_pulsar_command *command) {
     const struct waking *waking = owner;
     *command = (struct proto_pulsar_command){
         .type = PROTO_PULSAR_TC_CLIENT_CONNECT_REQUEST,
         .tc_connect = {.request_id = request_id, .tc_id = waking->coordinator}};
 }
 
-static void on_woken(void *owner, client_result result, const char *why,
-                     const struct proto_pulsar_command *answer) {
+static void on_wake_answer(void *owner, client_result result, const char *why,
+                           const struct proto_pulsar_command *answer) {
     (void)answer;
     (void)result;  // the next attempt comes soon
     (void)why;
-    waking_free(owner);
+    wake_request_free(owner);
 }
 
-static const struct client_topic_request_events waking_events = {.fill = waking_fill,
-                                                                 .done = on_woken};
+static const struct client_topic_request_events waking_events = {.fill = wake_command_fill,
+                                                                 .done = on_wake_answer};
 
 void txn_remote_wake(struct txn_remote *self, uint64_t coordinator) {
     struct waking *waking = NULL;
@@ -240,19 +241,20 @@ struct inquiry {
     struct rt_arena arena;
 };
 
-static void inquiry_free(struct inquiry *inquiry) {
+static void status_inquiry_free(struct inquiry *inquiry) {
     inquiry->remote->inquiry_count--;
     rt_list_remove(&inquiry->link);
     rt_arena_fini(&inquiry->arena);
     rt_free(inquiry);
 }
 
-static void abort_fill(void *owner, uint64_t request_id, struct proto_pulsar_command *command) {
-    notice_fill(&((const struct inquiry *)owner)->abort, request_id, command);
+static void abort_command_fill(void *owner, uint64_t request_id,
+                               struct proto_pulsar_command *command) {
+    end_txn_command_fill(&((const struct inquiry *)owner)->abort, request_id, command);
 }
 
-static void on_aborted(void *owner, client_result result, const char *why,
-                       const struct proto_pulsar_command *answer) {
+static void on_abort_answer(void *owner, client_result result, const char *why,
+                            const struct proto_pulsar_command *answer) {
     const struct txn_notice *abort = &((const struct inquiry *)owner)->abort;
     (void)answer;
     rt_log_warn("broker",
@@ -261,10 +263,11 @@ static void on_aborted(void *owner, client_result result, const char *why,
                 result ? "could not abort" : "aborted", abort->topic,
                 abort->subscription ? abort->subscription : "", (unsigned long long)abort->most,
                 (unsigned long long)abort->sequence, result ? why : "");
-    inquiry_free(owner);
+    status_inquiry_free(owner);
 }
 
-static void inquiry_fill(void *owner, uint64_t request_id, struct proto_pulsar_command *command) {
+static void status_inquiry_command_fill(void *owner, uint64_t request_id,
+                                        struct proto_pulsar_command *command) {
     const struct inquiry *inquiry = owner;
     *command = (struct proto_pulsar_command){
         .type = PROTO_PULSAR_ADD_PARTITION_TO_TXN,
@@ -278,9 +281,9 @@ static void inquiry_fill(void *owner, uint64_t request_id, struct proto_pulsar_c
 // Aborts the transaction if its coordinator does not know it. Apache's coordinators also answer
 // TransactionNotFound if the role is "neither the owner of the transaction nor a super user". That
 // counts as open, because without authorization they would accept the abort.
-static void on_inquired(void *owner, client_result result, const char *why,
-                        const struct proto_pulsar_command *answer) {
-    static const struct client_topic_request_events events = {abort_fill, on_aborted};
+static void on_status_inquiry_answer(void *owner, client_result result, const char *why,
+                                     const struct proto_pulsar_command *answer) {
+    static const struct client_topic_request_events events = {abort_command_fill, on_abort_answer};
     struct inquiry *inquiry = owner;
     bool is_away =
         result == CLIENT_REFUSED + (int)PROTO_PULSAR_ERR_TRANSACTION_COORDINATOR_NOT_FOUND;
@@ -293,11 +296,12 @@ static void on_inquired(void *owner, client_result result, const char *why,
         return;
     }
     if (is_away) txn_remote_wake(inquiry->remote, inquiry->abort.most);
-    inquiry_free(inquiry);
+    status_inquiry_free(inquiry);
 }
 
-void txn_remote_inquire(struct txn_remote *self, const struct txn_inquiry *asked) {
-    static const struct client_topic_request_events events = {inquiry_fill, on_inquired};
+void txn_remote_inquire_status(struct txn_remote *self, const struct txn_inquiry *asked) {
+    static const struct client_topic_request_events events = {status_inquiry_command_fill,
+                                                              on_status_inquiry_answer};
     if (!self->client || self->closed || self->inquiry_count >= INQUIRIES_MAX) return;
     struct inquiry *inquiry = RT_NEW(struct inquiry);
     inquiry->remote = self;
@@ -323,7 +327,7 @@ void txn_remote_inquire(struct txn_remote *self, const struct txn_inquiry *asked
 struct txn_remote *txn_remote_new(struct rt_loop *loop, const struct broker_config *config,
                                   const char *url, const char *url_tls) {
     struct txn_remote *self = RT_NEW(struct txn_remote);
-    self->transport = (struct txn_transport){.send = notice_send, .cancel = cancel};
+    self->transport = (struct txn_transport){.send = notice_send, .cancel = notice_cancel};
     self->loop = loop;
     rt_list_init(&self->inquiries);
     rt_err err =
@@ -333,7 +337,7 @@ struct txn_remote *txn_remote_new(struct rt_loop *loop, const struct broker_conf
     options.operation_timeout_ms = config->transactions.request_timeout_ms;
     if (!err)
         RT_IGNORE(client_open(loop, &options, &self->client, &self->why));  // requests report it
-    self->carrier = (struct txn_carrier){carrier_send, carrier_cancel, self->client};
+    self->carrier = (struct txn_carrier){topic_request_send, topic_request_cancel, self->client};
     return self;
 }
 
@@ -349,12 +353,12 @@ void txn_remote_close(struct txn_remote *self, struct rt_task *closed) {
     self->closed = closed;
     while (self->wakings) {
         self->carrier.cancel(self->wakings->request);
-        waking_free(self->wakings);
+        wake_request_free(self->wakings);
     }
     rt_list_each_safe (node, &self->inquiries) {
         struct inquiry *inquiry = rt_container_of(node, struct inquiry, link);
         self->carrier.cancel(inquiry->request);
-        inquiry_free(inquiry);
+        status_inquiry_free(inquiry);
     }
     remote_maybe_close(self);
 }

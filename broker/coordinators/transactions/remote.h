@@ -44,7 +44,7 @@ struct txn_inquiry {
 // Probes the coordinator by adding an empty list of topics to the transaction, and aborts it on the
 // topic if the coordinator does not know it. Makes one attempt; any other reply, or none, changes
 // nothing.
-void txn_remote_inquire(struct txn_remote *self, const struct txn_inquiry *asked);
+void txn_remote_inquire_status(struct txn_remote *self, const struct txn_inquiry *asked);
 
 // All requests must have been answered or cancelled.
 void txn_remote_close(struct txn_remote *self, struct rt_task *closed);

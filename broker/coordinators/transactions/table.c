@@ -64,7 +64,7 @@ static struct txn *txn_new(struct txn_table *table, const struct txn_record *rec
     return txn;
 }
 
-static void place_add(struct txn *txn, struct txn_place place) {
+static void record_position_add(struct txn *txn, struct txn_place place) {
     if (txn->place_count == txn->place_capacity) {
         txn->place_capacity = txn->place_capacity ? 2 * txn->place_capacity : 4;
         txn->places = rt_realloc(txn->places, txn->place_capacity * sizeof(*txn->places));
@@ -111,7 +111,7 @@ bool txn_has_participant(const struct txn *txn, struct rt_bytes topic,
 // Returns whether the record contradicts the transaction's status. Pulsar's brokers store a change
 // before checking it, so after a simultaneous timeout and END_TXN the log has both COMMITTING and
 // ABORTING. The first one counts.
-static bool is_refused(const struct txn *txn, const struct txn_record *record) {
+static bool record_contradicts_status(const struct txn *txn, const struct txn_record *record) {
     bool commits = txn->status == TXN_COMMITTING || txn->status == TXN_COMMITTED;
     bool to_commit = record->new_status == TXN_COMMITTING || record->new_status == TXN_COMMITTED;
     return record->kind == TXN_RECORD_UPDATE && txn->status != TXN_OPEN &&
@@ -124,8 +124,8 @@ struct txn *txn_table_apply(struct txn_table *table, const struct txn_record *re
     uint64_t last = record->has_last_sequence ? record->last_sequence : record->sequence;
     if (last + 1 > table->next) table->next = last + 1;  // `last` is -1 before the first one
     if (!txn && record->kind == TXN_RECORD_NEW) txn = txn_new(table, record);
-    if (!txn || is_refused(txn, record)) return NULL;
-    place_add(txn, place);
+    if (!txn || record_contradicts_status(txn, record)) return NULL;
+    record_position_add(txn, place);
     for (size_t i = 0; i < record->partition_count; i++)
         participant_add(txn, record->partitions[i], NULL);
     for (size_t i = 0; i < record->subscription_count; i++)
@@ -138,7 +138,7 @@ struct txn *txn_table_apply(struct txn_table *table, const struct txn_record *re
 
 // THE END
 
-static void outcomes_limit(struct txn_table *table, uint64_t now_ms) {
+static void old_outcomes_evict(struct txn_table *table, uint64_t now_ms) {
     while (table->outcomes && (HASH_COUNT(table->outcomes) > OUTCOMES_MAX ||
                                table->outcomes->ended_ms + OUTCOME_MS < now_ms))
         outcome_free(table, table->outcomes);
@@ -159,7 +159,7 @@ void txn_table_end(struct txn_table *table, struct txn *txn, uint64_t now_ms) {
     outcome->status = txn->status;
     outcome->client = txn->client;
     txn_free(table, txn);
-    outcomes_limit(table, now_ms);
+    old_outcomes_evict(table, now_ms);
 }
 
 const struct txn_outcome *txn_table_outcome(const struct txn_table *table, uint64_t sequence) {

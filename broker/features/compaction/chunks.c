@@ -26,25 +26,27 @@ static uint64_t digest_of(struct rt_bytes id) {
     return (uint64_t)rt_crc32c(0, id) << 32 | broker_key_hash(id);
 }
 
-static struct broker_begun *begun_find(const struct broker_chunks *chunks, struct rt_bytes id) {
+static struct broker_begun *open_message_find(const struct broker_chunks *chunks,
+                                              struct rt_bytes id) {
     struct broker_begun *begun = NULL;
     const uint64_t digest = digest_of(id);
     HASH_FIND(hh, chunks->begun, &digest, sizeof(digest), begun);
     return begun;
 }
 
-static void begun_free(struct broker_chunks *chunks, struct broker_begun *begun) {
+static void open_message_free(struct broker_chunks *chunks, struct broker_begun *begun) {
     HASH_DEL(chunks->begun, begun);
     rt_free(begun);
 }
 
-static void overflow_record(struct broker_chunks *chunks, struct rt_bytes id, uint64_t number,
-                            bool is_first, bool is_last) {
-    struct broker_begun *begun = begun_find(chunks, id);
+static void overflow_chunk_record(struct broker_chunks *chunks, struct rt_bytes id, uint64_t number,
+                                  bool is_first, bool is_last) {
+    struct broker_begun *begun = open_message_find(chunks, id);
     if (is_last && !is_first && !begun) (void)broker_ordinal_set_add(&chunks->headless, number);
-    if (is_last && begun) begun_free(chunks, begun);
+    if (is_last && begun) open_message_free(chunks, begun);
     if (is_last || !is_first || begun) return;
-    if (HASH_COUNT(chunks->begun) == BROKER_CHUNKS_BEGUN_MAX) begun_free(chunks, chunks->begun);
+    if (HASH_COUNT(chunks->begun) == BROKER_CHUNKS_BEGUN_MAX)
+        open_message_free(chunks, chunks->begun);
     begun = RT_NEW(struct broker_begun);
     begun->digest = digest_of(id);
     HASH_ADD(hh, chunks->begun, digest, sizeof(begun->digest), begun);
@@ -63,7 +65,7 @@ bool broker_chunks_add(struct broker_chunks *chunks, struct rt_bytes id, uint64_
     if (item) item->has_first |= is_first;
     size_t size = NUMBER_BYTES + (item ? 0 : ITEM_BYTES + 2 * id.size);
     if (!(item && is_last) && chunks->bytes + size > BROKER_CHUNKS_BYTES_MAX) {
-        if (!item) overflow_record(chunks, id, number, is_first, is_last);
+        if (!item) overflow_chunk_record(chunks, id, number, is_first, is_last);
         return false;
     }
     chunks->bytes += size;
@@ -81,7 +83,7 @@ bool broker_chunks_add(struct broker_chunks *chunks, struct rt_bytes id, uint64_
     return true;
 }
 
-bool broker_chunks_is_headless(const struct broker_chunks *chunks, uint64_t number) {
+bool broker_chunks_lacks_first_chunk(const struct broker_chunks *chunks, uint64_t number) {
     return broker_ordinal_set_has(&chunks->headless, number);
 }
 
@@ -107,7 +109,7 @@ void broker_chunks_finish(struct broker_chunks *chunks, struct broker_ordinal_se
         rt_buf_fini(&item->numbers);
         rt_free(item);
     }
-    while (chunks->begun) begun_free(chunks, chunks->begun);
+    while (chunks->begun) open_message_free(chunks, chunks->begun);
     broker_ordinal_set_clear(&chunks->headless);
     chunks->bytes = 0;
 }

@@ -33,7 +33,7 @@ bool broker_chunks_add(struct broker_chunks *chunks, struct rt_bytes id, uint64_
                        bool is_first, bool is_last);
 // Whether this is the last chunk of a message whose first chunk is gone. No client can read such a
 // message, so it must not replace another.
-bool broker_chunks_is_headless(const struct broker_chunks *chunks, uint64_t number);
+bool broker_chunks_lacks_first_chunk(const struct broker_chunks *chunks, uint64_t number);
 // Adds to `kept` all chunks whose last one is in it. Frees the memory.
 void broker_chunks_finish(struct broker_chunks *chunks, struct broker_ordinal_set *kept);
 

@@ -49,7 +49,7 @@ void broker_cleanup_index_keys(struct broker_cleanup *self, struct rt_bytes entr
         ++*number;
         if (!record.key.data)
             (void)broker_ordinal_set_add(&survivors->kept, *number);
-        else if (!broker_chunks_is_headless(chunks, *number))
+        else if (!broker_chunks_lacks_first_chunk(chunks, *number))
             broker_survivors_add(survivors, record.key, *number);
     }
 }
@@ -64,7 +64,7 @@ struct selection {
     bool needs_tombstones, keeps_expired_tombstone;
 };
 
-static int64_t compacted_at_of(const struct proto_pulsar_entry *entry) {
+static int64_t compacted_at_ms_of(const struct proto_pulsar_entry *entry) {
     struct rt_reader r = rt_reader_over(entry->broker_metadata);
     struct proto_pb_item item;
     while (proto_pb_next(&r, &item)) {
@@ -176,7 +176,7 @@ void broker_cleanup_write(struct broker_cleanup *self, const struct broker_clean
                                   .needs_tombstones = input->needs_tombstones};
     size_t begin = out->size;
     if (broker_entry_facts(input->entry, &selection.facts)) return;
-    selection.compacted_at_ms = compacted_at_of(&selection.facts.parts);
+    selection.compacted_at_ms = compacted_at_ms_of(&selection.facts.parts);
     records_select(self, input->survivors, number, &selection);
     self->excess_bytes -= (int64_t)input->entry.size + BROKER_CLEANUP_ENTRY_OVERHEAD;
     if (!selection.kept || self->excess_bytes >= 0 || !is_retained(self, &selection, input->offset))

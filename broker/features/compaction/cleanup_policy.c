@@ -90,8 +90,8 @@ static int64_t excess_bytes_of(const struct broker_compaction *compaction, int64
 // WHEN A RUN IS DUE
 
 // A ledger is open for at most half of the maximum lag (broker/topic/log_rules.c).
-static bool log_is_due(const struct broker_compaction *compaction,
-                       const struct broker_log_configs *configs) {
+static bool is_dirty_log_due(const struct broker_compaction *compaction,
+                             const struct broker_log_configs *configs) {
     const struct broker_topic *topic = compaction->feature.topic;
     const struct dirty_log dirty = dirty_log_of(compaction, configs->compaction_lag_min_ms);
     const struct broker_retention retention = broker_topic_retention(topic);
@@ -112,7 +112,8 @@ static bool age_is_due(const struct broker_compaction *compaction, int64_t time_
            is_older(topic, compaction->summary.made_ms, age_ms / SLACK_DIVISOR);
 }
 
-static bool ledger_is_due(const struct broker_compaction *compaction, int64_t tombstone_ms) {
+static bool is_compacted_ledger_due(const struct broker_compaction *compaction,
+                                    int64_t tombstone_ms) {
     const struct broker_cleanup_summary *summary = &compaction->summary;
     const struct broker_retention retention = broker_topic_retention(compaction->feature.topic);
     int64_t excess = excess_bytes_of(compaction, retention.bytes);
@@ -133,7 +134,8 @@ static int64_t start_offset_of(struct broker_topic *topic) {
 
 bool broker_cleanup_is_due(const struct broker_compaction *compaction) {
     const struct broker_log_configs configs = broker_topic_log_configs(compaction->feature.topic);
-    return (log_is_due(compaction, &configs) || ledger_is_due(compaction, configs.tombstone_ms)) &&
+    return (is_dirty_log_due(compaction, &configs) ||
+            is_compacted_ledger_due(compaction, configs.tombstone_ms)) &&
            start_offset_of(compaction->feature.topic) >= 0;
 }
 

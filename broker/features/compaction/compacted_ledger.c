@@ -63,7 +63,7 @@ static void reading_finish(struct reading *reading, rt_err err) {
 
 static void search_continue(struct reading *reading);
 
-static void on_probe(struct ledger_read *read, rt_err err) {
+static void on_search_probe_read(struct ledger_read *read, rt_err err) {
     struct reading *reading = rt_container_of(read, struct reading, read);
     struct proto_ml_position position = {-1, -1};
     struct rt_bytes message;
@@ -110,7 +110,7 @@ static rt_err entries_decode(struct reading *reading) {
     return RT_OK;
 }
 
-static void on_read(struct ledger_read *read, rt_err err) {
+static void on_entries_read(struct ledger_read *read, rt_err err) {
     struct reading *reading = rt_container_of(read, struct reading, read);
     if (!err) err = entries_decode(reading);
     if (err) managed_read_fini(reading->into);
@@ -123,7 +123,8 @@ static void search_continue(struct reading *reading) {
     reading->read = (struct ledger_read){.first = at, .count_max = 1};
     if (is_found) reading->read.count_max = reading->count_max;
     if (is_found) reading->read.size_max = reading->into->size_max;
-    ledger_read(reading->compacted->ledger, &reading->read, is_found ? on_read : on_probe);
+    ledger_read(reading->compacted->ledger, &reading->read,
+                is_found ? on_entries_read : on_search_probe_read);
 }
 
 // Estimates the size of the wanted entries by the mean size of the ledger's entries.
@@ -189,7 +190,7 @@ static void open_end(struct broker_compacted_open *open, rt_err err) {
     open->done(open, err);
 }
 
-static void on_last(struct managed_read *read, rt_err err) {
+static void on_last_entry_read(struct managed_read *read, rt_err err) {
     struct broker_compacted_open *open = rt_container_of(read, struct broker_compacted_open, last);
     struct broker_compacted *compacted = open->compacted;
     if (err) return open_end(open, err);
@@ -198,7 +199,7 @@ static void on_last(struct managed_read *read, rt_err err) {
     open_end(open, RT_OK);
 }
 
-static void on_opened(struct ledger_open *ledger, rt_err err) {
+static void on_ledger_opened(struct ledger_open *ledger, rt_err err) {
     struct broker_compacted_open *open =
         rt_container_of(ledger, struct broker_compacted_open, open);
     struct broker_compacted *compacted = open->compacted;
@@ -214,7 +215,7 @@ static void on_opened(struct ledger_open *ledger, rt_err err) {
     compacted->last_index = -1;
     if (!compacted->count) return open_end(open, RT_OK);
     open->last = (struct managed_read){.count_max = 1};
-    broker_compacted_read_at(compacted, &open->last, compacted->count - 1, on_last);
+    broker_compacted_read_at(compacted, &open->last, compacted->count - 1, on_last_entry_read);
 }
 
 void broker_compacted_open(const struct managed_context *context,
@@ -225,5 +226,6 @@ void broker_compacted_open(const struct managed_context *context,
     open->compacted = RT_NEW(struct broker_compacted);
     *open->compacted = (struct broker_compacted){
         .refs = 1, .context = context, .spans = spans, .account = account};
-    ledger_open(context->ledgers, &open->open, id, (struct rt_bytes){0}, LEDGER_RECOVER, on_opened);
+    ledger_open(context->ledgers, &open->open, id, (struct rt_bytes){0}, LEDGER_RECOVER,
+                on_ledger_opened);
 }

@@ -32,22 +32,23 @@ static struct broker_compaction *compaction_ensure(struct broker_topic *topic) {
     return self;
 }
 
-static bool is_on(const struct broker_topic *topic) {
+static bool is_compaction_enabled(const struct broker_topic *topic) {
     return topic->name.is_persistent &&
            (topic->settings.compaction_bytes || broker_name_is_system(&topic->name));
 }
 
-static void advance(struct broker_compaction *self);
+static void run_begin_if_ready(struct broker_compaction *self);
 
 // THE COMPACTED LEDGER. Loading the topic waits for the first attempt to open it. After that,
 // subscriptions with readCompacted wait until it is open.
 
-static void compacted_set(struct broker_compaction *self, struct broker_compacted *compacted) {
+static void compacted_ledger_set(struct broker_compaction *self,
+                                 struct broker_compacted *compacted) {
     if (self->compacted) broker_compacted_drop(self->compacted);
     self->compacted = compacted;
 }
 
-static void on_open(struct broker_compacted_open *open, rt_err err) {
+static void on_compacted_ledger_opened(struct broker_compacted_open *open, rt_err err) {
     struct broker_compaction *self = rt_container_of(open, struct broker_compaction, open);
     struct broker_topic *topic = self->feature.topic;
     self->is_opening = false;
@@ -72,21 +73,21 @@ static void on_open(struct broker_compacted_open *open, rt_err err) {
         if (err != RT_ENOTFOUND && topic->state != BROKER_TOPIC_CLOSING)
             rt_timer_retry(&self->retry, RT_RETRY_NORMAL);
     } else if (open->compacted->id == self->named) {
-        compacted_set(self, open->compacted);
+        compacted_ledger_set(self, open->compacted);
     } else {
         broker_compacted_drop(open->compacted);  // the cursor was deleted meanwhile
     }
     if (topic->state == BROKER_TOPIC_READY) broker_topic_wake(topic);
-    advance(self);
+    run_begin_if_ready(self);
     broker_topic_drop(topic);
 }
 
 static void on_ownership_checked(struct broker_ownership_check *check, rt_err err) {
     struct broker_compaction *self = rt_container_of(check, struct broker_compaction, check);
     struct broker_topic *topic = self->feature.topic;
-    if (err) return on_open(&self->open, err);
+    if (err) return on_compacted_ledger_opened(&self->open, err);
     broker_compacted_open(&topic->topics->storage->context, managed_ledger_spans(topic->log),
-                          topic->account, &self->open, check->ledger, on_open);
+                          topic->account, &self->open, check->ledger, on_compacted_ledger_opened);
 }
 
 static void current_ledger_open(struct broker_compaction *self) {
@@ -114,12 +115,12 @@ struct deletion {
     struct broker_ownership_check check;
 };
 
-static void on_cleaned(struct managed_op *op, rt_err err) {
+static void on_ledger_list_cleaned(struct managed_op *op, rt_err err) {
     struct broker_compaction *self = rt_container_of(op, struct broker_compaction, cleaning);
     struct broker_topic *topic = self->feature.topic;
     (void)err;  // another broker owns the topic, and does the same
     self->is_cleaning = false;
-    advance(self);
+    run_begin_if_ready(self);
     broker_topic_drop(topic);
 }
 
@@ -127,14 +128,14 @@ static void deletions_end(struct broker_compaction *self) {
     struct broker_topic *topic = self->feature.topic;
     if (self->has_leftovers || !self->is_cleaning || topic->state != BROKER_TOPIC_READY) {
         self->is_cleaning = false;
-        return advance(self);
+        return run_begin_if_ready(self);
     }
     broker_topic_hold(topic);
     managed_ledger_set_property(topic->log, &self->cleaning, rt_bytes_of(BROKER_COMPACTION_LEDGERS),
-                                (struct rt_bytes){0}, on_cleaned);
+                                (struct rt_bytes){0}, on_ledger_list_cleaned);
 }
 
-static void on_deleted(struct ledger_op *op, rt_err err) {
+static void on_former_ledger_deleted(struct ledger_op *op, rt_err err) {
     struct deletion *deletion = rt_container_of(op, struct deletion, op);
     struct broker_compaction *self = deletion->self;
     struct broker_topic *topic = self->feature.topic;
@@ -151,11 +152,11 @@ static void on_deleted(struct ledger_op *op, rt_err err) {
 }
 
 // Another topic's ledger is not deleted, but only removed from the list.
-static void on_former_checked(struct broker_ownership_check *check, rt_err err) {
+static void on_former_ledger_checked(struct broker_ownership_check *check, rt_err err) {
     struct deletion *deletion = rt_container_of(check, struct deletion, check);
-    if (err) return on_deleted(&deletion->op, err == RT_EREFUSED ? RT_OK : err);
+    if (err) return on_former_ledger_deleted(&deletion->op, err == RT_EREFUSED ? RT_OK : err);
     ledger_delete(check->topic->topics->storage->context.ledgers, &deletion->op, check->ledger,
-                  on_deleted);
+                  on_former_ledger_deleted);
 }
 
 static void ledger_discard(struct broker_compaction *self, int64_t id) {
@@ -164,13 +165,13 @@ static void ledger_discard(struct broker_compaction *self, int64_t id) {
     struct deletion *deletion = RT_NEW(struct deletion);
     deletion->self = self;
     deletion->check = (struct broker_ownership_check){
-        .topic = topic, .ledger = id, .accepts_unnamed = true, .done = on_former_checked};
+        .topic = topic, .ledger = id, .accepts_unnamed = true, .done = on_former_ledger_checked};
     self->deletions++;
     broker_topic_hold(topic);
     broker_ownership_check(&deletion->check);
 }
 
-static void leftovers_clean(struct broker_compaction *self) {
+static void leftover_ledgers_delete(struct broker_compaction *self) {
     struct rt_bytes ids = broker_compaction_ledgers(self->feature.topic);
     int64_t id = -1;
     if (!ids.size || self->is_cleaning) return;
@@ -211,7 +212,7 @@ void broker_compaction_run_end(struct broker_compaction *self, rt_err err, const
     self->adoption = NULL;
     if (adoption) adoption->done(adoption, err);
     if (topic->state == BROKER_TOPIC_READY) {
-        leftovers_clean(self);
+        leftover_ledgers_delete(self);
         broker_topic_wake(topic);
         if (self->replaces_log && !err) broker_topic_trim(topic);
     }
@@ -219,7 +220,7 @@ void broker_compaction_run_end(struct broker_compaction *self, rt_err err, const
     broker_topic_drop(topic);
 }
 
-static void on_stored(struct managed_op *op, rt_err err) {
+static void on_cursor_stored(struct managed_op *op, rt_err err) {
     struct broker_compaction *self = rt_container_of(op, struct broker_compaction, op);
     const struct broker_compaction_run *run = self->run;
     self->is_storing = false;
@@ -243,7 +244,8 @@ static void on_stored(struct managed_op *op, rt_err err) {
     broker_compaction_run_end(self, RT_OK, "");
 }
 
-static void numbers_set(struct managed_cursor *cursor, const struct broker_compaction_run *run) {
+static void cursor_properties_set(struct managed_cursor *cursor,
+                                  const struct broker_compaction_run *run) {
     struct proto_ml_number numbers[NUMBERS_MAX + BROKER_CLEANUP_NUMBERS];
     struct broker_cleanup_summary former;
     size_t count, kept = 0;
@@ -263,7 +265,7 @@ static void numbers_set(struct managed_cursor *cursor, const struct broker_compa
 
 // Consumers get the new ledger from now on. The former one is deleted once the cursor names the new
 // one on disk.
-static void on_new_open(struct broker_compacted_open *open, rt_err err) {
+static void on_new_ledger_opened(struct broker_compacted_open *open, rt_err err) {
     struct broker_compaction *self = rt_container_of(open, struct broker_compaction, open);
     self->is_opening = false;
     if (!err && !self->cursor) {
@@ -272,14 +274,14 @@ static void on_new_open(struct broker_compacted_open *open, rt_err err) {
         err = RT_ECANCELED;
     }
     if (err) return broker_compaction_run_end(self, err, "The new ledger could not be opened");
-    compacted_set(self, open->compacted);
+    compacted_ledger_set(self, open->compacted);
     struct managed_cursor *cursor = self->cursor->cursor;
     self->is_storing = true;
     self->replaces_log = self->run->is_cleanup;
-    numbers_set(cursor, self->run);
+    cursor_properties_set(cursor, self->run);
     managed_cursor_pin_numbers(cursor);
     (void)broker_subscription_pass(self->cursor, self->run->stream.end);  // may be unchanged
-    managed_cursor_flush(cursor, &self->op, on_stored);
+    managed_cursor_flush(cursor, &self->op, on_cursor_stored);
     broker_topic_wake(self->feature.topic);
 }
 
@@ -296,7 +298,7 @@ void broker_compaction_adopt_output(struct broker_compaction *self) {
     struct broker_topic *topic = self->feature.topic;
     self->is_opening = true;
     broker_compacted_open(&topic->topics->storage->context, managed_ledger_spans(topic->log),
-                          topic->account, &self->open, self->run->output.id, on_new_open);
+                          topic->account, &self->open, self->run->output.id, on_new_ledger_opened);
 }
 
 static void on_run_done(struct broker_compaction_run *run, rt_err err) {
@@ -333,7 +335,7 @@ static rt_err run_plan(const struct broker_compaction *self, struct broker_compa
 // because that ledger may have had a newer value or a tombstone for an earlier key. So the cursor
 // skips the entries before the gap. A run begins after them once all subscriptions have passed
 // them, or with cleanup.policy once they are trimmed.
-static void gap_await(struct broker_compaction *self) {
+static void run_end_at_log_gap(struct broker_compaction *self) {
     uint64_t last_before = managed_ledger_last_before_gap(self->feature.topic->log);
     (void)broker_subscription_pass(self->cursor, last_before);  // may be unchanged
     broker_compaction_run_end(self, RT_EBUSY,
@@ -359,7 +361,7 @@ static void run_begin(struct broker_compaction *self) {
     }
     if (managed_ledger_has_gap_from(topic->log, run->stream.first)) {
         rt_free(run);
-        return gap_await(self);
+        return run_end_at_log_gap(self);
     }
     self->run = run;
     run->stream.topic = topic;
@@ -372,34 +374,35 @@ static void run_begin(struct broker_compaction *self) {
     broker_compaction_run_begin(run);
 }
 
-static void on_cursor(struct broker_wait *wait, rt_err err) {
+static void on_cursor_created(struct broker_wait *wait, rt_err err) {
     struct broker_compaction *self = rt_container_of(wait, struct broker_compaction, wait);
     self->is_creating = false;
     if (err && self->is_due) {
         self->is_due = false;
         return broker_compaction_run_end(self, err, "The cursor __compaction could not be created");
     }
-    advance(self);
+    run_begin_if_ready(self);
 }
 
 static void cursor_create(struct broker_compaction *self) {
     struct broker_topic *topic = self->feature.topic;
     if (self->cursor || self->is_creating || topic->state != BROKER_TOPIC_READY) return;
     self->is_creating = true;
-    self->wait.done = on_cursor;
+    self->wait.done = on_cursor_created;
     broker_topic_subscribe(topic, rt_bytes_of(BROKER_COMPACTION_CURSOR),
                            broker_ledger_list_first(managed_ledger_spans(topic->log)), &self->wait);
 }
 
-static void on_settled(struct broker_topic *topic, const struct replication_settled *settled) {
+static void on_replication_settled(struct broker_topic *topic,
+                                   const struct replication_settled *settled) {
     struct broker_compaction *self = broker_compaction_of(topic);
     self->settling = NULL;
     if (settled) self->settled[1] = *settled;
-    advance(self);
+    run_begin_if_ready(self);
 }
 
 // Begins the run that is due, when the cursor exists and nothing else is under way.
-static void advance(struct broker_compaction *self) {
+static void run_begin_if_ready(struct broker_compaction *self) {
     if (!self->is_due || self->is_creating || self->is_opening || self->is_cleaning ||
         self->settling)
         return;
@@ -407,7 +410,7 @@ static void advance(struct broker_compaction *self) {
     if (is_ready && !self->cursor) return cursor_create(self);
     if (is_ready && !self->has_asked) {
         self->has_asked = true;
-        self->settling = replication_settling_start(self->feature.topic, on_settled);
+        self->settling = replication_settling_start(self->feature.topic, on_replication_settled);
         if (self->settling) return;
     }
     self->is_due = self->has_asked = false;
@@ -419,7 +422,7 @@ static void advance(struct broker_compaction *self) {
 void broker_compaction_begin_turn(struct broker_compaction *self) {
     broker_topic_hold(self->feature.topic);
     self->is_due = true;
-    advance(self);
+    run_begin_if_ready(self);
 }
 
 rt_err broker_compaction_start(struct broker_topic *topic) {
@@ -433,7 +436,7 @@ rt_err broker_compaction_start(struct broker_topic *topic) {
 
 bool broker_compaction_is_due(const struct broker_topic *topic) {
     const struct broker_compaction *self = broker_compaction_of(topic);
-    if (!is_on(topic) || topic->state != BROKER_TOPIC_READY) return false;
+    if (!is_compaction_enabled(topic) || topic->state != BROKER_TOPIC_READY) return false;
     if (self && self->stats.status == BROKER_COMPACTION_RUNNING) return false;
     if (broker_cleanup_is_on(topic) || (self && self->replaces_log)) return false;
     uint64_t bytes = self && self->cursor ? broker_stats_backlog_bytes(self->cursor)
@@ -475,7 +478,7 @@ static void before_subscription_close(struct broker_subscription *subscription, 
     if (!deletes) return;
     self->replaces_log = false;
     self->summary = (struct broker_cleanup_summary){0};
-    compacted_set(self, NULL);
+    compacted_ledger_set(self, NULL);
     ledger_discard(self, self->named);
     self->named = -1;
 }
@@ -502,14 +505,16 @@ static bool reject_consumer(const struct broker_subscription *subscription,
 static void on_settings_change(struct broker_topic *topic) {
     struct broker_compaction *self = broker_compaction_of(topic);
     bool is_cleanup = broker_cleanup_is_on(topic);
-    if (!self && !is_on(topic) && !is_cleanup && !broker_compaction_ledgers(topic).size) return;
+    if (!self && !is_compaction_enabled(topic) && !is_cleanup &&
+        !broker_compaction_ledgers(topic).size)
+        return;
     if (!self) self = compaction_ensure(topic);
-    if (is_on(topic)) cursor_create(self);
+    if (is_compaction_enabled(topic)) cursor_create(self);
     if (self->run && self->run->is_cleanup &&
         !broker_cleanup_is_current(topic, &self->run->cleanup))
         broker_compaction_run_cancel(self->run);
     broker_compaction_follow_policy(self);
-    if (!self->run && !self->is_due) leftovers_clean(self);
+    if (!self->run && !self->is_due) leftover_ledgers_delete(self);
 }
 
 static void on_topic_close(struct broker_feature *feature, bool deletes) {
@@ -526,7 +531,7 @@ static void destroy(struct broker_feature *feature) {
     assert(!self->run);
     rt_timer_cancel(&self->cleanup_check);
     rt_timer_cancel(&self->retry);
-    compacted_set(self, NULL);
+    compacted_ledger_set(self, NULL);
     rt_free(self);
 }
 
@@ -536,7 +541,7 @@ static void destroy(struct broker_feature *feature) {
 // trimmed: the policies in __change_events have no other cursor.
 static bool limit_trim(struct broker_feature *feature, uint64_t *consumed) {
     struct broker_compaction *self = rt_container_of(feature, struct broker_compaction, feature);
-    if (!self->cursor && is_on(feature->topic)) {
+    if (!self->cursor && is_compaction_enabled(feature->topic)) {
         cursor_create(self);
         return false;
     }
@@ -565,5 +570,5 @@ const struct broker_feature_kind broker_feature_compaction = {
     .destroy = destroy,
     .limit_trim = limit_trim,
     .last_discardable_entry = last_discardable_entry,
-    .is_dispatch_paused = broker_compaction_waits,
+    .is_dispatch_paused = broker_compaction_is_dispatch_paused,
     .override_read = broker_compaction_try_read};

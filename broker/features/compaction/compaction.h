@@ -85,8 +85,8 @@ rt_err broker_compaction_adopt(struct broker_subscription *subscription, int64_t
 // Finds the last message up to the ordinal `last` for a consumer with readCompacted, if it is in
 // the compacted ledger. Returns false if the caller must look in the log. `position` is -1:-1 if
 // there is no message. `index` is its index within its batch, or -1.
-bool broker_compaction_last(const struct broker_topic *topic, uint64_t last,
-                            struct proto_ml_position *position, int32_t *index);
+bool broker_compaction_find_last_message(const struct broker_topic *topic, uint64_t last,
+                                         struct proto_ml_position *position, int32_t *index);
 
 // Whether the topic was compacted by cleanup.policy. Then readers by offset get the compacted
 // ledger in place of the log up to the cursor, and that part of the log is deleted.
@@ -94,7 +94,7 @@ bool broker_compaction_replaces_log(const struct broker_topic *topic);
 
 // For a cursor that reads the compacted ledger by itself before the log: acknowledges the part of
 // the log that this ledger replaces, if any.
-void broker_compaction_pass_replaced(struct broker_subscription *subscription);
+void broker_compaction_ack_replaced_log(struct broker_subscription *subscription);
 
 // Returns why clients and operators may neither move nor delete the subscription, or NULL.
 const char *broker_compaction_refusal_reason(const struct broker_subscription *subscription);
@@ -124,8 +124,8 @@ void broker_compaction_follow_policy(struct broker_compaction *compaction);
 void broker_compaction_check_policy(struct rt_timer *cleanup_check);
 // Returns NULL if the topic never had a compaction.
 struct broker_compaction *broker_compaction_of(const struct broker_topic *topic);
-bool broker_compaction_waits(const struct broker_feature *feature,
-                             const struct broker_subscription *subscription);
+bool broker_compaction_is_dispatch_paused(const struct broker_feature *feature,
+                                          const struct broker_subscription *subscription);
 bool broker_compaction_try_read(struct broker_feature *feature,
                                 const struct broker_subscription *subscription,
                                 struct managed_read *read, managed_read_done_fn *done);

@@ -4,7 +4,7 @@
 #include "broker/features/compaction/compaction.h"
 #include "broker/storage/log/thinning.h"
 
-static void on_checked(struct broker_ownership_check *check, rt_err err) {
+static void on_ledger_ownership_checked(struct broker_ownership_check *check, rt_err err) {
     struct broker_compaction *self = rt_container_of(check, struct broker_compaction, check);
     if (!err) return broker_compaction_adopt_output(self);
     self->is_opening = false;
@@ -35,8 +35,8 @@ rt_err broker_compaction_adopt(struct broker_subscription *subscription, int64_t
     broker_topic_hold(topic);
     self->adoption = ending;
     self->is_opening = true;
-    self->check =
-        (struct broker_ownership_check){.topic = topic, .ledger = ledger, .done = on_checked};
+    self->check = (struct broker_ownership_check){
+        .topic = topic, .ledger = ledger, .done = on_ledger_ownership_checked};
     broker_ownership_check(&self->check);
     return RT_OK;
 }

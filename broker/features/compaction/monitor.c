@@ -34,7 +34,7 @@ static struct monitor *monitor_of(const struct broker_topics *topics) {
 
 // THE QUEUE
 
-static void next_run(struct rt_task *task) {
+static void next_compaction_run(struct rt_task *task) {
     struct monitor *self = rt_container_of(task, struct monitor, task);
     struct broker_topics *topics = self->common.topics;
     self->is_starting = false;
@@ -48,18 +48,18 @@ static void next_run(struct rt_task *task) {
     broker_topics_drop(topics);
 }
 
-static void start_next(struct monitor *self) {
+static void next_compaction_schedule(struct monitor *self) {
     if (self->is_starting || self->current || rt_list_is_empty(&self->waiting)) return;
     self->is_starting = true;
     broker_topics_hold(self->common.topics);
-    rt_task_init(&self->task, next_run, "broker.compactions");
+    rt_task_init(&self->task, next_compaction_run, "broker.compactions");
     rt_defer(self->common.topics->loop, &self->task);
 }
 
 void broker_compaction_queue(struct broker_compaction *compaction) {
     struct monitor *self = monitor_of(compaction->feature.topic->topics);
     rt_list_push_back(&self->waiting, &compaction->queued);
-    start_next(self);
+    next_compaction_schedule(self);
 }
 
 void broker_compaction_unqueue(struct broker_compaction *compaction) {
@@ -67,7 +67,7 @@ void broker_compaction_unqueue(struct broker_compaction *compaction) {
     rt_list_remove(&compaction->queued);
     if (!self) return;
     if (self->current == compaction) self->current = NULL;
-    start_next(self);
+    next_compaction_schedule(self);
 }
 
 // CLEANUP.POLICY

@@ -45,7 +45,7 @@ static void ledger_ids_store(struct broker_compaction_output *self, managed_op_d
                                 done);
 }
 
-static void on_ledger_unlisted(struct managed_op *op, rt_err err) {
+static void on_ledger_id_removed(struct managed_op *op, rt_err err) {
     struct broker_compaction_output *self =
         rt_container_of(op, struct broker_compaction_output, naming);
     self->done(self, err ? err : RT_EEXIST);
@@ -53,17 +53,17 @@ static void on_ledger_unlisted(struct managed_op *op, rt_err err) {
 
 // RT_EEXIST means that another client has chosen the same id for a ledger, which must not be
 // deleted.
-static void on_created(struct ledger_open *open, rt_err err) {
+static void on_ledger_created(struct ledger_open *open, rt_err err) {
     struct broker_compaction_output *self =
         rt_container_of(open, struct broker_compaction_output, open);
     if (!err) self->ledger = open->ledger;
     if (err != RT_EEXIST) return self->done(self, err);
     self->id = -1;
-    ledger_ids_store(self, on_ledger_unlisted);
+    ledger_ids_store(self, on_ledger_id_removed);
 }
 
 // The compacted ledger may be the only copy of its messages, so it is replicated like the log.
-static void on_ledger_listed(struct managed_op *op, rt_err err) {
+static void on_ledger_id_stored(struct managed_op *op, rt_err err) {
     struct broker_compaction_output *self =
         rt_container_of(op, struct broker_compaction_output, naming);
     const struct broker_topic *topic = self->topic;
@@ -81,19 +81,19 @@ static void on_ledger_listed(struct managed_op *op, rt_err err) {
     const struct managed_origin origin = {managed_ledger_path(topic->log),
                                           MANAGED_ORIGIN_ANY_VERSION};
     managed_origin_create(ledgers_of(self), &self->open, recipe, custom,
-                          sizeof(custom) / sizeof(custom[0]), origin, on_created);
+                          sizeof(custom) / sizeof(custom[0]), origin, on_ledger_created);
 }
 
-static void on_id(struct ledger_store_op *op, rt_err err) {
+static void on_ledger_id_allocated(struct ledger_store_op *op, rt_err err) {
     struct broker_compaction_output *self =
         rt_container_of(op, struct broker_compaction_output, id_op);
     if (err) return self->done(self, err);
     self->id = op->ledger;
     leftovers_collect(self);
-    ledger_ids_store(self, on_ledger_listed);
+    ledger_ids_store(self, on_ledger_id_stored);
 }
 
-static void busy_fire(struct rt_timer *timer);
+static void add_retry_fire(struct rt_timer *timer);
 
 void broker_compaction_output_create(struct broker_compaction_output *self,
                                      struct proto_ml_position last, int64_t former) {
@@ -104,8 +104,9 @@ void broker_compaction_output_create(struct broker_compaction_output *self,
     proto_pb_encode(&proto_pulsar_id_message, &id, &w);
     self->id = -1;
     self->former = former;
-    rt_timer_init(&self->retry, self->topic->loop, busy_fire, "broker.compacted_entry");
-    ledger_store_next_id(self->topic->topics->storage->context.store, &self->id_op, on_id);
+    rt_timer_init(&self->retry, self->topic->loop, add_retry_fire, "broker.compacted_entry");
+    ledger_store_next_id(self->topic->topics->storage->context.store, &self->id_op,
+                         on_ledger_id_allocated);
 }
 
 // WRITING
@@ -127,7 +128,7 @@ static void latency_record(struct broker_compaction_output *self, uint64_t since
     self->latency_us += took_us;
 }
 
-static void on_added(struct ledger_add *op, rt_err err) {
+static void on_entry_added(struct ledger_add *op, rt_err err) {
     struct add *add = rt_container_of(op, struct add, add);
     struct broker_compaction_output *self = add->output;
     latency_record(self, add->since_ns);
@@ -149,7 +150,7 @@ bool broker_compaction_output_is_full(struct broker_compaction_output *self) {
 }
 
 // Retries an entry that had to wait because producers' entries go to the bookies first.
-static void busy_fire(struct rt_timer *timer) {
+static void add_retry_fire(struct rt_timer *timer) {
     struct broker_compaction_output *self =
         rt_container_of(timer, struct broker_compaction_output, retry);
     struct rt_slice entry = self->busy;
@@ -168,7 +169,7 @@ void broker_compaction_output_add(struct broker_compaction_output *self, struct 
     struct add *add = RT_NEW(struct add);
     *add = (struct add){
         .output = self, .size = entry.size, .since_ns = rt_loop_now(self->topic->loop)};
-    rt_err err = ledger_append(self->ledger, &add->add, entry, on_added);
+    rt_err err = ledger_append(self->ledger, &add->add, entry, on_entry_added);
     if (err) rt_free(add);
     if (err == RT_EBUSY) {
         self->busy = rt_slice_hold(entry);
@@ -184,7 +185,7 @@ void broker_compaction_output_add(struct broker_compaction_output *self, struct 
 
 // CLOSING AND DELETING
 
-static void on_deleted(struct ledger_op *op, rt_err err) {
+static void on_ledger_deleted(struct ledger_op *op, rt_err err) {
     struct broker_compaction_output *self =
         rt_container_of(op, struct broker_compaction_output, op);
     if (err && err != RT_ENOTFOUND)
@@ -194,7 +195,7 @@ static void on_deleted(struct ledger_op *op, rt_err err) {
     self->done(self, self->err);
 }
 
-static void on_closed(struct ledger_op *op, rt_err err) {
+static void on_ledger_closed(struct ledger_op *op, rt_err err) {
     struct broker_compaction_output *self =
         rt_container_of(op, struct broker_compaction_output, op);
     self->err = err;
@@ -211,10 +212,10 @@ static void close_if_drained(struct broker_compaction_output *self) {
         self->busy = (struct rt_slice){0};
     }
     if (self->adds || self->busy.size) return;
-    if (!self->err) return ledger_close(self->ledger, &self->op, on_closed);
+    if (!self->err) return ledger_close(self->ledger, &self->op, on_ledger_closed);
     if (self->ledger) ledger_free(self->ledger);
     self->ledger = NULL;
-    ledger_delete(ledgers_of(self), &self->op, self->id, on_deleted);
+    ledger_delete(ledgers_of(self), &self->op, self->id, on_ledger_deleted);
 }
 
 void broker_compaction_output_close(struct broker_compaction_output *self) {

@@ -16,7 +16,7 @@ static bool is_of_topic(const struct proto_ledger_metadata *metadata,
     return is_same;
 }
 
-static void on_metadata(struct ledger_store_op *op, rt_err err) {
+static void on_ledger_metadata_read(struct ledger_store_op *op, rt_err err) {
     struct broker_ownership_check *check = rt_container_of(op, struct broker_ownership_check, op);
     if (!err && !is_of_topic(op->metadata, check->topic) &&
         !(check->accepts_unnamed && !op->metadata->custom_count))
@@ -28,5 +28,5 @@ static void on_metadata(struct ledger_store_op *op, rt_err err) {
 void broker_ownership_check(struct broker_ownership_check *check) {
     check->arena = (struct rt_arena){0};
     ledger_store_read(check->topic->topics->storage->context.store, &check->op, check->ledger,
-                      &check->arena, NULL, on_metadata);
+                      &check->arena, NULL, on_ledger_metadata_read);
 }

@@ -6,8 +6,8 @@ struct broker_compaction *broker_compaction_of(const struct broker_topic *topic)
     return feature ? rt_container_of(feature, struct broker_compaction, feature) : NULL;
 }
 
-bool broker_compaction_waits(const struct broker_feature *feature,
-                             const struct broker_subscription *subscription) {
+bool broker_compaction_is_dispatch_paused(const struct broker_feature *feature,
+                                          const struct broker_subscription *subscription) {
     const struct broker_compaction *self =
         rt_container_of(feature, const struct broker_compaction, feature);
     if (!subscription->place) return false;
@@ -38,8 +38,8 @@ bool broker_compaction_try_read(struct broker_feature *feature,
     return false;
 }
 
-bool broker_compaction_last(const struct broker_topic *topic, uint64_t last,
-                            struct proto_ml_position *position, int32_t *index) {
+bool broker_compaction_find_last_message(const struct broker_topic *topic, uint64_t last,
+                                         struct proto_ml_position *position, int32_t *index) {
     const struct broker_compaction *self = broker_compaction_of(topic);
     if (!self || !self->compacted || !self->cursor) return false;
     *position = self->compacted->last;
@@ -52,7 +52,7 @@ bool broker_compaction_replaces_log(const struct broker_topic *topic) {
     return self && self->cursor && self->replaces_log;
 }
 
-void broker_compaction_pass_replaced(struct broker_subscription *subscription) {
+void broker_compaction_ack_replaced_log(struct broker_subscription *subscription) {
     const struct broker_compaction *self = broker_compaction_of(subscription->topic);
     if (!broker_compaction_replaces_log(subscription->topic) || !self->summary.made_ms) return;
     if (self->kept > broker_subscription_acks(subscription)->done)

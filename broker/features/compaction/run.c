@@ -41,7 +41,7 @@ static void version_record(struct broker_compaction_run *self, const struct mana
 
 // Restarts the run, now comparing versions. A topic that is not replicated may still hold values
 // from other clusters, which only the first pass reveals.
-static void versions_begin(struct broker_compaction_run *self) {
+static void pass_restart_with_versions(struct broker_compaction_run *self) {
     struct broker_survivors *former = self->survivors;
     self->survivors = broker_survivors_new(former->seed, former->bytes_max);
     self->survivors->has_versions = true;
@@ -55,8 +55,8 @@ static void pass_begin(struct broker_compaction_run *self) {
     broker_compaction_stream_begin(&self->stream);
 }
 
-static bool is_effective(struct broker_compaction_run *self,
-                         const struct broker_entry_message *message) {
+static bool is_effective_ownership_change(struct broker_compaction_run *self,
+                                          const struct broker_entry_message *message) {
     struct rt_buf key = {0};
     struct rt_bytes value = {0};
     const struct broker_topic *topic = self->stream.topic;
@@ -81,8 +81,8 @@ static void message_index_key(struct broker_compaction_run *self,
         !entry->is_last_chunk)
         (void)broker_ordinal_set_add(&survivors->kept, number);
     if (entry->is_chunk && !entry->is_last_chunk) return;
-    if (message->has_key && broker_chunks_is_headless(&self->chunks, number)) return;
-    if (!is_effective(self, message)) return;
+    if (message->has_key && broker_chunks_lacks_first_chunk(&self->chunks, number)) return;
+    if (!is_effective_ownership_change(self, message)) return;
     if (message->has_key && broker_snapshot_is_orphan(&self->owners, message->key)) return;
     if (self->is_by_event_time)  // like Pulsar, which treats equal times in batches differently
         broker_survivors_set_event_time(survivors, message->event_time_ms,
@@ -117,7 +117,7 @@ static void pass_end(struct rt_task *task) {
     // An open transaction may precede all new entries, and leave nothing to compact.
     if (self->stream.end < self->stream.first && !self->is_cleanup) return run_finish(self, RT_OK);
     if (self->has_met_version && !self->survivors->has_versions) {
-        versions_begin(self);
+        pass_restart_with_versions(self);
         return pass_begin(self);
     }
     if (broker_survivors_mark_kept(self->survivors))
@@ -201,14 +201,14 @@ static void entry_write(struct broker_compaction_run *self, const struct managed
     rt_buf_fini(&rewritten);
 }
 
-static void on_ready(struct broker_compaction_output *output) {
+static void on_output_has_room(struct broker_compaction_output *output) {
     struct broker_compaction_run *self =
         rt_container_of(output, struct broker_compaction_run, output);
     broker_compaction_stream_continue(&self->stream);
 }
 
 // Called when the output was created, and at the end when it was closed or deleted.
-static void on_output(struct broker_compaction_output *output, rt_err err) {
+static void on_output_step_done(struct broker_compaction_output *output, rt_err err) {
     struct broker_compaction_run *self =
         rt_container_of(output, struct broker_compaction_run, output);
     if (output->is_closing) return run_finish(self, self->err ? self->err : err);
@@ -221,7 +221,8 @@ static void on_output(struct broker_compaction_output *output, rt_err err) {
 
 // THE STREAM
 
-static void entry_clean(struct broker_compaction_run *self, const struct managed_entry *entry) {
+static void entry_apply_cleanup_policy(struct broker_compaction_run *self,
+                                       const struct managed_entry *entry) {
     const struct broker_cleanup_input input = {rt_slice_bytes(entry->payload), self->stream.offset,
                                                &self->survivors->kept,
                                                self->is_writing && needs_tombstones(self, entry)};
@@ -259,7 +260,7 @@ static bool on_entry(struct broker_compaction_stream *stream, const struct manag
     self->read_bytes += entry->payload.size;
     if (!self->is_writing) version_record(self, entry);
     if (self->is_cleanup) {
-        entry_clean(self, entry);
+        entry_apply_cleanup_policy(self, entry);
         return true;
     }
     if (broker_entry_messages_read(&self->messages, rt_slice_bytes(entry->payload))) return true;
@@ -285,7 +286,7 @@ static void on_stream_ended(struct broker_compaction_stream *stream, rt_err err)
     rt_defer(stream->topic->loop, &self->task);
 }
 
-static void on_owners(struct broker_snapshot_owners *owners) {
+static void on_snapshot_owners_listed(struct broker_snapshot_owners *owners) {
     struct broker_compaction_run *self =
         rt_container_of(owners, struct broker_compaction_run, owners);
     if (self->stream.is_cancelled) return run_finish(self, RT_ECANCELED);
@@ -300,11 +301,14 @@ void broker_compaction_run_begin(struct broker_compaction_run *self) {
     self->survivors->has_versions = self->has_partners;
     self->stream.take = on_entry;
     self->stream.ended = on_stream_ended;
-    self->output = (struct broker_compaction_output){
-        .topic = self->stream.topic, .ready = on_ready, .done = on_output, .id = -1};
+    self->output = (struct broker_compaction_output){.topic = self->stream.topic,
+                                                     .ready = on_output_has_room,
+                                                     .done = on_output_step_done,
+                                                     .id = -1};
     self->began_ns = rt_loop_now(loop);
-    self->owners.done = on_owners;
-    if (!broker_snapshot_owners_list(&self->owners, self->stream.topic)) on_owners(&self->owners);
+    self->owners.done = on_snapshot_owners_listed;
+    if (!broker_snapshot_owners_list(&self->owners, self->stream.topic))
+        on_snapshot_owners_listed(&self->owners);
 }
 
 void broker_compaction_run_cancel(struct broker_compaction_run *self) {

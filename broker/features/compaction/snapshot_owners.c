@@ -6,7 +6,7 @@
 #include "broker/storage/log/origin.h"
 #include "runtime/sort.h"
 
-static void on_listed(struct meta_record_op *op, rt_err err) {
+static void on_topics_listed(struct meta_record_op *op, rt_err err) {
     struct broker_snapshot_owners *self = rt_container_of(op, struct broker_snapshot_owners, op);
     if (err) return self->done(self);
     self->names = rt_arena_zero(&self->arena, op->name_count + 1, sizeof(*self->names));
@@ -20,11 +20,11 @@ static void on_listed(struct meta_record_op *op, rt_err err) {
     self->done(self);
 }
 
-static void on_synced(struct meta_record_op *op, rt_err err) {
+static void on_metadata_synced(struct meta_record_op *op, rt_err err) {
     struct broker_snapshot_owners *self = rt_container_of(op, struct broker_snapshot_owners, op);
     if (err || self->is_canceled) return self->done(self);
     meta_record_list(self->topic->topics->storage->context.records, op, self->folder, &self->arena,
-                     NULL, on_listed);
+                     NULL, on_topics_listed);
 }
 
 bool broker_snapshot_owners_list(struct broker_snapshot_owners *self,
@@ -36,7 +36,7 @@ bool broker_snapshot_owners_list(struct broker_snapshot_owners *self,
     self->topic = topic;
     self->folder = rt_arena_copy(&self->arena, RT_BYTES(path, (size_t)(strrchr(path, '/') - path)));
     meta_record_follow(topic->topics->storage->context.records, &self->op, self->folder,
-                       &self->arena, NULL, on_synced);
+                       &self->arena, NULL, on_metadata_synced);
     return true;
 }
 

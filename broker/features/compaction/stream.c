@@ -101,7 +101,7 @@ static bool on_gap(struct managed_scan *scan, struct managed_gap gap) {
     return !managed_ledger_has_gap_from(log, self->first);
 }
 
-static void on_loss_passed(void *context, rt_err err, struct broker_offset_point behind) {
+static void on_lost_entries_skipped(void *context, rt_err err, struct broker_offset_point behind) {
     struct broker_compaction_stream *self = context;
     self->is_reading = false;
     if (err || self->is_cancelled) return stream_end(self, self->is_cancelled ? RT_ECANCELED : err);
@@ -112,12 +112,12 @@ static void on_loss_passed(void *context, rt_err err, struct broker_offset_point
 
 static void lost_entries_skip(struct broker_compaction_stream *self, uint64_t gone) {
     const struct broker_offset_point loss = {gone, self->next_offset};
-    self->is_reading =
-        self->counts_offsets && broker_offsets_recount(self->topic, loss, on_loss_passed, self);
-    if (!self->is_reading) on_loss_passed(self, RT_OK, loss);
+    self->is_reading = self->counts_offsets &&
+                       broker_offsets_recount(self->topic, loss, on_lost_entries_skipped, self);
+    if (!self->is_reading) on_lost_entries_skipped(self, RT_OK, loss);
 }
 
-static void on_read(struct managed_read *read, rt_err err) {
+static void on_entries_read(struct managed_read *read, rt_err err) {
     struct broker_compaction_stream *self =
         rt_container_of(read, struct broker_compaction_stream, read);
     self->is_reading = false;
@@ -138,13 +138,13 @@ static void on_scanned(struct managed_scan *scan, rt_err err) {
     if (!err && !scan->read.count && !self->is_cancelled)
         return lost_entries_skip(self, scan->next - 1);
     self->read = scan->read;
-    on_read(&self->read, err);
+    on_entries_read(&self->read, err);
 }
 
 static const struct managed_scan_calls scan_calls = {
     .on_gap = on_gap, .on_done = on_scanned, .keeps_entries = true};
 
-static void finish(struct rt_task *task) {
+static void stream_end_run(struct rt_task *task) {
     struct broker_compaction_stream *self =
         rt_container_of(task, struct broker_compaction_stream, task);
     stream_end(self, self->is_cancelled ? RT_ECANCELED : RT_OK);
@@ -158,12 +158,12 @@ static void read_next(struct broker_compaction_stream *self) {
         if (self->first_offset > self->next_offset) self->next_offset = self->first_offset;
     }
     if (self->index < 0 && self->ordinal > self->end) {
-        rt_task_init(&self->task, finish, "broker.compaction");
+        rt_task_init(&self->task, stream_end_run, "broker.compaction");
         return rt_defer(self->topic->loop, &self->task);
     }
     self->is_reading = true;
     if (self->index >= 0)
-        return broker_compacted_read_at(self->former, &self->read, self->index, on_read);
+        return broker_compacted_read_at(self->former, &self->read, self->index, on_entries_read);
     managed_scan_once(&self->scan, self->topic->log, self->ordinal, self->end - self->ordinal + 1,
                       &scan_calls);
 }

@@ -114,7 +114,7 @@ static void table_grow(struct broker_survivors *self, struct broker_key_table *t
 }
 
 // Leaves the highest ranges to later passes until the memory suffices.
-static void ranges_shed(struct broker_survivors *self) {
+static void hash_ranges_defer_to_next_pass(struct broker_survivors *self) {
     while (self->bytes > self->bytes_max && self->end > self->first + 1)
         table_drop(self, &self->tables[--self->end]);
 }
@@ -123,8 +123,9 @@ static void ranges_shed(struct broker_survivors *self) {
 
 // Returns whether the slot's message is newer than the one being added. A removed key has no event
 // time.
-static bool is_newer(const struct broker_survivors *self, const struct broker_key_table *table,
-                     const struct broker_key_slot *slot) {
+static bool is_slot_newer_than_message(const struct broker_survivors *self,
+                                       const struct broker_key_table *table,
+                                       const struct broker_key_slot *slot) {
     size_t at = (size_t)(slot - table->slots);
     uint64_t time_ms = table->times ? table->times[at] : self->time_ms;
     if (table->versions && time_ms == self->time_ms &&
@@ -146,12 +147,12 @@ static void key_put(struct broker_survivors *self, struct rt_bytes key, uint64_t
     if (table->used + table->used / 8 + 1 >= table->capacity) table_grow(self, table);
     struct broker_key_slot *slot = slot_of(table, hash[0], rest);
     bool is_new = !(slot->rest & NUMBER_MASK);
-    if (is_new ? number == REMOVED : is_newer(self, table, slot)) return;
+    if (is_new ? number == REMOVED : is_slot_newer_than_message(self, table, slot)) return;
     if (table->times) table->times[slot - table->slots] = self->time_ms;
     if (table->versions) table->versions[slot - table->slots] = self->version;
     table->used += is_new;
     *slot = (struct broker_key_slot){hash[0], rest | number};
-    ranges_shed(self);
+    hash_ranges_defer_to_next_pass(self);
 }
 
 void broker_survivors_add(struct broker_survivors *survivors, struct rt_bytes key,

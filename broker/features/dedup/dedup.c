@@ -60,7 +60,7 @@ static struct broker_dedup_work *work_of(struct broker_dedup *self) {
     return self->work;
 }
 
-static void work_end(struct broker_dedup *self) {
+static void work_state_free(struct broker_dedup *self) {
     rt_free(self->work);
     self->work = NULL;
 }
@@ -79,14 +79,14 @@ static bool is_always_deduped(const struct broker_producer *producer) {
     return producer->is_replicator || is_always_deduped_local(producer->name);
 }
 
-static bool is_wanted(const struct broker_dedup *self) {
+static bool is_dedup_wanted(const struct broker_dedup *self) {
     if (managed_ledger_is_shadow(self->feature.topic->log)) return false;  // it stores no entries
     return self->feature.topic->settings.deduplicates || self->has_lasting;
 }
 
 static void retry_fire(struct rt_timer *timer) {
     struct broker_dedup *self = rt_container_of(timer, struct broker_dedup_work, again)->dedup;
-    work_end(self);
+    work_state_free(self);
     self->state = BROKER_DEDUP_OFF;
     configure(self);
     broker_topic_admit(self->feature.topic);
@@ -112,9 +112,9 @@ static void operation_end(struct broker_dedup *self) {
     broker_topic_drop(topic);
 }
 
-static void on_closed(struct rt_task *task) {
+static void on_cursor_closed(struct rt_task *task) {
     struct broker_dedup *self = rt_container_of(task, struct broker_dedup_work, closed)->dedup;
-    work_end(self);
+    work_state_free(self);
     rt_free(self->keep);  // a pending snapshot has ended with its cursor
     self->keep = NULL;
     self->state = BROKER_DEDUP_OFF;
@@ -124,10 +124,10 @@ static void on_closed(struct rt_task *task) {
     operation_end(self);
 }
 
-static void cursor_end(struct broker_dedup *self, bool deletes) {
+static void cursor_close_or_delete(struct broker_dedup *self, bool deletes) {
     self->state = BROKER_DEDUP_CLOSING;
     struct rt_task *closed = &work_of(self)->closed;
-    rt_task_init(closed, on_closed, "broker.dedup_closed");
+    rt_task_init(closed, on_cursor_closed, "broker.dedup_closed");
     if (deletes)
         managed_cursor_delete(self->cursor, NULL, closed);
     else
@@ -176,7 +176,7 @@ static void snapshot_store(struct broker_dedup *self) {
     if (self->state == BROKER_DEDUP_ON) cursor_flush(self);
 }
 
-static void snapshot_if_new(struct broker_dedup *self) {
+static void snapshot_store_if_changed(struct broker_dedup *self) {
     self->saved_ms = now_ms(self);
     if (self->saved != self->known) snapshot_store(self);
 }
@@ -185,7 +185,7 @@ static bool save_before_truncate(struct broker_feature *feature, struct managed_
                                  managed_op_done_fn *done) {
     struct broker_dedup *self = dedup_of(feature);
     if (self->state != BROKER_DEDUP_ON) return false;
-    snapshot_if_new(self);
+    snapshot_store_if_changed(self);
     managed_cursor_flush(self->cursor, op, done);
     return true;
 }
@@ -194,7 +194,7 @@ static void on_periodic_check(struct broker_feature *feature) {
     struct broker_dedup *self = dedup_of(feature);
     if (self->state != BROKER_DEDUP_ON) return;
     if (now_ms(self) - self->saved_ms >= feature->topic->settings.dedup_snapshot_s * UINT64_C(1000))
-        snapshot_if_new(self);
+        snapshot_store_if_changed(self);
 }
 
 static bool limit_trim(struct broker_feature *feature, uint64_t *consumed) {
@@ -204,7 +204,7 @@ static bool limit_trim(struct broker_feature *feature, uint64_t *consumed) {
     // Takes a snapshot now: a tenant at its storage quota cannot wait minutes for one.
     if (self->state == BROKER_DEDUP_ON && self->saved < *consumed &&
         rt_quota_is_reached(feature->topic->account, RT_QUOTA_STORED_BYTES))
-        snapshot_if_new(self);
+        snapshot_store_if_changed(self);
     if (self->cursor && self->kept < *consumed) *consumed = self->kept;
     return true;
 }
@@ -215,7 +215,7 @@ static void replay_fail(struct broker_dedup *self, rt_err err) {
     rt_log_warn("broker", "deduplication could not begin topic=%s err=%s",
                 self->feature.topic->full, rt_err_name(err));
     self->err = err;
-    cursor_end(self, false);
+    cursor_close_or_delete(self, false);
 }
 
 static void replayed_ids_apply(struct broker_dedup *self,
@@ -289,26 +289,26 @@ static void senders_drop(struct broker_dedup *self) {
     broker_dedup_table_keep_always_on(&self->sequences);
 }
 
-static void on_scanned(struct managed_scan *scan, rt_err err) {
+static void on_replay_done(struct managed_scan *scan, rt_err err) {
     struct broker_dedup *self = rt_container_of(scan, struct broker_dedup_work, scan)->dedup;
-    if (is_canceled(scan)) return cursor_end(self, self->feature.topic->is_deleting);
+    if (is_canceled(scan)) return cursor_close_or_delete(self, self->feature.topic->is_deleting);
     if (err) return replay_fail(self, err);
     // Deletes an unwanted cursor only after the replay: all entries of replicators may lie after
     // the last snapshot.
-    if (!is_wanted(self)) return cursor_end(self, true);
+    if (!is_dedup_wanted(self)) return cursor_close_or_delete(self, true);
     self->state = BROKER_DEDUP_ON;
     self->saved_ms = now_ms(self);
-    work_end(self);
+    work_state_free(self);
     senders_hold(self);
     operation_end(self);
 }
 
 static const struct managed_scan_calls scan_calls = {
-    .on_entry = on_entry, .on_gap = on_gap, .is_canceled = is_canceled, .on_done = on_scanned};
+    .on_entry = on_entry, .on_gap = on_gap, .is_canceled = is_canceled, .on_done = on_replay_done};
 
 // OPENING
 
-static void on_cursor(struct managed_cursor_open *open, rt_err err) {
+static void on_cursor_opened(struct managed_cursor_open *open, rt_err err) {
     struct broker_dedup *self = rt_container_of(open, struct broker_dedup_work, open)->dedup;
     size_t count;
     if (err) {
@@ -316,7 +316,7 @@ static void on_cursor(struct managed_cursor_open *open, rt_err err) {
                     rt_err_name(err), open->why.text);
         self->state = BROKER_DEDUP_OFF;
         self->err = err;
-        work_end(self);
+        work_state_free(self);
         return operation_end(self);
     }
     self->cursor = open->cursor;
@@ -335,7 +335,7 @@ static void on_cursor(struct managed_cursor_open *open, rt_err err) {
                        MANAGED_SCAN_END, &scan_calls);
 }
 
-static void open_start(struct broker_dedup *self) {
+static void cursor_open_start(struct broker_dedup *self) {
     struct broker_topic *topic = self->feature.topic;
     struct managed_cursor_options options;
     managed_cursor_options_init(&options);
@@ -344,7 +344,7 @@ static void open_start(struct broker_dedup *self) {
     options.events = &topic->events;
     broker_topic_hold(topic);
     self->state = BROKER_DEDUP_OPENING;
-    managed_cursor_open(topic->log, &work_of(self)->open, cursor_name, &options, on_cursor);
+    managed_cursor_open(topic->log, &work_of(self)->open, cursor_name, &options, on_cursor_opened);
 }
 
 static struct broker_dedup *dedup_new(struct broker_topic *topic) {
@@ -368,7 +368,7 @@ static void on_topic_load(struct broker_topic *topic, bool has_cursor) {
     if (!topic->settings.deduplicates && !has_cursor) return;
     struct broker_dedup *self = dedup_new(topic);
     self->is_loading = true;
-    open_start(self);
+    cursor_open_start(self);
 }
 
 // SETTINGS
@@ -376,12 +376,12 @@ static void on_topic_load(struct broker_topic *topic, bool has_cursor) {
 static void configure(struct broker_dedup *self) {
     struct broker_topic *topic = self->feature.topic;
     if (topic->state != BROKER_TOPIC_READY) return;
-    if (is_wanted(self) && self->state == BROKER_DEDUP_OFF) return open_start(self);
+    if (is_dedup_wanted(self) && self->state == BROKER_DEDUP_OFF) return cursor_open_start(self);
     if (self->state != BROKER_DEDUP_ON) return;  // it checks the settings at the end of its work
     if (topic->settings.deduplicates) return senders_hold(self);
-    if (is_wanted(self)) return senders_drop(self);
+    if (is_dedup_wanted(self)) return senders_drop(self);
     broker_topic_hold(topic);
-    cursor_end(self, true);
+    cursor_close_or_delete(self, true);
 }
 
 static void on_settings_change(struct broker_topic *topic) {
@@ -394,14 +394,14 @@ static void on_topic_close(struct broker_feature *feature, bool deletes) {
     struct broker_dedup *self = dedup_of(feature);
     if (self->state == BROKER_DEDUP_FAILED) {
         rt_timer_cancel(&self->work->again);
-        work_end(self);
+        work_state_free(self);
         self->state = BROKER_DEDUP_OFF;
     }
     // If an operation is under way, it checks the state of the topic at its end.
     if (self->state != BROKER_DEDUP_ON) return;
-    snapshot_if_new(self);
+    snapshot_store_if_changed(self);
     broker_topic_hold(feature->topic);
-    cursor_end(self, deletes);
+    cursor_close_or_delete(self, deletes);
 }
 
 static void destroy(struct broker_feature *feature) {
@@ -414,7 +414,7 @@ static void destroy(struct broker_feature *feature) {
 // PRODUCERS
 
 // Whether entries of producers that have left are still being written.
-static bool has_orphans(const struct broker_dedup *self) {
+static bool has_adds_of_gone_producers(const struct broker_dedup *self) {
     const struct broker_dedup_producer *sender = self->sequences.senders;
     while (sender && !(sender->pending && !sender->users)) sender = sender->hh.next;
     return sender != NULL;
@@ -425,7 +425,7 @@ static bool is_producer_ready(struct broker_feature *feature,
     const struct broker_dedup *self = dedup_of(feature);
     // A cursor that closes after a failure does not count as off, since deduplication begins again.
     bool is_off = self->state == BROKER_DEDUP_OFF ||
-                  (self->state == BROKER_DEDUP_CLOSING && !is_wanted(self));
+                  (self->state == BROKER_DEDUP_CLOSING && !is_dedup_wanted(self));
     if (is_off || (!is_always_deduped(producer) && !feature->topic->settings.deduplicates))
         return true;
     const struct broker_dedup_producer *sender =
@@ -433,10 +433,10 @@ static bool is_producer_ready(struct broker_feature *feature,
     if (self->state != BROKER_DEDUP_ON || (sender && sender->pending)) return false;
     // Entries of an old replicator (without positions) count for their original producers.
     if (!producer->is_replicator) return true;
-    if (has_orphans(self)) return false;
+    if (has_adds_of_gone_producers(self)) return false;
     if (!sender || !sender->source || sender->stored < 0) return true;
     const struct proto_ml_position last = {sender->stored_ledger, sender->stored};
-    return broker_replication_admits(producer, last, sender->source->stored.ledger_ms);
+    return broker_replication_admit_producer(producer, last, sender->source->stored.ledger_ms);
 }
 
 static void on_producer_added(struct broker_feature *feature, struct broker_producer *producer) {
@@ -465,8 +465,9 @@ static struct broker_piece_mark split_mark_of(const struct broker_publish *publi
     return mark;
 }
 
-static bool send_admit(struct broker_dedup_producer *sender, const struct broker_publish *publish,
-                       const struct broker_sequence_ids *ids) {
+static bool publish_admit(struct broker_dedup_producer *sender,
+                          const struct broker_publish *publish,
+                          const struct broker_sequence_ids *ids) {
     const struct broker_piece_mark piece = split_mark_of(publish);
     struct broker_sequence_ids whole;
     if (piece.tie == BROKER_PIECE_FREE || piece.index + 1 == piece.count)
@@ -481,14 +482,13 @@ static bool send_admit(struct broker_dedup_producer *sender, const struct broker
 // sequence ids of the original producer are used then, although a local producer may have the same
 // name. This is only done if the topic deduplicates: a producer without deduplication may begin
 // again with lower sequence ids, and its messages would be lost.
-static enum broker_publish_decision old_replicator_publish(struct broker_dedup *self,
-                                                           const struct broker_publish *publish,
-                                                           const struct broker_sequence_ids *ids,
-                                                           struct publish_note *note) {
+static enum broker_publish_decision old_replicator_publish_check(
+    struct broker_dedup *self, const struct broker_publish *publish,
+    const struct broker_sequence_ids *ids, struct publish_note *note) {
     if (!self->feature.topic->settings.deduplicates) return BROKER_PUBLISH_CONTINUE;
     struct broker_dedup_producer *sender =
         broker_dedup_producer_hold(&self->sequences, ids->producer);
-    bool is_new = send_admit(sender, publish, ids);
+    bool is_new = publish_admit(sender, publish, ids);
     broker_dedup_producer_drop(&self->sequences, sender, now_ms(self));
     if (is_new) note->sender = sender;  // kept while it is pending
     return is_new ? BROKER_PUBLISH_CONTINUE : BROKER_PUBLISH_DUPLICATE;
@@ -514,8 +514,8 @@ static enum broker_publish_decision check_publish(struct broker_feature *feature
     *note = publish_state_of(&ids);
     if (!sender || self->state != BROKER_DEDUP_ON) return BROKER_PUBLISH_CONTINUE;
     if (publish->producer->is_replicator && !ids.is_replicated)
-        return old_replicator_publish(self, publish, &ids, note);
-    if (!send_admit(sender, publish, &ids)) return BROKER_PUBLISH_DUPLICATE;
+        return old_replicator_publish_check(self, publish, &ids, note);
+    if (!publish_admit(sender, publish, &ids)) return BROKER_PUBLISH_DUPLICATE;
     note->sender = sender;
     return BROKER_PUBLISH_CONTINUE;
 }
@@ -523,7 +523,7 @@ static enum broker_publish_decision check_publish(struct broker_feature *feature
 // Undoes the admission of an entry that another feature has refused, or for which the log had no
 // capacity. Earlier entries still count. The entry is then no duplicate when it comes again; a
 // waiting one may do so before the earlier ones are stored.
-static void send_undo(struct broker_topic *topic, struct publish_note *note) {
+static void publish_admit_undo(struct broker_topic *topic, struct publish_note *note) {
     struct broker_dedup_producer *sender = note->sender;
     note->sender = NULL;
     if (!sender) return;
@@ -553,8 +553,8 @@ static bool source_changes_report(const struct broker_dedup *self,
 }
 
 // Logs lost messages. Returns whether the last one has now arrived.
-static bool loss_check(const struct broker_dedup *self, struct broker_dedup_producer *sender,
-                       bool is_marker) {
+static bool missing_messages_check(const struct broker_dedup *self,
+                                   struct broker_dedup_producer *sender, bool is_marker) {
     if (!sender || !sender->source) return false;
     bool is_owed = broker_dedup_producer_lacks_messages(sender);
     if (is_owed && !sender->source->has_reported_loss)
@@ -577,7 +577,7 @@ static void on_append_done(struct broker_feature *feature, struct broker_publish
     struct broker_dedup *self = dedup_of(feature);
     struct publish_note *note = broker_publish_note(feature, publish);
     struct broker_dedup_producer *sender = note->sender;
-    if (err && !publish->is_appended) return send_undo(feature->topic, note);
+    if (err && !publish->is_appended) return publish_admit_undo(feature->topic, note);
     bool is_old = publish->producer->is_replicator && !note->is_replicated;
     struct broker_sequence_ids ids = ids_of(note);
     ids.piece = split_mark_of(publish);
@@ -591,10 +591,10 @@ static void on_append_done(struct broker_feature *feature, struct broker_publish
     }
     if (err || self->state != BROKER_DEDUP_ON) return;
     self->known = publish->add.ordinal;
-    bool is_mended = loss_check(self, sender, !ids.is_counted && !publish->pieces);
+    bool is_mended = missing_messages_check(self, sender, !ids.is_counted && !publish->pieces);
     if (source_changes_report(self, sender) || is_mended ||
         self->known - self->saved >= feature->topic->settings.dedup_snapshot_entries)
-        snapshot_if_new(self);
+        snapshot_store_if_changed(self);
 }
 
 const struct broker_feature_kind broker_feature_dedup = {

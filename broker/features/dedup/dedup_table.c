@@ -83,16 +83,16 @@ void broker_dedup_producer_drop(struct broker_dedup_table *sequences,
 
 // SENDING
 
-static bool is_above(int64_t ledger, int64_t id, int64_t other_ledger, int64_t other_id) {
+static bool is_sequence_above(int64_t ledger, int64_t id, int64_t other_ledger, int64_t other_id) {
     return ledger != other_ledger ? ledger > other_ledger : id > other_id;
 }
 
-static bool is_above_sent(const struct broker_sequence_ids *ids,
-                          const struct broker_dedup_producer *sender) {
-    return is_above(ids->ledger, ids->last, sender->sent_ledger, sender->sent);
+static bool is_above_highest_sent(const struct broker_sequence_ids *ids,
+                                  const struct broker_dedup_producer *sender) {
+    return is_sequence_above(ids->ledger, ids->last, sender->sent_ledger, sender->sent);
 }
 
-static void sent_set(struct broker_dedup_producer *sender, int64_t ledger, int64_t id) {
+static void highest_sent_set(struct broker_dedup_producer *sender, int64_t ledger, int64_t id) {
     sender->sent_ledger = ledger;
     sender->sent = id;
 }
@@ -102,8 +102,8 @@ static struct broker_dedup_source *source_of(struct broker_dedup_producer *sende
     return sender->source;
 }
 
-static void sent_return_to_stored(struct broker_dedup_producer *sender) {
-    sent_set(sender, sender->stored_ledger, sender->stored);
+static void highest_sent_reset_to_stored(struct broker_dedup_producer *sender) {
+    highest_sent_set(sender, sender->stored_ledger, sender->stored);
     if (sender->source) sender->source->sent = sender->source->stored;
 }
 
@@ -112,8 +112,8 @@ static bool is_newer(const struct broker_source_dates *dates,
     return dates->ledger_ms > latest->ledger_ms || dates->publish_ms > latest->publish_ms;
 }
 
-static void dates_raise(struct broker_source_dates *latest,
-                        const struct broker_source_dates *dates) {
+static void latest_dates_update(struct broker_source_dates *latest,
+                                const struct broker_source_dates *dates) {
     if (dates->ledger_ms > latest->ledger_ms) latest->ledger_ms = dates->ledger_ms;
     if (dates->publish_ms > latest->publish_ms) latest->publish_ms = dates->publish_ms;
 }
@@ -144,8 +144,8 @@ static bool resume_point_update(struct broker_dedup_source *source,
 }
 
 // Records the gaps between the last stored entry and a connection's first entry.
-static bool gaps_record(struct broker_dedup_source *source, struct broker_source_gap passed,
-                        const struct broker_source_history *history) {
+static bool source_gaps_record(struct broker_dedup_source *source, struct broker_source_gap passed,
+                               const struct broker_source_history *history) {
     if (!history->is_known) return broker_source_gaps_add(&source->gaps, passed);
     bool has_lost = false;
     if (broker_source_is_before(passed.after, history->confirmed)) {
@@ -173,8 +173,8 @@ bool broker_dedup_producer_lacks_messages(const struct broker_dedup_producer *se
 }
 
 // Returns whether the replicated entry becomes the latest stored one of its source.
-static bool source_record_stored(struct broker_dedup_producer *sender,
-                                 const struct broker_sequence_ids *ids) {
+static bool replicated_entry_record_stored(struct broker_dedup_producer *sender,
+                                           const struct broker_sequence_ids *ids) {
     struct broker_dedup_source *source = source_of(sender);
     const struct broker_source_gap passed = {
         {sender->stored_ledger, sender->stored}, {ids->ledger, ids->last}, BROKER_GAP_UNKNOWN};
@@ -184,32 +184,32 @@ static bool source_record_stored(struct broker_dedup_producer *sender,
         broker_source_gaps_fill(&source->gaps, passed.before, may_follow_gap);
         return false;
     }
-    if (!is_above(ids->ledger, ids->last, sender->stored_ledger, sender->stored)) {
+    if (!is_sequence_above(ids->ledger, ids->last, sender->stored_ledger, sender->stored)) {
         if (!is_newer(&ids->dates, &source->stored)) return false;
         source->gaps.count = 0;
         source->has_new_log = true;
         source->history.is_known = false;
-    } else if (may_follow_gap && gaps_record(source, passed, &ids->history)) {
+    } else if (may_follow_gap && source_gaps_record(source, passed, &ids->history)) {
         source->has_new_gap = sender->stored >= 0;  // a replay finds the very first one again
     }
-    dates_raise(&source->stored, &ids->dates);
+    latest_dates_update(&source->stored, &ids->dates);
     return true;
 }
 
 // Returns false if the entry does not advance `stored`.
-static bool stored_raise(struct broker_dedup_producer *sender,
-                         const struct broker_sequence_ids *ids) {
+static bool highest_stored_raise(struct broker_dedup_producer *sender,
+                                 const struct broker_sequence_ids *ids) {
     if (ids->is_replicated
-            ? !source_record_stored(sender, ids)
-            : !is_above(ids->ledger, ids->last, sender->stored_ledger, sender->stored))
+            ? !replicated_entry_record_stored(sender, ids)
+            : !is_sequence_above(ids->ledger, ids->last, sender->stored_ledger, sender->stored))
         return false;
     sender->stored_ledger = ids->ledger;
     sender->stored = ids->last;
     return true;
 }
 
-static void history_record(struct broker_dedup_source *source,
-                           const struct broker_sequence_ids *ids) {
+static void source_history_record(struct broker_dedup_source *source,
+                                  const struct broker_sequence_ids *ids) {
     if (!ids->history.is_known) return;
     source->history = ids->history;
     if (ids->is_counted) source->resuming = ids->history;
@@ -232,7 +232,7 @@ static bool is_new(const struct broker_dedup_producer *sender,
     const struct broker_dedup_source *source = ids->is_replicated ? sender->source : NULL;
     const struct broker_source_dates dates = {ids->dates.ledger_ms,
                                               ids->is_stand_in ? 0 : ids->dates.publish_ms};
-    return is_above_sent(ids, sender) ||
+    return is_above_highest_sent(ids, sender) ||
            (source && (is_in_gap(source, ids) || is_newer(&dates, &source->sent)));
 }
 
@@ -240,7 +240,7 @@ bool broker_dedup_producer_admit(struct broker_dedup_producer *sender,
                                  const struct broker_sequence_ids *sequence_ids) {
     const struct broker_sequence_ids *ids = sequence_ids;
     struct broker_dedup_source *source = ids->is_replicated ? source_of(sender) : NULL;
-    if (source) history_record(source, ids);
+    if (source) source_history_record(source, ids);
     bool fills_gap = source && is_in_gap(source, ids);
     if (ids->is_counted && !is_new(sender, ids)) {
         if (source) duplicate_record(sender, ids);
@@ -250,8 +250,8 @@ bool broker_dedup_producer_admit(struct broker_dedup_producer *sender,
     sender->former_ledger = sender->sent_ledger;
     if (sender->source) sender->source->former = sender->source->sent;
     if (ids->is_counted && !ids->is_partial && !fills_gap) {
-        sent_set(sender, ids->ledger, ids->last);
-        if (source) dates_raise(&source->sent, &ids->dates);
+        highest_sent_set(sender, ids->ledger, ids->last);
+        if (source) latest_dates_update(&source->sent, &ids->dates);
     }
     sender->pending++;
     return true;
@@ -261,16 +261,16 @@ bool broker_dedup_producer_admit_split(struct broker_dedup_producer *sender,
                                        const struct broker_sequence_ids *sequence_ids,
                                        const struct broker_sequence_ids *whole) {
     struct broker_sequence_ids ids = *sequence_ids;
-    if (whole->is_replicated) history_record(source_of(sender), whole);
+    if (whole->is_replicated) source_history_record(source_of(sender), whole);
     if (!is_new(sender, whole)) return false;
     if (ids.piece.batch == sender->split_batch && ids.piece.index < sender->split_stored)
         return false;
-    ids.is_counted &= is_above_sent(&ids, sender);
+    ids.is_counted &= is_above_highest_sent(&ids, sender);
     return broker_dedup_producer_admit(sender, &ids);
 }
 
-static void split_record(struct broker_dedup_producer *sender,
-                         const struct broker_piece_mark *piece) {
+static void split_batch_progress_record(struct broker_dedup_producer *sender,
+                                        const struct broker_piece_mark *piece) {
     if (piece->tie == BROKER_PIECE_FREE) return;
     sender->split_batch = piece->batch;
     sender->split_stored = piece->index + 1 < piece->count ? piece->index + 1 : 0;
@@ -279,7 +279,7 @@ static void split_record(struct broker_dedup_producer *sender,
 void broker_dedup_producer_undo_admit(struct broker_dedup_producer *sender) {
     assert(sender->pending);
     sender->pending--;
-    sent_set(sender, sender->former_ledger, sender->former);
+    highest_sent_set(sender, sender->former_ledger, sender->former);
     if (sender->source) sender->source->sent = sender->source->former;
 }
 
@@ -290,21 +290,21 @@ void broker_dedup_producer_complete(struct broker_dedup_producer *sender,
     sender->pending--;
     sender->has_failed |= !is_stored;
     bool counts = sequence_ids->is_counted && !sequence_ids->is_partial && !sender->has_failed;
-    if (counts) (void)stored_raise(sender, sequence_ids);
-    if (!sender->has_failed) split_record(sender, &sequence_ids->piece);
+    if (counts) (void)highest_stored_raise(sender, sequence_ids);
+    if (!sender->has_failed) split_batch_progress_record(sender, &sequence_ids->piece);
     if (sender->pending || !sender->has_failed) return;
-    sent_return_to_stored(sender);
+    highest_sent_reset_to_stored(sender);
     sender->has_failed = false;
 }
 
 void broker_dedup_producer_restore(struct broker_dedup_producer *sender,
                                    const struct broker_sequence_ids *sequence_ids) {
-    split_record(sender, &sequence_ids->piece);
+    split_batch_progress_record(sender, &sequence_ids->piece);
     if (!sequence_ids->is_counted || sequence_ids->is_partial) return;
-    if (!stored_raise(sender, sequence_ids)) return;
+    if (!highest_stored_raise(sender, sequence_ids)) return;
     if (!sender->pending ||
-        is_above(sender->stored_ledger, sender->stored, sender->sent_ledger, sender->sent))
-        sent_return_to_stored(sender);
+        is_sequence_above(sender->stored_ledger, sender->stored, sender->sent_ledger, sender->sent))
+        highest_sent_reset_to_stored(sender);
 }
 
 void broker_dedup_table_restore(struct broker_dedup_table *sequences,
@@ -370,15 +370,16 @@ enum { DATE_NUMBERS = 2, GAP_NUMBERS = 4, KIND_BITS = 2 };
 enum { TELLS_HISTORY = 1 << 30 };  // a flag beside the kinds
 enum { SOURCE_NUMBERS_MAX = DATE_NUMBERS + GAP_NUMBERS * BROKER_SOURCE_GAPS_MAX + 1 };
 
-static struct rt_bytes own_name(struct rt_arena *arena, struct rt_bytes name, size_t index) {
+static struct rt_bytes own_property_name(struct rt_arena *arena, struct rt_bytes name,
+                                         size_t index) {
     char suffix[24];
     snprintf(suffix, sizeof(suffix), "_G%zu", index);
     return name_with(arena, name, suffix);
 }
 
 // Returns how many numbers were written.
-static size_t source_save(const struct broker_dedup_producer *sender, struct rt_arena *arena,
-                          struct proto_ml_number *numbers) {
+static size_t source_state_save(const struct broker_dedup_producer *sender, struct rt_arena *arena,
+                                struct proto_ml_number *numbers) {
     const struct broker_dedup_source *source = sender->source;
     size_t count = 0;
     int64_t kinds = 0;
@@ -396,7 +397,7 @@ static size_t source_save(const struct broker_dedup_producer *sender, struct rt_
     if (source->tells_history) kinds |= TELLS_HISTORY;
     if (kinds) numbers[count++].value = kinds;
     for (size_t i = 0; i < count; i++)
-        numbers[i].name = own_name(arena, RT_BYTES(sender->name, sender->name_size), i);
+        numbers[i].name = own_property_name(arena, RT_BYTES(sender->name, sender->name_size), i);
     return count;
 }
 
@@ -448,7 +449,7 @@ const struct proto_ml_number *broker_dedup_table_save(const struct broker_dedup_
             (struct proto_ml_number){name_with(arena, name, ledger_suffix), sender->stored_ledger};
         numbers[(*count)++] =
             (struct proto_ml_number){name_with(arena, name, entry_suffix), sender->stored};
-        size_t more = source_save(sender, arena, &numbers[*count]);
+        size_t more = source_state_save(sender, arena, &numbers[*count]);
         bytes += more * name.size;
         if (bytes <= NAME_BYTES_MAX) *count += more;
     }
@@ -457,12 +458,12 @@ const struct proto_ml_number *broker_dedup_table_save(const struct broker_dedup_
 
 // Reads Geminga's own numeric properties for a replicator into `values`, and returns how many there
 // are.
-static size_t source_numbers(const struct proto_ml_number *numbers, size_t count,
-                             struct rt_bytes name, int64_t values[SOURCE_NUMBERS_MAX]) {
+static size_t source_properties_read(const struct proto_ml_number *numbers, size_t count,
+                                     struct rt_bytes name, int64_t values[SOURCE_NUMBERS_MAX]) {
     struct rt_arena arena = {0};
     size_t found = 0;
     for (; found < SOURCE_NUMBERS_MAX; found++) {
-        struct rt_bytes wanted = own_name(&arena, name, found);
+        struct rt_bytes wanted = own_property_name(&arena, name, found);
         size_t at = 0;
         while (at < count && !rt_bytes_equal(numbers[at].name, wanted)) at++;
         if (at == count) break;
@@ -477,7 +478,7 @@ static void source_load(struct broker_dedup_producer *sender, const struct proto
     struct broker_dedup_source *source = source_of(sender);
     int64_t values[SOURCE_NUMBERS_MAX];
     size_t found =
-        source_numbers(numbers, count, RT_BYTES(sender->name, sender->name_size), values);
+        source_properties_read(numbers, count, RT_BYTES(sender->name, sender->name_size), values);
     *source = (struct broker_dedup_source){.is_undated = found < DATE_NUMBERS};
     if (source->is_undated) return;
     source->sent = source->stored =

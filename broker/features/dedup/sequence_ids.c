@@ -44,7 +44,7 @@ static int64_t compressed_last_sequence(struct rt_bytes payload, const struct ou
     return last;
 }
 
-static void outer_field_read(const struct proto_pb_item *item, struct outside *outside) {
+static void metadata_field_read(const struct proto_pb_item *item, struct outside *outside) {
     switch (item->number) {
     case PROTO_METADATA_COMPRESSION: outside->compression = item->value; break;
     case PROTO_METADATA_UNCOMPRESSED_SIZE: outside->plain_size = item->value; break;
@@ -118,7 +118,7 @@ rt_err broker_sequence_ids_of(struct rt_bytes entry, struct broker_sequence_ids 
     if (err) return err;
     struct rt_reader r = rt_reader_over(parts.metadata);
     while (proto_pb_next(&r, &item)) {
-        outer_field_read(&item, &outside);
+        metadata_field_read(&item, &outside);
         if (item.number == PROTO_METADATA_PRODUCER_NAME) sequence_ids->producer = item.bytes;
         if (item.number == PROTO_METADATA_PUBLISH_TIME) sequence_ids->dates.publish_ms = item.value;
         if (item.number == PROTO_METADATA_REPLICATED_FROM) origin = item.bytes;

@@ -36,7 +36,8 @@ static void timer_arm(struct broker_delaying *self, uint64_t at_ms) {
     rt_timer_after(&self->timer, wait_ms * RT_NS_PER_MS);
 }
 
-static void due_announce(struct broker_topic *topic, const uint64_t *ordinals, size_t count) {
+static void subscriptions_mark_due(struct broker_topic *topic, const uint64_t *ordinals,
+                                   size_t count) {
     struct broker_subscription *subscription, *next;
     HASH_ITER (hh, topic->subscriptions, subscription, next) {
         for (size_t i = 0; i < count; i++) broker_subscription_mark_due(subscription, ordinals[i]);
@@ -47,7 +48,7 @@ static void due_announce(struct broker_topic *topic, const uint64_t *ordinals, s
 // earlier ones: it delivers in log order, so adding more could starve those that were due first.
 // But a subscription that ranks its entries needs all due ones to choose from, and a queue counts
 // them.
-static bool has_none_left(const struct broker_subscription *subscription) {
+static bool is_ready_for_more_due_entries(const struct broker_subscription *subscription) {
     bool ranks = subscription->is_ranked && subscription->type == BROKER_SUB_SHARED;
     return broker_subscription_is_shared(subscription) && subscription->consumer_count &&
            (ranks || !subscription->again.count || broker_subscription_is_queue(subscription));
@@ -56,11 +57,11 @@ static bool has_none_left(const struct broker_subscription *subscription) {
 // Whether due entries have to stay in the index, because subscriptions still have earlier ones.
 // Subscriptions without consumers do not count: their next consumer starts at the mark-delete
 // position and finds the entries there.
-static bool is_held(const struct broker_topic *topic) {
+static bool must_hold_due_entries(const struct broker_topic *topic) {
     const struct broker_subscription *subscription = topic->subscriptions;
     bool has_some = false;
     for (; subscription; subscription = subscription->hh.next) {
-        if (has_none_left(subscription)) return false;
+        if (is_ready_for_more_due_entries(subscription)) return false;
         has_some |= subscription->again.count > 0;
     }
     return has_some;
@@ -87,11 +88,12 @@ void broker_delaying_check_due(struct broker_delaying *self) {
     uint64_t ordinals[TAKE_MAX], now_ms = now_ms_of(self->feature.topic);
     if (self->is_closing || self->is_loading) return;
     if (self->recipient) return self->recipient->due(self->recipient);
-    self->is_held = broker_delays_next_ms(&self->index) <= now_ms && is_held(self->feature.topic);
+    self->is_held =
+        broker_delays_next_ms(&self->index) <= now_ms && must_hold_due_entries(self->feature.topic);
     if (self->is_held) return timer_arm(self, now_ms + RECHECK_MS);
     size_t count = due_pop(&self->index, now_ms, ordinals);
     uint64_t next_ms = broker_delays_next_ms(&self->index);
-    due_announce(self->feature.topic, ordinals, count);
+    subscriptions_mark_due(self->feature.topic, ordinals, count);
     if (count == TAKE_MAX)
         timer_arm(self, now_ms);
     else if (next_ms != UINT64_MAX)
@@ -215,7 +217,7 @@ static enum broker_dispatch_decision filter_entry(struct broker_subscription *su
 static uint64_t next_deliverable(struct broker_feature *feature,
                                  const struct broker_subscription *subscription, uint64_t from) {
     struct broker_delaying *self = rt_container_of(feature, struct broker_delaying, feature);
-    if (self->is_held && has_none_left(subscription)) {
+    if (self->is_held && is_ready_for_more_due_entries(subscription)) {
         self->is_held = false;
         timer_arm(self, now_ms_of(feature->topic));
     }

@@ -72,7 +72,7 @@ static int delay_compare(const void *a, const void *b) {
 }
 
 // Turns the heap into a run.
-static void run_make(struct broker_delays *delays) {
+static void run_build_from_heap(struct broker_delays *delays) {
     struct broker_delay_run *run = broker_delay_run_new(delays);
     struct rt_writer w = rt_writer_into(&run->bytes);
     size_t count = 0;
@@ -96,14 +96,14 @@ static void run_make(struct broker_delays *delays) {
     delays->events->made(run);
 }
 
-rt_err broker_delay_run_give(struct broker_delay_run *run, struct rt_bytes piece) {
+rt_err broker_delay_run_decode_piece(struct broker_delay_run *run, struct rt_bytes piece) {
     run->next_piece++;
     run->at = 0;
     return broker_delay_block_decode(piece, run->delays->spans, run->items, &run->count);
 }
 
-rt_err broker_delay_run_learn(struct broker_delay_run *run, struct rt_bytes piece,
-                              uint64_t now_ms) {
+rt_err broker_delay_run_restore_piece(struct broker_delay_run *run, struct rt_bytes piece,
+                                      uint64_t now_ms) {
     struct broker_delays *delays = run->delays;
     size_t count = 0, pieces = run->piece_count + 1;
     rt_err err = broker_delay_block_decode(piece, delays->spans, run->items, &count);
@@ -121,7 +121,8 @@ rt_err broker_delay_run_learn(struct broker_delay_run *run, struct rt_bytes piec
 }
 
 // Returns the next entry of the run if it is due, otherwise NULL.
-static const struct broker_delay *run_first(struct broker_delay_run *run, uint64_t now_ms) {
+static const struct broker_delay *run_next_due_entry(struct broker_delay_run *run,
+                                                     uint64_t now_ms) {
     while (run->at == run->count) {
         const struct broker_delay_piece *piece = &run->pieces[run->next_piece];
         if (run->next_piece == run->piece_count || piece->first_ms > now_ms) return NULL;
@@ -129,8 +130,8 @@ static const struct broker_delay *run_first(struct broker_delay_run *run, uint64
             run->delays->events->wanted(run);
             return NULL;
         }
-        rt_err err =
-            broker_delay_run_give(run, RT_BYTES(run->bytes.data + piece->offset, piece->size));
+        rt_err err = broker_delay_run_decode_piece(
+            run, RT_BYTES(run->bytes.data + piece->offset, piece->size));
         assert(!err);  // this process encoded it
     }
     return run->items[run->at].at_ms <= now_ms ? &run->items[run->at] : NULL;
@@ -141,11 +142,11 @@ static const struct broker_delay *run_first(struct broker_delay_run *run, uint64
 void broker_delays_add(struct broker_delays *delays, uint64_t ordinal, uint64_t at_ms) {
     if (!broker_ordinal_set_add(&delays->later, ordinal)) return;
     heap_add(delays, (struct broker_delay){at_ms, ordinal});
-    if (delays->count >= delays->run_entries) run_make(delays);
+    if (delays->count >= delays->run_entries) run_build_from_heap(delays);
 }
 
 // Removes entries that were trimmed.
-static void later_trim(struct broker_delays *delays) {
+static void trimmed_entries_remove(struct broker_delays *delays) {
     uint64_t gone = broker_ledger_list_first(delays->spans), ordinal;
     while ((ordinal = broker_ordinal_set_next(&delays->later, 1)) && ordinal <= gone)
         (void)broker_ordinal_set_remove(&delays->later, ordinal);
@@ -154,7 +155,7 @@ static void later_trim(struct broker_delays *delays) {
 size_t broker_delays_take(struct broker_delays *delays, uint64_t now_ms, uint64_t *ordinals,
                           size_t max) {
     size_t count = 0;
-    later_trim(delays);
+    trimmed_entries_remove(delays);
     for (; count < max && delays->count && delays->heap[0].at_ms <= now_ms;
          heap_drop_first(delays)) {
         ordinals[count] = delays->heap[0].ordinal;
@@ -163,7 +164,7 @@ size_t broker_delays_take(struct broker_delays *delays, uint64_t now_ms, uint64_
     rt_list_each_safe (node, &delays->runs) {
         struct broker_delay_run *run = rt_container_of(node, struct broker_delay_run, link);
         const struct broker_delay *first = NULL;
-        for (; count < max && (first = run_first(run, now_ms)); run->at++) {
+        for (; count < max && (first = run_next_due_entry(run, now_ms)); run->at++) {
             ordinals[count] = first->ordinal;
             count += broker_ordinal_set_remove(&delays->later, ordinals[count]);
         }
@@ -180,8 +181,9 @@ static uint64_t run_next_ms(const struct broker_delay_run *run) {
 
 // Finds the first due entry, and its run unless it is in the heap. Returns NULL if there is none,
 // or if a piece that is being read may have an earlier one.
-static const struct broker_delay *first_find(struct broker_delays *delays, uint64_t now_ms,
-                                             bool skips_near, struct broker_delay_run **of_run) {
+static const struct broker_delay *first_due_entry_find(struct broker_delays *delays,
+                                                       uint64_t now_ms, bool skips_near,
+                                                       struct broker_delay_run **of_run) {
     const struct broker_delay *first =
         delays->count && delays->heap[0].at_ms <= now_ms ? delays->heap : NULL;
     uint64_t unread_ms = UINT64_MAX;
@@ -189,7 +191,7 @@ static const struct broker_delay *first_find(struct broker_delays *delays, uint6
     rt_list_each_safe (node, &delays->runs) {
         struct broker_delay_run *run = rt_container_of(node, struct broker_delay_run, link);
         if (skips_near && run->is_near) continue;
-        const struct broker_delay *own = run_first(run, now_ms);
+        const struct broker_delay *own = run_next_due_entry(run, now_ms);
         if (own && (!first || is_before(own, first, NULL))) {
             first = own;
             *of_run = run;
@@ -204,8 +206,9 @@ static const struct broker_delay *first_find(struct broker_delays *delays, uint6
 
 uint64_t broker_delays_pop(struct broker_delays *delays, uint64_t now_ms) {
     struct broker_delay_run *run = NULL;
-    later_trim(delays);
-    for (const struct broker_delay *first; (first = first_find(delays, now_ms, false, &run));) {
+    trimmed_entries_remove(delays);
+    for (const struct broker_delay *first;
+         (first = first_due_entry_find(delays, now_ms, false, &run));) {
         const uint64_t ordinal = first->ordinal;
         if (run)
             run->at++;
@@ -231,13 +234,13 @@ uint64_t broker_delays_next_ms(const struct broker_delays *delays) {
 
 // Moves the returned entries to a separate run, so that the other runs can advance to their next
 // pieces.
-bool broker_delays_foresee(struct broker_delays *delays, uint64_t until_ms, size_t max,
-                           struct broker_ordinal_set *ordinals) {
+bool broker_delays_pick_for_prefetch(struct broker_delays *delays, uint64_t until_ms, size_t max,
+                                     struct broker_ordinal_set *ordinals) {
     struct broker_delay_run *near = broker_delay_run_new(delays), *run = NULL;
     const struct broker_delay *first = NULL;
     near->is_near = true;
     near->pieces = rt_alloc_zero(1, sizeof(*near->pieces));
-    while ((first = first_find(delays, until_ms, true, &run)) && near->count < max) {
+    while ((first = first_due_entry_find(delays, until_ms, true, &run)) && near->count < max) {
         if (near->count && near->count % BROKER_DELAY_BLOCK_MAX == 0)
             near->items =
                 rt_realloc(near->items, (near->count + BROKER_DELAY_BLOCK_MAX) * sizeof(*first));
@@ -253,7 +256,7 @@ bool broker_delays_foresee(struct broker_delays *delays, uint64_t until_ms, size
     return is_full || earliest_ms(delays, true) > until_ms;
 }
 
-size_t broker_delays_foreseen(const struct broker_delays *delays) {
+size_t broker_delays_prefetch_count(const struct broker_delays *delays) {
     size_t count = 0;
     rt_list_each (node, &delays->runs) {
         const struct broker_delay_run *run = rt_container_of(node, struct broker_delay_run, link);
@@ -262,7 +265,7 @@ size_t broker_delays_foreseen(const struct broker_delays *delays) {
     return count;
 }
 
-size_t broker_delays_foreseen_jumps(const struct broker_delays *delays) {
+size_t broker_delays_prefetch_jump_count(const struct broker_delays *delays) {
     size_t count = 0;
     rt_list_each (node, &delays->runs) {
         const struct broker_delay_run *run = rt_container_of(node, struct broker_delay_run, link);

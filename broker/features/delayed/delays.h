@@ -37,7 +37,7 @@ struct broker_delay_run {
     struct broker_delay *items;  // the decoded current piece; `at` is the next entry
     size_t count, at;
     uint64_t last_ms;
-    bool is_near;                    // made by broker_delays_foresee: it has only `items`
+    bool is_near;                    // made by broker_delays_pick_for_prefetch: it has only `items`
     struct broker_delay_file *file;  // the ledger that stores the run; NULL: none
 };
 
@@ -45,7 +45,7 @@ struct broker_delay_events {
     // Called when a new run was made from the heap.
     void (*made)(struct broker_delay_run *run);
     // Called when the next piece has to be read from the ledger. The receiver then calls
-    // broker_delay_run_give.
+    // broker_delay_run_decode_piece.
     void (*wanted)(struct broker_delay_run *run);
     // The run has no entries left; the receiver frees it.
     void (*finished)(struct broker_delay_run *run);
@@ -78,12 +78,13 @@ uint64_t broker_delays_pop(struct broker_delays *delays, uint64_t now_ms);
 // Adds to `ordinals` up to `max` entries that are due next, by `until_ms` at the latest, and that
 // no earlier call has returned. They stay in the index. Returns false if there may be more of them
 // after a piece has been read from a ledger.
-bool broker_delays_foresee(struct broker_delays *delays, uint64_t until_ms, size_t max,
-                           struct broker_ordinal_set *ordinals);
-// The number of entries that broker_delays_foresee has returned and that are still in the index.
-size_t broker_delays_foreseen(const struct broker_delays *delays);
+bool broker_delays_pick_for_prefetch(struct broker_delays *delays, uint64_t until_ms, size_t max,
+                                     struct broker_ordinal_set *ordinals);
+// The number of entries that broker_delays_pick_for_prefetch has returned and that are still in the
+// index.
+size_t broker_delays_prefetch_count(const struct broker_delays *delays);
 // Counts the foreseen entries that are not adjacent in the log to the entry due before them.
-size_t broker_delays_foreseen_jumps(const struct broker_delays *delays);
+size_t broker_delays_prefetch_jump_count(const struct broker_delays *delays);
 size_t broker_delays_bytes(const struct broker_delays *delays);  // memory, approximately
 // The next delivery time; UINT64_MAX: none.
 uint64_t broker_delays_next_ms(const struct broker_delays *delays);
@@ -94,9 +95,10 @@ struct broker_delay_run *broker_delay_run_new(struct broker_delays *delays);
 void broker_delay_run_free(struct broker_delay_run *run);
 // Adds the piece that `wanted` asked for. Fails with RT_ECORRUPT, and skips the piece, if it cannot
 // be decoded.
-rt_err broker_delay_run_give(struct broker_delay_run *run, struct rt_bytes piece);
+rt_err broker_delay_run_decode_piece(struct broker_delay_run *run, struct rt_bytes piece);
 // Adds the next piece of a run that the former owner of the topic stored. Entries that are due by
 // now are not delayed any more.
-rt_err broker_delay_run_learn(struct broker_delay_run *run, struct rt_bytes piece, uint64_t now_ms);
+rt_err broker_delay_run_restore_piece(struct broker_delay_run *run, struct rt_bytes piece,
+                                      uint64_t now_ms);
 
 #endif

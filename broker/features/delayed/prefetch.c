@@ -21,7 +21,7 @@ enum {
 };
 
 // Whether a consumer will get the entry when it is due.
-static bool is_wanted(const struct broker_topic *topic, uint64_t ordinal) {
+static bool is_entry_wanted(const struct broker_topic *topic, uint64_t ordinal) {
     for (const struct broker_subscription *subscription = topic->subscriptions; subscription;
          subscription = subscription->hh.next) {
         if (subscription->consumer_count && broker_subscription_is_shared(subscription) &&
@@ -35,7 +35,7 @@ static bool is_wanted(const struct broker_topic *topic, uint64_t ordinal) {
 
 static void read_next(struct broker_delaying *self);
 
-static void on_read(struct managed_read *read, rt_err err) {
+static void on_entries_read(struct managed_read *read, rt_err err) {
     struct broker_delaying *self = rt_container_of(read, struct broker_delaying, prefetch.read);
     struct broker_ordinal_set *ordinals = &self->prefetch.ordinals;
     struct broker_topic *topic = self->feature.topic;
@@ -62,8 +62,8 @@ static void read_next(struct broker_delaying *self) {
     unsigned count = 0;
     while (count < MANAGED_GATHER_MAX &&
            (ordinal = broker_ordinal_set_next(&prefetch->ordinals, ordinal + 1))) {
-        if (broker_ordinal_set_has(&self->index.later, ordinal) && is_wanted(topic, ordinal) &&
-            !managed_ledger_is_in_tail(topic->log, ordinal) &&
+        if (broker_ordinal_set_has(&self->index.later, ordinal) &&
+            is_entry_wanted(topic, ordinal) && !managed_ledger_is_in_tail(topic->log, ordinal) &&
             (count || !managed_ledger_reads_tiered(topic->log, ordinal)))
             ordinals[count++] = ordinal;
         else
@@ -74,7 +74,7 @@ static void read_next(struct broker_delaying *self) {
     if (!count) return broker_ordinal_set_clear(&prefetch->ordinals);
     broker_topic_hold(topic);
     prefetch->read.size_max = READ_BYTES_MAX;
-    managed_ledger_read_scattered(topic->log, &prefetch->read, ordinals, count, on_read);
+    managed_ledger_read_scattered(topic->log, &prefetch->read, ordinals, count, on_entries_read);
 }
 
 // PLANNING A ROUND
@@ -98,17 +98,18 @@ void broker_delay_prefetch(struct broker_delaying *self, uint64_t now_ms) {
     // can drop the round before it. Planning may take several calls.
     const size_t left_max = prefetch->round_count - prefetch->round_count / 8;
     if (!ordinals->count && (self->index.later.count < ROUND_COUNT_MIN ||
-                             broker_delays_foreseen(&self->index) > left_max))
+                             broker_delays_prefetch_count(&self->index) > left_max))
         return;
     size_t max = round_count_max(log);
     if (max >= ROUND_COUNT_MIN && max > ordinals->count &&
-        !broker_delays_foresee(&self->index, now_ms + AHEAD_MS, max - ordinals->count, ordinals))
+        !broker_delays_pick_for_prefetch(&self->index, now_ms + AHEAD_MS, max - ordinals->count,
+                                         ordinals))
         return;
     prefetch->round_count = ordinals->count;
     if (ordinals->count < ROUND_COUNT_MIN) prefetch->next_ms = now_ms + IDLE_MS;
     // Entries that are mostly due in the order of the log are read cheaply when they are due.
     if (ordinals->count < ROUND_COUNT_MIN ||
-        broker_delays_foreseen_jumps(&self->index) < ordinals->count / 8)
+        broker_delays_prefetch_jump_count(&self->index) < ordinals->count / 8)
         return broker_ordinal_set_clear(ordinals);
     read_next(self);
 }

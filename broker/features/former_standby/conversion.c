@@ -44,7 +44,7 @@ static const char *const dropped_numbers[] = {"geminga.confirmed.date",
                                               "geminga.unsentIsGuess",
                                               NULL};
 
-static bool is_among(const char *const *prefixes, struct rt_bytes name) {
+static bool has_any_prefix(const char *const *prefixes, struct rt_bytes name) {
     while (*prefixes && !rt_bytes_starts_with(name, rt_bytes_of(*prefixes))) prefixes++;
     return *prefixes != NULL;
 }
@@ -56,7 +56,8 @@ struct loop_spaces {
     const struct former_standby_space *spaces;
 };
 
-void former_standby_set(struct broker_topics *topics, const struct former_standby *ended) {
+void former_standby_attach_to_loop(struct broker_topics *topics,
+                                   const struct former_standby *ended) {
     if (!ended->spaces) return;
     struct loop_spaces *self = RT_NEW(struct loop_spaces);
     self->spaces = ended->spaces;
@@ -149,14 +150,14 @@ static void offsets_plan(struct conversion *self, const struct former_standby_ru
                               first_ledger_of(log), floor));
 }
 
-static bool holds_unsent(const struct broker_topic *topic) {
+static bool is_unsent_messages_topic(const struct broker_topic *topic) {
     return rt_bytes_ends_with(broker_name_base_local(&topic->name), BROKER_UNSENT_SUFFIX);
 }
 
 // Offsets were equal in both clusters, except in system topics and in TOPIC-unsent.
 static bool may_jump_offsets(const struct broker_topic *topic) {
     return !managed_ledger_is_shadow(topic->log) && !broker_topic_is_internal(&topic->name) &&
-           !holds_unsent(topic);
+           !is_unsent_messages_topic(topic);
 }
 
 static void changes_plan(struct conversion *self, const struct former_standby_rule *rule) {
@@ -165,7 +166,7 @@ static void changes_plan(struct conversion *self, const struct former_standby_ru
     self->changes =
         rt_arena_zero(&self->arena, info->property_count + OF_OFFSETS_MAX, sizeof(*self->changes));
     for (size_t i = 0; i < info->property_count; i++) {
-        if (is_among(dropped_properties, info->properties[i].key))
+        if (has_any_prefix(dropped_properties, info->properties[i].key))
             change_add(self, rt_arena_text(&self->arena, info->properties[i].key), NULL);
     }
     if (may_jump_offsets(self->topic)) offsets_plan(self, rule);
@@ -176,17 +177,17 @@ static void conversion_free(struct conversion *self) {
     rt_free(self);
 }
 
-static void on_converted(struct managed_op *op, rt_err err) {
+static void on_topic_converted(struct managed_op *op, rt_err err) {
     struct conversion *self = rt_container_of(op, struct conversion, op);
     struct broker_topic *topic = self->topic;
     conversion_free(self);
     if (err) broker_topic_fail(topic, err, "its state of a standby namespace was not converted");
-    broker_topic_converted(topic);
+    broker_topic_migration_continue(topic);
 }
 
 static void changes_write(struct conversion *self) {
     managed_ledger_set_properties(self->topic->log, &self->op, self->changes, self->count,
-                                  on_converted);
+                                  on_topic_converted);
 }
 
 // UNSENT TAILS: log ranges that were not copied to TOPIC-unsent. Subscriptions and the replicator
@@ -198,7 +199,8 @@ struct tail {
 };
 
 // Returns an empty range if the tail is copied or trimmed. A damaged tail covers the whole log.
-static struct tail tail_of(const struct broker_ledger_list *spans, const json_t *numbers) {
+static struct tail uncopied_range_parse(const struct broker_ledger_list *spans,
+                                        const json_t *numbers) {
     enum { POSITION_NUMBERS = 4, IS_COPIED_AT = 5 };
     const struct tail all = {broker_ledger_list_first(spans), broker_ledger_list_last(spans)};
     int64_t at[POSITION_NUMBERS];
@@ -214,7 +216,7 @@ static struct tail tail_of(const struct broker_ledger_list *spans, const json_t 
 }
 
 // Returns one range around all uncopied tails; `last` is 0 if there is none.
-static struct tail uncopied_tail_of(const struct managed_ledger *log) {
+static struct tail all_uncopied_range_of(const struct managed_ledger *log) {
     const struct rt_bytes text = managed_ledger_property(log, TAILS_KEY);
     struct tail around = {0};
     json_t *record = NULL;
@@ -222,7 +224,8 @@ static struct tail uncopied_tail_of(const struct managed_ledger *log) {
     RT_IGNORE(rt_json_parse(text, &record, NULL));  // counts as one damaged tail
     const json_t *tails = json_object_get(record, "tails");
     for (size_t i = 0; i < (json_is_array(tails) ? json_array_size(tails) : 1); i++) {
-        const struct tail tail = tail_of(managed_ledger_spans(log), json_array_get(tails, i));
+        const struct tail tail =
+            uncopied_range_parse(managed_ledger_spans(log), json_array_get(tails, i));
         if (tail.before >= tail.last) continue;
         if (!around.last || tail.before < around.before) around.before = tail.before;
         if (tail.last > around.last) around.last = tail.last;
@@ -235,14 +238,14 @@ static void on_cursor_closed(struct rt_task *task) {
     changes_write(rt_container_of(task, struct conversion, closed));
 }
 
-static void on_cursor(struct managed_cursor_open *open, rt_err err) {
+static void on_cursor_opened(struct managed_cursor_open *open, rt_err err) {
     struct conversion *self = rt_container_of(open, struct conversion, open);
-    if (err) return on_converted(&self->op, err);
+    if (err) return on_topic_converted(&self->op, err);
     rt_task_init(&self->closed, on_cursor_closed, "broker.tail_kept");
     managed_cursor_close(open->cursor, &self->closed);
 }
 
-static void tail_keep(struct conversion *self, struct tail tail) {
+static void uncopied_range_retain(struct conversion *self, struct tail tail) {
     const struct broker_topic *topic = self->topic;
     const struct broker_ledger_list *spans = managed_ledger_spans(topic->log);
     const struct proto_ml_position first = broker_position_of(spans, tail.before + 1),
@@ -258,7 +261,8 @@ static void tail_keep(struct conversion *self, struct tail tail) {
     managed_cursor_options_init(&options);
     options.creates = true;
     options.start = tail.before;
-    managed_cursor_open(topic->log, &self->open, BROKER_UNSENT_SUBSCRIPTION, &options, on_cursor);
+    managed_cursor_open(topic->log, &self->open, BROKER_UNSENT_SUBSCRIPTION, &options,
+                        on_cursor_opened);
 }
 
 // THE ROW
@@ -277,9 +281,9 @@ static bool topic_convert(struct broker_topic *topic) {
         conversion_free(self);
         return false;
     }
-    const struct tail tail = uncopied_tail_of(topic->log);
+    const struct tail tail = all_uncopied_range_of(topic->log);
     if (tail.last)
-        tail_keep(self, tail);
+        uncopied_range_retain(self, tail);
     else
         changes_write(self);
     return true;
@@ -289,31 +293,31 @@ static bool topic_convert(struct broker_topic *topic) {
 // limit them.
 static void on_settings_change(struct broker_topic *topic) {
     struct broker_settings *settings = &topic->settings;
-    if (!namespace_of(topic) || !holds_unsent(topic)) return;
+    if (!namespace_of(topic) || !is_unsent_messages_topic(topic)) return;
     settings->ttl_s = settings->subscription_expiry_min = 0;
     settings->quota_bytes = settings->quota_s = -1;
     settings->deletes_idle = false;
-    broker_topic_override(topic, settings);
+    broker_topic_override_settings(topic, settings);
 }
 
 // Standby mode marked ordinary subscriptions to be replicated as share groups. Removes that mark if
 // the other cluster has an unrelated subscription of the same name, whose backlog would otherwise
 // be acknowledged.
-static void separate_unmark(struct broker_subscription *subscription) {
+static void share_mark_remove_if_separate(struct broker_subscription *subscription) {
     if (!subscription->is_mirror && !broker_label_is_of_leases(rt_bytes_of(subscription->name)) &&
         (replication_group_load(subscription).flags & REPLICATION_GROUP_IS_SEPARATE))
         managed_cursor_set_number(subscription->cursor, REPLICATION_SHARE_MARK, NULL);
 }
 
 // No code reads these numbers, so their removal can wait for the cursor's next write.
-static void numbers_drop(struct broker_subscription *subscription) {
+static void obsolete_properties_drop(struct broker_subscription *subscription) {
     size_t count = 0, kept_count = 0;
     struct rt_arena arena = {0};
     const struct proto_ml_number *all =
         managed_cursor_position_properties(subscription->cursor, &count);
     struct proto_ml_number *kept = rt_arena_zero(&arena, count + 1, sizeof(*kept));
     for (size_t i = 0; i < count; i++) {
-        if (!is_among(dropped_numbers, all[i].name))
+        if (!has_any_prefix(dropped_numbers, all[i].name))
             kept[kept_count++] =
                 (struct proto_ml_number){rt_arena_copy(&arena, all[i].name), all[i].value};
     }
@@ -324,8 +328,8 @@ static void numbers_drop(struct broker_subscription *subscription) {
 
 static void cursor_convert(struct broker_subscription *subscription) {
     if (!namespace_of(subscription->topic)) return;
-    separate_unmark(subscription);
-    numbers_drop(subscription);
+    share_mark_remove_if_separate(subscription);
+    obsolete_properties_drop(subscription);
 }
 
 const struct broker_feature_kind broker_feature_former_standby = {

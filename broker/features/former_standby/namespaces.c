@@ -19,7 +19,7 @@ static void finish(struct former_standby *self, rt_err err) {
 }
 
 // A node that is missing was deleted with its namespace or tenant, or has never existed.
-static bool has_finished(struct former_standby *self, rt_err err) {
+static bool finish_if_failed(struct former_standby *self, rt_err err) {
     if (self->is_canceled) err = RT_ECANCELED;
     if (!err || err == RT_ENOTFOUND) return false;
     finish(self, err);
@@ -36,10 +36,10 @@ static void namespace_end(struct former_standby *self, bool exists) {
     namespace_next(self);
 }
 
-static void on_written(struct meta_record_op *op, rt_err err) {
+static void on_record_written(struct meta_record_op *op, rt_err err) {
     struct former_standby *self = self_of(op);
     if (err == RT_EAGAIN && !self->is_canceled) return record_read(self);
-    if (has_finished(self, err)) return;
+    if (finish_if_failed(self, err)) return;
     if (!err)
         rt_log_warn("broker",
                     "standby namespaces are replaced by standby clusters: standby mode is turned "
@@ -48,12 +48,12 @@ static void on_written(struct meta_record_op *op, rt_err err) {
     namespace_end(self, !err);
 }
 
-static void on_read(struct meta_record_op *op, rt_err err) {
+static void on_record_read(struct meta_record_op *op, rt_err err) {
     struct former_standby *self = self_of(op);
     struct former_standby_space *space = self->space;
     struct rt_buf changed = {0};
     json_t *record = NULL;
-    if (has_finished(self, err)) return;
+    if (finish_if_failed(self, err)) return;
     if (err || !op->data.size) return namespace_end(self, false);
     space->is_damaged =
         rt_json_parse(op->data, &record, NULL) != RT_OK || !former_standby_is_valid(record);
@@ -68,14 +68,14 @@ static void on_read(struct meta_record_op *op, rt_err err) {
     json_decref(record);
     if (!changed.size) return namespace_end(self, true);
     meta_record_write(self->records, op, rt_bytes_of(self->tree.path), rt_buf_bytes(&changed),
-                      op->version, on_written);
+                      op->version, on_record_written);
     rt_buf_fini(&changed);
 }
 
 // The read syncs, since a Geminga 0.4 broker may just have stored a promotion.
 static void record_read(struct former_standby *self) {
     meta_record_follow(self->records, &self->op, rt_bytes_of(self->tree.path), &self->arena, NULL,
-                       on_read);
+                       on_record_read);
 }
 
 static void namespace_begin(struct former_standby *self) {
@@ -89,7 +89,7 @@ static void namespace_begin(struct former_standby *self) {
 
 static void on_listed(struct meta_record_op *op, rt_err err) {
     struct former_standby *self = self_of(op);
-    if (has_finished(self, err)) return;
+    if (finish_if_failed(self, err)) return;
     if (!err) broker_tree_walk_descend(&self->tree, op);
     namespace_next(self);
 }

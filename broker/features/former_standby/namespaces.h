@@ -40,6 +40,7 @@ bool former_standby_cancel(struct former_standby *self);
 void former_standby_fini(struct former_standby *self);
 
 // Called on the loop of the topics, before the first one is loaded. The topics borrow `ended`.
-void former_standby_set(struct broker_topics *topics, const struct former_standby *ended);
+void former_standby_attach_to_loop(struct broker_topics *topics,
+                                   const struct former_standby *ended);
 
 #endif

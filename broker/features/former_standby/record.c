@@ -39,13 +39,13 @@ bool former_standby_is_valid(const json_t *record) {
 }
 
 // Returns the time since standby mode was first turned on.
-static int64_t ticks_of(const json_t *record, int64_t now_ms) {
+static int64_t ticks_since_standby_began(const json_t *record, int64_t now_ms) {
     const int64_t origin_ms = rt_json_integer_of(record, "originMs");
     const int64_t ticks = origin_ms ? higher_of(now_ms - origin_ms, 0) / TICK_MS : 0;
     return ticks < EPOCH_MAX / 2 ? ticks : EPOCH_MAX / 2;
 }
 
-static void members_reset(json_t *record) {
+static void record_fields_reset(json_t *record) {
     static const char *const numbers[] = {"deposedEpoch", "beat",      "resumedBeat",
                                           "refilledBeat", "copyBeat",  "formerEpoch",
                                           "formerBeat",   "staleEpoch"};
@@ -66,14 +66,15 @@ bool former_standby_end(json_t *record, int64_t now_ms, bool is_recovered) {
     const bool is_whole =
         is_on && !went_back &&
         rt_json_integer_of(record, "resumedBeat") == rt_json_integer_of(record, "refilledBeat");
-    const int64_t ticks = ticks_of(record, now_ms), epoch = rt_json_integer_of(record, "epoch");
+    const int64_t ticks = ticks_since_standby_began(record, now_ms),
+                  epoch = rt_json_integer_of(record, "epoch");
     int64_t leap_epoch = rt_json_integer_of(record, "leapEpoch");
     if (went_back) leap_epoch = higher_of(higher_of(epoch, leap_epoch), ticks) + 3;
     const int64_t age =
         rt_json_integer_of(record, "pastBeats") + rt_json_integer_of(record, "beat") % BEAT_LEAP;
     const int64_t aborts =
         rt_json_integer_of(record, "aborts") + 1;  // ends a switch that 0.4 still runs
-    members_reset(record);
+    record_fields_reset(record);
     json_object_update_new(
         record, json_pack("{s:I, s:I, s:I, s:I, s:b, s:I}", "epoch",
                           (json_int_t)higher_of(epoch, leap_epoch) + 1, "leapEpoch",
@@ -97,8 +98,8 @@ static bool floor_is_ignored(const struct former_standby_rule *rule,
            !offsets->has_ledger_floors && (rule->leap_epoch || offsets->has_epoch);
 }
 
-static int64_t end_behind_leap(const struct former_standby_rule *rule,
-                               const struct former_standby_offsets *offsets) {
+static int64_t end_offset_after_leap(const struct former_standby_rule *rule,
+                                     const struct former_standby_offsets *offsets) {
     const int64_t first = first_offset_of(rule->leap_epoch);
     if (offsets->end < first + UNSAVED_OFFSETS) return higher_of(offsets->end, first);
     // A wide gap has put the topic's offsets beyond the epoch's first one. The other cluster may
@@ -112,6 +113,6 @@ int64_t former_standby_floor(const struct former_standby_rule *rule,
                              const struct former_standby_offsets *offsets) {
     const int64_t floor = floor_is_ignored(rule, offsets) ? 0 : offsets->floor;
     if (rule->leap_epoch <= offsets->epoch || offsets->is_new) return floor;
-    const int64_t end = end_behind_leap(rule, offsets);
+    const int64_t end = end_offset_after_leap(rule, offsets);
     return end > offsets->end ? end + higher_of(floor - offsets->end, 0) : floor;
 }

@@ -77,7 +77,7 @@ static struct broker_rate_limit limit_of(const json_t *record, const char *messa
                                       .period_s = 1};
 }
 
-static uint64_t wait_of(const struct group *group, enum broker_flow flow) {
+static uint64_t rate_wait_ns(const struct group *group, enum broker_flow flow) {
     const struct broker_group_side *side = &group->base.sides[flow];
     return broker_rate_wait(&side->rate, &side->share,
                             rt_loop_now(group->all->common.topics->loop));
@@ -85,22 +85,22 @@ static uint64_t wait_of(const struct group *group, enum broker_flow flow) {
 
 // Recomputes the wait for the new share. An idle loop has a small share, which could otherwise
 // delay its first second of traffic for very long.
-void broker_group_share(struct broker_group *base, enum broker_flow flow,
-                        const struct broker_rate_limit *share) {
+void broker_group_set_rate_share(struct broker_group *base, enum broker_flow flow,
+                                 const struct broker_rate_limit *share) {
     struct group *group = group_of(base);
     struct broker_group_side *side = &base->sides[flow];
     broker_rate_adapt(&side->rate, &side->share, share,
                       rt_loop_now(group->all->common.topics->loop));
     side->share = *share;
     if (flow == BROKER_FLOW_DISPATCH && rt_timer_is_armed(&group->turn))
-        rt_timer_after(&group->turn, wait_of(group, flow));
+        rt_timer_after(&group->turn, rate_wait_ns(group, flow));
 }
 
 static void limit_set(struct group *group, enum broker_flow flow, struct broker_rate_limit limit) {
     struct broker_group_side *side = &group->base.sides[flow];
     if (limit.messages == side->limit.messages && limit.bytes == side->limit.bytes) return;
     side->limit = limit;
-    broker_group_share(&group->base, flow, &limit);  // until the limits are divided again
+    broker_group_set_rate_share(&group->base, flow, &limit);  // until the limits are divided again
 }
 
 static void on_read_failed(void *owner, rt_err err) {
@@ -110,7 +110,7 @@ static void on_read_failed(void *owner, rt_err err) {
 }
 
 // Without a record the group has no limits. After an error the last ones stay.
-static void on_record(void *owner, const struct meta_record_op *read) {
+static void on_record_read(void *owner, const struct meta_record_op *read) {
     struct group *group = owner;
     json_t *record = NULL;
     const rt_err err = read ? rt_json_parse(read->data, &record, NULL) : RT_OK;
@@ -125,7 +125,7 @@ static void on_record(void *owner, const struct meta_record_op *read) {
 // MEMBERS
 
 // Called when the group may deliver more.
-static void turn_fire(struct rt_timer *timer) {
+static void dispatch_resume_fire(struct rt_timer *timer) {
     const struct group *group = rt_container_of(timer, const struct group, turn);
     rt_list_each_safe (node, &group->topics) {
         struct member *member = rt_container_of(node, struct member, link);
@@ -145,14 +145,14 @@ static struct group *group_ensure(struct groups *all, const char *name) {
     group->base.name = group->name;
     group->all = all;
     rt_list_init(&group->topics);
-    rt_timer_init(&group->turn, topics->loop, turn_fire, "broker.resource_group_turn");
+    rt_timer_init(&group->turn, topics->loop, dispatch_resume_fire, "broker.resource_group_turn");
     broker_topics_hold(topics);
     HASH_ADD_KEYPTR(hh, all->items, group->name, size, group);
     const struct broker_follower_options options = {.loop = topics->loop,
                                                     .records = topics->storage->context.records,
                                                     .retry = RT_RETRY_LONG,
                                                     .owner = group,
-                                                    .changed = on_record,
+                                                    .changed = on_record_read,
                                                     .failed = on_read_failed};
     group->follower = broker_follower_start(&options, "/admin/resourcegroups/", name);
     return group;
@@ -233,7 +233,8 @@ static void destroy(struct broker_feature *feature) {
 
 // PUBLISHING
 
-static void charge(struct group *group, enum broker_flow flow, uint64_t messages, uint64_t bytes) {
+static void usage_charge(struct group *group, enum broker_flow flow, uint64_t messages,
+                         uint64_t bytes) {
     struct broker_group_side *side = &group->base.sides[flow];
     side->used.messages += messages;
     side->used.bytes += bytes;
@@ -241,7 +242,7 @@ static void charge(struct group *group, enum broker_flow flow, uint64_t messages
                      messages, bytes);
 }
 
-static uint64_t publish_wait(const struct group *group) {
+static uint64_t publish_wait_ns(const struct group *group) {
     const struct broker_group_side *side = &group->base.sides[BROKER_FLOW_PUBLISH];
     return broker_rate_share_wait(&side->rate, &side->share, &side->limit,
                                   rt_loop_now(group->all->common.topics->loop));
@@ -249,7 +250,7 @@ static uint64_t publish_wait(const struct group *group) {
 
 uint64_t broker_group_publish_wait(const struct broker_topic *topic) {
     struct broker_feature *feature = broker_feature_of(topic, &broker_feature_groups);
-    return feature && member_of(feature)->group ? publish_wait(member_of(feature)->group) : 0;
+    return feature && member_of(feature)->group ? publish_wait_ns(member_of(feature)->group) : 0;
 }
 
 static enum broker_publish_decision check_publish(struct broker_feature *feature,
@@ -261,8 +262,8 @@ static enum broker_publish_decision check_publish(struct broker_feature *feature
     // A split batch is charged once, as the producer has sent it.
     if (!group || (pieces && publish != pieces->publishes)) return BROKER_PUBLISH_CONTINUE;
     const struct broker_stored *sent = pieces ? &pieces->whole->stored : &publish->stored;
-    charge(group, BROKER_FLOW_PUBLISH, sent->messages, sent->bytes);
-    uint64_t wait_ns = publish_wait(group);
+    usage_charge(group, BROKER_FLOW_PUBLISH, sent->messages, sent->bytes);
+    uint64_t wait_ns = publish_wait_ns(group);
     if (wait_ns) {
         feature->topic->throttled++;
         publish->producer->events->throttled(publish->producer, wait_ns);
@@ -276,8 +277,8 @@ static struct broker_pieces *publish_charge(struct broker_feature *feature,
                                             struct rt_slice entry) {
     struct group *group = member_of(feature)->group;
     if (!group) return NULL;
-    charge(group, BROKER_FLOW_PUBLISH, facts->messages, entry.size);
-    uint64_t wait_ns = publish_wait(group);
+    usage_charge(group, BROKER_FLOW_PUBLISH, facts->messages, entry.size);
+    uint64_t wait_ns = publish_wait_ns(group);
     if (!wait_ns) return NULL;
     feature->topic->throttled++;
     rt_list_each (node, &feature->topic->producers) {
@@ -289,10 +290,10 @@ static struct broker_pieces *publish_charge(struct broker_feature *feature,
 
 // DISPATCH. What the topic has delivered is known from its statistics.
 
-static void delivered_charge(struct member *member) {
+static void dispatched_traffic_charge(struct member *member) {
     const struct broker_traffic *out = broker_passed(member->feature.topic->out);
-    charge(member->group, BROKER_FLOW_DISPATCH, out->messages.count - member->seen.messages,
-           out->bytes.count - member->seen.bytes);
+    usage_charge(member->group, BROKER_FLOW_DISPATCH, out->messages.count - member->seen.messages,
+                 out->bytes.count - member->seen.bytes);
     member->seen = (struct broker_group_usage){out->messages.count, out->bytes.count};
 }
 
@@ -306,19 +307,19 @@ static enum broker_dispatch_decision dispatch_decide(struct broker_subscription 
     // Replicators have a rate of their own.
     if (!member || !member->group || broker_replication_cluster(subscription))
         return BROKER_DISPATCH_SEND;
-    delivered_charge(member);
-    uint64_t wait_ns = wait_of(member->group, BROKER_FLOW_DISPATCH);
+    dispatched_traffic_charge(member);
+    uint64_t wait_ns = rate_wait_ns(member->group, BROKER_FLOW_DISPATCH);
     if (!wait_ns) return BROKER_DISPATCH_SEND;
     member->is_waiting = true;
     if (!rt_timer_is_armed(&member->group->turn)) rt_timer_after(&member->group->turn, wait_ns);
     return BROKER_DISPATCH_WAIT;
 }
 
-static bool groups_explain(const struct broker_feature *feature,
-                           const struct broker_subscription *subscription,
-                           struct broker_blocked_reason *why) {
+static bool groups_get_blocked_reason(const struct broker_feature *feature,
+                                      const struct broker_subscription *subscription,
+                                      struct broker_blocked_reason *why) {
     const struct member *member = rt_container_of(feature, const struct member, feature);
-    uint64_t wait_ns = member->is_waiting ? wait_of(member->group, BROKER_FLOW_DISPATCH) : 0;
+    uint64_t wait_ns = member->is_waiting ? rate_wait_ns(member->group, BROKER_FLOW_DISPATCH) : 0;
     (void)subscription;
     *why = (struct broker_blocked_reason){
         .block = BROKER_BLOCK_RATE,
@@ -347,5 +348,5 @@ const struct broker_feature_kind broker_feature_groups = {
     .check_publish = check_publish,
     .on_nonpersistent_entry = publish_charge,
     .filter_entry = dispatch_decide,
-    .get_blocked_reason = groups_explain,
+    .get_blocked_reason = groups_get_blocked_reason,
 };

@@ -33,8 +33,8 @@ struct broker_group *broker_group_next(const struct broker_topics *topics,
                                        const struct broker_group *last);
 struct broker_group *broker_group_find(const struct broker_topics *topics, const char *name);
 // Changes what this loop may use of a limit.
-void broker_group_share(struct broker_group *base, enum broker_flow flow,
-                        const struct broker_rate_limit *share);
+void broker_group_set_rate_share(struct broker_group *base, enum broker_flow flow,
+                                 const struct broker_rate_limit *share);
 // The nanoseconds until the topic's group is within its publish rate again; 0 without a group.
 uint64_t broker_group_publish_wait(const struct broker_topic *topic);
 

@@ -44,7 +44,7 @@ static struct dependent *dependent_of(const struct broker_subscription *subscrip
 }
 
 // Whether the key of the entry decides which dependents get it.
-static bool goes_by_key(const struct broker_entry_facts *facts) {
+static bool is_routed_by_key(const struct broker_entry_facts *facts) {
     return broker_label_is_own(facts->producer) && !facts->is_batch && !facts->is_base64 &&
            facts->partition_key.size;
 }
@@ -61,7 +61,7 @@ static const char *pattern_of(const char *subscription) {
 }
 
 // The dispatch of this subscription does not ask the feature again.
-static void subscription_ignore(struct broker_subscription *subscription) {
+static void feature_skip_for_subscription(struct broker_subscription *subscription) {
     const struct broker_feature_kind *const *kinds = subscription->topic->topics->features;
     unsigned row = 0;
     while (kinds[row] != &broker_feature_dependents) row++;
@@ -84,12 +84,12 @@ static enum broker_dispatch_decision filter_entry(struct broker_subscription *su
     if (!subscription->seeing_features) return BROKER_DISPATCH_SEND;  // a fetch
     const char *pattern = pattern_of(subscription->name);
     if (!pattern) {
-        subscription_ignore(subscription);
+        feature_skip_for_subscription(subscription);
         return BROKER_DISPATCH_SEND;
     }
     if (!broker_label_is_own(facts->producer))
         return is_encrypted(facts) ? BROKER_DISPATCH_SKIP : BROKER_DISPATCH_SEND;
-    if (!goes_by_key(facts)) return BROKER_DISPATCH_SEND;
+    if (!is_routed_by_key(facts)) return BROKER_DISPATCH_SEND;
     bool matches = proto_mqtt_filter_matches(rt_bytes_of(pattern), facts->partition_key);
     return matches ? BROKER_DISPATCH_SEND : BROKER_DISPATCH_SKIP;
 }
@@ -102,7 +102,8 @@ static bool can_skip(const struct dependents *self, const struct dependent *depe
     return dependent->last_candidate <= done && done < self->judged;
 }
 
-static void idle_skip(const struct dependents *self, const struct dependent *dependent) {
+static void unmatched_entries_skip(const struct dependents *self,
+                                   const struct dependent *dependent) {
     struct broker_subscription *subscription = dependent->subscription;
     struct broker_topic *topic = subscription->topic;
     if (topic->state != BROKER_TOPIC_READY || subscription->is_fenced || !can_skip(self, dependent))
@@ -115,7 +116,8 @@ static void idle_skip(const struct dependents *self, const struct dependent *dep
 
 static void sweep_fire(struct rt_timer *timer) {
     struct dependents *self = rt_container_of(timer, struct dependents, sweep);
-    rt_list_each (node, &self->all) idle_skip(self, rt_container_of(node, struct dependent, link));
+    rt_list_each (node, &self->all)
+        unmatched_entries_skip(self, rt_container_of(node, struct dependent, link));
 }
 
 static void sweep_later(struct dependents *self) {
@@ -142,7 +144,7 @@ static enum broker_publish_decision check_publish(struct broker_feature *feature
     const struct broker_entry_facts *facts = publish->facts;
     char **note = (char **)broker_publish_note(feature, publish);
     (void)entry;
-    if (dependents_of(feature)->patterns.member_count && goes_by_key(facts) &&
+    if (dependents_of(feature)->patterns.member_count && is_routed_by_key(facts) &&
         proto_mqtt_name_is_valid(facts->partition_key)) {
         *note = rt_alloc_zero(facts->partition_key.size + 1, 1);
         memcpy(*note, facts->partition_key.data, facts->partition_key.size);
@@ -151,28 +153,29 @@ static enum broker_publish_decision check_publish(struct broker_feature *feature
 }
 
 // The entries between `judged` and `ordinal`, if there are any, become candidates, too.
-static void candidate_add(const struct dependents *self, struct dependent *dependent,
-                          uint64_t ordinal) {
-    idle_skip(self, dependent);
+static void candidate_entry_add(const struct dependents *self, struct dependent *dependent,
+                                uint64_t ordinal) {
+    unmatched_entries_skip(self, dependent);
     dependent->subscription->sleeps_through_appends = false;
     if (dependent->last_candidate < ordinal) dependent->last_candidate = ordinal;
 }
 
-static void on_match(struct mqtt_filter_member *member, void *context) {
+static void on_pattern_match(struct mqtt_filter_member *member, void *context) {
     const struct dependents *self = context;
     for (; member; member = member->next)
-        candidate_add(self, rt_container_of(member, struct dependent, member), self->judged + 1);
+        candidate_entry_add(self, rt_container_of(member, struct dependent, member),
+                            self->judged + 1);
 }
 
 // Entries that were stored without these hooks become candidates for all dependents.
-static void entry_judge(struct dependents *self, uint64_t ordinal, const char *key) {
+static void entry_match_to_dependents(struct dependents *self, uint64_t ordinal, const char *key) {
     if (ordinal <= self->judged) return;
     if (key && ordinal == self->judged + 1) {
-        (void)mqtt_filters_match(&self->patterns, rt_bytes_of(key), on_match, self);
+        (void)mqtt_filters_match(&self->patterns, rt_bytes_of(key), on_pattern_match, self);
         sweep_later(self);
     } else {
         rt_list_each (node, &self->all)
-            candidate_add(self, rt_container_of(node, struct dependent, link), ordinal);
+            candidate_entry_add(self, rt_container_of(node, struct dependent, link), ordinal);
     }
     self->judged = ordinal;
 }
@@ -180,7 +183,7 @@ static void entry_judge(struct dependents *self, uint64_t ordinal, const char *k
 static void on_append_done(struct broker_feature *feature, struct broker_publish *publish,
                            rt_err err) {
     char **note = (char **)broker_publish_note(feature, publish);
-    if (!err) entry_judge(dependents_of(feature), publish->add.ordinal, *note);
+    if (!err) entry_match_to_dependents(dependents_of(feature), publish->add.ordinal, *note);
     rt_free(*note);
     *note = NULL;
 }

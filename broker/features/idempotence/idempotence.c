@@ -52,7 +52,7 @@ static struct idempotence *idempotence_of(const struct broker_feature *feature) 
     return rt_container_of(feature, struct idempotence, feature);
 }
 
-static const struct broker_ledger_list *spans_of(const struct idempotence *self) {
+static const struct broker_ledger_list *ledger_list_of(const struct idempotence *self) {
     return managed_ledger_spans(self->feature.topic->log);
 }
 
@@ -87,7 +87,7 @@ static void snapshot_take(struct idempotence *self) {
     size_t count;
     // Markers of transactions reach the log without a publish.
     if (self->state == STATE_ON && !self->pending)
-        self->known = broker_ledger_list_last(spans_of(self));
+        self->known = broker_ledger_list_last(ledger_list_of(self));
     if (self->saved == self->known) return;
     const struct proto_ml_number *numbers = broker_idempotents_save(&self->table, &arena, &count);
     (void)managed_cursor_ack_upto(self->cursor, self->known);  // false after a truncation
@@ -121,7 +121,7 @@ static void snapshot_store(struct idempotence *self) {
 // The first snapshot costs a ledger, so a quiet partition takes one only if it lets something be
 // trimmed.
 static bool is_snapshot_useful(const struct idempotence *self) {
-    const struct broker_ledger_list *spans = spans_of(self);
+    const struct broker_ledger_list *spans = ledger_list_of(self);
     if (self->unsaved_bytes >= QUIET_BYTES || now_ms(self) - self->saved_ms >= QUIET_MS)
         return true;
     return !spans->count || self->kept < broker_ledger_list_at(spans, spans->count - 1)->before ||
@@ -131,7 +131,7 @@ static bool is_snapshot_useful(const struct idempotence *self) {
 static bool limit_trim(struct broker_feature *feature, uint64_t *consumed) {
     struct idempotence *self = idempotence_of(feature);
     if (self->state == STATE_OFF) return true;
-    bool is_behind = self->kept < broker_ledger_list_last(spans_of(self));
+    bool is_behind = self->kept < broker_ledger_list_last(ledger_list_of(self));
     if (self->state == STATE_ON && is_behind && !self->is_trimming && is_snapshot_useful(self)) {
         self->trims_when_kept = self->kept < *consumed;
         snapshot_store(self);
@@ -162,7 +162,7 @@ static struct rt_budget *budget_of(const struct idempotence *self) {
     return rt_state_budget(self->feature.topic->loop, self->feature.topic->account);
 }
 
-static void table_recharge(struct idempotence *self) {
+static void table_memory_charge_update(struct idempotence *self) {
     size_t bytes = broker_idempotents_count(&self->table) * PRODUCER_BYTES;
     if (bytes != self->charge.bytes) rt_charge_set(&self->charge, budget_of(self), bytes);
 }
@@ -170,7 +170,7 @@ static void table_recharge(struct idempotence *self) {
 static void table_shrink(struct idempotence *self) {
     if (rt_budget_is_tight(budget_of(self)) && now_ms(self) > IDLE_MS)
         broker_idempotents_forget_idle(&self->table, now_ms(self) - IDLE_MS);
-    table_recharge(self);
+    table_memory_charge_update(self);
 }
 
 static bool table_admits(struct idempotence *self, int64_t producer_id) {
@@ -190,7 +190,7 @@ static void on_periodic_check(struct broker_feature *feature) {
 
 // CLOSING
 
-static void on_closed(struct rt_task *task) {
+static void on_cursor_closed(struct rt_task *task) {
     broker_topic_drop(rt_container_of(task, struct idempotence, closed)->feature.topic);
 }
 
@@ -200,7 +200,7 @@ static void on_topic_close(struct broker_feature *feature, bool deletes) {
     rt_timer_cancel(&self->timer);
     if (!self->cursor) return;
     broker_topic_hold(feature->topic);
-    rt_task_init(&self->closed, on_closed, "broker.idempotence_closed");
+    rt_task_init(&self->closed, on_cursor_closed, "broker.idempotence_closed");
     if (deletes) {
         managed_cursor_delete(self->cursor, NULL, &self->closed);
     } else {
@@ -267,7 +267,7 @@ static bool is_canceled(struct managed_scan *scan) {
     return rt_container_of(scan, struct replay, scan)->owner->state != STATE_REPLAYING;
 }
 
-static void on_scanned(struct managed_scan *scan, rt_err err) {
+static void on_replay_done(struct managed_scan *scan, rt_err err) {
     struct replay *replay = rt_container_of(scan, struct replay, scan);
     struct idempotence *self = replay->owner;
     if (!err) {
@@ -283,8 +283,10 @@ static void on_scanned(struct managed_scan *scan, rt_err err) {
 }
 
 static void replay_continue(struct idempotence *self) {
-    static const struct managed_scan_calls scan_calls = {
-        .on_entry = on_entry, .on_gap = on_gap, .is_canceled = is_canceled, .on_done = on_scanned};
+    static const struct managed_scan_calls scan_calls = {.on_entry = on_entry,
+                                                         .on_gap = on_gap,
+                                                         .is_canceled = is_canceled,
+                                                         .on_done = on_replay_done};
     struct broker_topic *topic = self->feature.topic;
     self->state = self->known < self->replay_end ? STATE_REPLAYING : STATE_ON;
     if (self->state == STATE_ON) {
@@ -328,7 +330,7 @@ static void opening_fail(struct idempotence *self, rt_err err) {
     self->has_failed = false;  // the next batch tries again
 }
 
-static void on_cursor(struct managed_cursor_open *open, rt_err err) {
+static void on_cursor_opened(struct managed_cursor_open *open, rt_err err) {
     struct opening *opening = rt_container_of(open, struct opening, open);
     struct idempotence *self = opening->owner;
     struct broker_topic *topic = self->feature.topic;
@@ -351,12 +353,12 @@ static void cursor_open(struct idempotence *self) {
     struct managed_cursor_options options;
     managed_cursor_options_init(&options);
     options.creates = true;
-    options.start = self->replay_end = broker_ledger_list_last(spans_of(self));
+    options.start = self->replay_end = broker_ledger_list_last(ledger_list_of(self));
     options.events = &topic->events;
     opening->owner = self;
     self->state = STATE_OPENING;
     broker_topic_hold(topic);
-    managed_cursor_open(topic->log, &opening->open, cursor_name, &options, on_cursor);
+    managed_cursor_open(topic->log, &opening->open, cursor_name, &options, on_cursor_opened);
 }
 
 static void on_timer(struct rt_timer *timer) {
@@ -400,8 +402,8 @@ static bool is_producer_ready(struct broker_feature *feature,
            broker_offsets_require(feature->topic);
 }
 
-static enum broker_publish_decision refuse(struct broker_publish *publish,
-                                           enum broker_reason reason, const char *why) {
+static enum broker_publish_decision publish_refuse(struct broker_publish *publish,
+                                                   enum broker_reason reason, const char *why) {
     publish->refusal = (struct broker_refusal){reason, why};
     return BROKER_PUBLISH_REJECT;
 }
@@ -413,26 +415,29 @@ static enum broker_publish_decision check_publish(struct broker_feature *feature
     (void)entry;
     if (!publish->sequenced) return BROKER_PUBLISH_CONTINUE;
     if (self->has_failed)
-        return refuse(publish, BROKER_REASON_STORAGE, "The producers of the topic cannot be read");
+        return publish_refuse(publish, BROKER_REASON_STORAGE,
+                              "The producers of the topic cannot be read");
     if (self->state == STATE_OFF) cursor_open(self);
     if (self->state != STATE_ON) return BROKER_PUBLISH_WAIT;
     if (!table_admits(self, publish->sequenced->producer_id))
-        return refuse(publish, BROKER_REASON_TOO_MANY_REQUESTS,
-                      "The tenant has no memory for a further idempotent producer");
+        return publish_refuse(publish, BROKER_REASON_TOO_MANY_REQUESTS,
+                              "The tenant has no memory for a further idempotent producer");
     self->table.offset_floor = broker_offsets_floor(feature->topic);
     broker_idempotents_admit(&self->table, publish->sequenced);
-    table_recharge(self);
+    table_memory_charge_update(self);
     switch (publish->sequenced->verdict) {
     case BROKER_SEQUENCE_NEXT: self->pending++; return BROKER_PUBLISH_CONTINUE;
     case BROKER_SEQUENCE_DUPLICATE: return BROKER_PUBLISH_DUPLICATE;
     case BROKER_SEQUENCE_UNDECIDED: self->has_undecided = true; return BROKER_PUBLISH_WAIT;
     case BROKER_SEQUENCE_TOO_EARLY:
-        return refuse(publish, BROKER_REASON_STORAGE, "The batch before this one was not stored");
+        return publish_refuse(publish, BROKER_REASON_STORAGE,
+                              "The batch before this one was not stored");
     case BROKER_SEQUENCE_OLD_EPOCH:
-        return refuse(publish, BROKER_REASON_NOT_ALLOWED, "The producer has a newer epoch");
+        return publish_refuse(publish, BROKER_REASON_NOT_ALLOWED, "The producer has a newer epoch");
     case BROKER_SEQUENCE_OUT_OF_ORDER: break;
     }
-    return refuse(publish, BROKER_REASON_NOT_ALLOWED, "The sequence number is not the next one");
+    return publish_refuse(publish, BROKER_REASON_NOT_ALLOWED,
+                          "The sequence number is not the next one");
 }
 
 // Renews the demand for `acks_min` replicas right before the append. The demand made when the batch
@@ -470,8 +475,8 @@ static void on_append_done(struct broker_feature *feature, struct broker_publish
         snapshot_store(self);
 }
 
-bool broker_topic_idempotents(const struct broker_topic *topic,
-                              const struct broker_idempotents **table) {
+bool broker_topic_get_idempotent_producers(const struct broker_topic *topic,
+                                           const struct broker_idempotents **table) {
     const struct broker_feature *feature = broker_feature_of(topic, &broker_feature_idempotence);
     const struct idempotence *self = feature ? idempotence_of(feature) : NULL;
     *table = self && self->state == STATE_ON ? &self->table : NULL;

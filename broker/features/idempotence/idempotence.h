@@ -10,7 +10,7 @@
 
 // Returns false while the producers are being recovered. `*table` is NULL if the topic never had
 // one.
-bool broker_topic_idempotents(const struct broker_topic *topic,
-                              const struct broker_idempotents **table);
+bool broker_topic_get_idempotent_producers(const struct broker_topic *topic,
+                                           const struct broker_idempotents **table);
 
 #endif

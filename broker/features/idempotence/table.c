@@ -78,8 +78,8 @@ static int32_t range_end(const struct broker_sequence_range *range) {
     return broker_sequence_add(range->first, range->count);
 }
 
-static const struct broker_sequence_range *original_find(const struct broker_idempotent *producer,
-                                                         const struct broker_sequenced *batch) {
+static const struct broker_sequence_range *duplicate_batch_find(
+    const struct broker_idempotent *producer, const struct broker_sequenced *batch) {
     for (size_t i = 0; batch->epoch == producer->epoch && i < producer->batch_count; i++) {
         const struct broker_sequence_range *range = &producer->batches[i];
         if (range->first == batch->range.first && range->count == batch->range.count) return range;
@@ -96,9 +96,9 @@ static bool predates_recovery(const struct broker_idempotents *table,
 // An unknown producer may begin at any sequence, since its state may have expired. But not with a
 // batch that directly follows another on its connection (`is_sequel`): the failed earlier batch
 // would then be out of order for ever. A batch resent on its own is not a sequel.
-static enum broker_sequence_verdict verdict_of(const struct broker_idempotents *table,
-                                               const struct broker_idempotent *producer,
-                                               const struct broker_sequenced *batch) {
+static enum broker_sequence_verdict sequence_verdict_of(const struct broker_idempotents *table,
+                                                        const struct broker_idempotent *producer,
+                                                        const struct broker_sequenced *batch) {
     int32_t first = batch->range.first;
     if (!producer) return batch->is_sequel ? BROKER_SEQUENCE_TOO_EARLY : BROKER_SEQUENCE_NEXT;
     if (producer->pending) {
@@ -117,8 +117,10 @@ static enum broker_sequence_verdict verdict_of(const struct broker_idempotents *
 
 void broker_idempotents_admit(struct broker_idempotents *table, struct broker_sequenced *batch) {
     struct broker_idempotent *producer = producer_find(table, batch->producer_id);
-    const struct broker_sequence_range *original = producer ? original_find(producer, batch) : NULL;
-    batch->verdict = original ? BROKER_SEQUENCE_DUPLICATE : verdict_of(table, producer, batch);
+    const struct broker_sequence_range *original =
+        producer ? duplicate_batch_find(producer, batch) : NULL;
+    batch->verdict =
+        original ? BROKER_SEQUENCE_DUPLICATE : sequence_verdict_of(table, producer, batch);
     if (original) batch->range = *original;
     if (batch->verdict != BROKER_SEQUENCE_NEXT) return;
     if (!producer) producer = producer_new(table, batch->producer_id);

@@ -29,7 +29,7 @@ static int64_t now_ms(const struct broker_topic *topic) {
 
 // Whether bookies are filling up, and the topic may release ledgers to help them. The settings must
 // be known.
-static bool is_under_pressure(const struct broker_offload *self) {
+static bool is_under_disk_pressure(const struct broker_offload *self) {
     const struct broker_topic *topic = self->feature.topic;
     return broker_pressure_is_high(topic->topics) &&
            broker_offload_release_plan(topic, self->settings, &(struct managed_release){0});
@@ -45,7 +45,7 @@ struct topic_run {
     enum cause cause;
 };
 
-static void topic_check(struct broker_offload *self);
+static void run_start_if_due(struct broker_offload *self);
 
 static void failure_record(struct broker_offload *self, const struct offload_run *run, rt_err err) {
     struct broker_topic *topic = self->feature.topic;
@@ -111,7 +111,7 @@ static void on_run_done(struct offload_run *run, rt_err err) {
     if (topic->state == BROKER_TOPIC_READY && self->starts_asked)
         run_start(self, CAUSE_OPERATOR);
     else
-        topic_check(self);
+        run_start_if_due(self);
     broker_topic_drop(topic);
 }
 
@@ -149,11 +149,11 @@ static bool may_offload(const struct broker_offload *self) {
 
 // Starts a run if the thresholds select a ledger. Under pressure they select all closed ledgers,
 // and the pause after failures does not grow.
-static void topic_check(struct broker_offload *self) {
+static void run_start_if_due(struct broker_offload *self) {
     struct broker_topic *topic = self->feature.topic;
     static const struct offload_settings all = {.threshold_size = 0};
     if (self->run || !may_offload(self)) return;
-    const bool is_early = is_under_pressure(self);
+    const bool is_early = is_under_disk_pressure(self);
     uint64_t next_ns = self->next_ns;
     if (is_early && next_ns)
         next_ns -=
@@ -167,14 +167,14 @@ static void topic_check(struct broker_offload *self) {
 const char *broker_offload_failure(const struct broker_topic *topic) {
     struct broker_offload *self = broker_offload_of(topic);
     if (!self || !self->failures || !may_offload(self)) return NULL;
-    const bool waits = self->run || is_under_pressure(self) ||
+    const bool waits = self->run || is_under_disk_pressure(self) ||
                        offload_is_due(&topic->topics->storage->context, topic->log, self->settings);
     return waits ? self->failure : NULL;
 }
 
 // Deletes what interrupted attempts have left. There may be no further attempt after a crash, for
 // example if an operator began the last one.
-static void leftovers_check(struct broker_offload *self) {
+static void leftovers_clean_if_due(struct broker_offload *self) {
     const uint64_t now_ns = rt_loop_now(self->feature.topic->loop);
     if (self->run || self->is_clean || now_ns < self->next_ns || now_ns < self->cleaning_ns) return;
     if (may_offload(self) && offload_has_leftovers(self->feature.topic->log))
@@ -210,21 +210,21 @@ struct topic_release {
     struct broker_offload *self;
 };
 
-static void release_check(struct broker_offload *self);
+static void bookie_copies_release_if_due(struct broker_offload *self);
 
 // An error was logged, and the next round tries again. One release takes only some ledgers.
-static void on_released(struct managed_release *release, rt_err err) {
+static void on_bookie_copies_released(struct managed_release *release, rt_err err) {
     struct topic_release *own = rt_container_of(release, struct topic_release, release);
     struct broker_offload *self = own->self;
     struct broker_topic *topic = self->feature.topic;
     bool is_full = release->released == sizeof(release->readable) / sizeof(release->readable[0]);
     self->release = NULL;
     rt_free(own);
-    if (!err && is_full && topic->state == BROKER_TOPIC_READY) release_check(self);
+    if (!err && is_full && topic->state == BROKER_TOPIC_READY) bookie_copies_release_if_due(self);
     broker_topic_drop(topic);
 }
 
-static bool has_two_copies(const struct broker_topic *topic) {
+static bool has_offloaded_copy_on_bookies(const struct broker_topic *topic) {
     const struct proto_ml_info *info = managed_ledger_info(topic->log);
     for (size_t i = 0; i < info->ledger_count; i++) {
         if (info->ledgers[i].offload.complete && !info->ledgers[i].offload.bookkeeper_deleted)
@@ -243,7 +243,7 @@ static bool feature_limit_trim(struct broker_topic *topic, const struct broker_f
 
 // Ledgers that the stored deduplication and idempotence snapshots do not cover stay on the bookies,
 // because the topic's next owner replays them while producers wait.
-static void release_begin(struct managed_op *op, rt_err err) {
+static void bookie_copies_release(struct managed_op *op, rt_err err) {
     struct topic_release *own = rt_container_of(op, struct topic_release, save);
     struct broker_topic *topic = own->self->feature.topic;
     uint64_t known = broker_ledger_list_last(managed_ledger_spans(topic->log));
@@ -251,23 +251,24 @@ static void release_begin(struct managed_op *op, rt_err err) {
         !feature_limit_trim(topic, &broker_feature_dedup, &known) ||
         !feature_limit_trim(topic, &broker_feature_idempotence, &known) ||
         !broker_offload_release_plan(topic, own->self->settings, &own->release))
-        return on_released(&own->release, err);
+        return on_bookie_copies_released(&own->release, err);
     if (broker_pressure_is_high(topic->topics)) own->release.due_upto = UINT64_MAX;
     own->release.kept_from = known + 1;
-    managed_ledger_release(topic->log, &own->release, on_released);
+    managed_ledger_release(topic->log, &own->release, on_bookie_copies_released);
 }
 
-static void release_check(struct broker_offload *self) {
+static void bookie_copies_release_if_due(struct broker_offload *self) {
     struct broker_topic *topic = self->feature.topic;
     struct broker_feature *dedup = broker_feature_of(topic, &broker_feature_dedup);
-    if (self->release || !self->settings || !has_two_copies(topic) ||
+    if (self->release || !self->settings || !has_offloaded_copy_on_bookies(topic) ||
         !broker_offload_release_plan(topic, self->settings, &(struct managed_release){0}))
         return;
     self->release = RT_NEW(struct topic_release);
     self->release->self = self;
     broker_topic_hold(topic);
-    if (!dedup || !dedup->kind->save_before_truncate(dedup, &self->release->save, release_begin))
-        release_begin(&self->release->save, RT_OK);
+    if (!dedup ||
+        !dedup->kind->save_before_truncate(dedup, &self->release->save, bookie_copies_release))
+        bookie_copies_release(&self->release->save, RT_OK);
 }
 
 static void settings_renew(struct broker_offload *self);
@@ -277,14 +278,14 @@ static void on_periodic_check(struct broker_feature *feature) {
     struct broker_topic *topic = feature->topic;
     // Nothing tells a shadow topic that the policies of its source have changed.
     if (managed_ledger_is_shadow(topic->log)) return settings_renew(self);
-    topic_check(self);
-    leftovers_check(self);
-    release_check(self);
+    run_start_if_due(self);
+    leftovers_clean_if_due(self);
+    bookie_copies_release_if_due(self);
 }
 
 // BOOKIES THAT FILL UP. A rollover does not help while the offload store is failing.
 
-static void topic_relieve(struct broker_topic *topic) {
+static void disk_pressure_relieve(struct broker_topic *topic) {
     const struct broker_pressure *pressure = broker_pressure_of(topic->topics);
     struct broker_offload *self = broker_offload_of(topic);
     if (!pressure->is_high) {
@@ -297,34 +298,34 @@ static void topic_relieve(struct broker_topic *topic) {
     if (!self && !is_large) return;
     self = offload_ensure(topic);
     if (!self->settings) return settings_renew(self);
-    if (is_large && !self->failures && may_offload(self) && is_under_pressure(self))
+    if (is_large && !self->failures && may_offload(self) && is_under_disk_pressure(self))
         managed_ledger_roll(topic->log);
-    topic_check(self);
-    release_check(self);
+    run_start_if_due(self);
+    bookie_copies_release_if_due(self);
 }
 
 static void on_loop_start(struct broker_topics *topics) {
-    broker_pressure_start(topics, topic_relieve);
+    broker_pressure_start(topics, disk_pressure_relieve);
 }
 
-static bool names_driver(struct rt_bytes record) {
+static bool record_has_offload_driver(struct rt_bytes record) {
     static const char member[] = "managedLedgerOffloadDriver";
     return record.size && memmem(record.data, record.size, member, strlen(member));
 }
 
 // The settings of a topic are not read before it has a closed ledger.
-static void pressure_watch(const struct broker_topic *topic) {
+static void disk_pressure_watch_if_needed(const struct broker_topic *topic) {
     const struct broker_pressure *pressure = broker_pressure_of(topic->topics);
     struct rt_bytes space = broker_name_namespace(&topic->name);
     if (!pressure || pressure->is_watching) return;
-    if (names_driver(broker_namespace_record(&topic->topics->spaces, space)) ||
-        (topic->overrides && names_driver(rt_buf_bytes(topic->overrides))))
+    if (record_has_offload_driver(broker_namespace_record(&topic->topics->spaces, space)) ||
+        (topic->overrides && record_has_offload_driver(rt_buf_bytes(topic->overrides))))
         broker_pressure_watch(topic->topics);
 }
 
 // PLACES
 
-static void folder_identify(struct broker_offload *self) {
+static void folder_custody_update(struct broker_offload *self) {
     struct broker_topic *topic = self->feature.topic;
     if (self->identified == self->settings) return;
     self->identified = self->settings;
@@ -341,7 +342,8 @@ static void folder_identify(struct broker_offload *self) {
 static void settings_read(struct broker_offload *self);
 
 // Returns the name of the topic whose ledgers these are. It borrows from the topic or from `full`.
-static struct broker_name owner_name(const struct broker_topic *topic, struct rt_buf *full) {
+static struct broker_name ledger_owner_topic_name(const struct broker_topic *topic,
+                                                  struct rt_buf *full) {
     struct broker_name name;
     if (!managed_ledger_is_shadow(topic->log)) return topic->name;
     broker_name_complete(managed_ledger_property(topic->log, BROKER_SHADOW_SOURCE), full);
@@ -372,14 +374,14 @@ static void settings_apply(struct broker_offload *self, struct rt_bytes space_re
     if (rt_json_parse(space_record, &record, NULL)) record = NULL;
     json_t *policy = broker_offload_policy_complete(topic, json_object_get(own, "offloadPolicies"));
     const struct offload_layers layers = {
-        .topic = policy, .space = record, .tenant = owner_name(topic, &full).tenant};
+        .topic = policy, .space = record, .tenant = ledger_owner_topic_name(topic, &full).tenant};
     self->settings = offload_settings_of(topic->topics->storage->context.offload, &layers);
     // During the topic's load, reads prefer the bookies, since producers wait for them.
     managed_ledger_set_offload(topic->log, self->settings,
                                self->settings->prefers_bookies ||
                                    topic->state == BROKER_TOPIC_LOADING);
     intent_policy_set(topic, policy);
-    folder_identify(self);
+    folder_custody_update(self);
     rt_buf_fini(&full);
     json_decref(policy);
     json_decref(own);
@@ -395,8 +397,8 @@ static void settings_apply_cached(struct broker_offload *self) {
     if (record.size) settings_apply(self, record);
 }
 
-static void on_namespace(struct broker_namespace_wait *wait, const struct broker_namespace *space,
-                         rt_err err) {
+static void on_namespace_read(struct broker_namespace_wait *wait,
+                              const struct broker_namespace *space, rt_err err) {
     struct broker_offload *self = rt_container_of(wait, struct broker_offload, space);
     struct broker_topic *topic = self->feature.topic;
     bool reads_again = self->reads_again;
@@ -404,7 +406,7 @@ static void on_namespace(struct broker_namespace_wait *wait, const struct broker
     if (!err && topic->log) settings_apply(self, rt_buf_bytes(&space->record));
     if (topic->log) managed_ledger_pause_tiered(topic->log, false);
     if (reads_again) settings_read(self);
-    if (self->checks_again) topic_check(self);
+    if (self->checks_again) run_start_if_due(self);
     broker_topic_drop(topic);
 }
 
@@ -413,9 +415,9 @@ static void settings_read(struct broker_offload *self) {
     struct rt_buf full = {0};
     self->reads_again = self->is_reading;
     if (self->is_reading) return;
-    const struct broker_name name = owner_name(topic, &full);
+    const struct broker_name name = ledger_owner_topic_name(topic, &full);
     self->is_reading = true;
-    self->space.done = on_namespace;
+    self->space.done = on_namespace_read;
     broker_topic_hold(topic);
     broker_namespace_get(&topic->topics->spaces, name.tenant, name.space, &self->space);
     rt_buf_fini(&full);
@@ -427,7 +429,7 @@ struct source_reading {
     struct broker_offload *self;  // NULL: the topic was closed
 };
 
-static void on_source_policies(struct topic_policies_ask *ask, rt_err err) {
+static void on_source_policies_read(struct topic_policies_ask *ask, rt_err err) {
     struct source_reading *reading = rt_container_of(ask, struct source_reading, ask);
     struct broker_offload *self = reading->self;
     json_t *record = NULL;
@@ -448,10 +450,10 @@ static void settings_renew(struct broker_offload *self) {
     settings_read(self);
     if (!managed_ledger_is_shadow(topic->log) || !topic->topics->policies || self->source_reading)
         return;
-    const struct broker_name source = owner_name(topic, &full);
+    const struct broker_name source = ledger_owner_topic_name(topic, &full);
     self->source_reading = RT_NEW(struct source_reading);
     *self->source_reading = (struct source_reading){
-        .ask = {.done = on_source_policies, .scope = TOPIC_POLICIES_BOTH}, .self = self};
+        .ask = {.done = on_source_policies_read, .scope = TOPIC_POLICIES_BOTH}, .self = self};
     topic_policies_get(topic->topics->policies, topic->loop, &source, &self->source_reading->ask);
     rt_buf_fini(&full);
 }
@@ -494,7 +496,7 @@ static bool has_closed_ledger(const struct broker_topic *topic) {
 static void on_settings_change(struct broker_topic *topic) {
     bool is_needed = topic->name.is_persistent && has_closed_ledger(topic);
     struct broker_offload *self = is_needed ? offload_ensure(topic) : broker_offload_of(topic);
-    if (topic->name.is_persistent) pressure_watch(topic);
+    if (topic->name.is_persistent) disk_pressure_watch_if_needed(topic);
     if (self && self->run && broker_offload_is_forbidden(topic))
         offload_run_cancel(&self->run->run);
     if (self) settings_renew(self);
@@ -504,7 +506,7 @@ static void on_ledger_rollover(struct broker_topic *topic) {
     struct broker_offload *self = offload_ensure(topic);
     self->checks_again = true;
     if (self->settings)
-        topic_check(self);
+        run_start_if_due(self);
     else
         settings_read(self);
 }

@@ -32,7 +32,8 @@ static void topics_visit_fire(struct rt_timer *timer) {
     if (self->walk.next) rt_timer_after(timer, STEP_MS * RT_NS_PER_MS);
 }
 
-static void change_log(const struct broker_pressure *self, const struct ledger_disk *disk) {
+static void pressure_change_log(const struct broker_pressure *self,
+                                const struct ledger_disk *disk) {
     if (!self->is_high) return rt_log_info("offload", "ledgers are no longer offloaded early");
     rt_log_warn("offload",
                 "a bookie's disks are filling up, so ledgers are offloaded early bookie=%.*s "
@@ -49,7 +50,7 @@ static void check_fire(struct rt_timer *timer) {
     self->is_high = self->percent < NEVER &&
                     disk.used_percent + (was_high ? RELIEF_PERCENT : 0) >= self->percent;
     self->disk_bytes = disk.total_bytes;
-    if (self->is_high != was_high) change_log(self, &disk);
+    if (self->is_high != was_high) pressure_change_log(self, &disk);
     if (self->is_high != was_high || (self->is_high && !rt_timer_is_armed(&self->step))) {
         self->walk.next = topics->items;
         rt_timer_after(&self->step, 0);

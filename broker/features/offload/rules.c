@@ -13,7 +13,7 @@ bool broker_offload_is_forbidden(const struct broker_topic *topic) {
 }
 
 // Returns the lower of two limits. A negative one means no limit.
-static int64_t limit_least(int64_t a, int64_t b) {
+static int64_t lower_limit_of(int64_t a, int64_t b) {
     if (a < 0) return b < 0 ? -1 : b;
     return b >= 0 && b < a ? b : a;
 }
@@ -21,8 +21,8 @@ static int64_t limit_least(int64_t a, int64_t b) {
 json_t *broker_offload_policy_complete(const struct broker_topic *topic, json_t *policy) {
     const struct broker_log_configs configs = broker_topic_log_configs(topic);
     if (configs.tiering != BROKER_LOG_TIERED) return json_incref(policy);
-    int64_t ms = limit_least(configs.copy_lag_ms, configs.local_retention_ms);
-    int64_t bytes = limit_least(configs.copy_lag_bytes, configs.local_retention_bytes);
+    int64_t ms = lower_limit_of(configs.copy_lag_ms, configs.local_retention_ms);
+    int64_t bytes = lower_limit_of(configs.copy_lag_bytes, configs.local_retention_bytes);
     if (ms < 0 && bytes < 0) ms = 0;
     policy = json_is_object(policy) ? json_copy(policy) : json_object();
     json_object_set_new(policy, "managedLedgerOffloadThresholdInSeconds",
@@ -38,7 +38,8 @@ bool broker_offload_release_plan(const struct broker_topic *topic,
     const int64_t ms = configs.local_retention_ms, bytes = configs.local_retention_bytes;
     const bool has_limit = ms >= 0 || bytes >= 0;
     release->lag_ms = has_limit || ms != BROKER_LOG_UNSET ? -1 : settings->lag_ms;
-    release->due_upto = has_limit ? managed_ledger_end_beyond(topic->log, ms, bytes) : 0;
+    release->due_upto =
+        has_limit ? managed_ledger_last_beyond_age_or_size(topic->log, ms, bytes) : 0;
     return configs.tiering != BROKER_LOG_NOT_TIERED && (has_limit || release->lag_ms >= 0);
 }
 

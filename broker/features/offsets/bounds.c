@@ -12,17 +12,18 @@ struct broker_stable_search {
     int64_t found;  // -1: nothing yet
 };
 
-static bool stable_visit(struct broker_offset_walk *walk, const struct broker_walked_entry *entry) {
+static bool last_stable_search_visit(struct broker_offset_walk *walk,
+                                     const struct broker_walked_entry *entry) {
     rt_container_of(walk, struct broker_stable_search, walk)->found = entry->offset;
     return false;
 }
 
-static void stable_set(struct broker_offsets *self, struct broker_offset_point point) {
+static void last_stable_offset_set(struct broker_offsets *self, struct broker_offset_point point) {
     self->stable = point;
     self->has_stable = true;
 }
 
-static void on_stable_walked(struct broker_offset_walk *walk, rt_err err) {
+static void on_last_stable_search_step(struct broker_offset_walk *walk, rt_err err) {
     struct broker_stable_search *search = rt_container_of(walk, struct broker_stable_search, walk);
     struct broker_offsets *self = search->offsets;
     struct broker_topic *topic = walk->topic;
@@ -30,7 +31,8 @@ static void on_stable_walked(struct broker_offset_walk *walk, rt_err err) {
     if (!err && search->found < 0 && broker_offset_walk_step(walk, UINT64_MAX, 1)) return;
     if (search->found < 0) search->found = self->segments.end.offset;
     if (!err && (!self->has_stable || walk->from.ordinal >= self->stable.ordinal))
-        stable_set(self, (struct broker_offset_point){walk->from.ordinal, search->found});
+        last_stable_offset_set(self,
+                               (struct broker_offset_point){walk->from.ordinal, search->found});
     self->stable_search = NULL;
     rt_free(search);
     if (!err) broker_topic_wake(topic);
@@ -38,21 +40,21 @@ static void on_stable_walked(struct broker_offset_walk *walk, rt_err err) {
     broker_topic_drop(topic);
 }
 
-static void stable_update(struct broker_offsets *self) {
+static void last_stable_offset_update(struct broker_offsets *self) {
     struct broker_topic *topic = self->feature.topic;
     struct broker_offset_point begin = broker_segments_begin(&self->segments);
     uint64_t last = broker_offsets_last_stable(self);
-    if (last == self->segments.end.ordinal) return stable_set(self, self->segments.end);
+    if (last == self->segments.end.ordinal) return last_stable_offset_set(self, self->segments.end);
     if (last < self->stable.ordinal) self->has_stable = false;
     if ((self->has_stable && self->stable.ordinal == last) || self->stable_search) return;
     if (last < begin.ordinal && broker_offsets_lack_start(self)) return;
     if (last <= begin.ordinal)
-        return stable_set(self, (struct broker_offset_point){last, begin.offset});
+        return last_stable_offset_set(self, (struct broker_offset_point){last, begin.offset});
     struct broker_stable_search *search = RT_NEW(struct broker_stable_search);
     *search = (struct broker_stable_search){.walk = {.topic = topic,
                                                      .from = {last, -1},
-                                                     .visit = stable_visit,
-                                                     .done = on_stable_walked},
+                                                     .visit = last_stable_search_visit,
+                                                     .done = on_last_stable_search_step},
                                             .offsets = self,
                                             .found = -1};
     if (!broker_offset_walk_step(&search->walk, UINT64_MAX, 1)) return rt_free(search);
@@ -92,7 +94,7 @@ static int64_t first_offset_of(const struct broker_offsets *self) {
     return first;
 }
 
-static int64_t start_of(const struct broker_offsets *self) {
+static int64_t log_start_offset_of(const struct broker_offsets *self) {
     int64_t start = first_offset_of(self);
     if (self->deleted_below >= start) return self->deleted_below;
     if (broker_offsets_lack_start(self)) return -1;
@@ -104,9 +106,9 @@ bool broker_offsets_bounds(struct broker_topic *topic, struct broker_offset_boun
     if (!self || !self->is_known || topic->state != BROKER_TOPIC_READY || is_recovering(topic))
         return false;
     broker_offsets_forget_trimmed(self);
-    stable_update(self);
+    last_stable_offset_update(self);
     if (!self->has_stable) return false;
-    bounds->start = start_of(self);
+    bounds->start = log_start_offset_of(self);
     bounds->stable = self->stable.offset > bounds->start ? self->stable.offset : bounds->start;
     bounds->end = self->segments.end.offset;
     return true;
@@ -119,5 +121,5 @@ int64_t broker_offsets_floor(const struct broker_topic *topic) {
 
 bool broker_offset_is_uncounted(const struct broker_topic *topic, int64_t offset) {
     const struct broker_offsets *self = broker_offsets_of(topic);
-    return start_of(self) < 0 && offset < broker_segments_begin(&self->segments).offset;
+    return log_start_offset_of(self) < 0 && offset < broker_segments_begin(&self->segments).offset;
 }

@@ -51,7 +51,7 @@ static void on_scanned(struct managed_scan *scan, rt_err err) {
     for (size_t i = 0; i < self->count; i++) {
         if (self->open[i].first <= clear) clear = self->open[i].first - 1;
     }
-    const bool frees = clear > broker_lookback_limit(self->offsets, self->passed);
+    const bool frees = clear > broker_lookback_trim_limit(self->offsets, self->passed);
     *result = (struct broker_lookback){.passed = self->passed, .clear = clear};
     rt_free(self);
     if (frees && topic->state == BROKER_TOPIC_READY) broker_topic_trim(topic);
@@ -62,7 +62,7 @@ static const struct managed_scan_calls scan_calls = {
     .on_entry = on_entry, .is_canceled = is_canceled, .on_done = on_scanned};
 
 void broker_lookback_start(struct broker_offsets *offsets, uint64_t reach, uint64_t passed) {
-    const uint64_t clear = broker_lookback_limit(offsets, passed);
+    const uint64_t clear = broker_lookback_trim_limit(offsets, passed);
     const uint64_t from = clear > reach ? clear : reach;
     if (offsets->lookback.is_reading || from >= passed) return;
     struct look *self = RT_NEW(struct look);
@@ -73,6 +73,6 @@ void broker_lookback_start(struct broker_offsets *offsets, uint64_t reach, uint6
     managed_scan_start(&self->scan, offsets->feature.topic->log, from + 1, passed, &scan_calls);
 }
 
-uint64_t broker_lookback_limit(const struct broker_offsets *offsets, uint64_t passed) {
+uint64_t broker_lookback_trim_limit(const struct broker_offsets *offsets, uint64_t passed) {
     return passed >= offsets->lookback.passed ? offsets->lookback.clear : 0;
 }

@@ -20,6 +20,6 @@ struct broker_lookback {
 void broker_lookback_start(struct broker_offsets *offsets, uint64_t reach, uint64_t passed);
 // Returns the ordinal up to which the messages that end after `passed` need no entry, or 0 if that
 // is unknown.
-uint64_t broker_lookback_limit(const struct broker_offsets *offsets, uint64_t passed);
+uint64_t broker_lookback_trim_limit(const struct broker_offsets *offsets, uint64_t passed);
 
 #endif

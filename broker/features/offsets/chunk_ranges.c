@@ -56,7 +56,7 @@ static int64_t ledger_of(const struct broker_offsets *self, uint64_t ordinal) {
     return broker_position_of(broker_offsets_spans(self), ordinal).ledger;
 }
 
-static uint64_t farthest_before(uint64_t ordinal) {
+static uint64_t earliest_possible_chunk(uint64_t ordinal) {
     return ordinal > BROKER_CHUNK_DISTANCE_MAX ? ordinal - BROKER_CHUNK_DISTANCE_MAX : 0;
 }
 
@@ -65,12 +65,12 @@ static uint64_t last_ordinal_of(const struct broker_offsets *self) {
 }
 
 // Returns an ordinal that precedes all chunks of the messages that end after `passed`.
-static uint64_t reach_of(const struct broker_offsets *self, uint64_t passed) {
+static uint64_t chunk_search_lower_bound(const struct broker_offsets *self, uint64_t passed) {
     const uint64_t first = broker_ledger_list_first(broker_offsets_spans(self));
-    return first > farthest_before(passed) ? first : farthest_before(passed);
+    return first > earliest_possible_chunk(passed) ? first : earliest_possible_chunk(passed);
 }
 
-static uint64_t last_uncounted(const struct broker_offsets *self) {
+static uint64_t last_uncounted_ordinal(const struct broker_offsets *self) {
     return broker_segments_begin(&self->segments).ordinal;
 }
 
@@ -158,12 +158,12 @@ struct broker_tied_chunk broker_tied_chunk_of_publish(const struct broker_publis
 }
 
 // With `without_break`, the message must also never have been given up in between.
-static bool is_awaited(const struct broker_offsets *self, uint32_t key, uint64_t ordinal,
-                       bool without_break) {
+static bool is_chunk_awaited(const struct broker_offsets *self, uint32_t key, uint64_t ordinal,
+                             bool without_break) {
     const int64_t now_ms = now_ms_of(self);
     if (!self->is_known || managed_ledger_is_shadow(self->feature.topic->log) ||
         (ordinal <= self->unnoted.last && now_ms < self->unnoted.until_ms) ||
-        (broker_offsets_lack_start(self) && ordinal <= last_uncounted(self) &&
+        (broker_offsets_lack_start(self) && ordinal <= last_uncounted_ordinal(self) &&
          now_ms < self->began_ms + OPEN_MS))
         return true;
     for (size_t i = 0; i < range_count_of(self); i++) {
@@ -178,10 +178,10 @@ static bool is_awaited(const struct broker_offsets *self, uint32_t key, uint64_t
 
 bool broker_chunk_ranges_is_awaited(const struct broker_offsets *self, uint32_t key,
                                     uint64_t ordinal) {
-    return is_awaited(self, key, ordinal, false);
+    return is_chunk_awaited(self, key, ordinal, false);
 }
 
-bool broker_chunk_ranges_lack_copy(const struct broker_offsets *self) {
+bool broker_chunk_ranges_await_replicated(const struct broker_offsets *self) {
     if (!self->copy_end) return false;
     for (size_t i = 0; i < range_count_of(self); i++) {
         const struct range *range = &self->ranges->items[i];
@@ -195,7 +195,7 @@ uint64_t broker_chunk_ranges_end(const struct broker_offsets *self, uint64_t ord
     const struct broker_ledger_span *span =
         broker_ledger_list_find(broker_offsets_spans(self), ledger_of(self, ordinal));
     uint64_t end = span ? span->before + span->entries : ordinal;
-    if (ordinal <= self->unnoted.last || ordinal <= last_uncounted(self))
+    if (ordinal <= self->unnoted.last || ordinal <= last_uncounted_ordinal(self))
         end += BROKER_CHUNK_DISTANCE_MAX;
     for (size_t i = 0; i < range_count_of(self); i++) {
         const struct range *range = &self->ranges->items[i];
@@ -206,18 +206,18 @@ uint64_t broker_chunk_ranges_end(const struct broker_offsets *self, uint64_t ord
 
 // Guesses where a message without an open chunk range begins. A resent or late chunk may still find
 // its message's closed range.
-static uint64_t beginning_guess(struct broker_offsets *self, uint32_t key, uint64_t ordinal) {
+static uint64_t message_start_guess(struct broker_offsets *self, uint32_t key, uint64_t ordinal) {
     const struct range *found = NULL;
     for (size_t i = 0; i < range_count_of(self); i++) {
         const struct range *range = &self->ranges->items[i];
         if (range->key != key || range->before >= ordinal) continue;
         if (!found || range->before > found->before) found = range;
     }
-    const uint64_t reach = reach_of(self, ordinal - 1);
+    const uint64_t reach = chunk_search_lower_bound(self, ordinal - 1);
     if (found) return found->before;
     found = open_range_find(self, 0, ordinal);
-    const bool is_noted = reach >= self->unnoted.last && reach >= last_uncounted(self);
-    const uint64_t farthest = farthest_before(ordinal - 1);
+    const bool is_noted = reach >= self->unnoted.last && reach >= last_uncounted_ordinal(self);
+    const uint64_t farthest = earliest_possible_chunk(ordinal - 1);
     return found && (is_noted || found->before < farthest) ? found->before : farthest;
 }
 
@@ -231,7 +231,7 @@ static enum broker_publish_decision refuse(struct broker_publish *publish, const
     return BROKER_PUBLISH_REJECT;
 }
 
-static bool is_given_up(const struct broker_topic *topic, uint64_t ordinal) {
+static bool is_chunk_given_up(const struct broker_topic *topic, uint64_t ordinal) {
     for (const struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
         if (at->cursor && !at->is_system && !at->is_mirror && broker_chunk_is_given_up(at, ordinal))
             return true;
@@ -252,14 +252,14 @@ static enum broker_publish_decision range_recover(struct broker_offsets *self,
     if (first.ordinal <= broker_ledger_list_first(broker_offsets_spans(self)))
         return BROKER_PUBLISH_CONTINUE;
     if (self->deleted_below && first.offset < self->deleted_below &&
-        !is_awaited(self, key, first.ordinal, true))
+        !is_chunk_awaited(self, key, first.ordinal, true))
         return BROKER_PUBLISH_CONTINUE;
-    if (!first.has_end && is_given_up(publish->topic, first.ordinal))
+    if (!first.has_end && is_chunk_given_up(publish->topic, first.ordinal))
         return BROKER_PUBLISH_CONTINUE;
     if (publish->topic->trimming && !broker_chunk_ranges_is_awaited(self, key, first.ordinal))
         return chunk_check_postpone(ranges->check);
     for (struct broker_subscription *at = publish->topic->subscriptions; at; at = at->hh.next)
-        broker_chunking_prolong(at, first.ordinal);
+        broker_chunking_restart_timeout(at, first.ordinal);
     *range = range_add(self, (struct range){.before = first.ordinal - 1,
                                             .last = last_ordinal_of(self),
                                             .first = first.ordinal,
@@ -280,7 +280,7 @@ enum broker_publish_decision broker_chunk_ranges_check_publish(struct broker_off
         return refuse(publish,
                       "A message of a compacted topic may have 256 MiB; publish smaller ones");
     if (chunk.is_first && self->ranges && self->ranges->check)
-        chunk_check_begin_anew(self->ranges->check, publish);
+        chunk_check_forget_message(self->ranges->check, publish);
     if (chunk.is_first || pending.is_first) return BROKER_PUBLISH_CONTINUE;
     struct range *range = open_range_find(self, chunk.key, last_ordinal_of(self) + 1);
     if (!range && pending.key) return BROKER_PUBLISH_CONTINUE;
@@ -304,7 +304,7 @@ void broker_chunk_ranges_record(struct broker_offsets *self, struct broker_tied_
     struct range *range = open_range_find(self, chunk.key, ordinal);
     if (!range) {
         const uint64_t before =
-            chunk.is_first ? ordinal - 1 : beginning_guess(self, chunk.key, ordinal);
+            chunk.is_first ? ordinal - 1 : message_start_guess(self, chunk.key, ordinal);
         range = range_add(self, (struct range){.before = before, .key = chunk.key});
     }
     if (chunk.is_first && range->first < ordinal) range->first = ordinal;
@@ -313,7 +313,8 @@ void broker_chunk_ranges_record(struct broker_offsets *self, struct broker_tied_
     range->until_ms = chunk.is_last ? 0 : now_ms_of(self) + timeout_of(range->has_copies);
 }
 
-void broker_chunk_ranges_assume(struct broker_offsets *self, uint64_t before, bool has_copies) {
+void broker_chunk_ranges_assume_open(struct broker_offsets *self, uint64_t before,
+                                     bool has_copies) {
     (void)range_add(self, (struct range){.before = before,
                                          .last = last_ordinal_of(self),
                                          .until_ms = now_ms_of(self) + timeout_of(has_copies),
@@ -324,12 +325,13 @@ void broker_chunk_ranges_assume(struct broker_offsets *self, uint64_t before, bo
 
 static uint64_t unrecorded_trim_limit(const struct broker_offsets *self, uint64_t passed) {
     const struct broker_unnoted *unnoted = &self->unnoted;
-    const uint64_t reach = reach_of(self, passed), uncounted = last_uncounted(self);
+    const uint64_t reach = chunk_search_lower_bound(self, passed),
+                   uncounted = last_uncounted_ordinal(self);
     if (reach < uncounted && (passed < uncounted || now_ms_of(self) < self->began_ms + OPEN_MS))
         return 0;
     if (reach >= unnoted->last) return passed;
     if (now_ms_of(self) < unnoted->until_ms || passed < unnoted->from) return 0;
-    const uint64_t safe = farthest_before(unnoted->upto);
+    const uint64_t safe = earliest_possible_chunk(unnoted->upto);
     return passed < unnoted->last && safe < passed ? safe : passed;
 }
 
@@ -337,8 +339,8 @@ static uint64_t recorded_trim_limit(const struct broker_offsets *self, uint64_t 
     uint64_t limit = passed;
     for (size_t i = 0; i < range_count_of(self); i++) {
         const struct range *range = &self->ranges->items[i];
-        const bool is_cut = !range->has_copies && range->before < farthest_before(passed);
-        const uint64_t before = is_cut ? farthest_before(passed) : range->before;
+        const bool is_cut = !range->has_copies && range->before < earliest_possible_chunk(passed);
+        const uint64_t before = is_cut ? earliest_possible_chunk(passed) : range->before;
         if (before < limit && (range->last > passed || range->until_ms > now_ms_of(self)))
             limit = before;
     }
@@ -347,8 +349,9 @@ static uint64_t recorded_trim_limit(const struct broker_offsets *self, uint64_t 
 
 uint64_t broker_chunk_ranges_limit(const struct broker_offsets *self, uint64_t passed) {
     uint64_t limit = unrecorded_trim_limit(self, passed);
-    if (limit < broker_lookback_limit(self, passed)) limit = broker_lookback_limit(self, passed);
-    if (limit < farthest_before(passed)) limit = farthest_before(passed);
+    if (limit < broker_lookback_trim_limit(self, passed))
+        limit = broker_lookback_trim_limit(self, passed);
+    if (limit < earliest_possible_chunk(passed)) limit = earliest_possible_chunk(passed);
     const uint64_t noted = recorded_trim_limit(self, passed);
     return noted < limit ? noted : limit;
 }
@@ -365,7 +368,7 @@ static bool origins_are_connected(struct broker_offsets *self) {
     return connected && connected >= targets && connected == self->ranges->origins;
 }
 
-static void copies_give_up(struct broker_offsets *self) {
+static void replicated_ranges_expire(struct broker_offsets *self) {
     struct broker_chunk_ranges *ranges = self->ranges;
     const int64_t now_ms = now_ms_of(self);
     if (!origins_are_connected(self))
@@ -382,7 +385,7 @@ static void copies_give_up(struct broker_offsets *self) {
 uint64_t broker_chunk_ranges_trim(struct broker_offsets *self, uint64_t consumed,
                                   uint64_t unretained) {
     if (!self->ranges) return broker_chunk_ranges_limit(self, consumed);
-    copies_give_up(self);
+    replicated_ranges_expire(self);
     const uint64_t limit = broker_chunk_ranges_limit(self, consumed);
     const uint64_t start = broker_segments_last_below(&self->segments, self->deleted_below);
     const uint64_t passed = start > unretained ? start : unretained;
@@ -423,7 +426,7 @@ static void on_scanned(struct managed_scan *scan, rt_err err) {
                     topic->full, ledger_of(self, scan->next), rt_err_name(err));
     unnoted->has_failed = has_failed;
     if (is_ready && has_failed)
-        broker_lookback_start(self, reach_of(self, search->passed), search->passed);
+        broker_lookback_start(self, chunk_search_lower_bound(self, search->passed), search->passed);
     if (unnoted->upto >= unnoted->last) {
         unnoted->last = unnoted->from;
         unnoted->is_unsaved = true;
@@ -441,7 +444,7 @@ void broker_chunk_ranges_search(struct broker_offsets *self, uint64_t passed) {
     struct broker_unnoted *unnoted = &self->unnoted;
     const uint64_t first = broker_ledger_list_first(broker_offsets_spans(self));
     if (unnoted->is_reading || passed >= unnoted->last || passed <= first ||
-        (passed >= unnoted->from && passed <= farthest_before(unnoted->upto)) ||
+        (passed >= unnoted->from && passed <= earliest_possible_chunk(unnoted->upto)) ||
         now_ms_of(self) < unnoted->until_ms ||
         ledger_of(self, first + 1) == ledger_of(self, passed + 1))
         return;

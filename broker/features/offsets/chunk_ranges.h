@@ -46,7 +46,7 @@ void broker_chunk_ranges_record(struct broker_offsets *self, struct broker_tied_
                                 uint64_t ordinal);
 // Notes that the entries after `before` may include chunks that the broker storing them did not
 // record.
-void broker_chunk_ranges_assume(struct broker_offsets *self, uint64_t before, bool has_copies);
+void broker_chunk_ranges_assume_open(struct broker_offsets *self, uint64_t before, bool has_copies);
 // If unnoted entries prevent trimming a ledger that ends at or before `passed`, reads them and
 // trims the topic. After a failed read the next call continues.
 void broker_chunk_ranges_search(struct broker_offsets *self, uint64_t passed);
@@ -62,7 +62,7 @@ bool broker_chunk_ranges_is_awaited(const struct broker_offsets *self, uint32_t 
                                     uint64_t ordinal);
 // Returns whether a copied chunk that this broker has stamped may still lack the rest of its
 // message.
-bool broker_chunk_ranges_lack_copy(const struct broker_offsets *self);
+bool broker_chunk_ranges_await_replicated(const struct broker_offsets *self);
 // Returns the ordinal up to which the log can have chunks of the message at this ordinal.
 uint64_t broker_chunk_ranges_end(const struct broker_offsets *self, uint64_t ordinal);
 void broker_chunk_ranges_free(struct broker_offsets *self);

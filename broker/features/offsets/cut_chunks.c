@@ -98,7 +98,7 @@ static struct incomplete *incomplete_find(const struct scan *self,
     return NULL;
 }
 
-static bool is_behind(struct broker_log_cut entry, struct broker_log_cut cut) {
+static bool is_at_or_after_cut(struct broker_log_cut entry, struct broker_log_cut cut) {
     return entry.offset >= 0 ? entry.offset >= cut.offset
                              : !entry.ordinal || entry.ordinal > cut.ordinal;
 }
@@ -110,7 +110,7 @@ static void entry_record(struct scan *self, const struct managed_entry *entry) {
     if (broker_entry_facts(rt_slice_bytes(entry->payload), &facts) || facts.is_marker) return;
     const struct broker_log_cut at = {
         broker_offset_stamp_read(&facts.parts, &stamp) ? stamp.offset : -1, entry->ordinal};
-    self->seeks_ends |= is_behind(at, self->cut) ||
+    self->seeks_ends |= is_at_or_after_cut(at, self->cut) ||
                         self->incomplete.size == INCOMPLETE_MAX * sizeof(struct incomplete);
     if (!broker_chunk_read(&facts, &chunk)) return;
     struct incomplete *known = incomplete_find(self, &chunk.key);
@@ -128,7 +128,7 @@ static void entry_record(struct scan *self, const struct managed_entry *entry) {
 }
 
 // Returns the compacted ledger if the scan reads it next, or NULL.
-static struct broker_compacted *compacted_next(const struct scan *self) {
+static struct broker_compacted *compacted_ledger_to_read(const struct scan *self) {
     const struct broker_feature *feature =
         self->uses_compacted ? broker_feature_of(self->topic, &broker_feature_compaction) : NULL;
     struct broker_compacted *compacted =
@@ -137,7 +137,7 @@ static struct broker_compacted *compacted_next(const struct scan *self) {
                                                                                    : NULL;
 }
 
-static uint64_t last_passed(const struct scan *self) {
+static uint64_t last_passed_ordinal(const struct scan *self) {
     const uint64_t passed =
         broker_ordinal_upto(managed_ledger_spans(self->topic->log), self->passed);
     return passed > self->gone ? passed : self->gone;
@@ -161,7 +161,7 @@ static void read_end(struct scan *self, rt_err err) {
     broker_topic_wake(self->topic);
 }
 
-static void on_compacted(struct managed_read *read, rt_err err) {
+static void on_compacted_entries_read(struct managed_read *read, rt_err err) {
     struct scan *self = rt_container_of(read, struct scan, compacted);
     if (!err) entries_record(self, read);
     managed_read_fini(read);
@@ -188,16 +188,16 @@ static void on_scanned(struct managed_scan *scan, rt_err err) {
 static void scan_read(struct scan *self) {
     static const struct managed_scan_calls calls = {
         .on_gap = on_gap, .on_done = on_scanned, .on_entries = on_entries};
-    struct broker_compacted *compacted = compacted_next(self);
+    struct broker_compacted *compacted = compacted_ledger_to_read(self);
     const unsigned count = self->err ? 1 : READ_COUNT_MAX;
     rt_timer_cancel(&self->timer);
     self->state = SCAN_READS;
     if (!compacted)
-        return managed_scan_once(&self->log, self->topic->log, last_passed(self) + 1, count,
+        return managed_scan_once(&self->log, self->topic->log, last_passed_ordinal(self) + 1, count,
                                  &calls);
     self->compacted = (struct managed_read){.count_max = count, .size_max = READ_BYTES_MAX};
     broker_compacted_read_from(compacted, &self->compacted, broker_position_next(self->passed),
-                               on_compacted);
+                               on_compacted_entries_read);
 }
 
 // REQUESTS
@@ -255,12 +255,13 @@ static enum broker_dispatch_decision scan_decide(const struct scan *self, struct
         (!known || broker_position_compare(position, known->first) < 0))
         return BROKER_DISPATCH_SKIP;
     if (broker_position_compare(position, self->noted) <= 0 && known->has_end)
-        return is_behind(known->end, cut) ? BROKER_DISPATCH_SEND : BROKER_DISPATCH_SKIP;
+        return is_at_or_after_cut(known->end, cut) ? BROKER_DISPATCH_SEND : BROKER_DISPATCH_SKIP;
     // A chunk in the compacted ledger may be gone from the log but still have a chunk range there.
     const uint64_t upto = broker_ordinal_upto(spans, position);
     const uint64_t first = broker_ledger_list_first(spans) + 1;
     const uint64_t ordinal = upto > first ? upto : first;
-    if (compacted_next(self) || last_passed(self) < broker_chunk_ranges_end(offsets, ordinal))
+    if (compacted_ledger_to_read(self) ||
+        last_passed_ordinal(self) < broker_chunk_ranges_end(offsets, ordinal))
         return BROKER_DISPATCH_WAIT;
     return broker_chunk_ranges_is_awaited(offsets, broker_tied_chunk_of(facts).key, ordinal)
                ? BROKER_DISPATCH_SEND
@@ -294,7 +295,7 @@ enum broker_dispatch_decision broker_cut_chunks_decision(
     return decision;
 }
 
-bool broker_cut_chunks_are_sought(const struct broker_topic *topic, rt_err *err) {
+bool broker_cut_chunks_is_searching(const struct broker_topic *topic, rt_err *err) {
     *err = RT_OK;
     for (const struct scan *at = NULL; (at = scan_next(topic, at));) {
         if (at->state == SCAN_READS && !at->err) return true;

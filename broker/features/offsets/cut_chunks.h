@@ -24,6 +24,6 @@ enum broker_dispatch_decision broker_cut_chunks_decision(
     const struct broker_subscription *subscription, struct broker_log_cut cut,
     const struct managed_entry *entry, const struct broker_entry_facts *facts);
 // Whether a scan is reading, and will wake the topic. If not, `*err` says why one has failed.
-bool broker_cut_chunks_are_sought(const struct broker_topic *topic, rt_err *err);
+bool broker_cut_chunks_is_searching(const struct broker_topic *topic, rt_err *err);
 
 #endif

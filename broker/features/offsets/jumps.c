@@ -51,7 +51,7 @@ const struct broker_offset_jump *broker_offsets_jumps(const struct broker_topic 
     return jumps_of(broker_offsets_of(topic), count);
 }
 
-int64_t broker_offsets_between(const struct broker_topic *topic, int64_t from, int64_t to) {
+int64_t broker_offsets_count_between(const struct broker_topic *topic, int64_t from, int64_t to) {
     size_t count;
     const struct broker_offset_jump *jumps = broker_offsets_jumps(topic, &count);
     int64_t between = from < to ? to - from : 0;

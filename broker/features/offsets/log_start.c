@@ -35,9 +35,9 @@ static uint32_t later_chunks_count(const struct broker_entry_facts *facts) {
 
 // Returns how many of the entry's messages lie below `start`. The offset of an entry without a
 // stamp is not known, so only its segment decides.
-static uint32_t count_below(const struct broker_offsets *self, int64_t start,
-                            const struct managed_entry *entry,
-                            const struct broker_entry_facts *facts, uint32_t later) {
+static uint32_t messages_below_start_count(const struct broker_offsets *self, int64_t start,
+                                           const struct managed_entry *entry,
+                                           const struct broker_entry_facts *facts, uint32_t later) {
     struct broker_offset_stamp stamp;
     if (!broker_offset_stamp_read(&facts->parts, &stamp)) {
         uint64_t last = self->is_known ? broker_segments_last_below(&self->segments, start) : 0;
@@ -49,8 +49,8 @@ static uint32_t count_below(const struct broker_offsets *self, int64_t start,
 }
 
 // Returns the log start that holds for a reader; 0: none. `subscription` may be NULL.
-static int64_t start_for(const struct broker_topic *topic,
-                         const struct broker_subscription *subscription) {
+static int64_t log_start_for_reader(const struct broker_topic *topic,
+                                    const struct broker_subscription *subscription) {
     const struct broker_offsets *self = broker_offsets_of(topic);
     int64_t start = self ? self->deleted_below : 0;
     if (start && subscription && subscription->cursor &&
@@ -63,9 +63,10 @@ uint32_t broker_offsets_count_deleted(const struct broker_topic *topic,
                                       const struct broker_subscription *subscription,
                                       const struct managed_entry *entry,
                                       const struct broker_entry_facts *facts) {
-    const int64_t start = start_for(topic, subscription);
+    const int64_t start = log_start_for_reader(topic, subscription);
     if (!start) return 0;
-    return count_below(broker_offsets_of(topic), start, entry, facts, later_chunks_count(facts));
+    return messages_below_start_count(broker_offsets_of(topic), start, entry, facts,
+                                      later_chunks_count(facts));
 }
 
 // SUBSCRIPTIONS
@@ -84,13 +85,13 @@ void broker_offsets_bind_to_start(struct broker_subscription *subscription) {
 }
 
 // Binds only new subscriptions: existing ones open during the load.
-void broker_log_start_opened(struct broker_subscription *subscription) {
+void broker_log_start_on_subscription_open(struct broker_subscription *subscription) {
     if (subscription->topic->state == BROKER_TOPIC_READY)
         broker_offsets_bind_to_start(subscription);
 }
 
-static void batch_front_ack(struct broker_subscription *subscription, uint64_t ordinal,
-                            uint32_t count, uint32_t messages) {
+static void batch_leading_messages_ack(struct broker_subscription *subscription, uint64_t ordinal,
+                                       uint32_t count, uint32_t messages) {
     size_t word_count = (messages + WORD_BITS - 1) / WORD_BITS;
     uint64_t *left = rt_alloc_zero(word_count, sizeof(*left));
     for (uint32_t i = count; i < messages; i++) left[i / WORD_BITS] |= UINT64_C(1) << i % WORD_BITS;
@@ -102,7 +103,7 @@ static void batch_front_ack(struct broker_subscription *subscription, uint64_t o
     rt_free(left);
 }
 
-static struct broker_log_cut cut_of(const struct broker_subscription *subscription) {
+static struct broker_log_cut log_start_cut_of(const struct broker_subscription *subscription) {
     const struct broker_offsets *self = broker_offsets_of(subscription->topic);
     const int64_t start = subscription->cursor ? start_of(subscription) : self->deleted_below;
     return (struct broker_log_cut){
@@ -113,20 +114,23 @@ static struct broker_log_cut cut_of(const struct broker_subscription *subscripti
 enum broker_dispatch_decision broker_log_start_filter_entry(
     struct broker_subscription *subscription, const struct managed_entry *entry,
     const struct broker_entry_facts *facts) {
-    const int64_t start = start_for(subscription->topic, subscription);
+    const int64_t start = log_start_for_reader(subscription->topic, subscription);
     // The later chunks may never come, so they do not count.
-    const uint32_t count =
-        start ? count_below(broker_offsets_of(subscription->topic), start, entry, facts, 0) : 0;
+    const uint32_t count = start
+                               ? messages_below_start_count(broker_offsets_of(subscription->topic),
+                                                            start, entry, facts, 0)
+                               : 0;
     if (!count) return BROKER_DISPATCH_SEND;
     if (later_chunks_count(facts))
-        return broker_cut_chunks_decision(subscription, cut_of(subscription), entry, facts);
+        return broker_cut_chunks_decision(subscription, log_start_cut_of(subscription), entry,
+                                          facts);
     if (count == facts->messages) return BROKER_DISPATCH_SKIP;
     // Some Pulsar clients never acknowledge a batch of which they have skipped a part.
     bool takes_parts = !subscription->cursor || broker_subscription_feeds_queue(subscription);
     if (!takes_parts || !subscription->consumer_count || !entry->ordinal ||
         facts->messages > BROKER_FORM_RECORDS_MAX)
         return BROKER_DISPATCH_SEND;
-    batch_front_ack(subscription, entry->ordinal, count, facts->messages);
+    batch_leading_messages_ack(subscription, entry->ordinal, count, facts->messages);
     // A compacted entry may be delivered although its ordinal counts as acknowledged.
     bool is_done = !subscription->place &&
                    broker_acks_has(broker_subscription_acks(subscription), entry->ordinal);

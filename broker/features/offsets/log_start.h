@@ -7,7 +7,7 @@
 #include "broker/topic/feature.h"
 
 // The feature's callbacks.
-void broker_log_start_opened(struct broker_subscription *subscription);
+void broker_log_start_on_subscription_open(struct broker_subscription *subscription);
 enum broker_dispatch_decision broker_log_start_filter_entry(
     struct broker_subscription *subscription, const struct managed_entry *entry,
     const struct broker_entry_facts *facts);

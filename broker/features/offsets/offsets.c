@@ -66,7 +66,7 @@ static bool is_offloaded(const struct broker_offsets *self, int64_t ledger) {
 
 // THE FIRST OFFSET
 
-static bool is_small(const struct broker_topic *topic) {
+static bool is_log_small(const struct broker_topic *topic) {
     const struct broker_ledger_list *spans = managed_ledger_spans(topic->log);
     return !managed_ledger_directory(topic->log)->count &&
            managed_ledger_bytes_behind(topic->log, 0) <= SMALL_BYTES_MAX &&
@@ -90,7 +90,7 @@ static bool may_have_compacted_ledger(const struct broker_topic *topic) {
 }
 
 // New entries get their stamps at once, and the present ones are counted backwards.
-static void origin_put_at_end(struct broker_offsets *self) {
+static void origin_set_at_log_end(struct broker_offsets *self) {
     const struct broker_topic *topic = self->feature.topic;
     struct broker_offset_point end = {broker_ledger_list_last(broker_offsets_spans(self)),
                                       BROKER_OFFSETS_WIDE_GAP};
@@ -102,42 +102,42 @@ static void origin_put_at_end(struct broker_offsets *self) {
 }
 
 // Messages that only a compacted ledger still has need offsets below those of the log.
-static bool counts_from_0(const struct broker_topic *topic) {
-    return is_small(topic) && !may_have_compacted_ledger(topic);
+static bool should_count_from_zero(const struct broker_topic *topic) {
+    return is_log_small(topic) && !may_have_compacted_ledger(topic);
 }
 
-static void origin_choose(struct broker_offsets *self) {
+static void counting_origin_choose(struct broker_offsets *self) {
     const struct broker_topic *topic = self->feature.topic;
     const struct broker_ledger_list *spans = broker_offsets_spans(self);
-    if (counts_from_0(topic))
+    if (should_count_from_zero(topic))
         self->segments.end = (struct broker_offset_point){broker_ledger_list_first(spans), 0};
     else
-        origin_put_at_end(self);
+        origin_set_at_log_end(self);
     self->has_origin = self->is_unrecorded = true;
 }
 
 // Abandons the count from 0. That is safe: no save has begun, so no client or shadow topic knows
 // its offsets.
-static void on_timeout(struct rt_timer *timer) {
+static void on_counting_timeout(struct rt_timer *timer) {
     struct broker_offsets *self = rt_container_of(timer, struct broker_offsets, timeout);
     rt_log_warn("broker", "offloaded messages are slow to read, and are counted backwards topic=%s",
                 self->feature.topic->full);
     broker_offsets_count_abandon(self);
-    origin_put_at_end(self);
+    origin_set_at_log_end(self);
     rt_timer_after(&self->timer, 0);
 }
 
 // STEPS: count the entries after the last segment, record the result, begin to stamp, and count the
 // entries before the first segment.
 
-static void publishes_release(struct broker_offsets *self) {
+static void held_publishes_resume(struct broker_offsets *self) {
     if (!self->holds_publishes) return;
     self->holds_publishes = false;
     broker_topic_resume(self->feature.topic);
 }
 
 // The caller holds the topic, too.
-static void load_release(struct broker_offsets *self) {
+static void topic_load_hold_release(struct broker_offsets *self) {
     if (!self->holds_load) return;
     self->holds_load = false;
     broker_topic_drop(self->feature.topic);
@@ -152,13 +152,14 @@ static void failure_retry(struct broker_offsets *self, const char *what, rt_err 
                     rt_err_name(err));
     self->last_err = err;
     rt_timer_retry(&self->timer, RT_RETRY_NORMAL);
-    publishes_release(self);
-    load_release(self);
+    held_publishes_resume(self);
+    topic_load_hold_release(self);
 }
 
-static void on_counted(struct broker_offsets *self, rt_err err) {
+static void on_entries_counted(struct broker_offsets *self, rt_err err) {
     struct broker_topic *topic = self->feature.topic;
-    if (err == RT_EAGAIN && topic->state == BROKER_TOPIC_LOADING) return load_release(self);
+    if (err == RT_EAGAIN && topic->state == BROKER_TOPIC_LOADING)
+        return topic_load_hold_release(self);
     if (err) return failure_retry(self, "counted", err);
     advance_soon(self);
     if (topic->state != BROKER_TOPIC_READY || rt_timer_is_armed(&self->timeout)) return;
@@ -169,7 +170,7 @@ static void on_counted(struct broker_offsets *self, rt_err err) {
     broker_topic_wake(topic);
 }
 
-static void on_saved(struct broker_offsets_save *save, rt_err err) {
+static void on_offsets_saved(struct broker_offsets_save *save, rt_err err) {
     struct broker_offsets *self = save->offsets;
     self->save = NULL;
     rt_free(save);
@@ -182,23 +183,23 @@ static void on_saved(struct broker_offsets_save *save, rt_err err) {
 }
 
 static void save_start(struct broker_offsets *self) {
-    publishes_release(self);  // they never wait for the metadata service
+    held_publishes_resume(self);  // they never wait for the metadata service
     rt_timer_cancel(&self->timeout);
     self->save = RT_NEW(struct broker_offsets_save);
-    self->save->done = on_saved;
+    self->save->done = on_offsets_saved;
     self->unnoted.is_unsaved = false;
     self->saved_ns = rt_loop_now(self->feature.topic->loop);
     broker_offsets_save_start(self, self->save);
 }
 
-static void stamping_begin(struct broker_offsets *self) {
+static void offset_stamping_begin(struct broker_offsets *self) {
     struct broker_topic *topic = self->feature.topic;
     self->is_known = true;
     self->holds_publishes = false;
     self->floor = broker_leap_floor(topic);
     self->next = self->segments.end.offset;
     advance_soon(self);
-    if (topic->state != BROKER_TOPIC_READY) return load_release(self);
+    if (topic->state != BROKER_TOPIC_READY) return topic_load_hold_release(self);
     broker_topic_admit(topic);
     broker_topic_resume(topic);
     broker_topic_wake(topic);
@@ -206,7 +207,7 @@ static void stamping_begin(struct broker_offsets *self) {
 
 // Entries after the last segment are trimmed only by a truncation, or by the source of a shadow
 // topic. Clients may know their offsets, so a gap is left.
-static void trimmed_skip(struct broker_offsets *self) {
+static void trimmed_entries_skip(struct broker_offsets *self) {
     uint64_t first = broker_ledger_list_first(broker_offsets_spans(self));
     broker_offsets_forget_trimmed(self);
     if (self->segments.end.ordinal >= first) return;
@@ -217,30 +218,30 @@ static void trimmed_skip(struct broker_offsets *self) {
 }
 
 // If the entries are offloaded, only clients that need offsets wait for the count.
-static void newer_count(struct broker_offsets *self) {
+static void newer_entries_count_start(struct broker_offsets *self) {
     const struct broker_topic *topic = self->feature.topic;
     uint64_t next = self->segments.end.ordinal + 1;
     if (!is_offloaded(self, broker_position_of(broker_offsets_spans(self), next).ledger))
-        return broker_offsets_count_newer(self, on_counted);
-    if (topic->state == BROKER_TOPIC_LOADING) return load_release(self);
+        return broker_offsets_count_newer(self, on_entries_counted);
+    if (topic->state == BROKER_TOPIC_LOADING) return topic_load_hold_release(self);
     if (!self->saved_ns && !broker_offsets_are_recorded(topic) &&
         !rt_timer_is_armed(&self->timeout))
         rt_timer_after(&self->timeout, SMALL_OFFLOADED_MAX_MS * RT_NS_PER_MS);
-    broker_offsets_count_newer(self, on_counted);
-    publishes_release(self);
+    broker_offsets_count_newer(self, on_entries_counted);
+    held_publishes_resume(self);
 }
 
-static void catch_up(struct broker_offsets *self) {
+static void counting_catch_up(struct broker_offsets *self) {
     const struct broker_topic *topic = self->feature.topic;
     uint64_t last = broker_ledger_list_last(broker_offsets_spans(self));
-    trimmed_skip(self);
+    trimmed_entries_skip(self);
     uint64_t known = self->segments.end.ordinal;
     if (self->wants_save && !self->holds_publishes) return save_start(self);
-    if (known < self->survey_goal) return newer_count(self);
+    if (known < self->survey_goal) return newer_entries_count_start(self);
     if (self->is_unrecorded) return save_start(self);
     struct managed_stats log;
     managed_ledger_stats(topic->log, &log);
-    if (known == last && !log.pending_adds) return stamping_begin(self);
+    if (known == last && !log.pending_adds) return offset_stamping_begin(self);
     self->holds_publishes |=
         last - known <= CATCH_UP_ENTRIES_MAX || ++self->survey_rounds > CATCH_UP_ROUNDS_MAX;
     self->survey_goal = last;
@@ -248,14 +249,14 @@ static void catch_up(struct broker_offsets *self) {
 }
 
 // A shadow topic learns the offsets from the entries of its source, and stores nothing.
-static void source_follow(struct broker_offsets *self) {
-    trimmed_skip(self);
+static void shadow_source_follow(struct broker_offsets *self) {
+    trimmed_entries_skip(self);
     if (!self->is_known && self->segments.end.ordinal >= self->survey_goal)
-        stamping_begin(self);
+        offset_stamping_begin(self);
     else if (self->is_known && broker_offsets_lack_start(self))
-        broker_offsets_count_older(self, on_counted);
+        broker_offsets_count_older(self, on_entries_counted);
     else if (self->segments.end.ordinal < broker_ledger_list_last(broker_offsets_spans(self)))
-        broker_offsets_count_newer(self, on_counted);
+        broker_offsets_count_newer(self, on_entries_counted);
 }
 
 static void on_page_done(void *context, rt_err err) {
@@ -267,7 +268,7 @@ static void on_page_done(void *context, rt_err err) {
 
 // After an error the next trim retries. Meanwhile the summary provides the page's bounds. Only
 // readers of the page's entries need more, and they get the error themselves.
-static void on_refined(void *context, rt_err err) {
+static void on_summary_refined(void *context, rt_err err) {
     struct broker_offsets *self = context;
     if (err) self->refine_ns = rt_loop_now(self->feature.topic->loop) + REFINE_MS * RT_NS_PER_MS;
     on_page_done(self, RT_OK);
@@ -276,8 +277,9 @@ static void on_refined(void *context, rt_err err) {
 // Returns whether it has begun to read or write a page of ledgers.
 static bool page_work_start(struct broker_offsets *self) {
     const bool may_refine = rt_loop_now(self->feature.topic->loop) >= self->refine_ns;
-    const struct broker_segment *summary = may_refine ? broker_offsets_summary_due(self) : NULL;
-    if (summary) broker_offsets_refine(self, summary, on_refined, self);
+    const struct broker_segment *summary =
+        may_refine ? broker_offsets_next_summary_to_refine(self) : NULL;
+    if (summary) broker_offsets_refine_summary(self, summary, on_summary_refined, self);
     bool may_write = self->is_known && !self->wants_save && !is_shadow(self);
     self->is_at_page = summary || (may_write && broker_offsets_page_save(self, on_page_done));
     return self->is_at_page;
@@ -287,17 +289,17 @@ static void offsets_advance(struct broker_offsets *self) {
     const struct broker_topic *topic = self->feature.topic;
     if (self->survey || self->save || self->is_at_page) return;
     if (!self->has_origin && is_shadow(self)) broker_offsets_record_read(self);
-    if (!self->has_origin) return load_release(self);
+    if (!self->has_origin) return topic_load_hold_release(self);
     if (topic->state == BROKER_TOPIC_LOADING && !self->holds_load) return;
     if (page_work_start(self)) return;
-    if (is_shadow(self)) return source_follow(self);
+    if (is_shadow(self)) return shadow_source_follow(self);
     // Waits for the trim: the first count must not include a ledger that is being dropped
     // (thinning.h).
     if (topic->trimming && !broker_offsets_are_recorded(topic))
         return rt_timer_after(&self->timer, DRAIN_POLL_MS * RT_NS_PER_MS);
-    if (!self->is_known) return catch_up(self);
+    if (!self->is_known) return counting_catch_up(self);
     if (self->wants_save) return save_start(self);
-    if (broker_offsets_lack_start(self)) broker_offsets_count_older(self, on_counted);
+    if (broker_offsets_lack_start(self)) broker_offsets_count_older(self, on_entries_counted);
 }
 
 static void on_timer(struct rt_timer *timer) {
@@ -315,7 +317,7 @@ static struct broker_offsets *offsets_add(struct broker_topic *topic) {
     broker_feature_add(topic, &self->feature, &broker_feature_offsets);
     rt_list_init(&self->queries);
     rt_timer_init(&self->timer, topic->loop, on_timer, "broker.offsets");
-    rt_timer_init(&self->timeout, topic->loop, on_timeout, "broker.offsets_timeout");
+    rt_timer_init(&self->timeout, topic->loop, on_counting_timeout, "broker.offsets_timeout");
     self->saved_ledger = self->stored_ledger = self->stored_timestamp = -1;
     self->began_ms = (int64_t)broker_stats_now_ms(topic->topics);
     self->noted_from = INT64_MAX;
@@ -323,9 +325,9 @@ static struct broker_offsets *offsets_add(struct broker_topic *topic) {
     if (broker_offsets_are_recorded(topic))
         broker_offsets_record_read(self);
     else if (!is_shadow(self))
-        origin_choose(self);
+        counting_origin_choose(self);
     if (!is_shadow(self) && !broker_topic_is_internal(&topic->name))
-        broker_topic_mark_partitions(topic);
+        broker_topic_set_offsets_mark(topic);
     advance_soon(self);
     return self;
 }
@@ -389,8 +391,8 @@ static void destroy(struct broker_feature *feature) {
 
 // STAMPS
 
-static struct broker_tied_chunk earlier_pending(const struct broker_feature *feature,
-                                                struct broker_publish *publish) {
+static struct broker_tied_chunk earlier_pending_chunk_of(const struct broker_feature *feature,
+                                                         struct broker_publish *publish) {
     const uint32_t key = broker_tied_chunk_of(publish->facts).key;
     const struct rt_list *all = &publish->producer->publishes;
     struct broker_tied_chunk found = {0};
@@ -414,14 +416,14 @@ static enum broker_publish_decision check_publish(struct broker_feature *feature
     }
     if (!publish->facts->is_chunk || is_shadow(offsets_of(feature))) return BROKER_PUBLISH_CONTINUE;
     return broker_chunk_ranges_check_publish(offsets_of(feature), publish,
-                                             earlier_pending(feature, publish));
+                                             earlier_pending_chunk_of(feature, publish));
 }
 
 static struct broker_offset_stamp stamp_assign(struct broker_offsets *self, uint32_t count) {
     if (count && self->next < self->floor) self->next = self->floor;
     struct broker_offset_stamp stamp = {self->next, self->stored_timestamp, !count,
                                         self->has_stamped_chunk,
-                                        broker_chunk_ranges_lack_copy(self)};
+                                        broker_chunk_ranges_await_replicated(self)};
     for (unsigned i = 0; i < 2; i++) {
         const struct broker_timestamp_window *window = &self->windows[i];
         if (window->count && window->timestamp > stamp.timestamp_bound)
@@ -547,7 +549,7 @@ static bool is_expired(const struct broker_topic *topic, const struct broker_led
 }
 
 // Returns the ordinal, at most `most`, up to which retention keeps no ledger.
-static uint64_t last_unretained(const struct broker_offsets *self, uint64_t most) {
+static uint64_t last_unretained_ordinal(const struct broker_offsets *self, uint64_t most) {
     const struct broker_ledger_list *spans = broker_offsets_spans(self);
     const uint64_t expired = last_expired(self);
     for (size_t i = 0; i < spans->count && broker_ledger_list_at(spans, i)->before < most; i++) {
@@ -562,20 +564,21 @@ static uint64_t last_unretained(const struct broker_offsets *self, uint64_t most
 static void unrecorded_chunks_search(struct broker_offsets *self, uint64_t consumed) {
     const uint64_t start = broker_segments_last_below(&self->segments, self->deleted_below);
     const uint64_t first = broker_ledger_list_first(broker_offsets_spans(self));
-    const bool cursor_decides = consumed < self->unnoted.last &&
-                                (consumed < start || last_unretained(self, first + 1) > first);
+    const bool cursor_decides =
+        consumed < self->unnoted.last &&
+        (consumed < start || last_unretained_ordinal(self, first + 1) > first);
     broker_chunk_ranges_search(self, cursor_decides ? consumed : start);
     if (!self->unnoted.is_unsaved) return;
     self->wants_save = true;  // or each load would begin the wait for more chunks anew
     advance_soon(self);
 }
 
-static bool offsets_trim(struct broker_feature *feature, uint64_t *consumed) {
+static bool offsets_limit_trim(struct broker_feature *feature, uint64_t *consumed) {
     struct broker_offsets *self = offsets_of(feature);
     broker_offsets_forget_trimmed(self);
-    if (broker_offsets_summary_due(self)) advance_soon(self);
+    if (broker_offsets_next_summary_to_refine(self)) advance_soon(self);
     if (self->is_known && !is_shadow(self)) unrecorded_chunks_search(self, *consumed);
-    const uint64_t unretained = self->ranges ? last_unretained(self, *consumed) : *consumed;
+    const uint64_t unretained = self->ranges ? last_unretained_ordinal(self, *consumed) : *consumed;
     *consumed = broker_chunk_ranges_trim(self, *consumed, unretained);
     expired_ledger_close(self, *consumed);
     if (is_shadow(self) || *consumed <= self->trimmable) return true;
@@ -589,7 +592,7 @@ static bool offsets_trim(struct broker_feature *feature, uint64_t *consumed) {
     return false;
 }
 
-static uint64_t offsets_discard(const struct broker_feature *feature) {
+static uint64_t offsets_last_discardable_entry(const struct broker_feature *feature) {
     const struct broker_offsets *self = offsets_of(feature);
     const uint64_t below = broker_segments_last_below(&self->segments, self->deleted_below);
     const uint64_t deleted = broker_chunk_ranges_limit(self, below), expired = last_expired(self);
@@ -608,8 +611,8 @@ static void on_truncation_saved(struct broker_offsets_save *save, rt_err err) {
     rt_free(truncation);
 }
 
-static bool offsets_save(struct broker_feature *feature, struct managed_op *op,
-                         managed_op_done_fn *done) {
+static bool offsets_save_before_truncate(struct broker_feature *feature, struct managed_op *op,
+                                         managed_op_done_fn *done) {
     struct broker_offsets *self = offsets_of(feature);
     if (!self->is_known || is_shadow(self)) return false;
     struct truncation_save *truncation = RT_NEW(struct truncation_save);
@@ -629,15 +632,15 @@ const struct broker_feature_kind broker_feature_offsets = {
     .publish_bytes = sizeof(struct publish_note),
     .on_topic_load = on_topic_load,
     .on_settings_change = on_settings_change,
-    .on_subscription_open = broker_log_start_opened,
+    .on_subscription_open = broker_log_start_on_subscription_open,
     .on_cursor_reset = broker_offsets_bind_to_start,
     .filter_entry = broker_log_start_filter_entry,
     .filters_compacted = true,
     .on_topic_close = on_topic_close,
     .destroy = destroy,
-    .last_discardable_entry = offsets_discard,
-    .limit_trim = offsets_trim,
-    .save_before_truncate = offsets_save,
+    .last_discardable_entry = offsets_last_discardable_entry,
+    .limit_trim = offsets_limit_trim,
+    .save_before_truncate = offsets_save_before_truncate,
     .check_publish = check_publish,
     .before_append = before_append,
     .on_append_done = on_append_done,

@@ -23,7 +23,7 @@ bool broker_offset_is_uncounted(const struct broker_topic *topic, int64_t offset
 // offsets from the end up to this floor, so new messages get none of them.
 int64_t broker_offsets_floor(const struct broker_topic *topic);
 // Returns how many offsets lie between these two, without those that the topic has jumped over.
-int64_t broker_offsets_between(const struct broker_topic *topic, int64_t from, int64_t to);
+int64_t broker_offsets_count_between(const struct broker_topic *topic, int64_t from, int64_t to);
 // Returns the latest jumps, the oldest first. They are valid during this turn.
 const struct broker_offset_jump *broker_offsets_jumps(const struct broker_topic *topic,
                                                       size_t *count);

@@ -25,7 +25,7 @@ static const struct broker_segment *summary_of(const struct broker_offsets *self
     return segment->is_summary && segment->ledger == page->last_ledger ? segment : NULL;
 }
 
-const struct broker_segment *broker_offsets_summary_due(struct broker_offsets *self) {
+const struct broker_segment *broker_offsets_next_summary_to_refine(struct broker_offsets *self) {
     const struct broker_directory *directory = managed_ledger_directory(self->feature.topic->log);
     if (!directory->count) return NULL;
     broker_offsets_forget_trimmed(self);
@@ -82,7 +82,7 @@ static rt_err summary_replace(struct broker_offsets *self, const struct broker_s
     return is_valid ? RT_OK : RT_ECORRUPT;
 }
 
-static void on_page(struct managed_page_fetch *fetch, rt_err err) {
+static void on_page_fetched(struct managed_page_fetch *fetch, rt_err err) {
     const struct refining self = *rt_container_of(fetch, struct refining, fetch);
     struct broker_topic *topic = self.offsets->feature.topic;
     rt_free(rt_container_of(fetch, struct refining, fetch));
@@ -99,12 +99,13 @@ static void page_load(struct rt_task *task) {
     struct refining *self = rt_container_of(task, struct refining, task);
     struct managed_ledger *log = self->offsets->feature.topic->log;
     const struct broker_page *page = managed_ledger_page(log, self->ledger);
-    if (!page || managed_page_rows(log, page)) return on_page(&self->fetch, RT_OK);
-    managed_page_fetch(log, &self->fetch, page, on_page);
+    if (!page || managed_page_rows(log, page)) return on_page_fetched(&self->fetch, RT_OK);
+    managed_page_fetch(log, &self->fetch, page, on_page_fetched);
 }
 
-void broker_offsets_refine(struct broker_offsets *self, const struct broker_segment *summary,
-                           broker_refined_fn *done, void *context) {
+void broker_offsets_refine_summary(struct broker_offsets *self,
+                                   const struct broker_segment *summary, broker_refined_fn *done,
+                                   void *context) {
     struct refining *refining = RT_NEW(struct refining);
     *refining = (struct refining){
         .offsets = self, .ledger = summary->ledger, .done = done, .context = context};

@@ -17,9 +17,10 @@ void broker_offsets_forget_trimmed(struct broker_offsets *self);
 // Replaces a page's summary by its segments. After RT_OK it is replaced or trimmed, or the caller
 // has to try again.
 typedef void broker_refined_fn(void *context, rt_err err);
-void broker_offsets_refine(struct broker_offsets *self, const struct broker_segment *summary,
-                           broker_refined_fn *done, void *context);
+void broker_offsets_refine_summary(struct broker_offsets *self,
+                                   const struct broker_segment *summary, broker_refined_fn *done,
+                                   void *context);
 // Returns the summary that has to be replaced although no walk has entered it, or NULL.
-const struct broker_segment *broker_offsets_summary_due(struct broker_offsets *self);
+const struct broker_segment *broker_offsets_next_summary_to_refine(struct broker_offsets *self);
 
 #endif

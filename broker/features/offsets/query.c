@@ -68,8 +68,8 @@ static bool has_no_record(struct broker_topic *topic, const struct broker_walked
            broker_txn_decision(topic, entry->stored, &entry->facts) == BROKER_DISPATCH_SKIP;
 }
 
-static bool position_visit(struct broker_offset_walk *walk,
-                           const struct broker_walked_entry *entry) {
+static bool position_search_visit(struct broker_offset_walk *walk,
+                                  const struct broker_walked_entry *entry) {
     struct inquiry *self = query_state_of(walk);
     struct broker_offset_query *query = self->query;
     if (!self->visits++) {
@@ -85,7 +85,7 @@ static bool position_visit(struct broker_offset_walk *walk,
     return false;
 }
 
-static void on_position_walked(struct broker_offset_walk *walk, rt_err err) {
+static void on_position_search_step(struct broker_offset_walk *walk, rt_err err) {
     struct inquiry *self = query_state_of(walk);
     struct broker_offset_answer *answer = &self->query->answer;
     if (walk_try_continue(self, err)) return;
@@ -94,16 +94,17 @@ static void on_position_walked(struct broker_offset_walk *walk, rt_err err) {
         answer->offset = self->offsets->segments.end.offset;
     }
     answer->position = broker_position_of(broker_offsets_spans(self->offsets), answer->ordinal);
-    if (self->is_found && walk->place.point.offset == answer->offset) broker_offset_walk_mark(walk);
+    if (self->is_found && walk->place.point.offset == answer->offset)
+        broker_offset_walk_save_bookmark(walk);
     query_end(self, self->err);
 }
 
 static void position_find(struct inquiry *self, struct broker_offset_point from) {
     self->walk.from = from;
-    self->walk.visit = position_visit;
-    self->walk.done = on_position_walked;
+    self->walk.visit = position_search_visit;
+    self->walk.done = on_position_search_step;
     self->step_bytes = 1;
-    on_position_walked(&self->walk, RT_OK);
+    on_position_search_step(&self->walk, RT_OK);
 }
 
 // A page of ledgers is read first, so that the position is in the right ledger.
@@ -118,8 +119,8 @@ static void rough_position_find(void *inquiry, rt_err err) {
     size_t i = broker_segments_find(segments, point);
     const struct broker_segment *segment = i < segments->count ? &segments->items[i] : NULL;
     if (segment && segment->is_summary)
-        return broker_offsets_refine(self->offsets, segment, rough_position_find, self);
-    if (segment && broker_offsets_place_roughly(self->offsets, segment, point.offset, answer))
+        return broker_offsets_refine_summary(self->offsets, segment, rough_position_find, self);
+    if (segment && broker_offsets_estimate_position(self->offsets, segment, point.offset, answer))
         return query_end(self, RT_OK);
     position_find(self, point);
 }
@@ -144,7 +145,8 @@ static int64_t first_record_of(struct inquiry *self, const struct broker_walked_
 }
 
 // The search pauses at an entry whose transaction has no known outcome.
-static bool record_visit(struct broker_offset_walk *walk, const struct broker_walked_entry *entry) {
+static bool record_search_visit(struct broker_offset_walk *walk,
+                                const struct broker_walked_entry *entry) {
     struct inquiry *self = query_state_of(walk);
     struct broker_offset_answer *answer = &self->query->answer;
     enum broker_dispatch_decision decision =
@@ -163,7 +165,7 @@ static bool record_visit(struct broker_offset_walk *walk, const struct broker_wa
 }
 
 // Ends the search at an offset that cannot be read, and may have had a record.
-static void record_presume(struct inquiry *self, int64_t offset) {
+static void query_end_with_presumed_record(struct inquiry *self, int64_t offset) {
     self->query->answer.offset = offset;
     self->query->messages = 1;
     query_end(self, RT_OK);
@@ -177,13 +179,13 @@ static bool is_trimmed(struct inquiry *self, int64_t offset) {
 }
 
 // Checks for a trim, as the walk silently skips entries that are trimmed during the search.
-static void on_record_walked(struct broker_offset_walk *walk, rt_err err) {
+static void on_record_search_step(struct broker_offset_walk *walk, rt_err err) {
     struct inquiry *self = query_state_of(walk);
     const int64_t from = self->query->query.value;
     if (walk->topic->state == BROKER_TOPIC_READY && is_trimmed(self, from))
-        return record_presume(self, from);
+        return query_end_with_presumed_record(self, from);
     if (walk_try_continue(self, err)) return;
-    if (self->err == RT_ECORRUPT) return record_presume(self, walk->from.offset);
+    if (self->err == RT_ECORRUPT) return query_end_with_presumed_record(self, walk->from.offset);
     if (!self->is_found) self->query->answer.offset = self->offsets->segments.end.offset;
     query_end(self, self->err);
 }
@@ -193,11 +195,11 @@ static void record_find(struct inquiry *self) {
     struct broker_offset_walk *walk = &self->walk;
     walk->reads_compacted = broker_offsets_are_compacted(walk->topic);
     query->answer.offset = query->query.value;
-    walk->visit = record_visit;
-    walk->done = on_record_walked;
+    walk->visit = record_search_visit;
+    walk->done = on_record_search_step;
     self->step_bytes = RECORD_STEP_BYTES;
     broker_offset_walk_seek(walk, query->query.value, (struct broker_walk_place){0});
-    on_record_walked(walk, RT_OK);
+    on_record_search_step(walk, RT_OK);
 }
 
 // TIMESTAMPS
@@ -245,7 +247,8 @@ static void publish_time_recheck(struct inquiry *self, const struct broker_walke
     self->rechecked_bytes += entry->stored->payload.size;
 }
 
-static bool time_visit(struct broker_offset_walk *walk, const struct broker_walked_entry *entry) {
+static bool time_search_visit(struct broker_offset_walk *walk,
+                              const struct broker_walked_entry *entry) {
     struct inquiry *self = query_state_of(walk);
     struct broker_form_summary summary = broker_form_summarize(&entry->facts.parts);
     if (entry->offset >= self->query->answer.bounds.end)
@@ -261,7 +264,7 @@ static bool time_visit(struct broker_offset_walk *walk, const struct broker_walk
 
 static void time_find(struct inquiry *self, int64_t timestamp_min);
 
-static void on_time_walked(struct broker_offset_walk *walk, rt_err err) {
+static void on_time_search_step(struct broker_offset_walk *walk, rt_err err) {
     struct inquiry *self = query_state_of(walk);
     const struct broker_offset_request *query = &self->query->query;
     struct broker_offset_answer *answer = &self->query->answer;
@@ -287,10 +290,10 @@ static void time_find(struct inquiry *self, int64_t timestamp_min) {
     self->step_bytes = SCAN_BYTES;
     walk->timestamp_min = timestamp_min;
     walk->reads_compacted = broker_offsets_are_compacted(walk->topic);
-    walk->visit = time_visit;
-    walk->done = on_time_walked;
+    walk->visit = time_search_visit;
+    walk->done = on_time_search_step;
     broker_offset_walk_seek(walk, self->query->answer.bounds.start, (struct broker_walk_place){0});
-    on_time_walked(walk, RT_OK);
+    on_time_search_step(walk, RT_OK);
 }
 
 // If the log has no older entry, the compacted ledger may have the wanted one.
@@ -303,7 +306,7 @@ static void on_time_searched(struct broker_search *search) {
     time_find(self, 0);
 }
 
-static void on_older_passed(struct broker_search *search) {
+static void on_older_entries_searched(struct broker_search *search) {
     search->ordinal++;
     on_time_searched(search);
 }
@@ -319,7 +322,7 @@ static bool has_broker_times(const struct broker_topic *topic) {
 // If a message has an event time, the timestamp bounds in stamps and segments do not cover its
 // publish time. Producers' times need not ascend, so entries are read in order, from the ledger
 // that was open at the wanted time.
-static void given_time_find(struct inquiry *self) {
+static void timestamp_search_start(struct inquiry *self) {
     const struct broker_offset_request *query = &self->query->query;
     if (query->value <= 0) return time_find(self, 0);
     if (!query->by_publish_time) return time_find(self, query->value);
@@ -328,7 +331,7 @@ static void given_time_find(struct inquiry *self) {
                                   on_time_searched);
     broker_search_older(self->walk.topic, &self->search,
                         broker_ledger_list_first(broker_offsets_spans(self->offsets)),
-                        (uint64_t)query->value, 0, on_older_passed);
+                        (uint64_t)query->value, 0, on_older_entries_searched);
 }
 
 static void largest_time_find(struct inquiry *self) {
@@ -346,7 +349,7 @@ static void largest_time_find(struct inquiry *self) {
 
 // WRITING THE RECORD
 
-static void on_saved(struct broker_offsets_save *save, rt_err err) {
+static void on_offsets_saved(struct broker_offsets_save *save, rt_err err) {
     struct inquiry *self = rt_container_of(save, struct inquiry, save);
     struct broker_offset_answer *answer = &self->query->answer;
     struct broker_topic *topic = self->walk.topic;
@@ -361,18 +364,18 @@ static void on_saved(struct broker_offsets_save *save, rt_err err) {
     query_end(self, self->err);
 }
 
-static void on_proved(struct managed_op *op, rt_err err) {
-    on_saved(&rt_container_of(op, struct inquiry, proof)->save, err);
+static void on_proof_written(struct managed_op *op, rt_err err) {
+    on_offsets_saved(&rt_container_of(op, struct inquiry, proof)->save, err);
 }
 
 static void record_write(struct inquiry *self) {
     if (managed_ledger_is_shadow(self->walk.topic->log)) return query_end(self, RT_EUNSUPPORTED);
-    self->save.done = on_saved;
+    self->save.done = on_offsets_saved;
     broker_offsets_save_start(self->offsets, &self->save);
 }
 
 // Refuses an offset beyond the end only after a write has proved that this broker's end is current.
-static void start_raise(struct inquiry *self, int64_t offset) {
+static void log_start_raise(struct inquiry *self, int64_t offset) {
     struct broker_offset_answer *answer = &self->query->answer;
     if (offset == -1) offset = answer->bounds.end;
     answer->offset = answer->bounds.start;
@@ -440,11 +443,12 @@ static void answer_find(struct inquiry *self) {
         answer->offset = query->reads_uncommitted ? bounds->end : bounds->stable;
         break;
     case BROKER_OFFSET_LAG:
-        answer->offset = broker_offsets_between(self->walk.topic, query->value, bounds->end);
+        answer->offset = broker_offsets_count_between(self->walk.topic, query->value, bounds->end);
         break;
     case BROKER_OFFSET_CONFIRMED_END:
         if (!managed_ledger_is_shadow(self->walk.topic->log))
-            return managed_ledger_prove_ownership(self->walk.topic->log, &self->proof, on_proved);
+            return managed_ledger_prove_ownership(self->walk.topic->log, &self->proof,
+                                                  on_proof_written);
         answer->offset = bounds->end;
         break;
     case BROKER_OFFSET_TO_POSITION:
@@ -453,9 +457,9 @@ static void answer_find(struct inquiry *self) {
     case BROKER_OFFSET_BEHIND_POSITION:
         return position_find(self, (struct broker_offset_point){asked_ordinal(self), -1});
     case BROKER_OFFSET_NEXT_RECORD: return record_find(self);
-    case BROKER_OFFSET_AT_TIME: return given_time_find(self);
+    case BROKER_OFFSET_AT_TIME: return timestamp_search_start(self);
     case BROKER_OFFSET_AT_LARGEST_TIME: return largest_time_find(self);
-    case BROKER_OFFSET_DELETE_BELOW: return start_raise(self, query->value);
+    case BROKER_OFFSET_DELETE_BELOW: return log_start_raise(self, query->value);
     }
     query_end(self, RT_OK);
 }

@@ -22,8 +22,8 @@ static struct rt_bytes frontier_text_of(const struct proto_ml_info *info) {
     return value_of(info->properties, info->property_count, KEY);
 }
 
-static void frontier_adopt(struct broker_offsets *self,
-                           const struct broker_offset_frontier *frontier, uint64_t ordinal) {
+static void saved_frontier_apply(struct broker_offsets *self,
+                                 const struct broker_offset_frontier *frontier, uint64_t ordinal) {
     self->deleted_below = frontier->deleted_below;
     self->saved_ledger = frontier->may_be_trimmed ? -1 : frontier->position.ledger;
     self->trimmable = frontier->may_be_trimmed || !ordinal ? ordinal : ordinal - 1;
@@ -100,7 +100,7 @@ void broker_offsets_record_read(struct broker_offsets *self) {
     if (is_missing && is_shadow) return;  // it has not heard of that entry yet
     uint64_t ordinal = broker_ordinal_upto(spans, frontier.position);
     segments_read(self, info, (struct broker_offset_point){ordinal, frontier.offset});
-    frontier_adopt(self, &frontier, ordinal);
+    saved_frontier_apply(self, &frontier, ordinal);
     broker_jumps_read(self, value_of(info->properties, info->property_count, JUMPS_KEY));
     if (!is_shadow) broker_chunk_ranges_read(self, frontier_text_of(info));
     self->has_origin = true;
@@ -186,10 +186,10 @@ static bool record_edit(struct managed_op *op, struct managed_draft *draft) {
     return true;
 }
 
-static void on_written(struct managed_op *op, rt_err err) {
+static void on_record_written(struct managed_op *op, rt_err err) {
     struct broker_offsets_save *save = rt_container_of(op, struct broker_offsets_save, op);
     struct broker_topic *topic = save->offsets->feature.topic;
-    if (!err) frontier_adopt(save->offsets, &save->frontier, save->ordinal);
+    if (!err) saved_frontier_apply(save->offsets, &save->frontier, save->ordinal);
     save->done(save, err);
     broker_topic_drop(topic);
 }
@@ -198,7 +198,7 @@ void broker_offsets_save_start(struct broker_offsets *self, struct broker_offset
     save->offsets = self;
     save->op = (struct managed_op){0};
     broker_topic_hold(self->feature.topic);
-    managed_ledger_change(self->feature.topic->log, &save->op, record_edit, on_written);
+    managed_ledger_change(self->feature.topic->log, &save->op, record_edit, on_record_written);
 }
 
 // PAGES that were made before their entries were counted

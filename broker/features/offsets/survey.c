@@ -50,12 +50,12 @@ static struct broker_offset_survey *survey_of(struct managed_scan *scan) {
 }
 
 // Whether the survey is abandoned, the topic closes, or the ledger was trimmed.
-static bool is_obsolete(const struct broker_offset_survey *self) {
+static bool is_survey_obsolete(const struct broker_offset_survey *self) {
     return !self->done || self->offsets->feature.topic->state == BROKER_TOPIC_CLOSING ||
            !broker_ledger_list_find(broker_offsets_spans(self->offsets), self->ledger);
 }
 
-static rt_err older_join(struct broker_offset_survey *self) {
+static rt_err older_segments_prepend(struct broker_offset_survey *self) {
     struct broker_segments *segments = &self->offsets->segments, *older = &self->older;
     int64_t ceiling = broker_segments_begin(segments).offset;
     if (self->is_floating) broker_segments_shift(older, ceiling - older->end.offset);
@@ -68,7 +68,8 @@ static rt_err older_join(struct broker_offset_survey *self) {
 static void counting_end(struct broker_offset_survey *self, rt_err err) {
     struct broker_offsets *offsets = self->offsets;
     broker_survey_done_fn *done = self->done;
-    if (!err && self->into == &self->older && !is_obsolete(self)) err = older_join(self);
+    if (!err && self->into == &self->older && !is_survey_obsolete(self))
+        err = older_segments_prepend(self);
     broker_segments_fini(&self->older);
     rt_free(self);
     if (done) {
@@ -79,7 +80,7 @@ static void counting_end(struct broker_offset_survey *self, rt_err err) {
 }
 
 // Called when the next entry has a stamp with this offset, which overrides what was assumed so far.
-static void stamp_align(struct broker_offset_survey *self, int64_t offset) {
+static void segments_align_to_stamp(struct broker_offset_survey *self, int64_t offset) {
     if (self->is_floating) broker_segments_shift(self->into, offset - self->into->end.offset);
     self->is_floating = false;
     if (self->into != &self->older) (void)broker_jumps_record(self->offsets, offset);
@@ -90,7 +91,7 @@ static void stamp_align(struct broker_offset_survey *self, int64_t offset) {
 
 // An entry from after a restore begins at the floor, also if it has no stamp. Returns true if that
 // leaves a gap.
-static bool floor_apply(struct broker_offset_survey *self) {
+static bool restore_floor_apply(struct broker_offset_survey *self) {
     struct broker_offsets *offsets = self->offsets;
     const int64_t floor = self->floor;
     if (floor <= self->into->end.offset) return false;
@@ -106,10 +107,10 @@ static void entry_count(struct managed_scan *scan, const struct managed_entry *e
     struct broker_offset_stamp stamp;
     bool is_decoded = !broker_entry_facts(rt_slice_bytes(entry->payload), &facts);
     bool has_stamp = is_decoded && broker_offset_stamp_read(&facts.parts, &stamp);
-    if (has_stamp) stamp_align(self, stamp.offset);
+    if (has_stamp) segments_align_to_stamp(self, stamp.offset);
     if (is_decoded)
         broker_chunk_ranges_record(self->offsets, broker_tied_chunk_of(&facts), entry->ordinal);
-    const bool has_leaped = is_decoded && !has_stamp && floor_apply(self);
+    const bool has_leaped = is_decoded && !has_stamp && restore_floor_apply(self);
     int64_t end = has_stamp ? stamp.offset : self->into->end.offset;
     if (is_decoded) end += broker_offsets_taken(&facts, has_stamp ? &stamp : NULL);
     bool is_full = !has_stamp && self->segment_bytes >= SEGMENT_BYTES_MIN &&
@@ -131,7 +132,7 @@ static void entry_count(struct managed_scan *scan, const struct managed_entry *e
 }
 
 // Skips offsets for newer entries that are lost, because clients may already know them.
-static bool loss_count(struct managed_scan *scan, struct managed_gap gap) {
+static bool lost_entries_count(struct managed_scan *scan, struct managed_gap gap) {
     struct broker_offset_survey *self = survey_of(scan);
     struct broker_offset_point end = self->into->end;
     const uint64_t gone = gap.last;
@@ -154,27 +155,27 @@ static bool loss_count(struct managed_scan *scan, struct managed_gap gap) {
 }
 
 static bool is_canceled(struct managed_scan *scan) {
-    return is_obsolete(survey_of(scan));
+    return is_survey_obsolete(survey_of(scan));
 }
 
-static void on_counted(struct managed_scan *scan, rt_err err) {
+static void on_entries_counted(struct managed_scan *scan, rt_err err) {
     counting_end(survey_of(scan), is_canceled(scan) ? RT_OK : err);
 }
 
 static const struct managed_scan_calls scan_calls = {.on_entry = entry_count,
-                                                     .on_gap = loss_count,
+                                                     .on_gap = lost_entries_count,
                                                      .is_canceled = is_canceled,
-                                                     .on_done = on_counted};
+                                                     .on_done = on_entries_counted};
 
 // THE FIRST AND THE LAST ENTRY
 
-static void on_probed(struct managed_lookup *lookup, const struct managed_answer *answer) {
+static void on_stamp_probed(struct managed_lookup *lookup, const struct managed_answer *answer) {
     struct broker_offset_survey *self = rt_container_of(lookup, struct broker_offset_survey, probe);
     const struct broker_topic *topic = self->offsets->feature.topic;
     uint64_t first = self->into->end.ordinal + 1;
     struct broker_entry_facts facts;
     struct broker_offset_stamp stamp;
-    if (is_obsolete(self)) return counting_end(self, RT_OK);
+    if (is_survey_obsolete(self)) return counting_end(self, RT_OK);
     if (answer->outcome == MANAGED_FAILED || answer->err == RT_EUNSUPPORTED)
         return counting_end(self, answer->err);
     if (!answer->entry || broker_entry_facts(rt_slice_bytes(answer->entry->payload), &facts) ||
@@ -184,20 +185,20 @@ static void on_probed(struct managed_lookup *lookup, const struct managed_answer
     }
     if (answer->ordinal == first) self->first_offset = stamp.offset;
     if (answer->ordinal < self->last)
-        return managed_lookup_start(lookup, topic->log, self->last, on_probed);
+        return managed_lookup_start(lookup, topic->log, self->last, on_stamp_probed);
     if (stamp.follows_chunk && !managed_ledger_is_shadow(topic->log))
-        broker_chunk_ranges_assume(self->offsets, first - 1, stamp.follows_copied_chunk);
+        broker_chunk_ranges_assume_open(self->offsets, first - 1, stamp.follows_copied_chunk);
     const struct broker_segment all = {
         .ledger = self->ledger,
         .end = {self->last, stamp.offset + broker_offsets_taken(&facts, &stamp)},
         .timestamp_bound = stamp.timestamp_bound};
-    stamp_align(self, self->first_offset);
+    segments_align_to_stamp(self, self->first_offset);
     broker_segments_extend(self->into, all, false);
     counting_end(self, RT_OK);
 }
 
-static struct broker_offset_survey *counting_new(struct broker_offsets *offsets, uint64_t ordinal,
-                                                 broker_survey_done_fn *done) {
+static struct broker_offset_survey *survey_new(struct broker_offsets *offsets, uint64_t ordinal,
+                                               broker_survey_done_fn *done) {
     const struct broker_ledger_list *spans = broker_offsets_spans(offsets);
     const struct broker_ledger_span *span =
         broker_ledger_list_find(spans, broker_position_of(spans, ordinal).ledger);
@@ -218,20 +219,20 @@ static struct broker_offset_survey *counting_new(struct broker_offsets *offsets,
 
 void broker_offsets_count_newer(struct broker_offsets *self, broker_survey_done_fn *done) {
     uint64_t first = self->segments.end.ordinal + 1;
-    struct broker_offset_survey *survey = counting_new(self, first, done);
+    struct broker_offset_survey *survey = survey_new(self, first, done);
     survey->into = &self->segments;
     survey->floor = broker_leap_floor_of_ledger(self->feature.topic, survey->ledger);
-    managed_lookup_start(&survey->probe, self->feature.topic->log, first, on_probed);
+    managed_lookup_start(&survey->probe, self->feature.topic->log, first, on_stamp_probed);
 }
 
 void broker_offsets_count_older(struct broker_offsets *self, broker_survey_done_fn *done) {
     uint64_t last = broker_segments_begin(&self->segments).ordinal;
-    struct broker_offset_survey *survey = counting_new(self, last, done);
+    struct broker_offset_survey *survey = survey_new(self, last, done);
     survey->into = &survey->older;
     survey->is_floating = true;
     survey->last = last;
     managed_lookup_start(&survey->probe, self->feature.topic->log, survey->older.end.ordinal + 1,
-                         on_probed);
+                         on_stamp_probed);
 }
 
 void broker_offsets_count_abandon(struct broker_offsets *self) {

@@ -25,9 +25,9 @@ int64_t broker_offsets_last_tiered(const struct broker_offsets *self,
     return end > bounds->start ? end - 1 : -1;
 }
 
-bool broker_offsets_place_roughly(const struct broker_offsets *self,
-                                  const struct broker_segment *segment, int64_t offset,
-                                  struct broker_offset_answer *answer) {
+bool broker_offsets_estimate_position(const struct broker_offsets *self,
+                                      const struct broker_segment *segment, int64_t offset,
+                                      struct broker_offset_answer *answer) {
     struct broker_offset_point point = segment->begin;
     if (!managed_ledger_reads_tiered(self->feature.topic->log, point.ordinal + 1)) return false;
     for (const struct broker_offset_point *mark = self->marks;

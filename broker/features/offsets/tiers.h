@@ -13,8 +13,8 @@ int64_t broker_offsets_last_tiered(const struct broker_offsets *self,
                                    const struct broker_offset_bounds *bounds);
 // If a search for the offset in its segment would read tiered storage, puts the last known position
 // before it into `answer`, and returns true.
-bool broker_offsets_place_roughly(const struct broker_offsets *self,
-                                  const struct broker_segment *segment, int64_t offset,
-                                  struct broker_offset_answer *answer);
+bool broker_offsets_estimate_position(const struct broker_offsets *self,
+                                      const struct broker_segment *segment, int64_t offset,
+                                      struct broker_offset_answer *answer);
 
 #endif

@@ -72,8 +72,8 @@ bool broker_walk_place_read(struct broker_topic *topic, const struct broker_walk
     return true;
 }
 
-static void place_set(struct broker_offset_walk *walk, struct broker_offset_point point,
-                      int64_t compacted_ledger) {
+static void walk_position_set(struct broker_offset_walk *walk, struct broker_offset_point point,
+                              int64_t compacted_ledger) {
     walk->place = (struct broker_walk_place){point, compacted_ledger, true};
     walk->high = point;
     walk->probes = 0;
@@ -93,10 +93,11 @@ void broker_offset_walk_seek(struct broker_offset_walk *walk, int64_t offset,
 void broker_offset_walk_record_end(struct broker_offset_walk *walk) {
     const struct broker_offset_point end = broker_offsets_of(walk->topic)->segments.end;
     assert(!walk->read);
-    if (!walk->place.is_set && walk->from.offset == end.offset) place_set(walk, end, IN_LOG);
+    if (!walk->place.is_set && walk->from.offset == end.offset)
+        walk_position_set(walk, end, IN_LOG);
 }
 
-void broker_offset_walk_mark(const struct broker_offset_walk *walk) {
+void broker_offset_walk_save_bookmark(const struct broker_offset_walk *walk) {
     struct broker_offsets *offsets = broker_offsets_of(walk->topic);
     if (!walk->place.is_set || walk->place.compacted_ledger != IN_LOG) return;
     offsets->marks[offsets->oldest_mark] = walk->place.point;
@@ -135,7 +136,8 @@ static bool is_before_min_time(const struct broker_offset_walk *walk, int64_t ti
 }
 
 // Narrows the search if all entries that `outline` summarizes lie on one side of the wanted entry.
-static bool probe_suffices(struct managed_read *read, const struct managed_outline *outline) {
+static bool probe_answer_from_outline(struct managed_read *read,
+                                      const struct managed_outline *outline) {
     struct broker_walk_read *step = rt_container_of(read, struct broker_walk_read, read);
     struct broker_offset_walk *walk = step->walk;
     if (outline->offset < 0) return false;
@@ -156,7 +158,8 @@ static bool probe_suffices(struct managed_read *read, const struct managed_outli
 }
 
 // Skips a run of unstamped entries if none is wanted.
-static bool count_suffices(struct managed_read *read, const struct managed_outline *outline) {
+static bool entries_skip_by_outline(struct managed_read *read,
+                                    const struct managed_outline *outline) {
     struct broker_walk_read *step = rt_container_of(read, struct broker_walk_read, read);
     struct broker_offset_walk *walk = step->walk;
     if (outline->before || outline->offset >= 0 || outline->offsets < 0) return false;
@@ -195,7 +198,7 @@ static rt_err entry_visit(struct broker_walk_read *step, const struct managed_en
     return RT_OK;
 }
 
-static void on_recounted(void *context, rt_err err, struct broker_offset_point next) {
+static void on_lost_entries_recounted(void *context, rt_err err, struct broker_offset_point next) {
     struct broker_walk_read *step = context;
     if (!err) step->walk->place.point = next;
     step_end(step, err);
@@ -208,7 +211,7 @@ static void read_error_handle(struct broker_walk_read *step, rt_err err) {
     if (walk->place.compacted_ledger != IN_LOG || !loss.ordinal) return step_end(step, err);
     walk->suspects_damage = step->read.count_max > 1;  // the next step reads the first entry alone
     if (walk->suspects_damage) return step_end(step, RT_OK);
-    if (broker_offsets_recount(walk->topic, loss, on_recounted, step)) return;
+    if (broker_offsets_recount(walk->topic, loss, on_lost_entries_recounted, step)) return;
     walk->place.point = loss.ordinal < step->segment.end.ordinal ? loss : step->segment.end;
     step_end(step, RT_OK);
 }
@@ -219,7 +222,7 @@ static size_t mean_size(const struct managed_read *read) {
     return size / read->count;
 }
 
-static void on_entries(struct managed_read *read, rt_err err) {
+static void on_entries_read(struct managed_read *read, rt_err err) {
     struct broker_walk_read *step = rt_container_of(read, struct broker_walk_read, read);
     if (step->walk->topic->state != BROKER_TOPIC_READY) return step_end(step, RT_EAGAIN);
     if (err) return read_error_handle(step, err);
@@ -289,7 +292,7 @@ static rt_err time_probe_end(struct broker_walk_read *step, struct probe probe, 
 }
 
 // An entry without a usable stamp counts as wanted: a walk that begins too early is only slower.
-static void on_probed(struct managed_read *read, rt_err err) {
+static void on_probe_read(struct managed_read *read, rt_err err) {
     struct broker_walk_read *step = rt_container_of(read, struct broker_walk_read, read);
     struct broker_offset_walk *walk = step->walk;
     struct broker_entry_facts facts;
@@ -310,9 +313,9 @@ static void on_probed(struct managed_read *read, rt_err err) {
 
 // FINDING THE PLACE
 
-static void place_advance_to_mark(struct broker_offset_walk *walk,
-                                  const struct broker_offsets *offsets,
-                                  const struct broker_segment *segment) {
+static void walk_jump_to_nearest_bookmark(struct broker_offset_walk *walk,
+                                          const struct broker_offsets *offsets,
+                                          const struct broker_segment *segment) {
     for (unsigned i = 0; i < BROKER_OFFSET_MARKS; i++) {
         struct broker_offset_point mark = offsets->marks[i];
         if (mark.ordinal > walk->place.point.ordinal && mark.ordinal < segment->end.ordinal &&
@@ -338,13 +341,13 @@ static const struct broker_segment *segment_enter(struct broker_offset_walk *wal
            segments->items[i].timestamp_bound < walk->timestamp_min)
         i++;
     if (i == segments->count) {
-        place_set(walk, segments->end, IN_LOG);
+        walk_position_set(walk, segments->end, IN_LOG);
         return NULL;
     }
     const struct broker_segment *segment = &segments->items[i];
     if (!is_placed || point->ordinal < segment->begin.ordinal) {
-        place_set(walk, segment->begin, IN_LOG);
-        place_advance_to_mark(walk, offsets, segment);
+        walk_position_set(walk, segment->begin, IN_LOG);
+        walk_jump_to_nearest_bookmark(walk, offsets, segment);
         if (!segment->is_counted) walk->high = segment->end;
     }
     if (point->ordinal == segment->begin.ordinal) *point = segment->begin;
@@ -354,8 +357,8 @@ static const struct broker_segment *segment_enter(struct broker_offset_walk *wal
 
 // Returns whether the walk goes on in the compacted ledger, which stands for the log up to the
 // ordinal `horizon`.
-static bool compacted_enter(struct broker_offset_walk *walk,
-                            const struct broker_compacted *compacted, uint64_t horizon) {
+static bool compacted_ledger_enter(struct broker_offset_walk *walk,
+                                   const struct broker_compacted *compacted, uint64_t horizon) {
     const struct broker_walk_place *place = &walk->place;
     if (walk->passed_ledger == compacted->id + 1) return false;
     if (!place->is_set || place->compacted_ledger != compacted->id) {
@@ -363,7 +366,7 @@ static bool compacted_enter(struct broker_offset_walk *walk,
         if (place->compacted_ledger == IN_LOG && place->point.ordinal >= horizon &&
             place->point.offset <= walk->from.offset)
             return false;
-        place_set(walk, (struct broker_offset_point){0, 0}, compacted->id);
+        walk_position_set(walk, (struct broker_offset_point){0, 0}, compacted->id);
         walk->high.ordinal = (uint64_t)compacted->count;
     }
     if (place->point.ordinal < (uint64_t)compacted->count) return true;
@@ -373,7 +376,7 @@ static bool compacted_enter(struct broker_offset_walk *walk,
 
 // Returns the entry that the search looks at next, or 0 if it has ended. Every second probe halves
 // the range, in case the batches differ much in size.
-static uint64_t probe_choose(struct broker_offset_walk *walk) {
+static uint64_t probe_ordinal_choose(struct broker_offset_walk *walk) {
     struct broker_offset_point low = walk->place.point, high = walk->high;
     if (high.ordinal <= low.ordinal || (!seeks_time(walk) && low.offset >= walk->from.offset)) {
         walk->high = low;
@@ -403,7 +406,7 @@ static void read_start(struct broker_walk_read *step, uint64_t last, size_t size
     struct broker_offset_walk *walk = step->walk;
     if (seeks_time(walk)) kept_probes_apply(walk, last);
     struct broker_offset_point point = walk->place.point;
-    uint64_t probe = probe_choose(walk), left = last - point.ordinal;
+    uint64_t probe = probe_ordinal_choose(walk), left = last - point.ordinal;
     bool skips = step->segment.is_counted &&
                  (point.offset < walk->from.offset || point.ordinal < walk->from.ordinal);
     step->read = (struct managed_read){.first = probe ? probe : point.ordinal + 1, .count_max = 1};
@@ -413,14 +416,14 @@ static void read_start(struct broker_walk_read *step, uint64_t last, size_t size
     }
     step->read.is_shared = walk->is_shared && !walk->suspects_damage;
     if (walk->place.compacted_ledger == IN_LOG && (probe || skips))
-        step->read.suffices = probe ? probe_suffices : count_suffices;
+        step->read.suffices = probe ? probe_answer_from_outline : entries_skip_by_outline;
     bool is_started = broker_walk_place_read(walk->topic, &walk->place, &step->read,
-                                             probe ? on_probed : on_entries);
+                                             probe ? on_probe_read : on_entries_read);
     assert(is_started);
 }
 
 // The search began in a page's summary, and continues in one of the page's segments.
-static void on_refined(void *context, rt_err err) {
+static void on_summary_refined(void *context, rt_err err) {
     struct broker_walk_read *step = context;
     struct broker_offset_walk *walk = step->walk;
     const struct broker_segments *segments = &broker_offsets_of(walk->topic)->segments;
@@ -437,7 +440,7 @@ bool broker_offset_walk_step(struct broker_offset_walk *walk, uint64_t last, siz
     uint64_t horizon = compaction ? broker_subscription_acks(compaction->cursor)->done : 0;
     const struct broker_segment *segment = NULL;
     assert(!walk->read && size_max);
-    if (compaction && compacted_enter(walk, compaction->compacted, horizon)) {
+    if (compaction && compacted_ledger_enter(walk, compaction->compacted, horizon)) {
         last = (uint64_t)compaction->compacted->count;
     } else {
         segment = segment_enter(walk, horizon);
@@ -449,13 +452,14 @@ bool broker_offset_walk_step(struct broker_offset_walk *walk, uint64_t last, siz
     walk->read->horizon = horizon;
     if (segment) walk->read->segment = *segment;
     if (segment && segment->is_summary)
-        broker_offsets_refine(broker_offsets_of(walk->topic), segment, on_refined, walk->read);
+        broker_offsets_refine_summary(broker_offsets_of(walk->topic), segment, on_summary_refined,
+                                      walk->read);
     else
         read_start(walk->read, last, size_max);
     return true;
 }
 
-bool broker_offset_walk_expect(struct broker_offset_walk *walk, size_t size) {
+bool broker_offset_walk_prefetch_hint(struct broker_offset_walk *walk, size_t size) {
     assert(!walk->read);
     const struct broker_segment *segment =
         broker_offsets_are_compacted(walk->topic) ? NULL : segment_enter(walk, 0);

@@ -53,11 +53,11 @@ bool broker_offset_walk_step(struct broker_offset_walk *walk, uint64_t last, siz
 void broker_offset_walk_fini(struct broker_offset_walk *walk);
 // Announces upcoming reads of `size` bytes in total, like managed_ledger_expect(), unless the walk
 // is searching.
-bool broker_offset_walk_expect(struct broker_offset_walk *walk, size_t size);
+bool broker_offset_walk_prefetch_hint(struct broker_offset_walk *walk, size_t size);
 // Lets a walk that waits at the end of the log go on from there without a search.
 void broker_offset_walk_record_end(struct broker_offset_walk *walk);
 // Lets later walks from the same offset begin without a search.
-void broker_offset_walk_mark(const struct broker_offset_walk *walk);
+void broker_offset_walk_save_bookmark(const struct broker_offset_walk *walk);
 
 // Whether readers by offset get the compacted ledger in place of the older part of the log.
 bool broker_offsets_are_compacted(const struct broker_topic *topic);

@@ -24,7 +24,7 @@ struct chunk_check {
     struct rt_buf known;  // messages that have begun here or were searched, oldest first
 
     bool is_searching;  // also while `again` is armed
-    bool is_outdated;   // the search began before chunk_check_begin_anew()
+    bool is_outdated;   // the search began before chunk_check_forget_message()
     struct broker_chunk wanted;
     struct chunk_check_first found;
     uint64_t end;          // the ordinal of the latest last chunk of its message; 0: none
@@ -40,8 +40,8 @@ static bool keys_equal(const struct broker_chunk_key *a, const struct broker_chu
     return memcmp(a, b, sizeof(*a)) == 0;
 }
 
-static struct message *known_find(const struct chunk_check *self,
-                                  const struct broker_chunk_key *key) {
+static struct message *known_message_find(const struct chunk_check *self,
+                                          const struct broker_chunk_key *key) {
     struct message *all = (void *)self->known.data;
     for (size_t i = self->known.size / sizeof(*all); i-- > 0;) {
         if (keys_equal(&all[i].key, key)) return &all[i];
@@ -49,7 +49,7 @@ static struct message *known_find(const struct chunk_check *self,
     return NULL;
 }
 
-static void known_add(struct chunk_check *self, struct message message) {
+static void known_message_add(struct chunk_check *self, struct message message) {
     if (self->known.size == KNOWN_MAX * sizeof(message)) {
         self->known.size /= 2;
         memcpy(self->known.data, self->known.data + self->known.size, self->known.size);
@@ -78,7 +78,7 @@ static void on_entry(struct managed_scan *scan, const struct managed_entry *entr
 
 // Moves to the next earlier range. Returns false if all entries have been searched. The first
 // ranges are short, since chunks are large.
-static bool range_move_back(struct chunk_check *self) {
+static bool search_range_move_back(struct chunk_check *self) {
     if (self->first <= self->begin) return false;
     self->step = 2 * self->step < STEP_MAX ? 2 * self->step : STEP_MAX;
     self->last = self->first - 1;
@@ -109,11 +109,13 @@ static void on_scanned(struct managed_scan *scan, rt_err err) {
         search_end(self);
     } else if (err) {
         rt_timer_retry(&self->again, RT_RETRY_NORMAL);
-    } else if (self->bytes < SEARCH_BYTES_MAX && !self->found.ordinal && range_move_back(self)) {
+    } else if (self->bytes < SEARCH_BYTES_MAX && !self->found.ordinal &&
+               search_range_move_back(self)) {
         range_scan(self);
     } else {
         self->found.has_end = self->end > self->found.ordinal;
-        known_add(self, (struct message){self->wanted.key, !self->found.ordinal, self->found});
+        known_message_add(self,
+                          (struct message){self->wanted.key, !self->found.ordinal, self->found});
         search_end(self);
     }
     broker_topic_drop(topic);
@@ -148,7 +150,7 @@ static bool search_begin(struct chunk_check *self, struct broker_chunk wanted,
     self->step = 1;
     self->begin = broker_ledger_list_first(managed_ledger_spans(self->topic->log)) + 1;
     self->first = broker_ledger_list_last(managed_ledger_spans(self->topic->log)) + 1;
-    if (!range_move_back(self)) return false;
+    if (!search_range_move_back(self)) return false;
     range_scan(self);
     return true;
 }
@@ -159,8 +161,8 @@ enum broker_publish_decision chunk_check_publish(struct chunk_check *self,
                                                  struct broker_publish *publish) {
     struct broker_chunk chunk;
     if (!broker_chunk_read(publish->facts, &chunk)) return BROKER_PUBLISH_CONTINUE;
-    if (!chunk.index) known_add(self, (struct message){.key = chunk.key});
-    const struct message *known = known_find(self, &chunk.key);
+    if (!chunk.index) known_message_add(self, (struct message){.key = chunk.key});
+    const struct message *known = known_message_find(self, &chunk.key);
     if (known && !known->is_torn) return BROKER_PUBLISH_CONTINUE;
     chunk.index--;
     if (!known && search_begin(self, chunk, publish)) return BROKER_PUBLISH_WAIT;
@@ -176,16 +178,16 @@ bool chunk_check_find_first(struct chunk_check *self, const struct broker_publis
     struct broker_chunk chunk;
     *first = (struct chunk_check_first){0};
     if (!broker_chunk_read(publish->facts, &chunk)) return true;
-    const struct message *known = known_find(self, &chunk.key);
+    const struct message *known = known_message_find(self, &chunk.key);
     if (known) *first = known->found;
     chunk.index = 0;
     return known || !search_begin(self, chunk, publish);
 }
 
-void chunk_check_begin_anew(struct chunk_check *self, const struct broker_publish *publish) {
+void chunk_check_forget_message(struct chunk_check *self, const struct broker_publish *publish) {
     struct broker_chunk chunk;
     if (!broker_chunk_read(publish->facts, &chunk)) return;
-    struct message *known = known_find(self, &chunk.key);
+    struct message *known = known_message_find(self, &chunk.key);
     if (known) *known = (struct message){0};
     if (self->is_searching && keys_equal(&self->wanted.key, &chunk.key)) self->is_outdated = true;
 }

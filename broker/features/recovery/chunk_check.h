@@ -27,7 +27,7 @@ struct chunk_check_first {
 bool chunk_check_find_first(struct chunk_check *self, const struct broker_publish *publish,
                             struct chunk_check_first *first);
 // Called when a first chunk is published. What was found for its message no longer holds.
-void chunk_check_begin_anew(struct chunk_check *self, const struct broker_publish *publish);
+void chunk_check_forget_message(struct chunk_check *self, const struct broker_publish *publish);
 // Makes the topic offer its waiting publishes again soon. Returns BROKER_PUBLISH_WAIT.
 enum broker_publish_decision chunk_check_postpone(struct chunk_check *self);
 

@@ -44,7 +44,7 @@ void replication_compacted_open(struct replication_compacted_backlog *self,
     if (!self->is_open || !(compacted_of(topic) || broker_compaction_lacks_ledger(topic)))
         return replication_compacted_close(self, cursor);
     replication_compacted_confirm(self, cursor, confirmed);
-    broker_compaction_pass_replaced(cursor);
+    broker_compaction_ack_replaced_log(cursor);
     self->done = broker_subscription_acks(cursor)->done;
     self->read = confirmed;
 }

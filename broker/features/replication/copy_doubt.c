@@ -7,7 +7,7 @@
 #define LEDGER "geminga.confirmed.ledger"
 #define ENTRY "geminga.confirmed.entry"
 
-static void on_stored(struct managed_op *op, rt_err err) {
+static void on_cursor_stored(struct managed_op *op, rt_err err) {
     (void)err;  // the topic has another owner, or the cursor is gone
     rt_free(op);
 }
@@ -18,7 +18,7 @@ void replication_doubt_store(struct managed_cursor *cursor, bool doubts,
     managed_cursor_set_number(cursor, LEDGER, &confirmed.ledger);
     managed_cursor_set_number(cursor, ENTRY, &confirmed.entry);
     managed_cursor_set_number(cursor, DOUBT, doubts ? &yes : NULL);
-    if (doubts) managed_cursor_flush(cursor, RT_NEW(struct managed_op), on_stored);
+    if (doubts) managed_cursor_flush(cursor, RT_NEW(struct managed_op), on_cursor_stored);
 }
 
 void replication_confirmed_load(const struct managed_cursor *cursor,
@@ -27,7 +27,7 @@ void replication_confirmed_load(const struct managed_cursor *cursor,
     (void)managed_cursor_number(cursor, ENTRY, &confirmed->entry);
 }
 
-struct proto_ml_position replication_last_offered(const struct managed_cursor *cursor) {
+struct proto_ml_position replication_last_offered_position(const struct managed_cursor *cursor) {
     const struct proto_ml_position unanswered =
         replication_cursor_position(cursor, REPLICATION_UNANSWERED_SEND);
     struct proto_ml_position confirmed = {-1, -1};

@@ -23,7 +23,7 @@ void replication_confirmed_load(const struct managed_cursor *cursor,
                                 struct proto_ml_position *confirmed);
 // Returns the last confirmed or unanswered message, with ledger -1 if there is none. This log has
 // had all messages up to there, even if they are trimmed now.
-struct proto_ml_position replication_last_offered(const struct managed_cursor *cursor);
+struct proto_ml_position replication_last_offered_position(const struct managed_cursor *cursor);
 bool replication_doubt_is_stored(const struct managed_cursor *cursor);
 
 #endif

@@ -38,9 +38,9 @@ static bool is_foreign_marker(const struct broker_entry_facts *facts) {
 
 // Records the position of a message that is left out here but meant for another cluster. `geminga
 // region status` looks for such messages in the backlogs of slower replicators.
-static void restriction_record(const struct broker_replicator *self,
-                               const struct managed_entry *entry,
-                               const struct broker_entry_facts *facts) {
+static void left_out_position_record(const struct broker_replicator *self,
+                                     const struct managed_entry *entry,
+                                     const struct broker_entry_facts *facts) {
     const struct broker_subscription *at = self->topic->cursors;
     struct rt_bytes schema;
     if (facts->is_marker || facts->is_replicated || !entry->ordinal) return;
@@ -52,11 +52,12 @@ static void restriction_record(const struct broker_replicator *self,
     }
 }
 
-static bool is_addressed(const struct broker_replicator *self, const struct managed_entry *entry,
-                         const struct broker_entry_facts *facts, struct rt_bytes *schema) {
+static bool is_for_target_cluster(const struct broker_replicator *self,
+                                  const struct managed_entry *entry,
+                                  const struct broker_entry_facts *facts, struct rt_bytes *schema) {
     if (facts->is_replicated) return false;
     if (replication_entry_is_for(facts->parts.metadata, self->cluster, schema)) return true;
-    restriction_record(self, entry, facts);
+    left_out_position_record(self, entry, facts);
     return false;
 }
 
@@ -72,7 +73,8 @@ enum broker_dispatch_decision replication_entry_decision(struct broker_replicato
         self->on_marker(self, entry, facts);
     bool is_addition = facts->marker == REPLICATION_REPORT || facts->marker == QUEUE_MARKER;
     bool is_understood = is_addition && broker_replicator_has_additions(self);
-    if ((is_foreign_marker(facts) && !is_understood) || !is_addressed(self, entry, facts, schema))
+    if ((is_foreign_marker(facts) && !is_understood) ||
+        !is_for_target_cluster(self, entry, facts, schema))
         return BROKER_DISPATCH_SKIP;
     if (is_expired(self, facts)) {
         if (!facts->is_marker) expiry_record(self, entry);
@@ -87,8 +89,9 @@ enum broker_dispatch_decision replication_entry_decision(struct broker_replicato
 
 // Replaces `copy` by the bytes of `packed`, which it takes over. Returns `copy` if `packed` is
 // empty.
-static struct rt_slice copy_replace(const struct broker_replicator *self, struct rt_slice copy,
-                                    struct rt_buf *packed, struct broker_entry_facts *facts) {
+static struct rt_slice copy_replace_with_packed(const struct broker_replicator *self,
+                                                struct rt_slice copy, struct rt_buf *packed,
+                                                struct broker_entry_facts *facts) {
     if (!packed->size) return copy;
     rt_slice_drop(&copy);
     copy = rt_slice_copy(rt_loop_slabs(self->loop), &rt_loop_machine(self->loop)->budget,
@@ -109,18 +112,19 @@ struct rt_slice replication_entry_copy(const struct broker_replicator *self,
         rt_err err = broker_form_pack_records(&scratch, &facts->parts, deleted, &packed);
         broker_form_scratch_fini(&scratch);
         if (err == RT_ENOTFOUND) return (struct rt_slice){0};
-        if (!err) return copy_replace(self, rt_slice_hold(entry->payload), &packed, facts);
+        if (!err)
+            return copy_replace_with_packed(self, rt_slice_hold(entry->payload), &packed, facts);
     }
     struct rt_slice copy = broker_pulsar_form_hold(self->topic, entry, BROKER_FOR_STORAGE, facts);
     if (!facts->is_batch || (entry->ordinal && !deleted)) return copy;
     if (broker_entry_pack(rt_slice_bytes(copy), deleted, &packed))
-        return copy_replace(self, copy, &packed, facts);
+        return copy_replace_with_packed(self, copy, &packed, facts);
     rt_slice_drop(&copy);
     return (struct rt_slice){0};
 }
 
-uint64_t replication_entry_date(const struct broker_replicator *self,
-                                const struct managed_entry *entry) {
+uint64_t replication_entry_date_ms(const struct broker_replicator *self,
+                                   const struct managed_entry *entry) {
     if (entry->position.ledger < 0) return 0;
     if (self->doubts_copies) return broker_stats_now_ms(self->topic->topics);
     return managed_ledger_date_of(self->topic->log, entry->position.ledger);

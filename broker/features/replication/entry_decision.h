@@ -22,8 +22,8 @@ struct rt_slice replication_entry_copy(const struct broker_replicator *self,
                                        struct broker_entry_facts *facts);
 // Returns the creation time of the entry's ledger. A replicator in doubt (copy_doubt.h) uses the
 // current time, so that the other cluster takes the entry as newer than all it has.
-uint64_t replication_entry_date(const struct broker_replicator *self,
-                                const struct managed_entry *entry);
+uint64_t replication_entry_date_ms(const struct broker_replicator *self,
+                                   const struct managed_entry *entry);
 // Adds fields to the copy that let the other cluster tell its own data loss from an ordinary new
 // connection.
 void replication_entry_history_add(const struct broker_replicator *self, struct client_entry *copy);

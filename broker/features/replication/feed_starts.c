@@ -29,7 +29,7 @@ void feed_start_record(struct broker_subscription *subscription) {
 
 // Returns the feed's first ledger from a topic's internal stats, or NULL. A subscription without
 // the property START was created on an empty log, and has got all ledgers.
-static json_t *start_of(json_t *stats, uint64_t queue_id) {
+static json_t *start_ledger_from_stats(json_t *stats, uint64_t queue_id) {
     const json_t *first = json_array_get(json_object_get(stats, "ledgers"), 0);
     char end[END_SIZE];
     const char *name;
@@ -49,12 +49,12 @@ static void failure_record(struct feed_starts *self, uint64_t now_ns) {
     self->paused_ns = now_ns + rt_backoff_max_ns(RT_RETRY_SHORT, 1);
 }
 
-static void on_reply(struct replication_web_request *request) {
+static void on_stats_reply(struct replication_web_request *request) {
     struct feed_starts *self = rt_container_of(request, struct feed_starts, request);
     json_t *stats = NULL;
     if (request->status == 200)
         RT_IGNORE(rt_json_parse(rt_buf_bytes(&request->answer), &stats, NULL));  // it is repeated
-    json_t *start = start_of(stats, self->queue_id);
+    json_t *start = start_ledger_from_stats(stats, self->queue_id);
     if (json_is_integer(start)) {
         json_object_set_nocheck(self->known, (const char *)self->key.data, start);
         self->failing_ns = 0;
@@ -90,7 +90,7 @@ static bool request_send(struct feed_starts *self, const struct broker_subscript
     rt_buf_print(&path, "/internalStats%c", 0);
     self->topic = cursor->topic;
     broker_topic_hold(self->topic);
-    self->request = (struct replication_web_request){.done = on_reply};
+    self->request = (struct replication_web_request){.done = on_stats_reply};
     replication_web_request(&self->request, self->topic->loop, &self->peer->data, "GET",
                             (const char *)path.data, "");
     rt_buf_fini(&path);

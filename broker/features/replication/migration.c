@@ -56,7 +56,8 @@ static bool is_fully_replicated(const struct broker_topic *topic) {
     return true;
 }
 
-bool broker_migration_of(const struct broker_topic *topic, struct broker_migration *target) {
+bool broker_migration_get_target(const struct broker_topic *topic,
+                                 struct broker_migration *target) {
     const struct migration *self = migration_of(topic->topics);
     *target = (struct broker_migration){0};
     if (!self || !self->follower || !may_migrate(topic) ||
@@ -76,7 +77,7 @@ struct ending {
     struct broker_topic *topic;
 };
 
-static void on_terminated(struct managed_op *op, rt_err err) {
+static void on_topic_terminated(struct managed_op *op, rt_err err) {
     struct ending *ending = rt_container_of(op, struct ending, op);
     struct broker_topic *topic = ending->topic;
     struct migration *self = migration_of(topic->topics);
@@ -109,14 +110,14 @@ static void topic_migrate(struct broker_topic *topic) {
     const struct migration *self = migration_of(topic->topics);
     struct broker_migration target;
     if (topic->state != BROKER_TOPIC_READY || !may_migrate(topic) || !self->is_known) return;
-    if (broker_migration_of(topic, &target)) return consumers_migrate(topic);
+    if (broker_migration_get_target(topic, &target)) return consumers_migrate(topic);
     if (managed_ledger_is_terminated(topic->log) || !has_url(self) ||
         (!self->terminates && !is_namespace_migrated(topic)))
         return;
     struct ending *ending = RT_NEW(struct ending);
     ending->topic = topic;
     broker_topic_hold(topic);
-    managed_ledger_terminate(topic->log, &ending->op, on_terminated);
+    managed_ledger_terminate(topic->log, &ending->op, on_topic_terminated);
 }
 
 static void topics_migrate(const struct migration *self) {
@@ -136,7 +137,7 @@ static void url_copy(const json_t *urls, const char *name, struct rt_buf *text) 
     if (value) rt_buf_print(text, "%s", value);
 }
 
-static void on_record(void *owner, const struct meta_record_op *read) {
+static void on_record_read(void *owner, const struct meta_record_op *read) {
     struct migration *self = owner;
     json_t *record = NULL;
     if (read && rt_json_parse(read->data, &record, NULL)) {
@@ -186,7 +187,7 @@ static void record_follow(struct migration *self) {
                                                         self->topics->storage->context.records,
                                                     .retry = RT_RETRY_LONG,
                                                     .owner = self,
-                                                    .changed = on_record};
+                                                    .changed = on_record_read};
     const char *name = rt_arena_print(&arena, "%s/policies", self->topics->spaces.cluster);
     self->follower = broker_follower_start(&options, "/admin/clusters/", name);
     rt_arena_fini(&arena);

@@ -24,6 +24,6 @@ struct broker_migration {
     bool is_replicated;
 };
 // Returns false unless the topic's clients are to migrate. `target` is valid in this turn.
-bool broker_migration_of(const struct broker_topic *topic, struct broker_migration *target);
+bool broker_migration_get_target(const struct broker_topic *topic, struct broker_migration *target);
 
 #endif

@@ -45,9 +45,9 @@ static void names_add(json_t *names, struct rt_bytes name) {
 }
 
 // Fills `view` for the replicator to `cluster`, and returns its cursor, or NULL if there is none.
-static const struct broker_subscription *view_of(const struct broker_topic *topic,
-                                                 struct rt_bytes cluster,
-                                                 struct broker_replication_view *view) {
+static const struct broker_subscription *replicator_view_of(const struct broker_topic *topic,
+                                                            struct rt_bytes cluster,
+                                                            struct broker_replication_view *view) {
     for (const struct broker_subscription *at = topic->cursors; at; at = at->hh.next) {
         const char *name = broker_replication_cluster(at);
         if (name && rt_bytes_equal(rt_bytes_of(name), cluster))
@@ -67,12 +67,14 @@ bool queue_copies_reach_origin(const struct broker_topic *topic, struct rt_bytes
                                bool has_clients) {
     const struct rt_bytes origin = replication_entry_origin(metadata);
     struct broker_replication_view view;
-    if (!origin.size || !view_of(topic, origin, &view)) return false;
+    if (!origin.size || !replicator_view_of(topic, origin, &view)) return false;
     return view.held_up_ns < (has_clients ? LOST_MS : LOST_UNUSED_MS) * RT_NS_PER_MS;
 }
 
-static rt_err start_check(struct copies *self, const struct broker_subscription *cursor,
-                          uint64_t queue_id, const char *partition, struct rt_bytes entry) {
+static rt_err entry_check_after_feed_start(struct copies *self,
+                                           const struct broker_subscription *cursor,
+                                           uint64_t queue_id, const char *partition,
+                                           struct rt_bytes entry) {
     struct broker_entry_facts facts;
     struct proto_ml_position source;
     int64_t first = 0;
@@ -88,10 +90,13 @@ rt_err queue_copies_check_sender(struct broker_topic *topic, struct rt_bytes clu
                                  const char *partition, struct rt_bytes entry) {
     struct copies *self = copies_of(topic);
     struct broker_replication_view view;
-    const struct broker_subscription *cursor = self ? view_of(topic, cluster, &view) : NULL;
+    const struct broker_subscription *cursor =
+        self ? replicator_view_of(topic, cluster, &view) : NULL;
     if (!cursor || view.queue >= REPLICATED_QUEUE_REFUSED) return RT_ENOTFOUND;
     const json_t *id = json_object_getn(self->senders, (const char *)cluster.data, cluster.size);
-    if (id) return start_check(self, cursor, (uint64_t)json_integer_value(id), partition, entry);
+    if (id)
+        return entry_check_after_feed_start(self, cursor, (uint64_t)json_integer_value(id),
+                                            partition, entry);
     const uint64_t now_ns = rt_loop_now(topic->loop);
     if (!self->doubted_ns) self->doubted_ns = now_ns;
     return now_ns - self->doubted_ns < SENDER_TIMEOUT_MS * RT_NS_PER_MS ? RT_EAGAIN : RT_ENOTFOUND;
@@ -115,7 +120,7 @@ static void before_producer_add(struct broker_topic *topic,
 
 // CLUSTERS THAT ARE APART
 
-static bool is_unlisted(const struct broker_producer *producer) {
+static bool is_from_unreplicated_cluster(const struct broker_producer *producer) {
     if (!queue_copies_id_of(producer)) return false;
     const struct broker_subscription *cursor = replication_cursor_of(producer);
     return !cursor || !broker_replicator_of(cursor);
@@ -124,7 +129,7 @@ static bool is_unlisted(const struct broker_producer *producer) {
 static bool reject_producer(const struct broker_topic *topic,
                             const struct broker_producer *producer,
                             struct broker_refusal *refusal) {
-    if (!copies_of(topic) || !is_unlisted(producer)) return false;
+    if (!copies_of(topic) || !is_from_unreplicated_cluster(producer)) return false;
     *refusal = (struct broker_refusal){BROKER_REASON_NOT_ALLOWED,
                                        "This cluster does not share the queue with the sender"};
     return true;
@@ -134,7 +139,7 @@ static void closing_fire(struct rt_timer *timer) {
     const struct copies *self = rt_container_of(timer, struct copies, closing);
     rt_list_each_safe (node, &self->feature.topic->producers) {
         struct broker_producer *producer = rt_container_of(node, struct broker_producer, link);
-        if (!is_unlisted(producer)) continue;
+        if (!is_from_unreplicated_cluster(producer)) continue;
         producer->is_stopped = true;
         if (producer->state == BROKER_PRODUCER_IN && rt_list_is_empty(&producer->publishes)) {
             broker_topic_produced(producer);
@@ -178,7 +183,7 @@ struct writing {
 };
 
 // Requests are repeated, so a lost marker only delays the deletion.
-static void on_written(struct broker_publish *publish, rt_err err) {
+static void on_marker_written(struct broker_publish *publish, rt_err err) {
     struct writing *writing = rt_container_of(publish, struct writing, publish);
     struct broker_topic *topic = writing->topic;
     (void)err;
@@ -192,9 +197,9 @@ static void marker_publish(struct rt_task *task) {
     struct broker_entry_facts facts;
     if (writing->topic->state != BROKER_TOPIC_READY ||
         broker_entry_facts(rt_slice_bytes(writing->entry), &facts))
-        return on_written(&writing->publish, RT_ECLOSED);
+        return on_marker_written(&writing->publish, RT_ECLOSED);
     broker_producer_publish(&copies_of(writing->topic)->producer, &writing->publish, &facts,
-                            writing->entry, on_written);
+                            writing->entry, on_marker_written);
 }
 
 // `to` is empty for all clusters.

@@ -18,7 +18,7 @@ static void reload_free(struct reload *reload) {
     rt_free(reload);
 }
 
-static void on_loaded(struct broker_wait *wait, rt_err err) {
+static void on_topic_loaded(struct broker_wait *wait, rt_err err) {
     struct reload *reload = rt_container_of(wait, struct reload, wait);
     struct broker_topics *topics = reload->topics;
     reload->is_loading = false;
@@ -29,13 +29,13 @@ static void on_loaded(struct broker_wait *wait, rt_err err) {
     broker_topics_drop(topics);
 }
 
-static void reload_fire(struct rt_timer *timer) {
+static void on_reload_due(struct rt_timer *timer) {
     struct reload *reload = rt_container_of(timer, struct reload, timer);
     struct broker_name name;
     if (reload->topics->is_closing || broker_name_parse(rt_bytes_of(reload->full), &name))
         return reload_free(reload);
     reload->is_loading = true;
-    reload->wait = (struct broker_wait){.done = on_loaded};
+    reload->wait = (struct broker_wait){.done = on_topic_loaded};
     broker_topics_hold(reload->topics);
     broker_topic_get(reload->topics, &name, &reload->wait, false);
 }
@@ -47,7 +47,7 @@ void replication_reload_later(struct rt_list *reloads, const struct broker_topic
     reload->topics = topic->topics;
     rt_list_init(&reload->link);
     rt_list_push_back(reloads, &reload->link);
-    rt_timer_init(&reload->timer, topic->loop, reload_fire, "broker.replication_reload");
+    rt_timer_init(&reload->timer, topic->loop, on_reload_due, "broker.replication_reload");
     rt_timer_retry(&reload->timer, RT_RETRY_LONG);
 }
 

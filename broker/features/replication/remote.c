@@ -65,7 +65,7 @@ static void maybe_free(struct replication_remotes *remotes) {
 
 // Returns whether nothing may be sent because this cluster is, or may be, a copy of another. Shadow
 // topics are exempt, since they are in this cluster.
-static bool is_silenced(const struct replication_remotes *remotes) {
+static bool is_sending_forbidden(const struct replication_remotes *remotes) {
     return remotes->is_silent && !remotes->own.size;
 }
 
@@ -73,9 +73,9 @@ static void on_custody_changed(struct offload_custody_watch *watch) {
     struct replication_remotes *remotes =
         rt_container_of(watch, struct replication_remotes, custody);
     enum offload_custody_state state = offload_custody_state(remotes->topics->storage->offload);
-    bool was_silenced = is_silenced(remotes);
+    bool was_silenced = is_sending_forbidden(remotes);
     remotes->is_silent = state == OFFLOAD_CUSTODY_UNREAD || state == OFFLOAD_CUSTODY_COPY;
-    if (is_silenced(remotes) == was_silenced) return;
+    if (is_sending_forbidden(remotes) == was_silenced) return;
     for (struct replication_remote *remote = remotes->items; remote; remote = remote->hh.next) {
         rt_list_each_safe (node, &remote->users) {
             struct replication_remote_user *user =
@@ -107,7 +107,7 @@ static void peer_maybe_close(struct replication_peer *peer) {
 }
 
 struct replication_peer *replication_peer_hold(struct replication_remote_user *user) {
-    bool is_barred = user->objection || is_silenced(user->remote->remotes);
+    bool is_barred = user->objection || is_sending_forbidden(user->remote->remotes);
     struct replication_peer *peer = is_barred ? NULL : user->remote->peer;
     if (peer) peer->users++;
     return peer;
@@ -130,7 +130,8 @@ static void timeout_fire(struct rt_timer *timer) {
 }
 
 // Replaces the cluster's client. Replicators drop the old one when they are notified.
-static void peer_replace(struct replication_remote *remote, struct replication_peer *peer) {
+static void peer_replace_and_notify(struct replication_remote *remote,
+                                    struct replication_peer *peer) {
     struct replication_peer *former = remote->peer;
     remote->peer = peer;
     if (former) former->is_former = true;
@@ -157,7 +158,7 @@ static void peer_open(struct replication_peer *peer) {
     if (!err) {
         peer->data.credentials = client_credentials_of(peer->client);
         error_text_set(remote, "");
-        return peer_replace(remote, peer);
+        return peer_replace_and_notify(remote, peer);
     }
     error_text_set(remote, why.text);
     peer_free(peer);
@@ -181,13 +182,13 @@ static void peer_new(struct replication_remote *remote) {
 
 // THE RECORD of the cluster
 
-static void on_record(void *owner, const struct meta_record_op *read) {
+static void on_cluster_record_read(void *owner, const struct meta_record_op *read) {
     struct replication_remote *remote = owner;
     const struct rt_buf *own = &remote->remotes->own;
     if (!read && !own->size) {
         rt_buf_clear(&remote->record);
         error_text_set(remote, "the cluster is not known here; create it with its URLs");
-        return peer_replace(remote, NULL);
+        return peer_replace_and_notify(remote, NULL);
     }
     const struct rt_bytes record = own->size ? rt_buf_bytes(own) : read->data;
     if (remote->peer && rt_bytes_equal(rt_buf_bytes(&remote->record), record)) return;
@@ -230,7 +231,7 @@ void replication_remote_join(struct replication_remotes *remotes, const char *cl
             .records = remotes->topics->storage->context.records,
             .retry = RT_RETRY_LONG,
             .owner = remote,
-            .changed = on_record};
+            .changed = on_cluster_record_read};
         if (!remotes->is_closing)
             remote->follower = broker_follower_start(&options, "/admin/clusters/", cluster);
     }
@@ -254,7 +255,7 @@ void replication_remote_leave(struct replication_remote_user *user) {
 const char *replication_remote_stall_reason(const struct replication_remote_user *user) {
     const struct replication_remote *remote = user->remote;
     if (user->objection) return user->objection;
-    if (is_silenced(remote->remotes) &&
+    if (is_sending_forbidden(remote->remotes) &&
         offload_custody_is_denied(remote->remotes->topics->storage->offload))
         return "this cluster is a copy, and replicates nothing until: geminga restore adopt";
     if (remote->trouble[0]) return remote->trouble;
@@ -263,7 +264,7 @@ const char *replication_remote_stall_reason(const struct replication_remote_user
 
 // MEMORY
 
-bool replication_memory_take(struct replication_remote_user *user, size_t bytes) {
+bool replication_memory_reserve(struct replication_remote_user *user, size_t bytes) {
     const struct replication_remotes *remotes = user->remote->remotes;
     const struct rt_machine *machine = rt_loop_machine(remotes->loop);
     size_t limit = replication_share_limit(machine->budget.limit_bytes, HASH_COUNT(remotes->items),
@@ -297,8 +298,8 @@ void replication_remotes_set_keep_alive(struct replication_remotes *remotes, uin
     remotes->keep_alive_ms = interval_ms;
 }
 
-void replication_remotes_serve_own(struct replication_remotes *remotes, const char *url,
-                                   const char *url_tls) {
+void replication_remotes_set_own_urls(struct replication_remotes *remotes, const char *url,
+                                      const char *url_tls) {
     rt_buf_print(&remotes->own, "{\"brokerServiceUrl\":\"%s\",\"brokerServiceUrlTls\":\"%s\"}",
                  url ? url : "", url_tls ? url_tls : "");
 }
@@ -314,7 +315,7 @@ void replication_remotes_close(struct replication_remotes *remotes) {
     replication_tenants_close(&remotes->tenants);
     HASH_ITER (hh, remotes->items, remote, next) {
         broker_follower_stop(remote->follower);
-        peer_replace(remote, NULL);
+        peer_replace_and_notify(remote, NULL);
     }
     remotes->is_closing = true;
     maybe_free(remotes);

@@ -51,7 +51,7 @@ void replication_peer_drop(struct replication_peer *peer);
 // While memory is scarce: reserves part of the memory that the replicators to this cluster share
 // (memory_share.h). Returns false if none is left.
 [[nodiscard]]
-bool replication_memory_take(struct replication_remote_user *user, size_t bytes);
+bool replication_memory_reserve(struct replication_remote_user *user, size_t bytes);
 void replication_memory_set(struct replication_remote_user *user, size_t bytes);  // 0: all is free
 // The setting createTopicToRemoteClusterForReplication.
 bool replication_peer_creates_topics(const struct replication_peer *peer);
@@ -64,8 +64,8 @@ void replication_remotes_configure(struct replication_remotes *remotes,
                                    const struct broker_config *config);
 // For clients of the broker's own cluster: resolves every cluster name to these addresses, even if
 // no cluster record has them. url_tls may be NULL.
-void replication_remotes_serve_own(struct replication_remotes *remotes, const char *url,
-                                   const char *url_tls);
+void replication_remotes_set_own_urls(struct replication_remotes *remotes, const char *url,
+                                      const char *url_tls);
 // The interval of PINGs, for clients that are opened afterwards.
 void replication_remotes_set_keep_alive(struct replication_remotes *remotes, uint64_t interval_ms);
 // NULL: Pulsar's defaults.

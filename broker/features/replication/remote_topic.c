@@ -31,7 +31,7 @@ static void path_print(const struct replication_remote_topic *self, struct rt_bu
 
 static void on_reply(struct replication_web_request *request);
 
-static json_t *configs_of(const struct replication_remote_topic *self) {
+static json_t *topic_configs_json(const struct replication_remote_topic *self) {
     const struct broker_log_configs configs = broker_topic_log_configs(self->topic);
     json_t *all = self->has_created ? broker_topic_own_properties(self->topic) : json_object(),
            *value;
@@ -49,7 +49,7 @@ static json_t *configs_of(const struct replication_remote_topic *self) {
 
 // Prints the body of the creation request. It includes the topic's configs, so that the topic never
 // exists there without them.
-static void creation_print(const struct replication_remote_topic *self, struct rt_buf *body) {
+static void creation_body_print(const struct replication_remote_topic *self, struct rt_buf *body) {
     json_t *all = broker_topic_own_properties(self->topic);
     json_t *value = broker_topic_shared_properties(all);
     if (self->partitions)
@@ -62,9 +62,9 @@ static void creation_print(const struct replication_remote_topic *self, struct r
 
 static void body_print(const struct replication_remote_topic *self, struct rt_buf *body) {
     if (self->step == TOPIC_CREATING && self->knows_identities) {
-        creation_print(self, body);
+        creation_body_print(self, body);
     } else if (self->step == TOPIC_CONFIGURING) {
-        json_t *configs = configs_of(self);
+        json_t *configs = topic_configs_json(self);
         rt_json_print(configs, body);
         json_decref(configs);
     } else if (self->partitions && (self->step == TOPIC_CREATING || self->step == TOPIC_GROWING)) {
@@ -73,14 +73,15 @@ static void body_print(const struct replication_remote_topic *self, struct rt_bu
     rt_buf_append(body, RT_BYTES("", 1));
 }
 
-static void identity_print(const struct replication_remote_topic *self, const char *before,
-                           const char *member, struct rt_buf *path) {
+static void identity_parameter_print(const struct replication_remote_topic *self,
+                                     const char *before, const char *member, struct rt_buf *path) {
     rt_buf_print(path, "%s", before);
     broker_name_encode(rt_bytes_of(json_string_value(json_object_get(self->identity, member))),
                        path);
 }
 
-static void ask(struct replication_remote_topic *self, enum replication_topic_step step) {
+static void step_request_send(struct replication_remote_topic *self,
+                              enum replication_topic_step step) {
     static const char *const methods[] = {
         [TOPIC_IDENTIFYING] = "GET", [TOPIC_COMPARING] = "GET",       [TOPIC_CREATING] = "PUT",
         [TOPIC_GROWING] = "POST",    [TOPIC_READING_CONFIGS] = "GET", [TOPIC_CONFIGURING] = "PUT"};
@@ -88,7 +89,7 @@ static void ask(struct replication_remote_topic *self, enum replication_topic_st
     self->step = step;
     path_print(self, &path);
     if (step == TOPIC_IDENTIFYING)
-        identity_print(self, "/identity?cluster=", "cluster", &path);
+        identity_parameter_print(self, "/identity?cluster=", "cluster", &path);
     else if (step >= TOPIC_READING_CONFIGS)
         rt_buf_print(&path, "/properties");
     else if (step == TOPIC_COMPARING || self->partitions)
@@ -96,7 +97,7 @@ static void ask(struct replication_remote_topic *self, enum replication_topic_st
     // Without this flag the other cluster would forward the request back to this one.
     if (step == TOPIC_CREATING) rt_buf_print(&path, "?createLocalTopicOnly=true");
     if (step == TOPIC_CREATING && self->knows_identities)
-        identity_print(self, "&copyOf=", "id", &path);
+        identity_parameter_print(self, "&copyOf=", "id", &path);
     if (step == TOPIC_GROWING) rt_buf_print(&path, "?updateLocalTopicOnly=true");
     rt_buf_append(&path, RT_BYTES("", 1));
     body_print(self, &body);
@@ -143,7 +144,7 @@ static void refusal_handle(struct replication_remote_topic *self) {
 
 static void configs_check(struct replication_remote_topic *self) {
     if (!self->has_offsets) return check_end(self, NULL);
-    ask(self, self->has_created ? TOPIC_CONFIGURING : TOPIC_READING_CONFIGS);
+    step_request_send(self, self->has_created ? TOPIC_CONFIGURING : TOPIC_READING_CONFIGS);
 }
 
 // Sends the retention settings only once, so that the clusters may differ afterwards.
@@ -151,10 +152,10 @@ static void configs_compare(struct replication_remote_topic *self) {
     json_t *theirs = NULL;
     RT_IGNORE(rt_json_parse(rt_buf_bytes(&self->request.answer), &theirs,
                             NULL));  // Apache's brokers send no body for no properties
-    bool is_marked = broker_log_is_marked(broker_log_json_property, theirs);
+    bool is_marked = broker_log_has_kafka_mark(broker_log_json_property, theirs);
     json_decref(theirs);
     if (is_marked) return check_end(self, NULL);
-    ask(self, TOPIC_CONFIGURING);
+    step_request_send(self, TOPIC_CONFIGURING);
 }
 
 // The other cluster may have more partitions, since each local one still has its counterpart.
@@ -169,7 +170,7 @@ static void partitions_compare(struct replication_remote_topic *self) {
                          "the partition is being added; if that has failed, repeat 'topics "
                          "update-partitioned-topic'");
     if (are_alike && count >= self->partitions) return configs_check(self);
-    if (are_alike && self->creates) return ask(self, TOPIC_GROWING);
+    if (are_alike && self->creates) return step_request_send(self, TOPIC_GROWING);
     snprintf(self->why, sizeof(self->why), "the topic has %u partitions there and %u here; %s",
              count, self->partitions,
              are_alike ? "make them equal with 'topics update-partitioned-topic' there"
@@ -195,7 +196,7 @@ static void identities_compare(struct replication_remote_topic *self) {
     json_decref(answer);
     if (is_deleted) return check_end(self, "the topic was deleted there for all clusters");
     if (is_successor) return check_end(self, "the deleted topic of this name still exists there");
-    ask(self, TOPIC_COMPARING);
+    step_request_send(self, TOPIC_COMPARING);
 }
 
 static void on_reply(struct replication_web_request *request) {
@@ -208,11 +209,11 @@ static void on_reply(struct replication_web_request *request) {
     // another form.
     if (self->step == TOPIC_CREATING && request->status == 409 && !self->has_collided) {
         self->has_collided = true;
-        return ask(self, TOPIC_COMPARING);
+        return step_request_send(self, TOPIC_COMPARING);
     }
     if (self->step == TOPIC_COMPARING && request->status == 404) {
         if (self->existed) return check_end(self, "the topic has just been deleted there");
-        if (self->creates) return ask(self, TOPIC_CREATING);
+        if (self->creates) return step_request_send(self, TOPIC_CREATING);
         return check_end(self,
                          "the topic does not exist there, and "
                          "createTopicToRemoteClusterForReplication is off");
@@ -228,7 +229,7 @@ static void on_reply(struct replication_web_request *request) {
 // THE LOCAL RECORDS: the partitioned topic or else the log, then the last deletion
 
 // Returns false if it has ended the check, after a cancellation or an error.
-static bool record_result_check(struct replication_remote_topic *self, rt_err err) {
+static bool check_continues_after_read(struct replication_remote_topic *self, rt_err err) {
     self->is_asking = false;
     if (self->is_cancelled)
         check_end(self, "cancelled");
@@ -242,12 +243,12 @@ static bool record_result_check(struct replication_remote_topic *self, rt_err er
 static void on_deletion_read(struct meta_record_op *op, rt_err err) {
     struct replication_remote_topic *self =
         rt_container_of(op, struct replication_remote_topic, record);
-    if (!record_result_check(self, err)) return;
+    if (!check_continues_after_read(self, err)) return;
     if (!err) self->deletion = broker_deletion_of_record(op->data);
-    ask(self, TOPIC_IDENTIFYING);
+    step_request_send(self, TOPIC_IDENTIFYING);
 }
 
-static void deletion_read(struct replication_remote_topic *self, json_t *properties) {
+static void deletion_record_read(struct replication_remote_topic *self, json_t *properties) {
     const struct broker_topic *topic = self->topic;
     struct rt_buf path = {0};
     self->identity =
@@ -265,9 +266,9 @@ static void deletion_read(struct replication_remote_topic *self, json_t *propert
 static void on_log_read(struct meta_record_op *op, rt_err err) {
     struct replication_remote_topic *self =
         rt_container_of(op, struct replication_remote_topic, record);
-    if (!record_result_check(self, err)) return;
+    if (!check_continues_after_read(self, err)) return;
     if (err) return check_end(self, "the topic has been deleted");
-    deletion_read(self, broker_topic_own_properties(self->topic));
+    deletion_record_read(self, broker_topic_own_properties(self->topic));
 }
 
 static void on_partitions_read(struct meta_record_op *op, rt_err err) {
@@ -275,13 +276,14 @@ static void on_partitions_read(struct meta_record_op *op, rt_err err) {
         rt_container_of(op, struct replication_remote_topic, record);
     const struct broker_name *name = &self->topic->name;
     struct rt_buf path = {0};
-    if (!record_result_check(self, err)) return;
+    if (!check_continues_after_read(self, err)) return;
     if (!err) self->partitions = broker_partitions_read(op->data).count;
     if (broker_topic_is_internal(name) || (name->partition >= 0) != (self->partitions > 0))
-        return ask(self, TOPIC_COMPARING);
-    if (self->partitions) return deletion_read(self, broker_topic_own_properties(self->topic));
+        return step_request_send(self, TOPIC_COMPARING);
+    if (self->partitions)
+        return deletion_record_read(self, broker_topic_own_properties(self->topic));
     rt_buf_print(&path, "/managed-ledgers/");
-    broker_name_managed(name, &path);
+    broker_name_to_managed_ledger(name, &path);
     self->is_asking = true;
     meta_record_stat(self->topic->topics->storage->context.records, op, rt_buf_bytes(&path),
                      on_log_read);

@@ -78,7 +78,7 @@ bool replicated_subscription_mark(struct broker_subscription *subscription) {
     return true;
 }
 
-static struct sent *sent_get_or_add(struct replicated_subscriptions *self, const char *name) {
+static struct sent *sent_state_get_or_add(struct replicated_subscriptions *self, const char *name) {
     struct sent *sent = NULL;
     size_t size = strlen(name);
     HASH_FIND(hh, self->sent, name, size, sent);
@@ -109,14 +109,14 @@ static void marker_loss_record(struct replicated_subscriptions *self) {
     replication_positions_record_lost(self->topic);
 }
 
-static void on_written(struct broker_publish *publish, rt_err err) {
+static void on_marker_written(struct broker_publish *publish, rt_err err) {
     struct writing *writing = rt_container_of(publish, struct writing, publish);
     struct replicated_subscriptions *self = writing->owner;
     struct broker_topic *topic = self->topic;
     if (err) marker_loss_record(self);
     if (!err && self->has_lost_marker && topic->state == BROKER_TOPIC_READY) {
         self->has_lost_marker = false;
-        replication_positions_repeat_lost(topic);
+        replication_positions_repeat_after_loss(topic);
     }
     rt_free(writing);
     broker_topic_drop(topic);
@@ -132,7 +132,8 @@ static void entry_write(struct replicated_subscriptions *self, struct rt_buf *by
         struct writing *writing = RT_NEW(struct writing);
         writing->owner = self;
         broker_topic_hold(topic);
-        broker_producer_publish(&self->producer, &writing->publish, &facts, entry, on_written);
+        broker_producer_publish(&self->producer, &writing->publish, &facts, entry,
+                                on_marker_written);
     }
     rt_slice_drop(&entry);
 }
@@ -158,7 +159,7 @@ static struct rt_bytes own_cluster_name(const struct replicated_subscriptions *s
 
 // ASKING THE OTHER CLUSTERS
 
-static void request_write(struct replicated_subscriptions *self) {
+static void snapshot_request_write(struct replicated_subscriptions *self) {
     const struct replication_marker marker = {
         .type = REPLICATION_REQUEST, .id = rt_bytes_of(self->id), .source = own_cluster_name(self)};
     self->answered = 0;
@@ -177,12 +178,12 @@ static void snapshot_begin(struct replicated_subscriptions *self, const struct r
     self->is_second_round = false;
     self->asked_ns = rt_loop_now(self->topic->loop);
     self->covers = self->published;
-    request_write(self);
+    snapshot_request_write(self);
 }
 
 // Drops the snapshot whose neighbours are closest together, so that a lagging subscription still
 // finds one. Keeps the first and the last.
-static void snapshots_thin(struct replicated_subscriptions *self) {
+static void densest_snapshot_forget(struct replicated_subscriptions *self) {
     size_t best = 1;
     uint64_t least = UINT64_MAX;
     for (size_t i = 1; i + 1 < self->snapshot_count; i++) {
@@ -197,11 +198,11 @@ static void snapshots_thin(struct replicated_subscriptions *self) {
 }
 
 // Keeps the snapshot, or frees it if there is one at its position.
-static void snapshot_keep(struct replicated_subscriptions *self, struct snapshot *snapshot) {
+static void snapshot_insert(struct replicated_subscriptions *self, struct snapshot *snapshot) {
     for (size_t i = 0; i < self->snapshot_count; i++) {
         if (self->snapshots[i]->local == snapshot->local) return snapshot_free(snapshot);
     }
-    if (self->snapshot_count >= snapshots_max(self)) snapshots_thin(self);
+    if (self->snapshot_count >= snapshots_max(self)) densest_snapshot_forget(self);
     self->snapshots =
         rt_realloc(self->snapshots, (self->snapshot_count + 1) * sizeof(self->snapshots[0]));
     size_t at = self->snapshot_count++;
@@ -217,7 +218,8 @@ static void positions_copy(struct replication_marker *marker, const struct snaps
 }
 
 // Called when the search finds a snapshot from before the topic was loaded.
-static void on_found(struct snapshot_search *search, const struct replication_marker *marker) {
+static void on_former_snapshot_found(struct snapshot_search *search,
+                                     const struct replication_marker *marker) {
     struct replicated_subscriptions *self =
         rt_container_of(search, struct replicated_subscriptions, search);
     uint64_t local = broker_ordinal_of(managed_ledger_spans(self->topic->log), marker->local);
@@ -235,7 +237,7 @@ static void on_found(struct snapshot_search *search, const struct replication_ma
         snapshot->positions[i].position = marker->positions[i].position;
         snapshot->ledger_ms[i] = marker->ledger_ms[i];
     }
-    snapshot_keep(self, snapshot);
+    snapshot_insert(self, snapshot);
 }
 
 static void snapshot_complete(struct replicated_subscriptions *self) {
@@ -251,7 +253,7 @@ static void snapshot_complete(struct replicated_subscriptions *self) {
     self->covered = self->covers;
     if (snapshot->is_void) return snapshot_free(snapshot);
     marker_write(self, &marker, own_cluster_name(self));  // for the next owner of the topic
-    snapshot_keep(self, snapshot);
+    snapshot_insert(self, snapshot);
 }
 
 void replicated_subscriptions_snapshot_again(struct replicated_subscriptions *self) {
@@ -262,9 +264,9 @@ void replicated_subscriptions_void_snapshot(struct replicated_subscriptions *sel
     if (self->asking) self->asking->is_void = true;
 }
 
-static void on_response(struct replicated_subscriptions *self,
-                        const struct replication_marker *marker,
-                        const struct managed_entry *entry) {
+static void on_snapshot_response(struct replicated_subscriptions *self,
+                                 const struct replication_marker *marker,
+                                 const struct managed_entry *entry) {
     struct snapshot *asking = self->asking;
     if (!asking || !rt_bytes_equal(marker->id, rt_bytes_of(self->id)) || marker->count != 1) return;
     for (size_t i = 0; i < asking->count; i++) {
@@ -283,11 +285,11 @@ static void on_response(struct replicated_subscriptions *self,
     if ((uint64_t)self->answered + 1 < UINT64_C(1) << asking->count) return;
     if (asking->count == 1 || self->is_second_round) return snapshot_complete(self);
     self->is_second_round = true;
-    request_write(self);
+    snapshot_request_write(self);
 }
 
-static void on_request(struct replicated_subscriptions *self,
-                       const struct replication_marker *request) {
+static void on_snapshot_request(struct replicated_subscriptions *self,
+                                const struct replication_marker *request) {
     const struct broker_ledger_list *spans = managed_ledger_spans(self->topic->log);
     struct replication_marker marker = {
         .type = REPLICATION_RESPONSE, .id = request->id, .count = 1};
@@ -306,21 +308,21 @@ struct creation {
     uint64_t ordinal;
 };
 
-static void position_apply(struct broker_subscription *subscription, uint64_t ordinal) {
+static void remote_position_apply(struct broker_subscription *subscription, uint64_t ordinal) {
     replication_hold_release(subscription, ordinal);
     if (!subscription->is_fenced && !subscription->is_mirror &&
         broker_subscription_acks(subscription)->done < ordinal)
         (void)broker_subscription_pass(subscription, ordinal);
 }
 
-static void on_created(struct broker_wait *wait, rt_err err) {
+static void on_subscription_created(struct broker_wait *wait, rt_err err) {
     struct creation *creation = rt_container_of(wait, struct creation, wait);
     struct broker_topic *topic = wait->topic;
     if (!err && replicated_subscription_mark(wait->subscription)) {
-        sent_get_or_add(creation->owner, wait->subscription->name)->is_announced = true;
+        sent_state_get_or_add(creation->owner, wait->subscription->name)->is_announced = true;
         replication_lacks_record_creation(wait->subscription);
     }
-    if (!err) position_apply(wait->subscription, creation->ordinal);
+    if (!err) remote_position_apply(wait->subscription, creation->ordinal);
     rt_free(creation);
     broker_topic_drop(topic);
 }
@@ -344,8 +346,8 @@ uint64_t replicated_subscriptions_own_ordinal(struct replicated_subscriptions *s
     return 0;
 }
 
-static void on_update(struct replicated_subscriptions *self,
-                      const struct replication_marker *marker) {
+static void on_subscription_update(struct replicated_subscriptions *self,
+                                   const struct replication_marker *marker) {
     struct broker_topic *topic = self->topic;
     const struct broker_ledger_list *spans = managed_ledger_spans(topic->log);
     for (size_t i = 0; i < marker->count; i++) {
@@ -355,14 +357,14 @@ static void on_update(struct replicated_subscriptions *self,
                                : replicated_subscriptions_own_ordinal(
                                      self, marker->positions[i].position, marker->ledger_ms[i]);
         struct broker_subscription *subscription = broker_topic_subscription(topic, marker->id);
-        if (subscription) return position_apply(subscription, ordinal);
+        if (subscription) return remote_position_apply(subscription, ordinal);
         if (topic->state != BROKER_TOPIC_READY || !broker_subscription_is_valid(marker->id) ||
             broker_subscription_is_reserved(topic->topics, marker->id))
             return;
         struct creation *creation = RT_NEW(struct creation);
         creation->owner = self;
         creation->ordinal = ordinal;
-        creation->wait.done = on_created;
+        creation->wait.done = on_subscription_created;
         broker_topic_hold(topic);
         return broker_topic_subscribe(topic, marker->id, broker_ledger_list_first(spans),
                                       &creation->wait);
@@ -380,9 +382,9 @@ void replicated_subscriptions_on_marker(struct replicated_subscriptions *self, c
         return;
     }
     switch (marker.type) {
-    case REPLICATION_REQUEST: return on_request(self, &marker);
-    case REPLICATION_RESPONSE: return on_response(self, &marker, entry);
-    case REPLICATION_UPDATE: return on_update(self, &marker);
+    case REPLICATION_REQUEST: return on_snapshot_request(self, &marker);
+    case REPLICATION_RESPONSE: return on_snapshot_response(self, &marker, entry);
+    case REPLICATION_UPDATE: return on_subscription_update(self, &marker);
     case REPLICATION_SNAPSHOT:  // never leaves its cluster
     case REPLICATION_REPORT: return;
     }
@@ -390,8 +392,8 @@ void replicated_subscriptions_on_marker(struct replicated_subscriptions *self, c
 
 // POSITIONS OF SUBSCRIPTIONS, local ones
 
-static const struct snapshot *snapshot_of(const struct replicated_subscriptions *self,
-                                          uint64_t done) {
+static const struct snapshot *latest_snapshot_upto(const struct replicated_subscriptions *self,
+                                                   uint64_t done) {
     size_t i = self->snapshot_count;
     while (i && self->snapshots[i - 1]->local > done) i--;
     return i ? self->snapshots[i - 1] : NULL;
@@ -400,7 +402,7 @@ static const struct snapshot *snapshot_of(const struct replicated_subscriptions 
 uint64_t replicated_subscriptions_snapshot(const struct replicated_subscriptions *self,
                                            uint64_t done, struct replication_marker *marker,
                                            uint64_t *covered) {
-    const struct snapshot *snapshot = snapshot_of(self, done);
+    const struct snapshot *snapshot = latest_snapshot_upto(self, done);
     marker->count = 0;
     if (snapshot) positions_copy(marker, snapshot);
     *covered = snapshot ? snapshot->asked : 0;
@@ -416,7 +418,7 @@ void replicated_subscriptions_search(struct replicated_subscriptions *self, uint
     snapshot_search_begin(&self->search, self->topic, after, last);
 }
 
-static void on_searched(struct snapshot_search *search) {
+static void on_snapshot_search_done(struct snapshot_search *search) {
     replication_positions_on_search_done(search->topic);
 }
 
@@ -430,18 +432,19 @@ void replicated_subscriptions_announce(struct replicated_subscriptions *self,
     if (!count) return;
     for (size_t i = 0; i < count; i++)
         marker.positions[i] = (struct replication_position){clusters[i], {-1, -1}};
-    sent_get_or_add(self, subscription->name)->is_announced = true;
+    sent_state_get_or_add(self, subscription->name)->is_announced = true;
     marker_write(self, &marker, RT_BYTES(NULL, 0));
 }
 
 void replicated_subscriptions_announce_again(struct replicated_subscriptions *self) {
     announcements_forget(self);
-    replication_positions_repeat(self->topic);
+    replication_positions_repeat_reports(self->topic);
 }
 
 // As in Pulsar, only consumers move the replicated position: clearing a backlog or truncating the
 // topic concerns this cluster alone.
-static void consumed_record(struct sent *sent, const struct broker_subscription *subscription) {
+static void consumed_position_update(struct sent *sent,
+                                     const struct broker_subscription *subscription) {
     if (subscription->consumer_count || subscription->times.acked != sent->acked_ms)
         sent->consumed = broker_subscription_acks(subscription)->done;
     sent->acked_ms = subscription->times.acked;
@@ -455,7 +458,7 @@ static void former_snapshot_search(struct replicated_subscriptions *self, struct
     sent->searched = last;
 }
 
-static bool hold_check(struct sent *sent, const struct broker_subscription *subscription) {
+static bool hold_check_and_warn(struct sent *sent, const struct broker_subscription *subscription) {
     const bool is_held = replication_is_held(subscription);
     if (is_held && !sent->has_reported_hold)
         rt_log_warn(
@@ -470,14 +473,14 @@ static bool hold_check(struct sent *sent, const struct broker_subscription *subs
 }
 
 // Tells the other clusters how far the subscription has consumed the topic.
-static void update_send(struct replicated_subscriptions *self,
-                        const struct broker_subscription *subscription) {
-    struct sent *sent = sent_get_or_add(self, subscription->name);
+static void subscription_update_send(struct replicated_subscriptions *self,
+                                     const struct broker_subscription *subscription) {
+    struct sent *sent = sent_state_get_or_add(self, subscription->name);
     uint64_t done = broker_subscription_acks(subscription)->done;
-    consumed_record(sent, subscription);
+    consumed_position_update(sent, subscription);
     if (sent->consumed > done) sent->consumed = done;  // it was reset
-    const struct snapshot *snapshot = snapshot_of(self, sent->consumed);
-    if (snapshot && sent->local < snapshot->local && !hold_check(sent, subscription) &&
+    const struct snapshot *snapshot = latest_snapshot_upto(self, sent->consumed);
+    if (snapshot && sent->local < snapshot->local && !hold_check_and_warn(sent, subscription) &&
         !replication_may_be_held(subscription)) {
         struct replication_marker marker = {
             .type = REPLICATION_UPDATE, .id = rt_bytes_of(subscription->name), .is_reported = true};
@@ -497,9 +500,9 @@ bool replicated_subscriptions_tick(struct replicated_subscriptions *self,
     for (; subscription; subscription = subscription->hh.next) {
         if (!broker_subscription_is_replicated(subscription)) continue;
         has_replicated = true;
-        if (!sent_get_or_add(self, subscription->name)->is_announced)
+        if (!sent_state_get_or_add(self, subscription->name)->is_announced)
             replicated_subscriptions_announce(self, subscription, clusters, count);
-        update_send(self, subscription);
+        subscription_update_send(self, subscription);
     }
     bool is_late =
         self->asking && rt_loop_now(self->topic->loop) - self->asked_ns > timeout_s * RT_NS_PER_S;
@@ -530,7 +533,7 @@ void replicated_subscriptions_on_publish(struct replicated_subscriptions *self,
     if (facts.marker == REPLICATION_UPDATE &&
         (!self->config || self->config->replication.copies_subscriptions) &&
         !replication_marker_decode(facts.marker, facts.parts.payload, &marker))
-        on_update(self, &marker);
+        on_subscription_update(self, &marker);
 }
 
 // LIFE
@@ -546,8 +549,8 @@ struct replicated_subscriptions *replicated_subscriptions_new(struct broker_topi
     struct replicated_subscriptions *self = RT_NEW(struct replicated_subscriptions);
     self->topic = topic;
     self->config = config;
-    self->search.found = on_found;
-    self->search.ended = on_searched;
+    self->search.found = on_former_snapshot_found;
+    self->search.ended = on_snapshot_search_done;
     self->loaded = broker_ledger_list_last(managed_ledger_spans(topic->log));
     self->producer = (struct broker_producer){.events = &events,
                                               .name = RT_BYTES_LITERAL(BROKER_MARKER_PRODUCER),

@@ -45,7 +45,7 @@ struct common {
     struct rt_list reloads;
 };
 
-static struct common *common_of(const struct broker_topics *topics) {
+static struct common *loop_state_of(const struct broker_topics *topics) {
     struct broker_common *common = broker_common_of(topics, &broker_feature_replication);
     return common ? rt_container_of(common, struct common, common) : NULL;
 }
@@ -66,7 +66,7 @@ static void on_loop_stop(struct broker_common *common) {
 
 void broker_replication_configure(struct broker_topics *topics,
                                   const struct broker_config *config) {
-    replication_remotes_configure(common_of(topics)->remotes, config);
+    replication_remotes_configure(loop_state_of(topics)->remotes, config);
 }
 
 // REPLICATORS of a topic
@@ -97,7 +97,7 @@ static struct broker_subscription *cursor_find(const struct broker_topic *topic,
 }
 
 static const struct broker_config *config_of(const struct broker_topic *topic) {
-    const struct common *common = common_of(topic->topics);
+    const struct common *common = loop_state_of(topic->topics);
     return common ? replication_remotes_config(common->remotes) : NULL;
 }
 
@@ -135,7 +135,7 @@ static bool is_shadow(const struct broker_topic *topic) {
 }
 
 // Half messages stay local: if two clusters accepted the commit, both would deliver the message.
-static bool has_local_halves(const struct broker_topic *topic) {
+static bool keeps_half_messages_local(const struct broker_topic *topic) {
     return !topic->settings.replicates &&
            broker_half_role_of(&topic->name, NULL) != BROKER_HALF_NONE;
 }
@@ -167,8 +167,8 @@ bool broker_replication_view(const struct broker_subscription *cursor,
 
 // REPLICATED SUBSCRIPTIONS
 
-static void hold_decide(const struct replication *self,
-                        const struct broker_replicator *replicator) {
+static void restore_hold_decide(const struct replication *self,
+                                const struct broker_replicator *replicator) {
     if (replication_hold_decide(replicator->cursor, !broker_replicator_has_additions(replicator)))
         replicated_subscriptions_void_snapshot(self->subscriptions);
 }
@@ -176,19 +176,19 @@ static void hold_decide(const struct replication *self,
 static void on_marker(struct broker_replicator *replicator, const struct managed_entry *entry,
                       const struct broker_entry_facts *facts) {
     const struct replication *self = replication_of(replicator->topic);
-    hold_decide(self, replicator);
+    restore_hold_decide(self, replicator);
     replicated_subscriptions_on_marker(self->subscriptions, replicator->cluster, entry, facts);
 }
 
-static bool copies_subscriptions(const struct replication *self) {
+static bool replicates_subscriptions(const struct replication *self) {
     const struct broker_config *config = config_of(self->feature.topic);
     return !rt_list_is_empty(&self->replicators) &&
            (!config || config->replication.copies_subscriptions);
 }
 
 // Fills `clusters` with the names of the other clusters, and returns their number.
-static size_t clusters_list(const struct replication *self,
-                            struct rt_bytes clusters[REPLICATION_POSITIONS_MAX]) {
+static size_t other_clusters_list(const struct replication *self,
+                                  struct rt_bytes clusters[REPLICATION_POSITIONS_MAX]) {
     size_t count = 0;
     rt_list_each (node, &self->replicators) {
         const char *cluster = rt_container_of(node, struct broker_replicator, link)->cluster;
@@ -197,20 +197,20 @@ static size_t clusters_list(const struct replication *self,
     return count;
 }
 
-static uint64_t snapshot_ms_of(const struct broker_topic *topic) {
+static uint64_t snapshot_interval_ms(const struct broker_topic *topic) {
     const struct broker_config *config = config_of(topic);
     return config ? config->replication.snapshot_ms : SNAPSHOT_MS;
 }
 
 static void snapshot_timer_arm(struct replication *self) {
-    if (rt_timer_is_armed(&self->timer) || !copies_subscriptions(self)) return;
-    rt_timer_after(&self->timer, snapshot_ms_of(self->feature.topic) * RT_NS_PER_MS);
+    if (rt_timer_is_armed(&self->timer) || !replicates_subscriptions(self)) return;
+    rt_timer_after(&self->timer, snapshot_interval_ms(self->feature.topic) * RT_NS_PER_MS);
 }
 
 static void snapshot_fire(struct rt_timer *timer) {
     struct replication *self = rt_container_of(timer, struct replication, timer);
     struct rt_bytes clusters[REPLICATION_POSITIONS_MAX];
-    size_t count = clusters_list(self, clusters);
+    size_t count = other_clusters_list(self, clusters);
     bool is_connected = true;
     if (self->feature.topic->state != BROKER_TOPIC_READY) return;
     rt_list_each (node, &self->replicators) {
@@ -222,7 +222,7 @@ static void snapshot_fire(struct rt_timer *timer) {
             broker_replicator_restart(replicator);
         is_connected &= replicator->state == REPLICATOR_STARTED || replicator->is_idle;
         // The hold also stops snapshots from before `restore adopt`, so it is decided now.
-        if (replicator->state == REPLICATOR_STARTED) hold_decide(self, replicator);
+        if (replicator->state == REPLICATOR_STARTED) restore_hold_decide(self, replicator);
     }
     if (replicated_subscriptions_tick(self->subscriptions, clusters, count, is_connected))
         snapshot_timer_arm(self);
@@ -231,8 +231,8 @@ static void snapshot_fire(struct rt_timer *timer) {
 static void subscription_announce(struct broker_subscription *subscription) {
     struct replication *self = replication_of(subscription->topic);
     struct rt_bytes clusters[REPLICATION_POSITIONS_MAX];
-    if (!self || !copies_subscriptions(self)) return;
-    size_t count = clusters_list(self, clusters);
+    if (!self || !replicates_subscriptions(self)) return;
+    size_t count = other_clusters_list(self, clusters);
     replicated_subscriptions_announce(self->subscriptions, subscription, clusters, count);
     snapshot_timer_arm(self);
 }
@@ -327,7 +327,7 @@ static void open_failure_log(struct opening *opening, rt_err err) {
 
 static void replicators_update(struct broker_topic *topic);
 
-static void opening_end(struct opening *opening) {
+static void cursor_opening_free(struct opening *opening) {
     struct broker_topic *topic = opening->topic;
     rt_free(opening);
     broker_topic_drop(topic);
@@ -340,7 +340,7 @@ static void cursor_retry_fire(struct rt_timer *timer) {
     struct broker_topic *topic = opening->topic;
     struct rt_buf name = {0};
     if (topic->state != BROKER_TOPIC_READY || cursor_find(topic, opening->cluster))
-        return opening_end(opening);
+        return cursor_opening_free(opening);
     rt_buf_print(&name, "%s%s", cursor_prefix, opening->cluster);
     broker_topic_cursor_open(topic, rt_buf_bytes(&name), opening->wait.start, &opening->wait);
     rt_buf_fini(&name);
@@ -361,7 +361,7 @@ static void on_cursor_opened(struct broker_wait *wait, rt_err err) {
         replicators_update(topic);
         snapshot_timer_arm(replication_of(topic));
     }
-    opening_end(opening);
+    cursor_opening_free(opening);
 }
 
 // Makes a stand-in cursor that holds the statistics of a replicator of a non-persistent topic.
@@ -387,12 +387,12 @@ static void replicator_add(struct replication *self, const char *cluster,
         return cursor_open(topic, cluster, on_cursor_opened);
     }
     struct broker_replicator *replicator =
-        broker_replicator_new(topic, common_of(topic->topics)->remotes, cluster);
+        broker_replicator_new(topic, loop_state_of(topic->topics)->remotes, cluster);
     replicator->limit = *limit;
     if (config_of(topic))
         replicator->queue_size = (unsigned)config_of(topic)->replication.queue_size;
     if (!config_of(topic) || config_of(topic)->replication.copies_subscriptions)
-        replication_positions_add(topic, self->subscriptions, snapshot_ms_of(topic));
+        replication_positions_add(topic, self->subscriptions, snapshot_interval_ms(topic));
     replicator->on_marker = on_marker;
     replicator->on_recovery = subscriptions_announce_later;
     rt_list_push_back(&self->replicators, &replicator->link);
@@ -420,8 +420,8 @@ static void policy_clusters_apply(struct replication *self,
 }
 
 // Ends replicators whose cluster is not in the list any more, and deletes their cursors.
-static void removed_clusters_end(struct replication *self,
-                                 const struct replication_policy *policy) {
+static void removed_replicators_close(struct replication *self,
+                                      const struct replication_policy *policy) {
     struct broker_topic *topic = self->feature.topic;
     struct broker_subscription *cursor, *next;
     rt_list_each_safe (node, &self->replicators) {
@@ -454,10 +454,10 @@ static void replicators_update(struct broker_topic *topic) {
     // Topics that are not replicated may have cursors from earlier releases, or from before their
     // queue became local.
     const bool is_local_queue = broker_topic_is_queue(topic) && !topic->settings.replicates;
-    if (is_shadow(topic) || has_local_halves(topic) || is_local_queue) {
-        removed_clusters_end(self, &(struct replication_policy){0});
+    if (is_shadow(topic) || keeps_half_messages_local(topic) || is_local_queue) {
+        removed_replicators_close(self, &(struct replication_policy){0});
     } else if (replication_policy_is_known(&policy, topic->topics->spaces.cluster)) {
-        removed_clusters_end(self, &policy);
+        removed_replicators_close(self, &policy);
         policy_clusters_apply(self, &policy);
     }
     json_decref(policy.clusters);
@@ -466,7 +466,7 @@ static void replicators_update(struct broker_topic *topic) {
 static void on_settings_change(struct broker_topic *topic) {
     bool has_cursors = topic->cursors != NULL;
     if (!topic->settings.replicates && !has_cursors) return;
-    if (!common_of(topic->topics) || is_local(topic)) return;
+    if (!loop_state_of(topic->topics) || is_local(topic)) return;
     managed_ledger_date_new_ledgers(topic->log);
     replicators_update(topic);
 }
@@ -480,17 +480,17 @@ static void before_producer_add(struct broker_topic *topic,
 
 // LOADING waits for the cursors of new clusters, so that nothing is published before they exist.
 
-static void on_loaded(struct broker_wait *wait, rt_err err) {
+static void on_cursor_created_at_load(struct broker_wait *wait, rt_err err) {
     struct opening *opening = rt_container_of(wait, struct opening, wait);
     struct broker_topic *topic = opening->topic;
     if (err) open_failure_log(opening, err);
     if (!err && topic->state != BROKER_TOPIC_CLOSING)
         replication_lacks_record_start(wait->subscription, wait->start);
     if (err) broker_topic_fail(topic, err, "a cursor for replication could not be created");
-    opening_end(opening);
+    cursor_opening_free(opening);
 }
 
-static bool is_listed(const struct broker_topic *topic, const char *cluster) {
+static bool has_stored_cursor(const struct broker_topic *topic, const char *cluster) {
     const struct meta_record_op *listed = &topic->loading->record;
     struct rt_buf name = {0}, encoded = {0};
     bool is_found = false;
@@ -518,10 +518,11 @@ static void on_topic_load(struct broker_topic *topic, bool has_cursor) {
     json_array_foreach(policy.clusters, i, item) {
         const char *cluster = json_string_value(item);
         if (!is_known || !cluster || !*cluster ||
-            strcmp(cluster, topic->topics->spaces.cluster) == 0 || is_listed(topic, cluster))
+            strcmp(cluster, topic->topics->spaces.cluster) == 0 ||
+            has_stored_cursor(topic, cluster))
             continue;
         broker_topic_hold(topic);
-        cursor_open(topic, cluster, on_loaded);
+        cursor_open(topic, cluster, on_cursor_created_at_load);
     }
     json_decref(policy.clusters);
 }
@@ -530,7 +531,7 @@ static void on_topic_load(struct broker_topic *topic, bool has_cursor) {
 
 static void on_topic_close(struct broker_feature *feature, bool deletes) {
     struct replication *self = rt_container_of(feature, struct replication, feature);
-    struct common *common = common_of(feature->topic->topics);
+    struct common *common = loop_state_of(feature->topic->topics);
     bool is_needed = false;
     rt_list_each_safe (node, &self->replicators) {
         struct broker_replicator *replicator =

@@ -64,8 +64,8 @@ void replication_record_retry(struct broker_subscription *subscription, uint64_t
 // Called when another cluster's replicator connects. `last` is the last message that this topic has
 // from it, and `latest_ms` the latest date of its ledgers. Returns false if the producer must wait
 // until that cluster's loss of messages is recorded; broker_topic_admit is called then.
-bool broker_replication_admits(const struct broker_producer *producer,
-                               struct proto_ml_position last, uint64_t latest_ms);
+bool broker_replication_admit_producer(const struct broker_producer *producer,
+                                       struct proto_ml_position last, uint64_t latest_ms);
 
 // Discards the pending snapshot of replicated subscriptions. Called when a stored marker may be a
 // reply to it, but this topic lacks earlier messages of that cluster, which no local consumer can

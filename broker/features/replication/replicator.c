@@ -32,7 +32,7 @@ void replicator_maybe_free(struct broker_replicator *self) {
     rt_free(self);
 }
 
-static void topic_drop(struct broker_replicator *self) {
+static void topic_reference_drop(struct broker_replicator *self) {
     if (!self->holds_topic) return;
     self->holds_topic = false;
     broker_topic_drop(self->topic);
@@ -60,7 +60,7 @@ static void retry_schedule(struct broker_replicator *self) {
                      self->standstill.failures);
 }
 
-static void on_stopped(struct rt_task *task) {
+static void on_replicator_stopped(struct rt_task *task) {
     struct broker_replicator *self = rt_container_of(task, struct broker_replicator, stopped);
     self->producer = NULL;
     replication_peer_drop(self->peer);
@@ -68,7 +68,7 @@ static void on_stopped(struct rt_task *task) {
     self->state = REPLICATOR_WAITING;
     if (self->is_closing) return replicator_maybe_free(self);
     if (self->standstill.failures) retry_schedule(self);
-    topic_drop(self);
+    topic_reference_drop(self);
     if (!self->standstill.failures) replicator_start(self);
 }
 
@@ -81,7 +81,7 @@ static void stop(struct broker_replicator *self) {
     rt_timer_cancel(&self->timer);
     replicator_entries_drop(self);
     self->is_stale = self->is_reading;
-    rt_task_init(&self->stopped, on_stopped, "broker.replicator_stopped");
+    rt_task_init(&self->stopped, on_replicator_stopped, "broker.replicator_stopped");
     if (was_preparing) return replication_remote_topic_cancel(&self->preparing);
     replication_schemas_forget(&self->schemas);
     client_producer_close(self->producer, &self->stopped);
@@ -130,7 +130,7 @@ static void timeout_fire(struct rt_timer *timer) {
 
 // WAKING
 
-static void on_schema(struct replication_schemas *schemas, const char *why) {
+static void on_schema_copied(struct replication_schemas *schemas, const char *why) {
     struct broker_replicator *self = rt_container_of(schemas, struct broker_replicator, schemas);
     char text[256];
     if (!why) return replicator_continue(self);
@@ -189,7 +189,7 @@ void broker_replicator_follow_topic(struct broker_replicator *self) {
 // Skips the messages that were consumed before the other cluster had the queue. So a cluster that
 // never accepts the queue does not prevent trimming. In a stream, messages beyond its limits count
 // as consumed.
-static void consumed_skip(const struct broker_replicator *self) {
+static void consumed_messages_skip(const struct broker_replicator *self) {
     const struct broker_subscription *queue =
         broker_topic_subscription(self->topic, RT_BYTES_LITERAL(BROKER_QUEUE_SUBSCRIPTION));
     if (self->confirmed.ledger >= 0) return;
@@ -197,7 +197,7 @@ static void consumed_skip(const struct broker_replicator *self) {
         const struct broker_retention limits = broker_topic_retention(self->topic);
         (void)managed_cursor_ack_upto(
             self->cursor->cursor,
-            managed_ledger_end_beyond(self->topic->log, limits.ms, limits.bytes));
+            managed_ledger_last_beyond_age_or_size(self->topic->log, limits.ms, limits.bytes));
     } else if (queue && queue->cursor) {
         (void)managed_cursor_ack_upto(self->cursor->cursor, broker_subscription_acks(queue)->done);
     }
@@ -217,7 +217,8 @@ static enum replicated_queue queue_state_from_open(const struct broker_replicato
 
 // STARTING
 
-static void on_opened(struct client_producer_owner *owner, client_result result, const char *why) {
+static void on_producer_opened(struct client_producer_owner *owner, client_result result,
+                               const char *why) {
     struct broker_replicator *self = rt_container_of(owner, struct broker_replicator, events);
     self->queue = queue_state_from_open(self, result);
     if (self->queue == REPLICATED_QUEUE_UNSUPPORTED)
@@ -241,18 +242,19 @@ static void on_opened(struct client_producer_owner *owner, client_result result,
     replicator_continue(self);
 }
 
-static void on_interrupted(struct client_producer_owner *owner, const char *why) {
+static void on_producer_interrupted(struct client_producer_owner *owner, const char *why) {
     struct broker_replicator *self = rt_container_of(owner, struct broker_replicator, events);
     replicator_fail(self, why);
 }
 
-static void on_ended(struct client_producer_owner *owner, client_result result, const char *why) {
-    on_interrupted(owner, why && *why ? why : client_result_text(result));
+static void on_producer_ended(struct client_producer_owner *owner, client_result result,
+                              const char *why) {
+    on_producer_interrupted(owner, why && *why ? why : client_result_text(result));
 }
 
 // Called only after the remote topic has migrated. The producer has reconnected and resent its
 // entries.
-static void on_reopened(struct client_producer_owner *owner) {
+static void on_producer_reopened(struct client_producer_owner *owner) {
     struct broker_replicator *self = rt_container_of(owner, struct broker_replicator, events);
     rt_list_each (node, &self->sends)
         rt_container_of(node, struct replicated_send, link)->is_new = false;
@@ -260,19 +262,19 @@ static void on_reopened(struct client_producer_owner *owner) {
     rt_flush_later(self->loop, &self->flush);
 }
 
-static void on_capacity(struct client_producer_owner *owner) {
+static void on_producer_has_capacity(struct client_producer_owner *owner) {
     replicator_continue(rt_container_of(owner, struct broker_replicator, events));
 }
 
 // Sets `pair` to the topic's property `key`. Returns 1 if the topic has it, and otherwise 0.
-static size_t stored_property_add(const struct broker_replicator *self, const char *key,
+static size_t topic_property_copy(const struct broker_replicator *self, const char *key,
                                   struct proto_pulsar_property *pair) {
     *pair = (struct proto_pulsar_property){rt_bytes_of(key),
                                            managed_ledger_property(self->topic->log, key)};
     return pair->value.size != 0;
 }
 
-static struct proto_pulsar_property true_property(const char *key) {
+static struct proto_pulsar_property property_with_value_true(const char *key) {
     return (struct proto_pulsar_property){rt_bytes_of(key), RT_BYTES_LITERAL("true")};
 }
 
@@ -286,15 +288,16 @@ static void producer_open(struct broker_replicator *self, bool expects_topic) {
                  self->cluster);
     rt_buf_append(&name, RT_BYTES("", 1));
     if (self->cursor->cursor)
-        replication_log_describe(self->topic, replication_last_offered(self->cursor->cursor), &log);
+        replication_log_describe(self->topic,
+                                 replication_last_offered_position(self->cursor->cursor), &log);
     struct proto_pulsar_property properties[3];
     size_t count = 0;
-    if (expects_topic) properties[count++] = true_property(REPLICATION_EXPECTS_TOPIC);
+    if (expects_topic) properties[count++] = property_with_value_true(REPLICATION_EXPECTS_TOPIC);
     if (log.size)
         properties[count++] = (struct proto_pulsar_property){
             RT_BYTES_LITERAL(REPLICATION_LOG_PROPERTY), rt_buf_bytes(&log)};
     if (self->queue_id)
-        count += stored_property_add(self, BROKER_QUEUE_ID_PROPERTY, &properties[count]);
+        count += topic_property_copy(self, BROKER_QUEUE_ID_PROPERTY, &properties[count]);
     const struct client_producer_options options = {.topic = self->topic->full,
                                                     .properties = properties,
                                                     .properties_count = count,
@@ -305,17 +308,17 @@ static void producer_open(struct broker_replicator *self, bool expects_topic) {
                                                     .pending_max = QUEUE_COUNT_MAX,
                                                     .pending_bytes_max = QUEUE_BYTES,
                                                     .send_timeout_ms = RT_NO_TIMEOUT};
-    self->events = (struct client_producer_owner){.opened = on_opened,
-                                                  .reopened = on_reopened,
-                                                  .has_room = on_capacity,
-                                                  .ended = on_ended,
-                                                  .interrupted = on_interrupted};
+    self->events = (struct client_producer_owner){.opened = on_producer_opened,
+                                                  .reopened = on_producer_reopened,
+                                                  .has_room = on_producer_has_capacity,
+                                                  .ended = on_producer_ended,
+                                                  .interrupted = on_producer_interrupted};
     self->producer = client_producer_open(self->peer->client, &options, &self->events);
     rt_buf_fini(&name);
     rt_buf_fini(&log);
 }
 
-static void on_prepared(struct replication_remote_topic *preparing, const char *why) {
+static void on_remote_topic_checked(struct replication_remote_topic *preparing, const char *why) {
     struct broker_replicator *self =
         rt_container_of(preparing, struct broker_replicator, preparing);
     if (self->state == REPLICATOR_PREPARING && !why &&
@@ -324,7 +327,7 @@ static void on_prepared(struct replication_remote_topic *preparing, const char *
     if (self->state == REPLICATOR_PREPARING && why)
         replication_standstill_fail(&self->standstill, why);
     self->state = REPLICATOR_STOPPING;
-    rt_task_init(&self->stopped, on_stopped, "broker.replicator_stopped");
+    rt_task_init(&self->stopped, on_replicator_stopped, "broker.replicator_stopped");
     rt_defer(self->loop, &self->stopped);
 }
 
@@ -332,7 +335,7 @@ void replicator_start(struct broker_replicator *self) {
     if (self->state != REPLICATOR_WAITING || self->is_closing || !self->cursor) return;
     if (self->is_idle && !replicator_has_backlog(self)) return;
     self->is_idle = false;
-    if (self->queue_id) consumed_skip(self);
+    if (self->queue_id) consumed_messages_skip(self);
     replicator_timeout_begin(self);
     self->peer = replication_peer_hold(&self->user);
     if (!self->peer) return;  // on_remote_changed follows
@@ -343,12 +346,12 @@ void replicator_start(struct broker_replicator *self) {
     if (!self->peer->data.web_url || !self->topic->name.is_persistent || self->queue_id)
         return producer_open(self, false);
     self->state = REPLICATOR_PREPARING;
-    self->preparing.done = on_prepared;
+    self->preparing.done = on_remote_topic_checked;
     replication_remote_topic_check(&self->preparing, self->topic, &self->peer->data,
                                    replication_peer_creates_topics(self->peer));
 }
 
-static void timer_fire(struct rt_timer *timer) {
+static void on_start_or_resume_due(struct rt_timer *timer) {
     struct broker_replicator *self = rt_container_of(timer, struct broker_replicator, timer);
     if (self->state == REPLICATOR_WAITING)
         replicator_start(self);
@@ -379,11 +382,11 @@ struct broker_replicator *broker_replicator_new(struct broker_topic *topic,
         .topic = topic->full, .cluster = self->cluster, .loop = topic->loop};
     self->user.changed = on_remote_changed;
     self->user.tenant_name = topic->name.tenant;
-    self->schemas = (struct replication_schemas){.topic = topic, .copied = on_schema};
+    self->schemas = (struct replication_schemas){.topic = topic, .copied = on_schema_copied};
     rt_list_init(&self->link);
     rt_list_init(&self->sends);
     rt_flush_init(&self->flush, on_flush, "broker.replicator");
-    rt_timer_init(&self->timer, topic->loop, timer_fire, "broker.replicator");
+    rt_timer_init(&self->timer, topic->loop, on_start_or_resume_due, "broker.replicator");
     rt_timer_init(&self->timeout, topic->loop, timeout_fire, "broker.replicator_timeout");
     replication_remote_join(remotes, cluster, &self->user);
     return self;
@@ -414,7 +417,7 @@ void broker_replicator_close(struct broker_replicator *self) {
     rt_list_remove(&self->link);
     rt_timer_cancel(&self->timeout);
     stop(self);
-    topic_drop(self);
+    topic_reference_drop(self);
     replicator_maybe_free(self);
 }
 

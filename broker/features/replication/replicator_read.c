@@ -31,7 +31,7 @@ static void lost_entries_skip(struct broker_replicator *self, uint64_t last) {
     for (uint64_t ordinal = first; ordinal <= last; ordinal++) replicator_entry_ack(self, ordinal);
 }
 
-static void unreadable_report(struct broker_replicator *self, rt_err err) {
+static void unreadable_entries_report(struct broker_replicator *self, rt_err err) {
     const struct managed_absence *absence = managed_ledger_absence(self->topic->log);
     char why[256];
     snprintf(why, sizeof(why),
@@ -48,7 +48,7 @@ static void read_result_apply(struct broker_replicator *self, rt_err err) {
     } else if (err == RT_ENOTFOUND && read->gone >= read->first) {
         lost_entries_skip(self, read->gone);
     } else if (err) {
-        return unreadable_report(self, err);
+        return unreadable_entries_report(self, err);
     } else {
         self->next = read->entries[read->count - 1].ordinal + 1;
     }
@@ -65,7 +65,7 @@ static void held_memory_update(struct broker_replicator *self) {
     replication_memory_set(&self->user, size);
 }
 
-static void on_read(struct managed_read *read, rt_err err) {
+static void on_entries_read(struct managed_read *read, rt_err err) {
     struct broker_replicator *self = rt_container_of(read, struct broker_replicator, read);
     struct broker_topic *topic = self->topic;
     self->is_reading = false;
@@ -91,7 +91,7 @@ static bool read_prepare(struct broker_replicator *self, uint64_t count) {
     // The entry may be of any size, so few replicators read at a time while the tenant has no free
     // memory.
     size_t bytes = broker_topic_lacks_memory(self->topic, self->next) ? LARGE_BYTES : SCARCE_BYTES;
-    if (is_scarce && !replication_memory_take(&self->user, bytes)) {
+    if (is_scarce && !replication_memory_reserve(&self->user, bytes)) {
         rt_timer_after(&self->timer, WAIT_MS * RT_NS_PER_MS);
         return false;
     }
@@ -106,7 +106,8 @@ static bool read_prepare(struct broker_replicator *self, uint64_t count) {
 // Returns false once the other cluster has confirmed all compacted messages.
 static bool compacted_read_next(struct broker_replicator *self) {
     if (!read_prepare(self, READ_COUNT)) return true;
-    rt_err err = replication_compacted_read(&self->compacted, self->cursor, &self->read, on_read);
+    rt_err err =
+        replication_compacted_read(&self->compacted, self->cursor, &self->read, on_entries_read);
     self->is_reading = !err;
     if (!err) broker_topic_hold(self->topic);
     replicator_memory_release(self);
@@ -127,7 +128,7 @@ static void read_next(struct broker_replicator *self) {
     if (self->next > readable || !read_prepare(self, readable - self->next + 1)) return;
     self->is_reading = true;
     broker_topic_hold(self->topic);
-    managed_ledger_read(self->topic->log, &self->read, on_read);
+    managed_ledger_read(self->topic->log, &self->read, on_entries_read);
 }
 
 void replicator_continue(struct broker_replicator *self) {

@@ -19,15 +19,16 @@
 enum { SMALL_BYTES = 16 << 20 };
 enum { GRACE_MS = 1000 };
 
-static void doubt_set(struct broker_replicator *self, bool doubts) {
+static void duplicate_doubt_set(struct broker_replicator *self, bool doubts) {
     if (self->doubts_copies == doubts || !self->cursor) return;
     self->doubts_copies = doubts;
     replication_doubt_store(self->cursor->cursor, doubts, self->confirmed);
 }
 
-static void unanswered_raise(struct broker_replicator *self, struct proto_ml_position position) {
+static void unanswered_position_raise(struct broker_replicator *self,
+                                      struct proto_ml_position position) {
     struct managed_cursor *cursor = self->cursor->cursor;
-    if (broker_position_compare(position, replication_last_offered(cursor)) <= 0) return;
+    if (broker_position_compare(position, replication_last_offered_position(cursor)) <= 0) return;
     replication_cursor_position_set(cursor, REPLICATION_UNANSWERED_SEND, position);
 }
 
@@ -38,7 +39,7 @@ void replicator_unanswered_record(struct broker_replicator *self) {
         const struct replicated_send *sent = rt_container_of(node, struct replicated_send, link);
         if (!sent->is_marker && sent->ordinal) last = sent;
     }
-    if (last) unanswered_raise(self, last->position);
+    if (last) unanswered_position_raise(self, last->position);
 }
 
 // Records in the cursor which ledger is being sent. Sending does not wait for that write, since a
@@ -59,10 +60,11 @@ void replicator_unanswered_recover(struct broker_replicator *self) {
         broker_ordinal_upto(spans, (struct proto_ml_position){self->sending_ledger + 1, -1});
     const struct proto_ml_position last = broker_position_of(spans, end);
     if (end > broker_ledger_list_first(spans) && last.ledger == self->sending_ledger)
-        unanswered_raise(self, last);
+        unanswered_position_raise(self, last);
 }
 
-static void confirmed_raise(struct broker_replicator *self, const struct replicated_send *sent) {
+static void confirmed_position_raise(struct broker_replicator *self,
+                                     const struct replicated_send *sent) {
     if (broker_position_compare(sent->position, self->confirmed) <= 0 || !self->cursor) return;
     self->confirmed = sent->position;
     replication_doubt_store(self->cursor->cursor, self->doubts_copies, sent->position);
@@ -73,7 +75,7 @@ void replicator_entry_ack(struct broker_replicator *self, uint64_t ordinal) {
     if (self->cursor && ordinal) (void)managed_cursor_ack(self->cursor->cursor, ordinal);
 }
 
-static void send_confirm(struct broker_replicator *self, const struct replicated_send *sent) {
+static void receipt_apply(struct broker_replicator *self, const struct replicated_send *sent) {
     self->progress_ns = rt_loop_now(self->loop);
     if (self->cursor) broker_stats_replicated(self->cursor, &sent->stored);
     replicator_end_stall(self);
@@ -81,8 +83,8 @@ static void send_confirm(struct broker_replicator *self, const struct replicated
     replicator_entry_ack(self, sent->ordinal);
     if (!sent->ordinal && !sent->is_marker && self->cursor && self->state == REPLICATOR_STARTED)
         replication_compacted_confirm(&self->compacted, self->cursor, sent->position);
-    if (!sent->is_marker) doubt_set(self, false);
-    if (!sent->is_marker) confirmed_raise(self, sent);
+    if (!sent->is_marker) duplicate_doubt_set(self, false);
+    if (!sent->is_marker) confirmed_position_raise(self, sent);
     // Reading stops while the queue is full, and some entries wait until it is empty.
     if (self->state == REPLICATOR_STARTED && (!self->has_entries || !self->in_flight))
         rt_flush_later(self->loop, &self->flush);
@@ -129,7 +131,8 @@ static void removed_range_cut(struct broker_replicator *self, const struct repli
     if (sent->ordinal <= self->taken.range.last) self->taken.range.last = sent->ordinal - 1;
 }
 
-static void on_sent(struct client_send *send, client_result result, const struct client_id *id) {
+static void on_entry_sent(struct client_send *send, client_result result,
+                          const struct client_id *id) {
     struct replicated_send *own = rt_container_of(send, struct replicated_send, send);
     struct broker_replicator *self = own->replicator;
     char why[128];
@@ -142,7 +145,7 @@ static void on_sent(struct client_send *send, client_result result, const struct
     bool is_stored = sent.position.ledger >= 0;
     bool is_copy = !result && is_stored && !sent.is_marker && id->ledger < 0;
     if (is_copy && (sent.is_new || self->doubts_copies)) {
-        doubt_set(self, true);
+        duplicate_doubt_set(self, true);
         return replicator_fail(
             self,
             "the other cluster takes new messages for copies, as after a restore or a new "
@@ -150,7 +153,7 @@ static void on_sent(struct client_send *send, client_result result, const struct
             "'namespaces set-deduplication --disable' there");
     }
     if (!result && !is_copy) removed_range_cut(self, &sent);
-    if (!result) return send_confirm(self, &sent);
+    if (!result) return receipt_apply(self, &sent);
     if (!is_stored || self->state != REPLICATOR_STARTED) return;
     snprintf(why, sizeof(why), "the other cluster has refused a message: %s",
              client_result_name(result));
@@ -182,7 +185,7 @@ static client_result entry_send(struct broker_replicator *self, const struct man
         (struct client_entry){.bytes = entry->payload,
                               .ledger = entry->position.ledger,
                               .entry = entry->position.entry,
-                              .ledger_ms = replication_entry_date(self, entry),
+                              .ledger_ms = replication_entry_date_ms(self, entry),
                               .replicated_from = rt_bytes_of(self->topic->topics->spaces.cluster),
                               .schema_version = copy.schema_version,
                               .time_us = copy.time_us};
@@ -196,7 +199,8 @@ static client_result entry_send(struct broker_replicator *self, const struct man
     sent->is_marker = facts->is_marker;
     sent->is_new = entry->ordinal > self->offered;
     sent->stored = (struct broker_stored){entry->payload.size, facts->messages, facts->is_chunk};
-    client_result result = client_producer_send_entry(self->producer, &copy, &sent->send, on_sent);
+    client_result result =
+        client_producer_send_entry(self->producer, &copy, &sent->send, on_entry_sent);
     if (result) {
         rt_free(sent);
         return result;
@@ -215,8 +219,8 @@ static client_result entry_send(struct broker_replicator *self, const struct man
 
 // Reports an entry that cannot be sent. Waits for earlier receipts first, so that the entry is
 // first in the backlog when an operator skips it.
-static void unsendable_report(struct broker_replicator *self, const struct managed_entry *entry,
-                              client_result result) {
+static void unsendable_entry_report(struct broker_replicator *self,
+                                    const struct managed_entry *entry, client_result result) {
     char why[256];
     if (self->in_flight) return;
     snprintf(why, sizeof(why),
@@ -232,7 +236,8 @@ static void unsendable_report(struct broker_replicator *self, const struct manag
 
 // Reports an entry of an open transaction. Later entries wait, too, because the other cluster must
 // get them in order.
-static void undecided_report(struct broker_replicator *self, const struct managed_entry *entry) {
+static void open_txn_entry_report(struct broker_replicator *self,
+                                  const struct managed_entry *entry) {
     char why[256];
     if (self->in_flight) return;
     snprintf(why, sizeof(why),
@@ -245,13 +250,14 @@ static void undecided_report(struct broker_replicator *self, const struct manage
 // Returns false if the entry has to be sent again.
 static bool send_result_check(struct broker_replicator *self, const struct managed_entry *entry,
                               client_result result) {
-    if (result && result != CLIENT_QUEUE_FULL) unsendable_report(self, entry, result);
+    if (result && result != CLIENT_QUEUE_FULL) unsendable_entry_report(self, entry, result);
     return !result;  // has_room follows a full queue
 }
 
-static client_result copy_send(struct broker_replicator *self, const struct managed_entry *entry,
-                               struct broker_entry_facts facts, struct client_entry labels,
-                               bool keeps_form) {
+static client_result entry_copy_and_send(struct broker_replicator *self,
+                                         const struct managed_entry *entry,
+                                         struct broker_entry_facts facts,
+                                         struct client_entry labels, bool keeps_form) {
     struct managed_entry copy = *entry;
     copy.payload = replication_entry_copy(self, entry, keeps_form, &facts);
     if (!copy.payload.size) replicator_entry_ack(self, entry->ordinal);
@@ -291,7 +297,7 @@ bool replicator_entry_handle(struct broker_replicator *self, const struct manage
         return true;
     }
     if (decision == BROKER_DISPATCH_DEFER) {
-        undecided_report(self, entry);
+        open_txn_entry_report(self, entry);
         return false;
     }
     if (!replication_schemas_find(&self->schemas, schema, &remote)) {
@@ -308,10 +314,10 @@ bool replicator_entry_handle(struct broker_replicator *self, const struct manage
     const struct client_entry labels = {
         .schema_version = remote,
         .time_us = facts.is_marker ? 0 : broker_clock_label_read(&facts.parts)};
-    client_result result = copy_send(self, entry, facts, labels, keeps_form);
+    client_result result = entry_copy_and_send(self, entry, facts, labels, keeps_form);
     // Retries with conversion, which compresses a batch that is too large.
     if (result == CLIENT_TOO_BIG && keeps_form)
-        result = copy_send(self, entry, facts, labels, false);
+        result = entry_copy_and_send(self, entry, facts, labels, false);
     return send_result_check(self, entry, result);
 }
 
@@ -320,7 +326,7 @@ bool replicator_has_capacity(const struct broker_replicator *self) {
 }
 
 // Entries for another cluster keep their memory until they are confirmed. While that cluster is
-// unreachable, all topics together must leave enough for clients. on_sent resumes reading.
+// unreachable, all topics together must leave enough for clients. on_entry_sent resumes reading.
 bool replicator_is_memory_scarce(const struct broker_replicator *self) {
     return rt_budget_is_scarce(rt_flight_budget(self->loop, self->topic->account));
 }
@@ -343,7 +349,7 @@ void broker_replicator_forward(struct broker_replicator *self,
     } else if (!replication_schemas_find(&self->schemas, schema, &remote)) {
         self->dropped++;
         replication_schemas_copy(&self->schemas, self->producer, schema);
-    } else if (is_scarce && !replication_memory_take(&self->user, entry.size)) {
+    } else if (is_scarce && !replication_memory_reserve(&self->user, entry.size)) {
         self->dropped++;
     } else {
         client_result result =

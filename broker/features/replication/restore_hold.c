@@ -21,21 +21,21 @@ static int64_t restore_era_of(const struct broker_topic *topic) {
     return offload_custody_is_denied(storage) ? -1 - adopted : adopted;
 }
 
-static bool is_restore_affected(const struct broker_subscription *of) {
+static bool is_affected_by_restore(const struct broker_subscription *of) {
     const int64_t era = restore_era_of(of->topic);
     if (!of->cursor || !era) return false;
     const int64_t finished_ms = offload_custody_finished_ms(of->topic->topics->storage->offload);
     return era < 0 || !finished_ms || managed_cursor_made_ms(of->cursor) < finished_ms;
 }
 
-static bool has_mark(const struct managed_cursor *cursor, const char *name, int64_t era) {
+static bool has_mark_of_era(const struct managed_cursor *cursor, const char *name, int64_t era) {
     int64_t value = 0;
     return cursor && managed_cursor_number(cursor, name, &value) && value == era;
 }
 
 bool replication_hold_decide(struct broker_subscription *cursor, bool is_old) {
     const int64_t era = restore_era_of(cursor->topic);
-    if (!is_restore_affected(cursor) || has_mark(cursor->cursor, HELD, era)) return false;
+    if (!is_affected_by_restore(cursor) || has_mark_of_era(cursor->cursor, HELD, era)) return false;
     if (!is_old) {
         managed_cursor_set_number(cursor->cursor, UNHELD, &era);
         return false;
@@ -49,13 +49,14 @@ bool replication_hold_decide(struct broker_subscription *cursor, bool is_old) {
 
 bool replication_hold_is_undecided(const struct broker_subscription *cursor) {
     const int64_t era = restore_era_of(cursor->topic);
-    return is_restore_affected(cursor) && broker_replication_cluster(cursor) &&
-           !has_mark(cursor->cursor, HELD, era) && !has_mark(cursor->cursor, UNHELD, era);
+    return is_affected_by_restore(cursor) && broker_replication_cluster(cursor) &&
+           !has_mark_of_era(cursor->cursor, HELD, era) &&
+           !has_mark_of_era(cursor->cursor, UNHELD, era);
 }
 
 static bool is_hold_exempt(const struct broker_subscription *subscription) {
-    return !is_restore_affected(subscription) ||
-           has_mark(subscription->cursor, RELEASED, restore_era_of(subscription->topic));
+    return !is_affected_by_restore(subscription) ||
+           has_mark_of_era(subscription->cursor, RELEASED, restore_era_of(subscription->topic));
 }
 
 bool replication_may_be_held(const struct broker_subscription *subscription) {
@@ -74,7 +75,7 @@ static bool is_held_from(const struct broker_subscription *subscription, uint64_
     const int64_t era = restore_era_of(topic);
     if (is_hold_exempt(subscription)) return false;
     for (const struct broker_subscription *at = topic->cursors; at; at = at->hh.next) {
-        if (has_mark(at->cursor, HELD, era) &&
+        if (has_mark_of_era(at->cursor, HELD, era) &&
             ordinal <= broker_ordinal_upto(managed_ledger_spans(topic->log),
                                            replication_cursor_position(at->cursor, HELD)))
             return true;

@@ -33,7 +33,7 @@ bool replication_schemas_find(const struct replication_schemas *self, struct rt_
     return known != NULL;
 }
 
-static void copy_end(struct schema_copy *copy, const char *why) {
+static void schema_copy_end(struct schema_copy *copy, const char *why) {
     struct replication_schemas *owner = copy->owner;
     struct broker_topic *topic = copy->topic;
     rt_free(copy);
@@ -48,25 +48,26 @@ static void version_record(struct schema_copy *copy, struct rt_bytes version) {
     known->size = version.size;
     if (version.size) memcpy(known->remote, version.data, version.size);
     HASH_ADD(hh, copy->owner->known, local, sizeof(known->local), known);
-    copy_end(copy, NULL);
+    schema_copy_end(copy, NULL);
 }
 
-static void on_registered(struct client_schema_call *call, client_result result, const char *why,
-                          struct rt_bytes version) {
+static void on_remote_schema_registered(struct client_schema_call *call, client_result result,
+                                        const char *why, struct rt_bytes version) {
     struct schema_copy *copy = rt_container_of(call, struct schema_copy, call);
     if (result || !copy->owner)
-        return copy_end(copy, why && *why ? why : client_result_text(result));
+        return schema_copy_end(copy, why && *why ? why : client_result_text(result));
     version_record(copy, version);
 }
 
-static void on_read(struct broker_schema_op *op, rt_err err) {
+static void on_local_schema_read(struct broker_schema_op *op, rt_err err) {
     struct schema_copy *copy = rt_container_of(op, struct schema_copy, op);
     if (err || !copy->owner) {
         broker_schema_op_fini(op);
         if (err == RT_ENOTFOUND && copy->owner && copy->owner->passes_deleted)
             return version_record(copy, RT_BYTES(NULL, 0));
-        return copy_end(copy, err == RT_ENOTFOUND ? "the schema of a message was deleted here"
-                                                  : "the schema of a message cannot be read here");
+        return schema_copy_end(copy, err == RT_ENOTFOUND
+                                         ? "the schema of a message was deleted here"
+                                         : "the schema of a message cannot be read here");
     }
     const struct broker_schema *schema = &op->schemas[0];
     struct proto_pulsar_property *properties =
@@ -81,7 +82,7 @@ static void on_read(struct broker_schema_op *op, rt_err err) {
                                              .properties_count = schema->property_count};
     struct broker_topic *topic = copy->topic;
     copy->topic = NULL;
-    copy->call.done = on_registered;
+    copy->call.done = on_remote_schema_registered;
     client_producer_add_schema(copy->producer, &sent, &copy->call);
     rt_free(properties);
     broker_schema_op_fini(op);
@@ -101,7 +102,8 @@ void replication_schemas_copy(struct replication_schemas *self, struct client_pr
     (void)broker_schema_version_read(local, &copy->version);  // checked by schemas_find
     broker_topic_hold(self->topic);
     broker_schema_id(&self->topic->name, &id);
-    broker_schema_get(&copy->registry, &copy->op, rt_buf_bytes(&id), copy->version, on_read);
+    broker_schema_get(&copy->registry, &copy->op, rt_buf_bytes(&id), copy->version,
+                      on_local_schema_read);
     rt_buf_fini(&id);
 }
 

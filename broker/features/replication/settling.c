@@ -39,7 +39,7 @@ struct replication_settling {
          cursor = cursor->hh.next)
 
 // Returns the ordinal up to which all replicators have passed the log; UINT64_MAX: there is none.
-static uint64_t last_sent(const struct broker_topic *topic) {
+static uint64_t last_replicated_ordinal(const struct broker_topic *topic) {
     uint64_t last = UINT64_MAX;
     EACH_CURSOR(cursor, topic) {
         if (broker_replication_cluster(cursor) && broker_subscription_acks(cursor)->done < last)
@@ -49,7 +49,7 @@ static uint64_t last_sent(const struct broker_topic *topic) {
 }
 
 bool replication_has_peers(const struct broker_topic *topic) {
-    return last_sent(topic) != UINT64_MAX;
+    return last_replicated_ordinal(topic) != UINT64_MAX;
 }
 
 // ENDING
@@ -65,7 +65,7 @@ static void query_end(struct query *query, bool is_settled) {
     self->has_failed |= !is_settled;
     if (--self->open) return;
     rt_timer_cancel(&self->timeout);
-    self->settled.arrived = broker_clock_last_copy(topic);
+    self->settled.arrived = broker_clock_last_replicated_ordinal(topic);
     self->done(topic, self->has_failed ? NULL : &self->settled);
     settling_free(self);
     broker_topic_drop(topic);
@@ -98,7 +98,7 @@ static bool position_read(const json_t *object, const char *name, struct proto_m
 }
 
 // If the other cluster has no cursor for this one, it sends nothing.
-static bool has_sent_all(struct query *self, const json_t *stats) {
+static bool remote_has_sent_all(struct query *self, const json_t *stats) {
     struct proto_ml_position sent;
     struct rt_buf name = {0};
     const json_t *cursors = json_object_get(stats, "cursors");
@@ -110,13 +110,13 @@ static bool has_sent_all(struct query *self, const json_t *stats) {
            broker_position_compare(sent, self->end) >= 0;
 }
 
-static void on_reply(struct replication_web_request *request) {
+static void on_internal_stats_reply(struct replication_web_request *request) {
     struct query *self = rt_container_of(request, struct query, request);
     json_t *stats = NULL;
     bool is_read = request->status == 200 &&
                    !rt_json_parse(rt_buf_bytes(&request->answer), &stats, NULL) &&
                    (self->has_looked || position_read(stats, "lastConfirmedEntry", &self->end));
-    bool is_settled = is_read && has_sent_all(self, stats);
+    bool is_settled = is_read && remote_has_sent_all(self, stats);
     json_decref(stats);
     rt_buf_fini(&request->answer);
     self->is_asking = false;
@@ -126,7 +126,7 @@ static void on_reply(struct replication_web_request *request) {
     rt_timer_after(&self->pause, SECOND_LOOK_MS * RT_NS_PER_MS);
 }
 
-static void query_fire(struct rt_timer *pause) {
+static void internal_stats_request(struct rt_timer *pause) {
     struct query *self = rt_container_of(pause, struct query, pause);
     const struct broker_topic *topic = self->all->topic;
     struct rt_bytes space = broker_name_namespace(&topic->name);
@@ -137,7 +137,7 @@ static void query_fire(struct rt_timer *pause) {
     rt_buf_print(&path, "/internalStats");
     rt_buf_append(&path, RT_BYTES("", 1));
     self->is_asking = true;
-    self->request.done = on_reply;
+    self->request.done = on_internal_stats_reply;
     replication_web_request(&self->request, topic->loop, &self->peer->data, "GET",
                             (const char *)path.data, "");
     rt_buf_fini(&path);
@@ -150,7 +150,7 @@ static bool query_add(struct replication_settling *self, const struct broker_sub
     if (!replicator || replicator->standstill.why[0]) return false;
     *query = (struct query){.all = self, .peer = replication_peer_hold(&replicator->user)};
     if (!query->peer) return false;
-    rt_timer_init(&query->pause, self->topic->loop, query_fire, "broker.settling");
+    rt_timer_init(&query->pause, self->topic->loop, internal_stats_request, "broker.settling");
     self->count++;
     return query->peer->data.web_url != NULL;
 }
@@ -170,11 +170,12 @@ struct replication_settling *replication_settling_start(struct broker_topic *top
     uint64_t now_us = broker_stats_now_ms(topic->topics) * 1000,
              skew_us = SKEW_MAX_S * UINT64_C(1000000);
     // A cluster that has received an entry gives all its later entries a newer version.
-    self->settled = (struct replication_settled){
-        .sent = broker_position_of(managed_ledger_spans(topic->log), last_sent(topic)),
-        .time_us = self->count == 1   ? UINT64_MAX
-                   : now_us > skew_us ? now_us - skew_us
-                                      : 0};
+    self->settled =
+        (struct replication_settled){.sent = broker_position_of(managed_ledger_spans(topic->log),
+                                                                last_replicated_ordinal(topic)),
+                                     .time_us = self->count == 1   ? UINT64_MAX
+                                                : now_us > skew_us ? now_us - skew_us
+                                                                   : 0};
     self->open = self->count;
     for (size_t i = 0; i < self->count; i++) rt_timer_after(&self->requests[i].pause, 0);
     rt_timer_init(&self->timeout, topic->loop, timeout_fire, "broker.settling");

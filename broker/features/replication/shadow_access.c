@@ -57,7 +57,7 @@ static void load_refuse(struct broker_topic *topic) {
 static void access_check(struct access *self);
 
 // An error proves nothing: a loaded topic stays, and the check is repeated.
-static void check_end(struct access *self, rt_err err) {
+static void access_check_end(struct access *self, rt_err err) {
     struct broker_topic *topic = self->feature.topic;
     json_decref(self->tenant);
     self->tenant = NULL;
@@ -94,7 +94,7 @@ static void on_namespace_read(struct meta_record_op *op, rt_err err) {
     if (!err) err = broker_decide(&by, &asking).err;
     if (!err || err == RT_EACCESS) self->is_denied = err == RT_EACCESS;
     json_decref(space);
-    check_end(self, err == RT_EACCESS ? RT_OK : err);
+    access_check_end(self, err == RT_EACCESS ? RT_OK : err);
 }
 
 static void policies_read_and_watch(struct access *self, size_t name_size,
@@ -112,7 +112,7 @@ static void on_tenant_read(struct meta_record_op *op, rt_err err) {
     struct access *self = rt_container_of(op, struct access, record);
     if (!err) err = broker_auth_record_parse(op->data, &self->tenant);
     if (self->feature.topic->state == BROKER_TOPIC_CLOSING) err = RT_ECANCELED;
-    if (err && err != RT_ENOTFOUND) return check_end(self, err);
+    if (err && err != RT_ENOTFOUND) return access_check_end(self, err);
     policies_read_and_watch(self, self->source.tenant.size + 1 + self->source.space.size,
                             &self->space_watch, on_namespace_read);
 }
@@ -137,8 +137,8 @@ static void on_namespace_changed(struct meta_client_watch *watch,
     access_check(rt_container_of(watch, struct access, space_watch));
 }
 
-static void on_table_changed(struct broker_tables_watch *watch, enum broker_table_kind kind,
-                             struct rt_bytes space, struct rt_bytes key) {
+static void on_auth_table_changed(struct broker_tables_watch *watch, enum broker_table_kind kind,
+                                  struct rt_bytes space, struct rt_bytes key) {
     if (kind == BROKER_TABLE_OWNERS) return;
     rt_list_each (node, &rt_container_of(watch, struct common, watch)->accesses) {
         struct access *self = rt_container_of(node, struct access, link);
@@ -165,7 +165,7 @@ static void on_partitions_read(struct meta_record_op *op, rt_err err) {
     if (role) self->role = rt_strdup(role);
     json_decref(record);
     self->checks_again = self->role != NULL;
-    check_end(self, err == RT_ENOTFOUND ? RT_OK : err);
+    access_check_end(self, err == RT_ENOTFOUND ? RT_OK : err);
 }
 
 static void partitions_read(struct access *self) {
@@ -231,7 +231,7 @@ static void destroy(struct broker_feature *feature) {
 void broker_shadow_access_start(struct broker_topics *topics, const struct broker_auth *auth) {
     struct common *self = RT_NEW(struct common);
     self->auth = auth;
-    self->watch.changed = on_table_changed;
+    self->watch.changed = on_auth_table_changed;
     rt_list_init(&self->accesses);
     broker_tables_watch(broker_auth_tables(auth), &self->watch);
     broker_common_add(topics, &self->common, &broker_feature_shadow_access);

@@ -21,7 +21,7 @@ struct shadow_send {
     uint64_t ordinal;
 };
 
-static void check_start(struct shadow_replicator *self);
+static void source_check_start(struct shadow_replicator *self);
 
 // THE END
 
@@ -42,14 +42,14 @@ static void entries_drop(struct shadow_replicator *self) {
     self->has_entries = false;
 }
 
-static void on_stopped(struct rt_task *task) {
+static void on_replicator_stopped(struct rt_task *task) {
     struct shadow_replicator *self = rt_container_of(task, struct shadow_replicator, stopped);
     self->producer = NULL;
     replication_peer_drop(self->peer);
     self->peer = NULL;
     self->state = SHADOW_WAITING;
     if (self->is_closing) return maybe_free(self);
-    if (!self->failures) return check_start(self);
+    if (!self->failures) return source_check_start(self);
     rt_timer_backoff(&self->timer, RT_RETRY_SHORT, self->failures);
 }
 
@@ -60,7 +60,7 @@ static void stop(struct shadow_replicator *self) {
     rt_account_wait_cancel(&self->memory_wait);
     entries_drop(self);
     self->is_stale = self->is_reading;
-    rt_task_init(&self->stopped, on_stopped, "broker.shadow_stopped");
+    rt_task_init(&self->stopped, on_replicator_stopped, "broker.shadow_stopped");
     client_producer_close(self->producer, &self->stopped);
 }
 
@@ -79,7 +79,8 @@ static void fail(struct shadow_replicator *self, const char *why) {
 
 // SENDING
 
-static void on_sent(struct client_send *send, client_result result, const struct client_id *id) {
+static void on_entry_sent(struct client_send *send, client_result result,
+                          const struct client_id *id) {
     struct shadow_send *sent = rt_container_of(send, struct shadow_send, send);
     struct shadow_replicator *self = sent->replicator;
     uint64_t ordinal = sent->ordinal;
@@ -102,14 +103,15 @@ static bool entry_send(struct shadow_replicator *self, const struct managed_entr
                                       .is_shadow = true};
     struct shadow_send *sent = RT_NEW(struct shadow_send);
     *sent = (struct shadow_send){.replicator = self, .ordinal = entry->ordinal};
-    client_result result = client_producer_send_entry(self->producer, &copy, &sent->send, on_sent);
+    client_result result =
+        client_producer_send_entry(self->producer, &copy, &sent->send, on_entry_sent);
     if (result) rt_free(sent);
     return result != CLIENT_QUEUE_FULL;
 }
 
-static void copy_continue(struct shadow_replicator *self);
+static void replication_continue(struct shadow_replicator *self);
 
-static void on_scanned(struct managed_scan *scan, rt_err err) {
+static void on_entries_read(struct managed_scan *scan, rt_err err) {
     struct shadow_replicator *self = rt_container_of(scan, struct shadow_replicator, scan);
     self->is_reading = false;
     self->has_entries = scan->read.count > 0;
@@ -119,22 +121,22 @@ static void on_scanned(struct managed_scan *scan, rt_err err) {
     if (self->is_stale) entries_drop(self);
     self->is_stale = false;
     if (self->is_closing) return maybe_free(self);
-    if (!rt_timer_is_armed(&self->timer)) copy_continue(self);
+    if (!rt_timer_is_armed(&self->timer)) replication_continue(self);
 }
 
 static const struct managed_scan_calls scan_calls = {
-    .on_done = on_scanned, .keeps_entries = true, .is_shared = true};
+    .on_done = on_entries_read, .keeps_entries = true, .is_shared = true};
 
 static void on_memory_available(struct rt_account_wait *wait) {
-    copy_continue(rt_container_of(wait, struct shadow_replicator, memory_wait));
+    replication_continue(rt_container_of(wait, struct shadow_replicator, memory_wait));
 }
 
-static void copy_continue(struct shadow_replicator *self) {
+static void replication_continue(struct shadow_replicator *self) {
     uint64_t last = broker_topic_last_readable(self->topic);  // before an open transaction
     if (self->state != SHADOW_STARTED || self->is_reading || self->is_closing) return;
     while (self->has_entries && self->read_at < self->scan.read.count) {
         if (!entry_send(self, &self->scan.read.entries[self->read_at]))
-            return;  // on_capacity follows
+            return;  // on_producer_has_capacity follows
         self->read_at++;
     }
     entries_drop(self);
@@ -149,7 +151,7 @@ static void copy_continue(struct shadow_replicator *self) {
 }
 
 static void on_flush(struct rt_flush *flush) {
-    copy_continue(rt_container_of(flush, struct shadow_replicator, flush));
+    replication_continue(rt_container_of(flush, struct shadow_replicator, flush));
 }
 
 void shadow_replicator_wake(struct shadow_replicator *self) {
@@ -164,25 +166,27 @@ static void last_entry_resend(struct shadow_replicator *self) {
     uint64_t first = broker_ledger_list_first(managed_ledger_spans(self->topic->log)) + 1;
     if (self->is_reading || self->has_entries) return;  // more entries follow
     self->next = self->done < first ? first : self->done;
-    copy_continue(self);
+    replication_continue(self);
 }
 
-static void on_opened(struct client_producer_owner *owner, client_result result, const char *why) {
+static void on_producer_opened(struct client_producer_owner *owner, client_result result,
+                               const char *why) {
     struct shadow_replicator *self = rt_container_of(owner, struct shadow_replicator, events);
     if (result) return fail(self, why && *why ? why : client_result_text(result));
     self->state = SHADOW_STARTED;
     last_entry_resend(self);
 }
 
-static void on_reopened(struct client_producer_owner *owner) {
+static void on_producer_reopened(struct client_producer_owner *owner) {
     last_entry_resend(rt_container_of(owner, struct shadow_replicator, events));
 }
 
-static void on_capacity(struct client_producer_owner *owner) {
-    copy_continue(rt_container_of(owner, struct shadow_replicator, events));
+static void on_producer_has_capacity(struct client_producer_owner *owner) {
+    replication_continue(rt_container_of(owner, struct shadow_replicator, events));
 }
 
-static void on_ended(struct client_producer_owner *owner, client_result result, const char *why) {
+static void on_producer_ended(struct client_producer_owner *owner, client_result result,
+                              const char *why) {
     (void)result;
     fail(rt_container_of(owner, struct shadow_replicator, events), why);
 }
@@ -199,14 +203,16 @@ static void producer_open(struct shadow_replicator *self) {
                                                     .pending_max = QUEUE_COUNT,
                                                     .pending_bytes_max = QUEUE_BYTES,
                                                     .send_timeout_ms = RT_NO_TIMEOUT};
-    self->events = (struct client_producer_owner){
-        .opened = on_opened, .reopened = on_reopened, .has_room = on_capacity, .ended = on_ended};
+    self->events = (struct client_producer_owner){.opened = on_producer_opened,
+                                                  .reopened = on_producer_reopened,
+                                                  .has_room = on_producer_has_capacity,
+                                                  .ended = on_producer_ended};
     self->producer = client_producer_open(self->peer->client, &options, &self->events);
     rt_buf_fini(&name);
 }
 
 // Ends the check. `source` is the source topic that the shadow topic's record names.
-static void check_end(struct shadow_replicator *self, rt_err err, struct rt_bytes source) {
+static void source_check_end(struct shadow_replicator *self, rt_err err, struct rt_bytes source) {
     bool is_ours = !err && shadow_source_is(source, self->topic->name.full);
     rt_arena_fini(&self->arena);
     self->arena = (struct rt_arena){0};
@@ -223,22 +229,22 @@ static void check_end(struct shadow_replicator *self, rt_err err, struct rt_byte
 static void on_partitions_read(struct meta_record_op *op, rt_err err) {
     struct shadow_replicator *self = rt_container_of(op, struct shadow_replicator, record);
     struct rt_buf source = {0};
-    if (!err) broker_partitions_source(op->data, self->topic->name.partition, &source);
-    check_end(self, err, rt_buf_bytes(&source));
+    if (!err) broker_partitions_shadow_source(op->data, self->topic->name.partition, &source);
+    source_check_end(self, err, rt_buf_bytes(&source));
     rt_buf_fini(&source);
 }
 
-static void record_read(struct shadow_replicator *self, bool is_whole,
-                        void (*done)(struct meta_record_op *op, rt_err err)) {
+static void shadow_record_read(struct shadow_replicator *self, bool is_whole,
+                               void (*done)(struct meta_record_op *op, rt_err err)) {
     struct rt_buf path = {0};
     struct broker_name name;
     if (broker_name_parse(rt_bytes_of(self->shadow), &name) || !name.is_persistent)
-        return check_end(self, RT_ENOTFOUND, RT_BYTES(NULL, 0));
+        return source_check_end(self, RT_ENOTFOUND, RT_BYTES(NULL, 0));
     if (is_whole) {
         broker_partitions_path(&name, &path);
     } else {
         rt_buf_print(&path, "/managed-ledgers/");
-        broker_name_managed(&name, &path);
+        broker_name_to_managed_ledger(&name, &path);
     }
     meta_record_read(self->topic->topics->storage->context.records, &self->record,
                      rt_buf_bytes(&path), &self->arena, NULL, done);
@@ -251,22 +257,22 @@ static void on_log_read(struct meta_record_op *op, rt_err err) {
     struct rt_bytes source = {0};
     if (!err) err = shadow_source_of_log(op->data, &self->arena, &source);
     if (!err && !source.size && self->topic->name.partition >= 0 && !self->is_closing)
-        return record_read(self, true, on_partitions_read);
-    check_end(self, err, source);
+        return shadow_record_read(self, true, on_partitions_read);
+    source_check_end(self, err, source);
 }
 
-static void check_start(struct shadow_replicator *self) {
+static void source_check_start(struct shadow_replicator *self) {
     if (self->state != SHADOW_WAITING || self->is_closing || self->is_checking) return;
     self->is_checking = true;
-    record_read(self, false, on_log_read);
+    shadow_record_read(self, false, on_log_read);
 }
 
-static void timer_fire(struct rt_timer *timer) {
+static void on_start_or_resume_due(struct rt_timer *timer) {
     struct shadow_replicator *self = rt_container_of(timer, struct shadow_replicator, timer);
     if (self->state == SHADOW_WAITING)
-        check_start(self);
+        source_check_start(self);
     else
-        copy_continue(self);
+        replication_continue(self);
 }
 
 static void on_client_changed(struct replication_remote_user *user) {
@@ -274,7 +280,7 @@ static void on_client_changed(struct replication_remote_user *user) {
     self->failures = 0;
     if (self->state != SHADOW_WAITING) return stop(self);
     rt_timer_cancel(&self->timer);
-    check_start(self);
+    source_check_start(self);
 }
 
 struct shadow_replicator *shadow_replicator_new(struct broker_topic *topic,
@@ -288,10 +294,10 @@ struct shadow_replicator *shadow_replicator_new(struct broker_topic *topic,
     self->user.changed = on_client_changed;
     rt_list_init(&self->link);
     rt_flush_init(&self->flush, on_flush, "broker.shadow");
-    rt_timer_init(&self->timer, topic->loop, timer_fire, "broker.shadow");
+    rt_timer_init(&self->timer, topic->loop, on_start_or_resume_due, "broker.shadow");
     broker_topic_hold(topic);
     replication_remote_join(remotes, topic->topics->spaces.cluster, &self->user);
-    check_start(self);
+    source_check_start(self);
     return self;
 }
 

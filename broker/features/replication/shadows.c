@@ -22,7 +22,7 @@ void broker_shadows_start(struct broker_topics *topics, const struct broker_conf
     struct common *self = RT_NEW(struct common);
     self->remotes = replication_remotes_new(topics);
     replication_remotes_configure(self->remotes, config);
-    replication_remotes_serve_own(self->remotes, url, url_tls);
+    replication_remotes_set_own_urls(self->remotes, url, url_tls);
     broker_common_add(topics, &self->common, &broker_feature_shadows);
 }
 
@@ -44,7 +44,8 @@ bool broker_shadows_exist(const struct broker_topic *topic) {
 // THE LIST
 
 // The policy names partitioned topics. Each partition of the source topic has its own shadow.
-static void name_print(const struct broker_topic *topic, const json_t *item, struct rt_buf *name) {
+static void shadow_name_print(const struct broker_topic *topic, const json_t *item,
+                              struct rt_buf *name) {
     broker_name_complete(rt_bytes_of(json_string_value(item)), name);
     if (topic->name.partition >= 0) rt_buf_print(name, "-partition-%d", (int)topic->name.partition);
 }
@@ -55,7 +56,7 @@ static bool has_shadow(const struct broker_topic *topic, const json_t *list, con
     bool has = false;
     json_array_foreach(list, i, item) {
         struct rt_buf name = {0};
-        if (json_is_string(item)) name_print(topic, item, &name);
+        if (json_is_string(item)) shadow_name_print(topic, item, &name);
         has |= rt_bytes_equal(rt_buf_bytes(&name), rt_bytes_of(shadow));
         rt_buf_fini(&name);
     }
@@ -66,7 +67,7 @@ static void replicator_add(struct shadows *self, const json_t *item) {
     struct broker_topic *topic = self->feature.topic;
     struct rt_buf name = {0};
     bool is_known = false;
-    name_print(topic, item, &name);
+    shadow_name_print(topic, item, &name);
     rt_list_each (node, &self->replicators) {
         const struct shadow_replicator *known =
             rt_container_of(node, struct shadow_replicator, link);

@@ -6,7 +6,7 @@ enum { READ_COUNT = 100, RANGE_MAX = 100000 };
 
 static void range_read(struct snapshot_search *self, uint64_t last);
 
-static void entry_check(struct managed_scan *scan, const struct managed_entry *entry) {
+static void snapshot_marker_match(struct managed_scan *scan, const struct managed_entry *entry) {
     struct snapshot_search *self = rt_container_of(scan, struct snapshot_search, scan);
     struct broker_entry_facts facts;
     struct replication_marker marker;
@@ -18,7 +18,7 @@ static void entry_check(struct managed_scan *scan, const struct managed_entry *e
     self->found(self, &marker);
 }
 
-static void on_scanned(struct managed_scan *scan, rt_err err) {
+static void on_range_scanned(struct managed_scan *scan, rt_err err) {
     struct snapshot_search *self = rt_container_of(scan, struct snapshot_search, scan);
     bool goes_on = !err && self->topic->state == BROKER_TOPIC_READY;
     if (goes_on && !self->has_found && self->first > self->after + 1)
@@ -29,8 +29,9 @@ static void on_scanned(struct managed_scan *scan, rt_err err) {
 }
 
 static void range_read(struct snapshot_search *self, uint64_t last) {
-    static const struct managed_scan_calls calls = {
-        .on_entry = entry_check, .on_gap = managed_gap_refuse, .on_done = on_scanned};
+    static const struct managed_scan_calls calls = {.on_entry = snapshot_marker_match,
+                                                    .on_gap = managed_gap_refuse,
+                                                    .on_done = on_range_scanned};
     self->first = last - self->after > READ_COUNT ? last - READ_COUNT + 1 : self->after + 1;
     managed_scan_start(&self->scan, self->topic->log, self->first, last, &calls);
 }

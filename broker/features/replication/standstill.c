@@ -9,7 +9,7 @@ enum { REPORTED_AFTER = 3 };
 
 // Stores the reason as printable ASCII. The text may come from the other cluster, and may have been
 // cut within a character.
-static void why_set(struct replication_standstill *self, const char *why) {
+static void reason_set(struct replication_standstill *self, const char *why) {
     if (why == self->why) return;
     snprintf(self->why, sizeof(self->why), "%s", why);
     for (char *at = self->why; *at; at++) {
@@ -19,7 +19,7 @@ static void why_set(struct replication_standstill *self, const char *why) {
 
 void replication_standstill_begin(struct replication_standstill *self, enum replication_side side,
                                   const char *why) {
-    why_set(self, why);
+    reason_set(self, why);
     if (self->was_reported) return;
     self->was_reported = true;
     self->reported_ns = rt_loop_now(self->loop);
@@ -31,7 +31,7 @@ void replication_standstill_fail(struct replication_standstill *self, const char
     if (++self->failures >= REPORTED_AFTER)
         replication_standstill_begin(self, REPLICATION_REMOTE, why);
     else
-        why_set(self, why);
+        reason_set(self, why);
 }
 
 bool replication_standstill_end(struct replication_standstill *self) {

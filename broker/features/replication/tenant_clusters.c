@@ -15,7 +15,7 @@ struct replication_tenant {
 };
 
 // After an error, what was read before stays valid.
-static void on_record(void *owner, const struct meta_record_op *read) {
+static void on_tenant_record_read(void *owner, const struct meta_record_op *read) {
     struct replication_tenant *tenant = owner;
     struct rt_bytes record = read ? read->data : RT_BYTES(NULL, 0);
     if (tenant->is_known && rt_bytes_equal(rt_buf_bytes(&tenant->record), record)) return;
@@ -39,7 +39,7 @@ const struct replication_tenant *replication_tenant_get(struct replication_tenan
                                                         self->topics->storage->context.records,
                                                     .retry = RT_RETRY_NORMAL,
                                                     .owner = tenant,
-                                                    .changed = on_record};
+                                                    .changed = on_tenant_record_read};
     tenant->follower = broker_follower_start(&options, "/admin/policies/", tenant->name);
     return tenant;
 }

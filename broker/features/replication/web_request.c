@@ -4,7 +4,7 @@
 
 enum { TIMEOUT_MS = 15000, ANSWER_SIZE_MAX = 1 << 20 };
 
-static void on_ended(struct rt_task *task) {
+static void on_request_ended(struct rt_task *task) {
     struct replication_web_request *self =
         rt_container_of(task, struct replication_web_request, ending);
     self->done(self);
@@ -13,7 +13,7 @@ static void on_ended(struct rt_task *task) {
 static void request_end(struct replication_web_request *self) {
     rt_free(self->url);
     rt_free(self->body);
-    rt_task_init(&self->ending, on_ended, "broker.replication_web");
+    rt_task_init(&self->ending, on_request_ended, "broker.replication_web");
     if (self->own_credentials)
         client_credentials_close(self->own_credentials, &self->ending);
     else

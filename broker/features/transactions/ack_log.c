@@ -19,7 +19,7 @@ static void fail(struct broker_ack_log *self, rt_err err, const char *why) {
 }
 
 // Called when an operation has ended. Returns false if the log is being closed.
-static bool op_end_is_open(struct broker_ack_log *self) {
+static bool op_end_and_check_open(struct broker_ack_log *self) {
     self->is_busy = false;
     if (self->state != BROKER_ACK_LOG_CLOSED) return true;
     close_continue(self);
@@ -45,7 +45,7 @@ static void damage_report(struct broker_ack_log *self, uint64_t ordinal, rt_err 
     self->has_damage = true;
 }
 
-static void on_entry(struct managed_scan *scan, const struct managed_entry *entry) {
+static void on_replay_entry(struct managed_scan *scan, const struct managed_entry *entry) {
     struct broker_ack_log *self = rt_container_of(scan, struct broker_ack_log, scan);
     struct broker_ack_records records = broker_ack_records_of(rt_slice_bytes(entry->payload));
     struct broker_ack_record record;
@@ -57,7 +57,7 @@ static void on_entry(struct managed_scan *scan, const struct managed_entry *entr
     rt_arena_clear(&self->arena);
 }
 
-static bool on_gap(struct managed_scan *scan, struct managed_gap gap) {
+static bool on_replay_gap(struct managed_scan *scan, struct managed_gap gap) {
     damage_report(rt_container_of(scan, struct broker_ack_log, scan), gap.first, gap.cause);
     return true;
 }
@@ -66,17 +66,19 @@ static bool is_canceled(struct managed_scan *scan) {
     return rt_container_of(scan, struct broker_ack_log, scan)->state == BROKER_ACK_LOG_CLOSED;
 }
 
-static void on_scanned(struct managed_scan *scan, rt_err err) {
+static void on_replay_done(struct managed_scan *scan, rt_err err) {
     struct broker_ack_log *self = rt_container_of(scan, struct broker_ack_log, scan);
     self->next = scan->next;
-    if (!op_end_is_open(self)) return;
+    if (!op_end_and_check_open(self)) return;
     if (err) return fail(self, err, "its records cannot be read");
     open_complete(self, BROKER_ACK_LOG_READY);
 }
 
-static void replay(struct broker_ack_log *self) {
-    static const struct managed_scan_calls scan_calls = {
-        .on_entry = on_entry, .on_gap = on_gap, .is_canceled = is_canceled, .on_done = on_scanned};
+static void replay_start(struct broker_ack_log *self) {
+    static const struct managed_scan_calls scan_calls = {.on_entry = on_replay_entry,
+                                                         .on_gap = on_replay_gap,
+                                                         .is_canceled = is_canceled,
+                                                         .on_done = on_replay_done};
     self->is_busy = true;
     managed_scan_start(&self->scan, self->log, self->next, MANAGED_SCAN_END, &scan_calls);
 }
@@ -86,10 +88,10 @@ static void replay(struct broker_ack_log *self) {
 static void on_cursor_opened(struct managed_cursor_open *open, rt_err err) {
     struct broker_ack_log *self = rt_container_of(open, struct broker_ack_log, cursor_open);
     self->cursor = err ? NULL : open->cursor;
-    if (!op_end_is_open(self)) return;
+    if (!op_end_and_check_open(self)) return;
     if (err) return fail(self, err, open->why.text);
     self->next = managed_cursor_acks(self->cursor)->done + 1;
-    replay(self);
+    replay_start(self);
 }
 
 static void open_cursor(struct broker_ack_log *self) {
@@ -102,71 +104,73 @@ static void open_cursor(struct broker_ack_log *self) {
 
 // Returns the topic that the log records as its owner. Empty if the log's name is unambiguous, or
 // no owner is recorded yet.
-static struct rt_bytes claim_of(const struct broker_ack_log *self) {
+static struct rt_bytes claiming_topic_of(const struct broker_ack_log *self) {
     return managed_ledger_property(self->log, BROKER_ACK_LOG_CLAIM_KEY);
 }
 
-static bool is_foreign(const struct broker_ack_log *self) {
-    return claim_of(self).size && !rt_bytes_equal(claim_of(self), self->topic->name.local);
+static bool is_claimed_by_other_topic(const struct broker_ack_log *self) {
+    return claiming_topic_of(self).size &&
+           !rt_bytes_equal(claiming_topic_of(self), self->topic->name.local);
 }
 
-static void on_claimed(struct managed_op *op, rt_err err) {
+static void on_claim_stored(struct managed_op *op, rt_err err) {
     struct broker_ack_log *self = rt_container_of(op, struct broker_ack_log, op);
-    if (!op_end_is_open(self)) return;
+    if (!op_end_and_check_open(self)) return;
     if (err) return fail(self, err, "its topic cannot be stored");
     open_cursor(self);
 }
 
-static void on_foreign_closed(struct rt_task *task) {
+static void on_other_topics_log_closed(struct rt_task *task) {
     struct broker_ack_log *self = rt_container_of(task, struct broker_ack_log, closing);
     self->log = self->writer.ledger = NULL;
-    if (op_end_is_open(self)) fail(self, RT_EEXIST, "another topic has claimed it meanwhile");
+    if (op_end_and_check_open(self))
+        fail(self, RT_EEXIST, "another topic has claimed it meanwhile");
 }
 
-static void log_claim(struct broker_ack_log *self) {
-    if (is_foreign(self)) {
+static void log_claim_for_topic(struct broker_ack_log *self) {
+    if (is_claimed_by_other_topic(self)) {
         self->is_busy = true;
-        rt_task_init(&self->closing, on_foreign_closed, "broker.ack_log");
+        rt_task_init(&self->closing, on_other_topics_log_closed, "broker.ack_log");
         return managed_ledger_close(self->log, &self->closing);
     }
-    if (claim_of(self).size || self->search.is_separate ||
+    if (claiming_topic_of(self).size || self->search.is_separate ||
         !broker_ack_log_is_ambiguous(self->topic, self->search.subscription))
         return open_cursor(self);
     self->is_busy = true;
     managed_ledger_set_property(self->log, &self->op, RT_BYTES_LITERAL(BROKER_ACK_LOG_CLAIM_KEY),
-                                self->topic->name.local, on_claimed);
+                                self->topic->name.local, on_claim_stored);
 }
 
 static void on_log_opened(struct managed_open *open, rt_err err) {
     struct broker_ack_log *self = rt_container_of(open, struct broker_ack_log, open);
     self->log = self->writer.ledger = err ? NULL : open->ledger;
-    if (!op_end_is_open(self)) return;
+    if (!op_end_and_check_open(self)) return;
     if (err == RT_ENOTFOUND && !self->creates) return open_complete(self, BROKER_ACK_LOG_NONE);
     if (err) return fail(self, err, open->why.text);
-    log_claim(self);
+    log_claim_for_topic(self);
 }
 
 // Another broker has taken over the log, so it owns the topic, too.
-static void on_lost(struct managed_events *events, rt_err err) {
+static void on_log_ownership_lost(struct managed_events *events, rt_err err) {
     struct broker_ack_log *self = rt_container_of(events, struct broker_ack_log, lost);
     (void)err;
     broker_topic_close(self->topic);
 }
 
-static void name_set(struct broker_ack_log *self) {
+static void log_name_set(struct broker_ack_log *self) {
     rt_buf_clear(&self->name);
     broker_ack_log_name(self->topic, self->search.subscription, self->search.is_separate,
                         &self->name);
     rt_buf_append(&self->name, RT_BYTES("", 1));
 }
 
-static void on_found(struct broker_ack_log_search *search, rt_err err) {
+static void on_log_search_done(struct broker_ack_log_search *search, rt_err err) {
     struct broker_ack_log *self = rt_container_of(search, struct broker_ack_log, search);
     struct managed_options options = self->topic->topics->options;
-    if (!op_end_is_open(self)) return;
+    if (!op_end_and_check_open(self)) return;
     if (err) return fail(self, err, "its record cannot be read");
     if (!search->exists && !self->creates) return open_complete(self, BROKER_ACK_LOG_NONE);
-    name_set(self);
+    log_name_set(self);
     options.recipe = broker_topic_ledger_recipe(self->topic);
     options.creates = self->creates;
     options.events = &self->lost;
@@ -185,20 +189,22 @@ static void open_log(struct broker_ack_log *self) {
 static void retry_fire(struct rt_timer *timer) {
     struct broker_ack_log *self = rt_container_of(timer, struct broker_ack_log, retry);
     if (!self->log) return open_log(self);
-    if (!self->cursor) return log_claim(self);
-    replay(self);
+    if (!self->cursor) return log_claim_for_topic(self);
+    replay_start(self);
 }
 
 void broker_ack_log_init(struct broker_ack_log *self, struct broker_topic *topic,
                          const char *subscription, const struct broker_ack_log_events *events) {
     rt_buf_append(&self->subscription, rt_bytes_of(subscription));
     rt_buf_append(&self->subscription, RT_BYTES("", 1));
-    self->search = (struct broker_ack_log_search){
-        .topic = topic, .subscription = (const char *)self->subscription.data, .done = on_found};
+    self->search =
+        (struct broker_ack_log_search){.topic = topic,
+                                       .subscription = (const char *)self->subscription.data,
+                                       .done = on_log_search_done};
     self->events = events;
     self->topic = topic;
-    name_set(self);
-    self->lost.lost = on_lost;
+    log_name_set(self);
+    self->lost.lost = on_log_ownership_lost;
     managed_record_writer_init(&self->writer, topic->loop, &topic->topics->ack_batching);
     rt_timer_init(&self->retry, topic->loop, retry_fire, "broker.ack_log");
 }
@@ -225,7 +231,7 @@ rt_err broker_ack_log_append(struct broker_ack_log *self, const struct broker_ac
     return err;
 }
 
-static void on_trimmed(struct managed_op *op, rt_err err) {
+static void on_log_trimmed(struct managed_op *op, rt_err err) {
     struct broker_ack_log *self = rt_container_of(op, struct broker_ack_log, trim);
     (void)err;  // the next trim deletes them
     self->is_trimming = false;
@@ -237,7 +243,7 @@ void broker_ack_log_trim(struct broker_ack_log *self, uint64_t upto) {
     (void)managed_cursor_ack_upto(self->cursor, upto);
     if (self->is_trimming) return;
     self->is_trimming = true;
-    managed_ledger_trim(self->log, &self->trim, upto, on_trimmed);
+    managed_ledger_trim(self->log, &self->trim, upto, on_log_trimmed);
 }
 
 // CLOSING: the cursor, then the log
@@ -249,7 +255,7 @@ static void on_cursor_closed(struct rt_task *task) {
     close_continue(self);
 }
 
-static void on_deleted(struct managed_op *op, rt_err err) {
+static void on_log_deleted(struct managed_op *op, rt_err err) {
     struct broker_ack_log *self = rt_container_of(op, struct broker_ack_log, op);
     if (err)
         rt_log_warn("broker",
@@ -274,8 +280,8 @@ static void close_continue(struct broker_ack_log *self) {
     if (self->cursor && self->deletes)
         return managed_cursor_delete(self->cursor, NULL, &self->closing);
     if (self->cursor) return managed_cursor_close(self->cursor, &self->closing);
-    if (self->log && self->deletes && !is_foreign(self))
-        return managed_ledger_delete(self->log, &self->op, on_deleted);
+    if (self->log && self->deletes && !is_claimed_by_other_topic(self))
+        return managed_ledger_delete(self->log, &self->op, on_log_deleted);
     if (self->log) return managed_ledger_close(self->log, &self->closing);
     rt_buf_fini(&self->name);
     rt_buf_fini(&self->subscription);

@@ -35,7 +35,7 @@ void broker_ack_log_name(const struct broker_topic *topic, const char *subscript
     }
     rt_buf_print(&local, "__transaction_pending_ack");
     name.local = rt_buf_bytes(&local);
-    broker_name_managed(&name, out);
+    broker_name_to_managed_ledger(&name, out);
     rt_buf_fini(&local);
 }
 
@@ -43,14 +43,14 @@ void broker_ack_log_name(const struct broker_topic *topic, const char *subscript
 
 // Returns the topic that the log records as its owner. Empty if there is none, or if the record is
 // damaged; opening the log reports the damage.
-static struct rt_bytes claim_of(struct rt_bytes stored, struct rt_arena *arena) {
+static struct rt_bytes claiming_topic_of(struct rt_bytes stored, struct rt_arena *arena) {
     struct broker_log_record record;
     if (broker_record_decode(stored, arena, &record)) return (struct rt_bytes){0};
     return broker_record_property(&record.info, BROKER_ACK_LOG_CLAIM_KEY);
 }
 
-static void record_read(struct broker_ack_log_search *self, bool is_separate,
-                        meta_record_done_fn *done) {
+static void log_record_read(struct broker_ack_log_search *self, bool is_separate,
+                            meta_record_done_fn *done) {
     struct rt_buf path = {0};
     rt_buf_print(&path, "/managed-ledgers/");
     broker_ack_log_name(self->topic, self->subscription, is_separate, &path);
@@ -76,17 +76,17 @@ static void on_shared_log_read(struct meta_record_op *op, rt_err err) {
     if ((err && err != RT_ENOTFOUND) ||
         !broker_ack_log_is_ambiguous(self->topic, self->subscription))
         return search_end(self, err);
-    struct rt_bytes claim = err ? (struct rt_bytes){0} : claim_of(op->data, &self->arena);
+    struct rt_bytes claim = err ? (struct rt_bytes){0} : claiming_topic_of(op->data, &self->arena);
     if (claim.size && rt_bytes_equal(claim, self->topic->name.local))
         return search_end(self, RT_OK);
     self->has_unclaimed = self->exists && !claim.size && self->avoids_unclaimed;
     self->is_separate = claim.size || self->has_unclaimed;
     if (self->is_separate) self->exists = false;
-    record_read(self, true, on_separate_log_read);
+    log_record_read(self, true, on_separate_log_read);
 }
 
 void broker_ack_log_search(struct broker_ack_log_search *search) {
     search->exists = search->is_separate = search->has_unclaimed = false;
     search->arena = (struct rt_arena){0};
-    record_read(search, false, on_shared_log_read);
+    log_record_read(search, false, on_shared_log_read);
 }

@@ -71,8 +71,8 @@ struct broker_ack_records broker_ack_records_of(struct rt_bytes entry) {
         false};
 }
 
-static rt_err decode(struct rt_bytes bytes, struct rt_arena *arena,
-                     struct broker_ack_record *record) {
+static rt_err record_decode(struct rt_bytes bytes, struct rt_arena *arena,
+                            struct broker_ack_record *record) {
     struct stored_record stored;
     rt_err err = proto_pb_decode(&record_message, bytes, arena, &stored);
     if (err) return err;
@@ -99,11 +99,12 @@ rt_err broker_ack_records_next(struct broker_ack_records *self, struct rt_arena 
     if (self->is_done) return RT_ENOTFOUND;
     if (!self->is_batch) {
         self->is_done = true;
-        return decode(rt_read_bytes(&self->reader, rt_reader_left(&self->reader)), arena, record);
+        return record_decode(rt_read_bytes(&self->reader, rt_reader_left(&self->reader)), arena,
+                             record);
     }
     while (proto_pb_next(&self->reader, &item)) {
         if (item.number == 1 && item.wire == PROTO_PB_LENGTH)
-            return decode(item.bytes, arena, record);
+            return record_decode(item.bytes, arena, record);
     }
     self->is_done = true;
     return rt_reader_failed(&self->reader) ? RT_EPROTO : RT_ENOTFOUND;

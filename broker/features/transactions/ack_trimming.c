@@ -40,17 +40,17 @@ static void discarding_end(struct broker_ack_trimming *self, rt_err err) {
     if (!self->reset) self->discarded(self, err);  // else a later reset has its turn first
 }
 
-static void on_discarded(struct managed_op *op, rt_err err) {
+static void on_discard_stored(struct managed_op *op, rt_err err) {
     flush_end(op, err, discarding_end);
 }
 
 static void records_discard(struct broker_ack_trimming *self, rt_err err) {
     if (err) return discarding_end(self, err);
     broker_ack_log_trim(self->log, self->discards);
-    cursor_flush(self, self->log->cursor, on_discarded);
+    cursor_flush(self, self->log->cursor, on_discard_stored);
 }
 
-static void on_reset_stored(struct managed_op *op, rt_err err) {
+static void on_cursor_reset_stored(struct managed_op *op, rt_err err) {
     flush_end(op, err, records_discard);
 }
 
@@ -59,7 +59,7 @@ static void discard_start(struct broker_ack_trimming *self) {
     if (!cursor || self->is_flushing) return;
     self->reset = NULL;
     self->discards = self->discards_next;
-    cursor_flush(self, cursor, on_reset_stored);
+    cursor_flush(self, cursor, on_cursor_reset_stored);
 }
 
 void broker_ack_trimming_discard_all(struct broker_ack_trimming *self,
@@ -79,7 +79,7 @@ void broker_ack_trimming_discard_all(struct broker_ack_trimming *self,
 
 // TRIMMING STEP BY STEP
 
-static void steps_trim(struct broker_ack_trimming *self, rt_err err) {
+static void log_trim_to_flushed(struct broker_ack_trimming *self, rt_err err) {
     unsigned done = 0;
     while (!err && done < self->count && self->steps[done].entry <= self->flushed) done++;
     if (!done) return;
@@ -88,8 +88,8 @@ static void steps_trim(struct broker_ack_trimming *self, rt_err err) {
     memmove(self->steps, self->steps + done, self->count * sizeof(self->steps[0]));
 }
 
-static void on_flushed(struct managed_op *op, rt_err err) {
-    flush_end(op, err, steps_trim);
+static void on_cursor_flushed(struct managed_op *op, rt_err err) {
+    flush_end(op, err, log_trim_to_flushed);
 }
 
 void broker_ack_trimming_update(struct broker_ack_trimming *self, struct managed_cursor *cursor) {
@@ -105,5 +105,5 @@ void broker_ack_trimming_update(struct broker_ack_trimming *self, struct managed
     self->steps[self->count++].record = self->logged;
     if (self->is_flushing || self->steps[0].entry > managed_cursor_acks(cursor)->done) return;
     self->flushed = managed_cursor_acks(cursor)->done;
-    cursor_flush(self, cursor, on_flushed);
+    cursor_flush(self, cursor, on_cursor_flushed);
 }

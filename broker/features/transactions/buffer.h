@@ -153,7 +153,7 @@ void broker_txn_preparation_end(struct broker_txn_buffer *self);
 // Reads where the replay starts. Returns false if the topic never had transactions on Geminga.
 bool broker_txn_start_read(const struct broker_topic *topic, uint64_t *start);
 // Reads the highest committed transactions from the property that broker_txn_start_read reads.
-void broker_txn_highest_read(struct broker_txn_buffer *self);
+void broker_txn_highest_committed_read(struct broker_txn_buffer *self);
 // Removes the snapshot of a topic that is being deleted.
 void broker_txn_snapshot_remove(const struct broker_txn_buffer *self);
 

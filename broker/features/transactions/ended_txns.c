@@ -9,13 +9,13 @@ struct broker_ended_txn {
     UT_hash_handle hh;
 };
 
-static void forget(struct broker_ended_txns *self, struct broker_ended_txn *item) {
+static void ended_txn_forget(struct broker_ended_txns *self, struct broker_ended_txn *item) {
     HASH_DEL(self->items, item);
     rt_free(item);
 }
 
 void broker_ended_txns_fini(struct broker_ended_txns *self) {
-    while (self->items) forget(self, self->items);
+    while (self->items) ended_txn_forget(self, self->items);
     broker_txn_watermarks_free(&self->watermarks);
 }
 
@@ -24,7 +24,7 @@ void broker_ended_txns_add(struct broker_ended_txns *self, const struct broker_t
     if (low_watermark >= 0) broker_txn_watermark_raise(&self->watermarks, id->most, low_watermark);
     while (self->items && (HASH_COUNT(self->items) >= ITEMS_MAX ||
                            broker_txn_is_over(self->watermarks, &self->items->id)))
-        forget(self, self->items);
+        ended_txn_forget(self, self->items);
     if (broker_ended_txns_has(self, id)) return;
     struct broker_ended_txn *item = RT_NEW(struct broker_ended_txn);
     item->id = *id;

@@ -23,13 +23,13 @@ struct broker_txn_marker {
     struct rt_list ends;  // struct broker_txn_end
 };
 
-static struct broker_txn_end *end_of(struct rt_list *node) {
+static struct broker_txn_end *end_request_of(struct rt_list *node) {
     return rt_container_of(node, struct broker_txn_end, link);
 }
 
 // MARKERS
 
-static void abort_forgotten(struct broker_txn_buffer *self);
+static void forgotten_txn_abort(struct broker_txn_buffer *self);
 
 static void marker_complete(struct broker_txn_marker *marker, uint64_t ordinal, rt_err err) {
     struct broker_txn_buffer *self = marker->buffer;
@@ -49,13 +49,13 @@ static void marker_complete(struct broker_txn_marker *marker, uint64_t ordinal, 
         self->changes++;
         self->committed += commits;
         self->aborted += !commits;
-        abort_forgotten(self);
+        forgotten_txn_abort(self);
         self->advance(self);
     }
     broker_topic_drop(topic);
 }
 
-static void on_added(struct managed_add *add, rt_err err) {
+static void on_marker_appended(struct managed_add *add, rt_err err) {
     struct broker_txn_marker *marker = rt_container_of(add, struct broker_txn_marker, add);
     if (!err)
         broker_offsets_marker_stored(marker->buffer->feature.topic, marker->end_offset,
@@ -99,7 +99,7 @@ static rt_err marker_store(struct broker_txn_marker *marker) {
     marker->end_offset = broker_offsets_stamp_marker(topic, &bytes);
     struct rt_slice entry = rt_slice_copy(rt_loop_slabs(topic->loop), NULL, rt_buf_bytes(&bytes));
     rt_buf_fini(&bytes);
-    rt_err err = managed_ledger_append(topic->log, &marker->add, entry, on_added);
+    rt_err err = managed_ledger_append(topic->log, &marker->add, entry, on_marker_appended);
     rt_slice_drop(&entry);
     if (err != RT_ECLOSED || !managed_ledger_is_terminated(topic->log)) return err;
     outcome_store(marker);
@@ -134,7 +134,7 @@ static void marker_append(struct broker_txn_buffer *self, struct broker_txn *txn
 
 // Aborts the oldest open transaction if its coordinator has forgotten it. The request to end it was
 // lost, and it would block all later messages.
-static void abort_forgotten(struct broker_txn_buffer *self) {
+static void forgotten_txn_abort(struct broker_txn_buffer *self) {
     if (rt_list_is_empty(&self->open) || self->is_closing) return;
     struct broker_txn *oldest = rt_container_of(self->open.next, struct broker_txn, link);
     if (oldest->marker || !broker_txn_is_over(self->watermarks, &oldest->id)) return;
@@ -158,7 +158,7 @@ static bool needs_marker(const struct broker_txn_buffer *self, const struct brok
     return commits && !broker_name_is_own_log(&self->feature.topic->name);
 }
 
-static void end_handle(struct broker_txn_buffer *self, struct broker_txn_end *end) {
+static void end_request_handle(struct broker_txn_buffer *self, struct broker_txn_end *end) {
     struct broker_txn *txn = broker_txn_get_or_add(self, &end->id);
     if (end->low_watermark >= 0)
         broker_txn_watermark_raise(&self->watermarks, end->id.most, end->low_watermark);
@@ -171,20 +171,21 @@ static void end_handle(struct broker_txn_buffer *self, struct broker_txn_end *en
         broker_txn_maybe_forget(self, txn);
         broker_txn_end_answer(self->feature.topic, end, RT_OK);
     }
-    abort_forgotten(self);
+    forgotten_txn_abort(self);
 }
 
 void broker_txn_buffer_end(struct broker_txn_buffer *self, struct broker_txn_end *end) {
     bool is_first = self->next && !self->known_from;  // replay
     if (is_first || !self->is_known) return rt_list_push_back(&self->waiting, &end->link);
-    end_handle(self, end);
+    end_request_handle(self, end);
 }
 
 void broker_txn_ends_resume(struct broker_txn_buffer *self) {
     struct rt_list waiting;
     rt_list_init(&waiting);
     rt_list_splice(&waiting, &self->waiting);
-    while (!rt_list_is_empty(&waiting)) end_handle(self, end_of(rt_list_pop_front(&waiting)));
+    while (!rt_list_is_empty(&waiting))
+        end_request_handle(self, end_request_of(rt_list_pop_front(&waiting)));
 }
 
 void broker_txn_ends_fail(struct broker_txn_buffer *self) {

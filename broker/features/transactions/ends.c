@@ -1,13 +1,13 @@
 #include "broker/features/transactions/ends.h"
 
-static void end_complete(struct rt_task *task) {
+static void end_request_complete(struct rt_task *task) {
     struct broker_txn_end *end = rt_container_of(task, struct broker_txn_end, task);
     end->done(end, end->err);
 }
 
 void broker_txn_end_answer(struct broker_topic *topic, struct broker_txn_end *end, rt_err err) {
     end->err = err;
-    rt_task_init(&end->task, end_complete, "broker.transaction_end");
+    rt_task_init(&end->task, end_request_complete, "broker.transaction_end");
     rt_defer(topic->loop, &end->task);
 }
 

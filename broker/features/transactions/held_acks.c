@@ -5,7 +5,7 @@
 // WORDS: the bitmap of a partly acknowledged batch, with a set bit for each unacknowledged message.
 // Missing words are all ones, but the bits after the last message are 0.
 
-static uint64_t word_of(const uint64_t *words, size_t count, size_t i) {
+static uint64_t ack_set_word_at(const uint64_t *words, size_t count, size_t i) {
     return i < count ? words[i] : UINT64_MAX;
 }
 
@@ -98,8 +98,8 @@ void broker_held_acks_fini(struct broker_held_acks *self) {
 
 // CONFLICTS
 
-static bool conflicts(const struct broker_held_acks *self, const struct broker_acks *acks,
-                      const struct broker_ack_request *request) {
+static bool request_conflicts(const struct broker_held_acks *self, const struct broker_acks *acks,
+                              const struct broker_ack_request *request) {
     const struct broker_held_entry *entry = entry_find(self, request->ordinal);
     const struct broker_batch_acks *batch = broker_acks_batch(acks, request->ordinal);
     if (!request->ordinal || broker_acks_has(acks, request->ordinal)) return true;
@@ -116,8 +116,8 @@ static bool conflicts(const struct broker_held_acks *self, const struct broker_a
     return false;
 }
 
-static void ack_hold(struct broker_held_acks *self, struct broker_acking_txn *txn,
-                     const struct broker_ack_request *request) {
+static void held_ack_add(struct broker_held_acks *self, struct broker_acking_txn *txn,
+                         const struct broker_ack_request *request) {
     struct broker_held_ack *ack = ack_new(request);
     struct broker_held_entry *entry = entry_find(self, ack->ordinal);
     if (!entry) {
@@ -147,22 +147,23 @@ bool broker_held_acks_add(struct broker_held_acks *self, const struct broker_ack
                           size_t count) {
     struct broker_acking_txn *txn = txn_get_or_add(self, id);
     for (size_t i = 0; i < count; i++) {
-        if (conflicts(self, acks, &requests[i])) {
+        if (request_conflicts(self, acks, &requests[i])) {
             last_acks_undo(self, txn, i);
             return false;
         }
-        ack_hold(self, txn, &requests[i]);
+        held_ack_add(self, txn, &requests[i]);
     }
     return true;
 }
 
 // Whether a cumulative acknowledgement reaches farther than the previous one.
-static bool is_farther(const struct broker_ack_request *request,
-                       const struct broker_held_ack *before) {
+static bool ack_reaches_farther(const struct broker_ack_request *request,
+                                const struct broker_held_ack *before) {
     if (request->ordinal != before->ordinal) return request->ordinal > before->ordinal;
     if (!request->word_count || !before->word_count) return before->word_count > 0;
     for (size_t i = 0; i < before->word_count; i++) {
-        if (before->words[i] & ~word_of(request->words, request->word_count, i)) return true;
+        if (before->words[i] & ~ack_set_word_at(request->words, request->word_count, i))
+            return true;
     }
     return false;
 }
@@ -173,7 +174,7 @@ bool broker_held_acks_add_upto(struct broker_held_acks *self, const struct broke
     struct broker_acking_txn *txn = broker_held_acks_find(self, id);
     if (request->ordinal <= acks->done || (self->cumulative && self->cumulative != txn))
         return false;
-    if (txn && txn->upto && !is_farther(request, txn->upto)) return false;
+    if (txn && txn->upto && !ack_reaches_farther(request, txn->upto)) return false;
     txn = txn_get_or_add(self, id);
     rt_free(txn->upto);
     txn->upto = ack_new(request);
@@ -186,7 +187,7 @@ bool broker_held_acks_add_upto(struct broker_held_acks *self, const struct broke
 // Removes the messages that `ack` has acknowledged.
 static void ack_subtract(struct broker_batch_acks *left, const struct broker_held_ack *ack) {
     for (size_t i = 0; i < left->word_count; i++)
-        left->words[i] &= word_of(ack->words, ack->word_count, i);
+        left->words[i] &= ack_set_word_at(ack->words, ack->word_count, i);
 }
 
 bool broker_held_acks_cover_entry(struct broker_held_acks *self, uint64_t ordinal,
@@ -210,7 +211,8 @@ bool broker_held_acks_cover_entry(struct broker_held_acks *self, uint64_t ordina
     self->left->ordinal = ordinal;
     self->left->word_count = count;
     for (size_t i = 0; i < count; i++)
-        self->left->words[i] = stored ? word_of(stored->words, stored->word_count, i) : UINT64_MAX;
+        self->left->words[i] =
+            stored ? ack_set_word_at(stored->words, stored->word_count, i) : UINT64_MAX;
     if (upto) ack_subtract(self->left, upto);
     for (ack = acks; ack; ack = ack->other) ack_subtract(self->left, ack);
     *left = self->left;

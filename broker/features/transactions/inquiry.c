@@ -29,7 +29,7 @@ void broker_txn_inquiry_arm(const struct broker_topic *topic, struct rt_timer *t
         rt_timer_after(timer, LOOK_MS * RT_NS_PER_MS);
 }
 
-static bool is_due(const struct broker_txn_age *age, uint64_t now_ns) {
+static bool is_inquiry_due(const struct broker_txn_age *age, uint64_t now_ns) {
     if (!age->asked_ns) return now_ns - age->since_ns >= FIRST_MS * RT_NS_PER_MS;
     uint64_t waited_ns = now_ns - age->asked_ns;
     return waited_ns >= (age->asked_ns - age->since_ns) / 2 ||
@@ -49,6 +49,6 @@ void broker_txn_inquire_if_due(const struct broker_topic *topic, const char *sub
                                const struct broker_txn_id *id, struct broker_txn_age *age) {
     uint64_t now_ns = rt_loop_now(topic->loop);
     if (!age->since_ns) age->since_ns = now_ns;
-    if (is_due(age, now_ns) && broker_txn_inquiry_send(topic, subscription, id))
+    if (is_inquiry_due(age, now_ns) && broker_txn_inquiry_send(topic, subscription, id))
         age->asked_ns = now_ns;
 }

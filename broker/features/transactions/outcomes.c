@@ -24,16 +24,16 @@ struct gap {
     uint64_t first, last;  // ordinals; first > last: it is empty
 };
 
-static struct broker_txn_unended *unended_find(const struct broker_txn_unended *table,
-                                               const struct broker_txn_id *id) {
+static struct broker_txn_unended *unended_txn_find(const struct broker_txn_unended *table,
+                                                   const struct broker_txn_id *id) {
     struct broker_txn_unended *item = NULL;
     HASH_FIND(hh, table, id, sizeof(*id), item);
     return item;
 }
 
-static void unended_record(struct broker_txn_unended **table, const struct broker_txn_id *id,
-                           uint64_t ordinal) {
-    struct broker_txn_unended *item = unended_find(*table, id);
+static void unended_txn_record(struct broker_txn_unended **table, const struct broker_txn_id *id,
+                               uint64_t ordinal) {
+    struct broker_txn_unended *item = unended_txn_find(*table, id);
     if (!item) {
         item = RT_NEW(struct broker_txn_unended);
         *item = (struct broker_txn_unended){.id = *id, .first = ordinal};
@@ -42,7 +42,7 @@ static void unended_record(struct broker_txn_unended **table, const struct broke
     if (ordinal < item->first) item->first = ordinal;
 }
 
-static void unended_drop(struct broker_txn_unended **table, struct broker_txn_unended *item) {
+static void unended_txn_remove(struct broker_txn_unended **table, struct broker_txn_unended *item) {
     if (!item) return;
     HASH_DEL(*table, item);
     rt_free(item);
@@ -50,33 +50,34 @@ static void unended_drop(struct broker_txn_unended **table, struct broker_txn_un
 
 void broker_txn_outcome_seek(struct broker_txn_buffer *self, const struct broker_txn_id *id,
                              uint64_t ordinal) {
-    unended_record(&self->sought, id, ordinal);
+    unended_txn_record(&self->sought, id, ordinal);
 }
 
 void broker_txn_outcome_found(struct broker_txn_buffer *self, const struct broker_txn_id *id) {
-    unended_drop(&self->sought, unended_find(self->sought, id));
-    unended_drop(&self->unknown, unended_find(self->unknown, id));
+    unended_txn_remove(&self->sought, unended_txn_find(self->sought, id));
+    unended_txn_remove(&self->unknown, unended_txn_find(self->unknown, id));
 }
 
-static bool is_foreign(const struct broker_txn_unended *item) {
+static bool is_of_other_installation(const struct broker_txn_unended *item) {
     return item->id.most & BROKER_TXN_FOREIGN;
 }
 
 void broker_txn_outcomes_narrow(struct broker_txn_buffer *self) {
     struct broker_txn_unended *item, *next;
     HASH_ITER (hh, self->sought, item, next) {
-        if (item->first > self->unread && !is_foreign(item)) unended_drop(&self->sought, item);
+        if (item->first > self->unread && !is_of_other_installation(item))
+            unended_txn_remove(&self->sought, item);
     }
 }
 
 // Aborts another installation's transactions whose marker was not found. The last entry stands in
 // for the marker, so the outcome is kept as long as the messages.
-static void foreign_abort(struct broker_txn_buffer *self) {
+static void foreign_txns_abort(struct broker_txn_buffer *self) {
     struct managed_ledger *log = self->feature.topic->log;
     uint64_t last = broker_ledger_list_last(managed_ledger_spans(log));
     struct broker_txn_unended *item, *next;
     HASH_ITER (hh, self->sought, item, next) {
-        if (!is_foreign(item) || item->first <= self->unread) continue;
+        if (!is_of_other_installation(item) || item->first <= self->unread) continue;
         managed_ledger_link_chunks(log, item->first, last);
         broker_txn_record_end(self, broker_txn_get_or_add(self, &item->id), false, last);
     }
@@ -84,7 +85,7 @@ static void foreign_abort(struct broker_txn_buffer *self) {
 
 void broker_txn_outcomes_give_up(struct broker_txn_buffer *self) {
     const struct broker_topic *topic = self->feature.topic;
-    foreign_abort(self);
+    foreign_txns_abort(self);
     if (self->sought)
         rt_log_error("broker",
                      "the markers of transactions cannot be read topic=%s count=%u "
@@ -96,14 +97,14 @@ void broker_txn_outcomes_give_up(struct broker_txn_buffer *self) {
                          : "readers stop at their messages; abort-transaction-on-topic or "
                            "autoSkipNonRecoverableData=true gives them up");
     while (self->sought) {
-        unended_record(&self->unknown, &self->sought->id, self->sought->first);
-        unended_drop(&self->sought, self->sought);
+        unended_txn_record(&self->unknown, &self->sought->id, self->sought->first);
+        unended_txn_remove(&self->sought, self->sought);
     }
 }
 
 void broker_txn_outcomes_clear(struct broker_txn_buffer *self) {
-    while (self->sought) unended_drop(&self->sought, self->sought);
-    while (self->unknown) unended_drop(&self->unknown, self->unknown);
+    while (self->sought) unended_txn_remove(&self->sought, self->sought);
+    while (self->unknown) unended_txn_remove(&self->unknown, self->unknown);
     rt_buf_fini(&self->gaps);
 }
 
@@ -143,7 +144,7 @@ void broker_txn_gap_reopen(struct broker_txn_buffer *self, uint64_t ordinal) {
 
 uint64_t broker_txn_outcome_unknown_from(const struct broker_txn_buffer *self,
                                          const struct broker_txn_id *id) {
-    const struct broker_txn_unended *item = unended_find(self->unknown, id);
+    const struct broker_txn_unended *item = unended_txn_find(self->unknown, id);
     return item ? item->first : 0;
 }
 

@@ -19,8 +19,8 @@ struct broker_own_segment {
     struct rt_buf record;  // from reading until the join, and from a plan until it is written
 };
 
-static struct broker_own_segment *find(const struct broker_own_segments *self,
-                                       struct broker_txn_digest digest) {
+static struct broker_own_segment *segment_find(const struct broker_own_segments *self,
+                                               struct broker_txn_digest digest) {
     struct broker_own_segment *segment = NULL;
     HASH_FIND(hh, self->items, &digest, sizeof(digest), segment);
     return segment;
@@ -28,7 +28,7 @@ static struct broker_own_segment *find(const struct broker_own_segments *self,
 
 static struct broker_own_segment *segment_add(struct broker_own_segments *self,
                                               struct broker_txn_digest digest) {
-    struct broker_own_segment *segment = find(self, digest);
+    struct broker_own_segment *segment = segment_find(self, digest);
     if (segment) return segment;
     segment = RT_NEW(struct broker_own_segment);
     segment->digest = digest;
@@ -36,14 +36,14 @@ static struct broker_own_segment *segment_add(struct broker_own_segments *self,
     return segment;
 }
 
-static void forget(struct broker_own_segments *self, struct broker_own_segment *segment) {
+static void segment_forget(struct broker_own_segments *self, struct broker_own_segment *segment) {
     HASH_DEL(self->items, segment);
     rt_buf_fini(&segment->record);
     rt_free(segment);
 }
 
 // Drops the plan, and keeps only the knowledge of which segments are stored.
-static void reset(struct broker_own_segments *self) {
+static void write_plan_reset(struct broker_own_segments *self) {
     for (struct broker_own_segment *at = self->items; at; at = at->hh.next) {
         at->is_named = false;
         rt_buf_fini(&at->record);
@@ -53,7 +53,7 @@ static void reset(struct broker_own_segments *self) {
 
 void broker_own_segments_fini(struct broker_own_segments *self) {
     struct broker_own_segment *segment, *next;
-    HASH_ITER (hh, self->items, segment, next) forget(self, segment);
+    HASH_ITER (hh, self->items, segment, next) segment_forget(self, segment);
     rt_buf_fini(&self->head);
 }
 
@@ -69,7 +69,8 @@ static struct broker_txn_digest digest_of(struct rt_bytes record) {
 
 // READING
 
-static bool key_read(struct rt_bytes key, struct rt_bytes topic, struct broker_txn_digest *digest) {
+static bool segment_key_parse(struct rt_bytes key, struct rt_bytes topic,
+                              struct broker_txn_digest *digest) {
     const struct rt_bytes prefix = RT_BYTES_LITERAL(KEY_PREFIX);
     const size_t dash = prefix.size + (size_t)2 * HALF_DIGITS;
     if (key.size != dash + 1 + topic.size || !rt_bytes_starts_with(key, prefix)) return false;
@@ -82,16 +83,16 @@ static bool key_read(struct rt_bytes key, struct rt_bytes topic, struct broker_t
 void broker_own_segments_add_record(struct broker_own_segments *self, struct rt_bytes topic,
                                     struct rt_bytes key, struct rt_bytes value) {
     struct broker_txn_digest digest;
-    if (!key_read(key, topic, &digest)) return;
+    if (!segment_key_parse(key, topic, &digest)) return;
     struct broker_own_segment *segment = segment_add(self, digest);
-    if (!value.size) return forget(self, segment);
+    if (!value.size) return segment_forget(self, segment);
     const struct broker_txn_digest actual = digest_of(value);
     segment->is_stored = actual.high == digest.high && actual.low == digest.low;
     rt_buf_clear(&segment->record);
     rt_buf_append(&segment->record, value);
 }
 
-static void aborted_append(struct rt_buf *all, const struct broker_txn_snapshot *part) {
+static void aborted_txns_append(struct rt_buf *all, const struct broker_txn_snapshot *part) {
     rt_buf_append(all, RT_BYTES(part->aborted, part->count * sizeof(*part->aborted)));
 }
 
@@ -100,7 +101,7 @@ static bool segment_append(const struct broker_own_segment *segment, struct rt_b
     struct rt_arena arena = {0};
     bool is_good = segment && segment->is_stored &&
                    !broker_txn_snapshot_decode(rt_buf_bytes(&segment->record), &arena, &part);
-    if (is_good) aborted_append(all, &part);
+    if (is_good) aborted_txns_append(all, &part);
     rt_arena_fini(&arena);
     return is_good;
 }
@@ -111,9 +112,9 @@ bool broker_own_segments_join(struct broker_own_segments *self, struct rt_buf *r
     struct broker_txn_head head;
     bool is_head = !broker_txn_head_decode(rt_buf_bytes(record), &arena, &head), has_all = true;
     for (size_t i = 0; is_head && has_all && i < head.count; i++)
-        has_all = segment_append(find(self, head.digests[i]), &all);
+        has_all = segment_append(segment_find(self, head.digests[i]), &all);
     if (is_head && has_all) {
-        aborted_append(&all, &head.rest);
+        aborted_txns_append(&all, &head.rest);
         head.rest.aborted = (const void *)all.data;
         head.rest.count = all.size / sizeof(*head.rest.aborted);
         broker_txn_snapshot_encode(&head.rest, &joined);
@@ -122,7 +123,7 @@ bool broker_own_segments_join(struct broker_own_segments *self, struct rt_buf *r
     }
     rt_buf_fini(&all);
     rt_arena_fini(&arena);
-    reset(self);
+    write_plan_reset(self);
     return has_all;
 }
 
@@ -131,7 +132,7 @@ bool broker_own_segments_join(struct broker_own_segments *self, struct rt_buf *r
 // Returns the number of transactions in the first segment, or 0 if they do not fill one. Segment
 // boundaries depend only on the ids. So later segments stay the same when the first transactions
 // are trimmed, and every owner of the topic cuts the same segments.
-static size_t segment_cut(const struct broker_txn_snapshot *rest, size_t count_max) {
+static size_t first_segment_txn_count(const struct broker_txn_snapshot *rest, size_t count_max) {
     const uint64_t golden = UINT64_C(0x9e3779b97f4a7c15);
     for (size_t i = 0; i < rest->count; i++) {
         const struct broker_txn_id *id = &rest->aborted[i].id;
@@ -142,9 +143,9 @@ static size_t segment_cut(const struct broker_txn_snapshot *rest, size_t count_m
     return 0;
 }
 
-static struct broker_txn_digest segment_plan(struct broker_own_segments *self,
-                                             const struct broker_aborted_txn *aborted,
-                                             size_t count) {
+static struct broker_txn_digest segment_add_to_plan(struct broker_own_segments *self,
+                                                    const struct broker_aborted_txn *aborted,
+                                                    size_t count) {
     const struct broker_txn_snapshot part = {
         .topic = RT_BYTES_LITERAL(""), .last_readable = {-1, -1}, aborted, count};
     struct rt_buf record = {0};
@@ -159,7 +160,7 @@ static struct broker_txn_digest segment_plan(struct broker_own_segments *self,
 
 static size_t segments_count(struct broker_txn_snapshot rest, size_t count_max) {
     size_t segments = 0;
-    for (size_t count; (count = segment_cut(&rest, count_max)); segments++) {
+    for (size_t count; (count = first_segment_txn_count(&rest, count_max)); segments++) {
         rest.aborted += count;
         rest.count -= count;
     }
@@ -171,7 +172,7 @@ bool broker_own_segments_plan(struct broker_own_segments *self,
                               const struct broker_txn_snapshot *snapshot, size_t size_max) {
     size_t bytes_max = size_max / 4 < SEGMENT_BYTES_MAX ? size_max / 4 : SEGMENT_BYTES_MAX;
     size_t count_max = bytes_max / TXN_BYTES_MAX;
-    reset(self);
+    write_plan_reset(self);
     broker_txn_snapshot_encode(snapshot, &self->head);
     if (self->head.size <= size_max || count_max < 2) return false;
     struct broker_txn_head head = {.rest = *snapshot,
@@ -179,8 +180,8 @@ bool broker_own_segments_plan(struct broker_own_segments *self,
     if (head.count * sizeof(*head.digests) > size_max / 2) return false;  // its write fails
     struct broker_txn_digest *digests = rt_alloc_zero(head.count + 1, sizeof(*digests));
     for (size_t i = 0; i < head.count; i++) {
-        size_t count = segment_cut(&head.rest, count_max);
-        digests[i] = segment_plan(self, head.rest.aborted, count);
+        size_t count = first_segment_txn_count(&head.rest, count_max);
+        digests[i] = segment_add_to_plan(self, head.rest.aborted, count);
         head.rest.aborted += count;
         head.rest.count -= count;
     }
@@ -191,15 +192,15 @@ bool broker_own_segments_plan(struct broker_own_segments *self,
     return true;
 }
 
-static bool is_due(const struct broker_own_segments *self,
-                   const struct broker_own_segment *segment) {
+static bool segment_needs_write(const struct broker_own_segments *self,
+                                const struct broker_own_segment *segment) {
     return self->head.size ? segment->is_named && !segment->is_stored : !segment->is_named;
 }
 
 bool broker_own_segments_next(struct broker_own_segments *self, struct rt_bytes topic,
                               struct rt_buf *key, struct rt_bytes *record) {
     struct broker_own_segment *segment = self->items;
-    while (segment && !is_due(self, segment)) segment = segment->hh.next;
+    while (segment && !segment_needs_write(self, segment)) segment = segment->hh.next;
     self->writing = segment;
     if (!segment && !self->head.size) return false;
     if (segment) {
@@ -221,7 +222,7 @@ bool broker_own_segments_on_written(struct broker_own_segments *self) {
         segment->is_stored = true;
         rt_buf_fini(&segment->record);
     } else {
-        forget(self, segment);
+        segment_forget(self, segment);
     }
     return !segment;
 }

@@ -53,19 +53,19 @@ struct broker_ack_ending {
     struct rt_list ends;  // struct broker_txn_end
 };
 
-static struct pending *pending_of(const struct broker_topic *topic) {
+static struct pending *feature_state_of(const struct broker_topic *topic) {
     struct broker_feature *feature = broker_feature_of(topic, &broker_feature_pending_acks);
     return feature ? rt_container_of(feature, struct pending, feature) : NULL;
 }
 
-static struct pending_acks *acks_find(const struct pending *self,
-                                      const struct broker_subscription *subscription) {
+static struct pending_acks *subscription_acks_find(const struct pending *self,
+                                                   const struct broker_subscription *subscription) {
     struct pending_acks *item = NULL;
     if (self) HASH_FIND(hh, self->items, &subscription, sizeof(subscription), item);
     return item;
 }
 
-static const struct broker_ledger_list *spans_of(const struct pending_acks *self) {
+static const struct broker_ledger_list *ledger_list_of(const struct pending_acks *self) {
     return managed_ledger_spans(self->subscription->topic->log);
 }
 
@@ -97,24 +97,25 @@ static void on_ack_stored(struct managed_record *stored, rt_err err) {
 
 // A position whose ledger is not in the topic acknowledges nothing: the ledger was trimmed, or
 // belongs to another topic.
-static struct broker_ack_request request_of(const struct pending_acks *self,
-                                            const struct broker_acked_entry *entry,
-                                            bool is_cumulative) {
-    uint64_t ordinal = is_cumulative ? broker_ordinal_upto(spans_of(self), entry->position)
-                                     : broker_ordinal_of(spans_of(self), entry->position);
-    if (!broker_ledger_list_find(spans_of(self), entry->position.ledger))
-        ordinal = is_cumulative ? broker_ledger_list_first(spans_of(self)) : 0;
-    if (is_cumulative && ordinal <= broker_ledger_list_first(spans_of(self)))
+static struct broker_ack_request ack_request_from_entry(const struct pending_acks *self,
+                                                        const struct broker_acked_entry *entry,
+                                                        bool is_cumulative) {
+    uint64_t ordinal = is_cumulative ? broker_ordinal_upto(ledger_list_of(self), entry->position)
+                                     : broker_ordinal_of(ledger_list_of(self), entry->position);
+    if (!broker_ledger_list_find(ledger_list_of(self), entry->position.ledger))
+        ordinal = is_cumulative ? broker_ledger_list_first(ledger_list_of(self)) : 0;
+    if (is_cumulative && ordinal <= broker_ledger_list_first(ledger_list_of(self)))
         return (struct broker_ack_request){.ordinal = ordinal};
     return (struct broker_ack_request){ordinal, entry->words, entry->word_count, entry->batch_size};
 }
 
-static bool entries_hold(struct pending_acks *self, const struct broker_txn_id *id,
-                         bool is_cumulative, const struct broker_acked_entry *entries,
-                         size_t count) {
+static bool acks_hold_for_txn(struct pending_acks *self, const struct broker_txn_id *id,
+                              bool is_cumulative, const struct broker_acked_entry *entries,
+                              size_t count) {
     const struct broker_acks *acks = broker_subscription_acks(self->subscription);
     struct broker_ack_request *requests = rt_alloc_zero(count + 1, sizeof(*requests));
-    for (size_t i = 0; i < count; i++) requests[i] = request_of(self, &entries[i], is_cumulative);
+    for (size_t i = 0; i < count; i++)
+        requests[i] = ack_request_from_entry(self, &entries[i], is_cumulative);
     bool is_held = is_cumulative ? broker_held_acks_add_upto(&self->held, acks, id, requests)
                                  : broker_held_acks_add(&self->held, acks, id, requests, count);
     for (size_t i = 0; i < count && is_held; i++) {
@@ -130,14 +131,15 @@ static bool entries_hold(struct pending_acks *self, const struct broker_txn_id *
 
 // Takes the held entries away from their consumers, which get them again only if the transaction is
 // aborted.
-static void entries_release(struct pending_acks *self, const struct broker_txn_ack *ack) {
+static void entries_release_from_consumers(struct pending_acks *self,
+                                           const struct broker_txn_ack *ack) {
     struct broker_subscription *subscription = self->subscription;
     for (size_t i = 0; i < ack->count && !ack->is_cumulative; i++) {
-        uint64_t ordinal = broker_ordinal_of(spans_of(self), ack->entries[i].position);
+        uint64_t ordinal = broker_ordinal_of(ledger_list_of(self), ack->entries[i].position);
         const struct broker_batch_acks *left =
             broker_acks_batch(broker_subscription_acks(subscription), ordinal);
         if (broker_held_acks_cover_entry(&self->held, ordinal, &left))
-            broker_subscription_release(subscription, ordinal);
+            broker_subscription_drop_pending(subscription, ordinal);
     }
     broker_subscription_wake(subscription);
 }
@@ -149,10 +151,10 @@ static void ack_handle(struct pending_acks *self, struct broker_txn_ack *ack) {
     if (broker_ended_txns_has(&self->ended, &ack->id))
         return ack_refuse(ack, BROKER_REASON_NOT_ALLOWED, "The transaction has ended");
     if ((txn && txn->ending) ||
-        !entries_hold(self, &ack->id, ack->is_cumulative, ack->entries, ack->count))
+        !acks_hold_for_txn(self, &ack->id, ack->is_cumulative, ack->entries, ack->count))
         return ack_refuse(ack, BROKER_REASON_TXN_CONFLICT,
                           "A message is acknowledged already, or by another transaction");
-    entries_release(self, ack);
+    entries_release_from_consumers(self, ack);
     rt_err err = broker_ack_log_append(&self->log, &record, &ack->stored, on_ack_stored);
     if (err) return ack_reply(ack, err);
     broker_topic_hold(ack->topic);
@@ -177,7 +179,7 @@ static void txn_drop(struct pending_acks *self, struct broker_acking_txn *txn) {
     self->subscription->txn_changes++;
 }
 
-static void items_commit(struct pending_acks *self, const struct broker_acking_txn *txn) {
+static void txn_acks_commit(struct pending_acks *self, const struct broker_acking_txn *txn) {
     struct broker_subscription *subscription = self->subscription;
     const struct broker_held_ack *ack = txn->acks;
     for (; ack; ack = ack->next) {
@@ -197,7 +199,7 @@ static void items_commit(struct pending_acks *self, const struct broker_acking_t
 // Redelivers the entries that no other transaction holds. After a cumulative acknowledgement the
 // client requests redelivery itself. The broker rewinds only for a later consumer that never got
 // the entries.
-static void items_redeliver(struct pending_acks *self, struct broker_acking_txn *txn) {
+static void txn_drop_and_redeliver(struct pending_acks *self, struct broker_acking_txn *txn) {
     struct broker_subscription *subscription = self->subscription;
     size_t count = 0;
     for (const struct broker_held_ack *ack = txn->acks; ack; ack = ack->next) count++;
@@ -209,31 +211,32 @@ static void items_redeliver(struct pending_acks *self, struct broker_acking_txn 
     txn_drop(self, txn);
     // Each batch is returned once, since redeliveries are counted.
     count = rt_sort_unique(ordinals, count, sizeof(*ordinals), rt_order_u64);
-    for (size_t i = 0; i < count; i++) broker_subscription_return(subscription, ordinals[i]);
+    for (size_t i = 0; i < count; i++)
+        broker_subscription_return_withheld(subscription, ordinals[i]);
     rt_free(ordinals);
     if (rewinds) broker_consumer_redeliver(subscription->active, NULL, 0);
     if (rewinds) self->has_passed = false;
 }
 
-static void abort_forgotten(struct pending_acks *self);
+static void forgotten_txn_abort(struct pending_acks *self);
 
-static void on_end_stored(struct managed_record *stored, rt_err err) {
+static void on_txn_end_stored(struct managed_record *stored, rt_err err) {
     struct broker_ack_ending *ending = rt_container_of(stored, struct broker_ack_ending, stored);
     struct pending_acks *self = ending->acks;
     struct broker_topic *topic = self->log.topic;
     if (!err) self->trimming.logged = stored->ordinal;
     ending->txn->ending = NULL;
     if (!err && self->subscription) {
-        if (ending->commits) items_commit(self, ending->txn);
+        if (ending->commits) txn_acks_commit(self, ending->txn);
         if (ending->commits)
             txn_drop(self, ending->txn);
         else
-            items_redeliver(self, ending->txn);
+            txn_drop_and_redeliver(self, ending->txn);
         self->committed += ending->commits;
         self->aborted += !ending->commits;
         if (ending->commits) self->commit_ns += rt_loop_now(topic->loop) - ending->began_ns;
         broker_ack_trimming_update(&self->trimming, self->subscription->cursor);
-        abort_forgotten(self);
+        forgotten_txn_abort(self);
     }
     broker_txn_ends_answer(topic, &ending->ends, err);
     rt_free(ending);
@@ -254,7 +257,7 @@ static void txn_end(struct pending_acks *self, struct broker_acking_txn *txn, bo
     ending->commits = commits;
     ending->began_ns = rt_loop_now(topic->loop);
     rt_list_init(&ending->ends);
-    rt_err err = broker_ack_log_append(&self->log, &record, &ending->stored, on_end_stored);
+    rt_err err = broker_ack_log_append(&self->log, &record, &ending->stored, on_txn_end_stored);
     if (err) {
         rt_free(ending);
         if (end) broker_txn_end_answer(topic, end, err);
@@ -266,7 +269,7 @@ static void txn_end(struct pending_acks *self, struct broker_acking_txn *txn, bo
 }
 
 // Aborts the oldest transaction if its coordinator has forgotten it.
-static void abort_forgotten(struct pending_acks *self) {
+static void forgotten_txn_abort(struct pending_acks *self) {
     struct broker_acking_txn *oldest = self->held.txns;
     if (!oldest || oldest->ending || !broker_txn_is_over(self->ended.watermarks, &oldest->id))
         return;
@@ -285,7 +288,7 @@ static void unknown_txn_end(struct broker_topic *topic, struct broker_txn_end *e
     broker_txn_end_answer(topic, end, RT_OK);
 }
 
-static void end_handle(struct pending_acks *self, struct broker_txn_end *end) {
+static void end_request_handle(struct pending_acks *self, struct broker_txn_end *end) {
     struct broker_acking_txn *txn = broker_held_acks_find(&self->held, &end->id);
     broker_ended_txns_add(&self->ended, &end->id, end->low_watermark);
     if (txn && txn->ending)
@@ -294,7 +297,7 @@ static void end_handle(struct pending_acks *self, struct broker_txn_end *end) {
         txn_end(self, txn, end->commits, end);
     else
         unknown_txn_end(self->subscription->topic, end);
-    abort_forgotten(self);
+    forgotten_txn_abort(self);
 }
 
 static void inquiry_fire(struct rt_timer *timer) {
@@ -315,7 +318,7 @@ static void flush_fail(struct rt_task *task) {
     op->done(op, op->err);
 }
 
-static void on_discarded(struct broker_ack_trimming *trimming, rt_err err) {
+static void on_ack_records_discarded(struct broker_ack_trimming *trimming, rt_err err) {
     struct pending_acks *self = rt_container_of(trimming, struct pending_acks, trimming);
     struct rt_list *node;
     self->is_discarding = false;
@@ -333,7 +336,8 @@ static void on_discarded(struct broker_ack_trimming *trimming, rt_err err) {
 
 void broker_txn_cursor_flush(const struct broker_subscription *subscription, struct managed_op *op,
                              managed_op_done_fn *done) {
-    struct pending_acks *self = acks_find(pending_of(subscription->topic), subscription);
+    struct pending_acks *self =
+        subscription_acks_find(feature_state_of(subscription->topic), subscription);
     if (!self || !self->is_discarding) return managed_cursor_flush(subscription->cursor, op, done);
     *op = (struct managed_op){.done = done};
     rt_list_push_back(&self->flushes, &op->link);
@@ -342,26 +346,27 @@ void broker_txn_cursor_flush(const struct broker_subscription *subscription, str
 // LIFE
 
 // Applies a record during the replay of the log, without appending a new one.
-static void on_record(struct broker_ack_log *log, const struct broker_ack_record *record) {
+static void on_ack_record_replayed(struct broker_ack_log *log,
+                                   const struct broker_ack_record *record) {
     struct pending_acks *self = rt_container_of(log, struct pending_acks, log);
     struct broker_acking_txn *txn = broker_held_acks_find(&self->held, &record->id);
     if (!self->subscription || !self->is_replaying) return;
     // Ignores conflicts: Apache's brokers also log refused acknowledgements, and the replay refuses
     // them again.
     for (size_t i = 0; i < record->count && record->op == BROKER_ACK_OP_ACK; i++)
-        (void)entries_hold(self, &record->id, record->is_cumulative, &record->entries[i], 1);
+        (void)acks_hold_for_txn(self, &record->id, record->is_cumulative, &record->entries[i], 1);
     if (record->op != BROKER_ACK_OP_ACK) broker_ended_txns_add(&self->ended, &record->id, -1);
     if (record->op == BROKER_ACK_OP_ACK || !txn) return;
-    if (record->op == BROKER_ACK_OP_COMMIT) items_commit(self, txn);
+    if (record->op == BROKER_ACK_OP_COMMIT) txn_acks_commit(self, txn);
     txn_drop(self, txn);
 }
 
-static void on_opened(struct broker_ack_log *log) {
+static void on_ack_log_opened(struct broker_ack_log *log) {
     struct pending_acks *self = rt_container_of(log, struct pending_acks, log);
     struct rt_list acks, ends;
     if (!self->is_replaying && log->state == BROKER_ACK_LOG_READY)
         broker_ack_trimming_discard_all(&self->trimming, self->subscription->cursor);
-    if (log->state == BROKER_ACK_LOG_NONE) on_discarded(&self->trimming, RT_OK);
+    if (log->state == BROKER_ACK_LOG_NONE) on_ack_records_discarded(&self->trimming, RT_OK);
     self->is_replaying = false;
     rt_list_init(&acks);
     rt_list_init(&ends);
@@ -370,7 +375,8 @@ static void on_opened(struct broker_ack_log *log) {
     while (!rt_list_is_empty(&acks))
         ack_handle(self, rt_container_of(rt_list_pop_front(&acks), struct broker_txn_ack, link));
     while (!rt_list_is_empty(&ends))
-        end_handle(self, rt_container_of(rt_list_pop_front(&ends), struct broker_txn_end, link));
+        end_request_handle(self,
+                           rt_container_of(rt_list_pop_front(&ends), struct broker_txn_end, link));
     broker_subscription_wake(self->subscription);
 }
 
@@ -383,17 +389,18 @@ static void acks_free(struct broker_ack_trimming *trimming) {
     broker_topic_drop(topic);
 }
 
-static void on_closed(struct broker_ack_log *log) {
+static void on_ack_log_closed(struct broker_ack_log *log) {
     struct pending_acks *self = rt_container_of(log, struct pending_acks, log);
     if (self->deletion) broker_cursor_drop(self->deletion);
     broker_ack_trimming_end(&self->trimming, acks_free);
 }
 
 static struct pending_acks *acks_get_or_create(struct broker_subscription *subscription) {
-    static const struct broker_ack_log_events events = {on_record, on_opened, on_closed, NULL};
+    static const struct broker_ack_log_events events = {on_ack_record_replayed, on_ack_log_opened,
+                                                        on_ack_log_closed, NULL};
     struct broker_topic *topic = subscription->topic;
-    struct pending *feature = pending_of(topic);
-    struct pending_acks *self = acks_find(feature, subscription);
+    struct pending *feature = feature_state_of(topic);
+    struct pending_acks *self = subscription_acks_find(feature, subscription);
     if (self) return self;
     if (!feature) {
         feature = RT_NEW(struct pending);
@@ -406,7 +413,7 @@ static struct pending_acks *acks_get_or_create(struct broker_subscription *subsc
     rt_list_init(&self->flushes);
     rt_timer_init(&self->inquiry, topic->loop, inquiry_fire, "broker.txn_inquiry");
     broker_ack_log_init(&self->log, topic, subscription->name, &events);
-    self->trimming.discarded = on_discarded;
+    self->trimming.discarded = on_ack_records_discarded;
     self->trimming.log = &self->log;
     // NOLINTNEXTLINE(bugprone-multi-level-implicit-pointer-conversion): the key is a pointer
     HASH_ADD(hh, feature->items, subscription, sizeof(subscription), self);
@@ -440,13 +447,13 @@ void broker_txn_end_on_subscription(struct broker_topic *topic, struct rt_bytes 
     struct pending_acks *self = acks_get_or_create(found);
     if (self->log.state != BROKER_ACK_LOG_READY && self->log.state != BROKER_ACK_LOG_NONE)
         return rt_list_push_back(&self->ends, &end->link);
-    end_handle(self, end);
+    end_request_handle(self, end);
 }
 
 // STATISTICS
 
 static struct pending_acks *acks_of(const struct broker_subscription *subscription) {
-    return acks_find(pending_of(subscription->topic), subscription);
+    return subscription_acks_find(feature_state_of(subscription->topic), subscription);
 }
 
 void broker_txn_ack_stats(const struct broker_subscription *subscription,
@@ -474,7 +481,7 @@ bool broker_txn_is_on_subscription(const struct broker_subscription *subscriptio
     const struct pending_acks *self = acks_of(subscription);
     const struct broker_acking_txn *txn = self ? broker_held_acks_find(&self->held, id) : NULL;
     *upto = (struct proto_ml_position){-1, -1};
-    if (txn && txn->upto) *upto = broker_position_of(spans_of(self), txn->upto->ordinal);
+    if (txn && txn->upto) *upto = broker_position_of(ledger_list_of(self), txn->upto->ordinal);
     return txn != NULL;
 }
 
@@ -522,7 +529,7 @@ struct search {
     struct rt_buf name;  // of the subscription, which may be closed during the search
 };
 
-static void on_found(struct broker_ack_log_search *base, rt_err err) {
+static void on_ack_log_search_done(struct broker_ack_log_search *base, rt_err err) {
     struct search *search = rt_container_of(base, struct search, base);
     struct broker_topic *topic = search->topic;
     struct broker_subscription *subscription =
@@ -545,15 +552,17 @@ static void on_subscription_open(struct broker_subscription *subscription) {
     struct search *search = RT_NEW(struct search);
     search->topic = topic;
     rt_buf_append(&search->name, RT_BYTES(subscription->name, strlen(subscription->name) + 1));
-    search->base = (struct broker_ack_log_search){
-        .topic = topic, .subscription = (const char *)search->name.data, .done = on_found};
+    search->base = (struct broker_ack_log_search){.topic = topic,
+                                                  .subscription = (const char *)search->name.data,
+                                                  .done = on_ack_log_search_done};
     broker_topic_hold(topic);
     broker_ack_log_search(&search->base);
 }
 
 // Discards the log, since earlier commits would acknowledge entries that are to be delivered again.
 static void on_cursor_reset(struct broker_subscription *subscription) {
-    struct pending_acks *self = acks_find(pending_of(subscription->topic), subscription);
+    struct pending_acks *self =
+        subscription_acks_find(feature_state_of(subscription->topic), subscription);
     if (!self || self->log.state == BROKER_ACK_LOG_NONE) return;
     self->is_replaying = false;
     self->is_discarding = true;
@@ -563,13 +572,13 @@ static void on_cursor_reset(struct broker_subscription *subscription) {
 
 static void before_subscription_close(struct broker_subscription *subscription, bool deletes) {
     struct broker_topic *topic = subscription->topic;
-    struct pending *feature = pending_of(topic);
-    struct pending_acks *self = acks_find(feature, subscription);
+    struct pending *feature = feature_state_of(topic);
+    struct pending_acks *self = subscription_acks_find(feature, subscription);
     if (!self) return;
     HASH_DEL(feature->items, self);
     self->subscription = NULL;
     rt_timer_cancel(&self->inquiry);
-    on_discarded(&self->trimming, RT_ECLOSED);
+    on_ack_records_discarded(&self->trimming, RT_ECLOSED);
     if (deletes) self->deletion = broker_cursor_hold(subscription);
     broker_topic_hold(topic);
     while (!rt_list_is_empty(&self->acks))
@@ -593,18 +602,18 @@ static bool limit_trim(struct broker_feature *feature, uint64_t *consumed) {
     return true;
 }
 
-static bool pending_wait(const struct broker_feature *feature,
-                         const struct broker_subscription *subscription) {
-    const struct pending_acks *self =
-        acks_find(rt_container_of(feature, const struct pending, feature), subscription);
+static bool is_replaying_acks(const struct broker_feature *feature,
+                              const struct broker_subscription *subscription) {
+    const struct pending_acks *self = subscription_acks_find(
+        rt_container_of(feature, const struct pending, feature), subscription);
     return self && self->is_replaying;
 }
 
-static bool pending_hold(struct broker_feature *feature,
-                         const struct broker_subscription *subscription, uint64_t ordinal,
-                         const struct broker_batch_acks **left) {
+static bool is_entry_held_by_txn(struct broker_feature *feature,
+                                 const struct broker_subscription *subscription, uint64_t ordinal,
+                                 const struct broker_batch_acks **left) {
     struct pending_acks *self =
-        acks_find(rt_container_of(feature, struct pending, feature), subscription);
+        subscription_acks_find(rt_container_of(feature, struct pending, feature), subscription);
     if (!self || !self->held.txns || !broker_held_acks_cover_entry(&self->held, ordinal, left))
         return false;
     self->has_passed |= self->held.cumulative != NULL;
@@ -619,6 +628,6 @@ const struct broker_feature_kind broker_feature_pending_acks = {
     .on_cursor_reset = on_cursor_reset,
     .destroy = destroy,
     .limit_trim = limit_trim,
-    .is_dispatch_paused = pending_wait,
-    .is_entry_withheld = pending_hold,
+    .is_dispatch_paused = is_replaying_acks,
+    .is_entry_withheld = is_entry_held_by_txn,
 };

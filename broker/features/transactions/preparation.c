@@ -33,7 +33,7 @@ static struct broker_snapshots *snapshots_of(const struct broker_txn_buffer *sel
     return common ? rt_container_of(common, struct broker_snapshots, common) : NULL;
 }
 
-static const struct broker_ledger_list *spans_of(const struct broker_txn_buffer *self) {
+static const struct broker_ledger_list *ledger_list_of(const struct broker_txn_buffer *self) {
     return managed_ledger_spans(self->feature.topic->log);
 }
 
@@ -45,14 +45,14 @@ struct broker_txn_call {
     struct broker_txn_buffer *buffer;  // NULL: the topic was closed
 };
 
-static struct broker_txn_call *call_new(struct broker_txn_buffer *self) {
+static struct broker_txn_call *snapshot_call_new(struct broker_txn_buffer *self) {
     self->call = RT_NEW(struct broker_txn_call);
     self->call->buffer = self;
     return self->call;
 }
 
 // Frees the call, and returns its buffer, or NULL if the topic was closed.
-static struct broker_txn_buffer *call_end(struct broker_txn_call *call) {
+static struct broker_txn_buffer *snapshot_call_end(struct broker_txn_call *call) {
     struct broker_txn_buffer *self = call->buffer;
     if (self) self->call = NULL;
     broker_own_segments_fini(&call->get.segments);
@@ -78,7 +78,7 @@ static void prepare_resume(struct broker_txn_buffer *self) {
 
 // THE PROPERTY
 
-static void on_start_saved(struct managed_op *op, rt_err err) {
+static void on_replay_start_saved(struct managed_op *op, rt_err err) {
     struct broker_txn_buffer *self = rt_container_of(op, struct broker_txn_buffer, op);
     if (err)
         rt_log_warn("broker", "the start of transactions was not stored topic=%s err=%s",
@@ -92,10 +92,10 @@ static void on_start_saved(struct managed_op *op, rt_err err) {
     prepare_resume(self);
 }
 
-static void start_save(struct broker_txn_buffer *self) {
+static void replay_start_save(struct broker_txn_buffer *self) {
     struct broker_topic *topic = self->feature.topic;
     self->saved = broker_topic_last_readable(topic);
-    const struct proto_ml_position position = broker_position_of(spans_of(self), self->saved);
+    const struct proto_ml_position position = broker_position_of(ledger_list_of(self), self->saved);
     if (!self->known_from) self->known_from = self->saved + 1;
     rt_buf_clear(&self->start);
     rt_buf_print(&self->start, "%" PRId64 ":%" PRId64, position.ledger, position.entry);
@@ -103,7 +103,7 @@ static void start_save(struct broker_txn_buffer *self) {
          mark = mark->hh.next)
         rt_buf_print(&self->start, ",%" PRIu64 ":%" PRId64, mark->coordinator, mark->low);
     managed_ledger_set_property(topic->log, &self->op, rt_bytes_of(start_key),
-                                rt_buf_bytes(&self->start), on_start_saved);
+                                rt_buf_bytes(&self->start), on_replay_start_saved);
 }
 
 bool broker_txn_was_used(const struct broker_topic *topic) {
@@ -121,7 +121,7 @@ bool broker_txn_start_read(const struct broker_topic *topic, uint64_t *start) {
     return true;
 }
 
-void broker_txn_highest_read(struct broker_txn_buffer *self) {
+void broker_txn_highest_committed_read(struct broker_txn_buffer *self) {
     struct rt_arena arena = {0};
     const char *at =
         rt_arena_text(&arena, managed_ledger_property(self->feature.topic->log, start_key));
@@ -140,7 +140,7 @@ void broker_txn_highest_read(struct broker_txn_buffer *self) {
 
 // Applies a snapshot, and returns the ordinal from which the log has to be replayed.
 static uint64_t snapshot_apply(struct broker_txn_buffer *self, struct rt_bytes record) {
-    const struct broker_ledger_list *spans = spans_of(self);
+    const struct broker_ledger_list *spans = ledger_list_of(self);
     struct broker_txn_snapshot snapshot;
     struct rt_arena arena = {0};
     uint64_t first = broker_ledger_list_first(spans) + 1;
@@ -171,17 +171,17 @@ static void segments_adopt(struct broker_txn_buffer *self, struct broker_snapsho
     get->segments = (struct broker_own_segments){0};
 }
 
-static void on_snapshot(struct broker_snapshot_get *get, rt_err err, struct rt_bytes record) {
+static void on_snapshot_read(struct broker_snapshot_get *get, rt_err err, struct rt_bytes record) {
     struct broker_txn_call *call = rt_container_of(get, struct broker_txn_call, get);
     bool is_unknown = err && err != RT_ENOTFOUND && err != RT_EUNSUPPORTED;
     if (call->buffer && !is_unknown) segments_adopt(call->buffer, get);
-    struct broker_txn_buffer *self = call_end(call);
+    struct broker_txn_buffer *self = snapshot_call_end(call);
     if (!self) return;
     if (is_unknown && !self->is_known && !self->is_taken_over && ++self->searches < SEARCHES_MAX) {
         rt_timer_retry(&self->preparation, RT_RETRY_NORMAL);
         return prepare_resume(self);
     }
-    uint64_t first = broker_ledger_list_first(spans_of(self)) + 1;
+    uint64_t first = broker_ledger_list_first(ledger_list_of(self)) + 1;
     self->was_searched = true;
     self->needs_aborts = self->is_taken_over = false;
     broker_topic_wake(self->feature.topic);
@@ -200,14 +200,14 @@ static void on_snapshot(struct broker_snapshot_get *get, rt_err err, struct rt_b
 
 static void snapshot_get(struct broker_txn_buffer *self) {
     struct broker_snapshots *snapshots = snapshots_of(self);
-    struct broker_txn_call *call = call_new(self);
-    call->get.done = on_snapshot;
-    if (!snapshots) return on_snapshot(&call->get, RT_EUNSUPPORTED, RT_BYTES(NULL, 0));
+    struct broker_txn_call *call = snapshot_call_new(self);
+    call->get.done = on_snapshot_read;
+    if (!snapshots) return on_snapshot_read(&call->get, RT_EUNSUPPORTED, RT_BYTES(NULL, 0));
     // An empty log has no transactions, so this skips the search, which would read all snapshots of
     // the namespace.
-    if (!self->has_start &&
-        broker_ledger_list_first(spans_of(self)) == broker_ledger_list_last(spans_of(self)))
-        return on_snapshot(&call->get, RT_ENOTFOUND, RT_BYTES(NULL, 0));
+    if (!self->has_start && broker_ledger_list_first(ledger_list_of(self)) ==
+                                broker_ledger_list_last(ledger_list_of(self)))
+        return on_snapshot_read(&call->get, RT_ENOTFOUND, RT_BYTES(NULL, 0));
     broker_snapshot_get(snapshots, self->feature.topic, &call->get);
 }
 
@@ -228,27 +228,28 @@ static int marker_compare(const void *a, const void *b) {
     return order ? order : memcmp(&one->id, &other->id, sizeof(one->id));
 }
 
-static void on_put(struct broker_snapshot_put *put, bool is_stored);
+static void on_snapshot_part_written(struct broker_snapshot_put *put, bool is_stored);
 
 // Starts the next write of the snapshot. Returns false if it needs no more.
-static bool put_next(struct broker_txn_buffer *self) {
+static bool snapshot_write_next(struct broker_txn_buffer *self) {
     const struct broker_topic *topic = self->feature.topic;
     struct rt_buf key = {0};
     struct rt_bytes record;
     if (!broker_own_segments_next(&self->segments, topic->name.full, &key, &record)) return false;
-    struct broker_txn_call *call = call_new(self);
-    call->put.done = on_put;
+    struct broker_txn_call *call = snapshot_call_new(self);
+    call->put.done = on_snapshot_part_written;
     broker_snapshot_put(snapshots_of(self), topic, rt_buf_bytes(&key), record, &call->put);
     rt_buf_fini(&key);
     return true;
 }
 
-static void on_put(struct broker_snapshot_put *put, bool is_stored) {
-    struct broker_txn_buffer *self = call_end(rt_container_of(put, struct broker_txn_call, put));
+static void on_snapshot_part_written(struct broker_snapshot_put *put, bool is_stored) {
+    struct broker_txn_buffer *self =
+        snapshot_call_end(rt_container_of(put, struct broker_txn_call, put));
     if (!self) return;
     if (is_stored && broker_own_segments_on_written(&self->segments))
         self->snapshot_ms = broker_stats_now_ms(self->feature.topic->topics);
-    if (is_stored && put_next(self)) return;
+    if (is_stored && snapshot_write_next(self)) return;
     self->has_put = true;  // or has tried to: this broker does not need it
     prepare_resume(self);
 }
@@ -268,24 +269,25 @@ static void snapshot_put(struct broker_txn_buffer *self) {
         rt_alloc_zero(HASH_COUNT(self->items) + 1, sizeof(*aborted));
     for (; txn; txn = txn->hh.next) {
         uint64_t marker = txn->state == BROKER_TXN_ABORTED ? txn->end : txn->former_abort;
-        if (marker <= broker_ledger_list_first(spans_of(self))) continue;
+        if (marker <= broker_ledger_list_first(ledger_list_of(self))) continue;
         aborted[count++] =
-            (struct broker_aborted_txn){txn->id, broker_position_of(spans_of(self), marker)};
+            (struct broker_aborted_txn){txn->id, broker_position_of(ledger_list_of(self), marker)};
     }
     qsort(aborted, count, sizeof(*aborted), marker_compare);
     const struct broker_txn_snapshot snapshot = {
         .topic = topic->name.full,
-        .last_readable = broker_position_of(spans_of(self), broker_txn_outcomes_known_upto(self)),
+        .last_readable =
+            broker_position_of(ledger_list_of(self), broker_txn_outcomes_known_upto(self)),
         .aborted = aborted,
         .count = count};
     bool has_segments =
         broker_own_segments_plan(&self->segments, &snapshot, record_size_max(topic));
     self->segmented_from =
-        has_segments && count ? broker_ordinal_upto(spans_of(self), aborted[0].marker) : 0;
+        has_segments && count ? broker_ordinal_upto(ledger_list_of(self), aborted[0].marker) : 0;
     self->changes = 0;
     self->put_ns = rt_loop_now(topic->loop);
     rt_free(aborted);
-    (void)put_next(self);
+    (void)snapshot_write_next(self);
 }
 
 void broker_txn_snapshot_remove(const struct broker_txn_buffer *self) {
@@ -323,8 +325,9 @@ static bool next_op_choose(struct broker_txn_buffer *self,
     }
     self->is_known = true;
     if (self->is_complete && self->known_from) self->known_from = 1;
-    *run = (self->is_wanted && !self->has_start) || self->moves_start ? start_save : snapshot_put;
-    return *run == start_save || (self->is_complete && (needs_snapshot || is_due));
+    *run = (self->is_wanted && !self->has_start) || self->moves_start ? replay_start_save
+                                                                      : snapshot_put;
+    return *run == replay_start_save || (self->is_complete && (needs_snapshot || is_due));
 }
 
 void broker_txn_buffer_advance(struct broker_txn_buffer *self) {

@@ -42,7 +42,7 @@ static void stored_outcomes_apply(struct broker_txn_buffer *self) {
 
 // Adjusts the end of the replay. If an unreadable entry leaves an outcome in doubt, the replay goes
 // on until it finds the marker, since commits after the range may have been forgotten.
-static void range_adjust(struct broker_txn_buffer *self) {
+static void replay_end_adjust(struct broker_txn_buffer *self) {
     if (self->end < self->known_from && self->next > self->end) {
         broker_txn_outcomes_narrow(self);
         self->end = broker_ledger_list_last(managed_ledger_spans(self->feature.topic->log));
@@ -53,7 +53,7 @@ static void range_adjust(struct broker_txn_buffer *self) {
 static void replay_continue(struct broker_txn_buffer *self) {
     struct broker_topic *topic = self->feature.topic;
     if (self->is_closing) self->next = 0;
-    if (self->next && self->known_from) range_adjust(self);
+    if (self->next && self->known_from) replay_end_adjust(self);
     if (self->next && self->next <= self->end) return scan_start(self);
     if (self->next) self->known_from = self->from;
     if (self->next) self->replayed_ms = broker_stats_now_ms(topic->topics);
@@ -69,7 +69,7 @@ static void replay_continue(struct broker_txn_buffer *self) {
 // Skips an entry that cannot be read: it is damaged in all copies, or its whole ledger is in tiered
 // storage. If it was a marker, its transaction stays open or has an unknown outcome (outcomes.c)
 // until it is ended again.
-static void unreadable_skip(struct broker_txn_buffer *self, uint64_t first, rt_err err) {
+static void unreadable_entry_skip(struct broker_txn_buffer *self, uint64_t first, rt_err err) {
     const struct broker_ledger_list *spans = managed_ledger_spans(self->feature.topic->log);
     const struct proto_ml_position position = broker_position_of(spans, first);
     const struct broker_ledger_span *span = broker_ledger_list_find(spans, position.ledger);
@@ -89,10 +89,10 @@ static void unreadable_skip(struct broker_txn_buffer *self, uint64_t first, rt_e
 }
 
 // Missing entries that were not trimmed are lost, and so are any markers among them.
-static bool on_gap(struct managed_scan *scan, struct managed_gap gap) {
+static bool on_replay_gap(struct managed_scan *scan, struct managed_gap gap) {
     struct broker_txn_buffer *self = rt_container_of(scan, struct broker_txn_buffer, scan);
     if (gap.cause != RT_ENOTFOUND) {
-        unreadable_skip(self, gap.first, gap.cause);
+        unreadable_entry_skip(self, gap.first, gap.cause);
     } else if (!managed_ledger_has_dropped(self->feature.topic->log, gap.last)) {
         broker_txn_gap_add(self, gap.first, gap.last);
         if (gap.last > self->unread) self->unread = gap.last;
@@ -101,7 +101,7 @@ static bool on_gap(struct managed_scan *scan, struct managed_gap gap) {
 }
 
 // Messages before `known_from` belong to transactions that have ended, so they open none.
-static void on_entry(struct managed_scan *scan, const struct managed_entry *entry) {
+static void on_replay_entry(struct managed_scan *scan, const struct managed_entry *entry) {
     struct broker_txn_buffer *self = rt_container_of(scan, struct broker_txn_buffer, scan);
     struct broker_entry_facts facts;
     bool is_early = self->known_from != 0;
@@ -125,7 +125,7 @@ static void on_entry(struct managed_scan *scan, const struct managed_entry *entr
     }
 }
 
-static void on_scanned(struct managed_scan *scan, rt_err err) {
+static void on_replay_scan_done(struct managed_scan *scan, rt_err err) {
     struct broker_txn_buffer *self = rt_container_of(scan, struct broker_txn_buffer, scan);
     struct broker_topic *topic = self->feature.topic;
     self->next = scan->next;
@@ -140,7 +140,7 @@ static void on_scanned(struct managed_scan *scan, rt_err err) {
 
 static void scan_start(struct broker_txn_buffer *self) {
     static const struct managed_scan_calls scan_calls = {
-        .on_entry = on_entry, .on_gap = on_gap, .on_done = on_scanned};
+        .on_entry = on_replay_entry, .on_gap = on_replay_gap, .on_done = on_replay_scan_done};
     broker_topic_hold(self->feature.topic);
     managed_scan_start(&self->scan, self->feature.topic->log, self->next, MANAGED_SCAN_END,
                        &scan_calls);

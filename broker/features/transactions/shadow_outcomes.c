@@ -56,7 +56,7 @@ static void txn_end(struct outcomes *self, struct open_txn *txn, bool commits) {
 }
 
 // Returns the ledger that a property of the source names; -1: none.
-static int64_t source_ledger(const struct outcomes *self, const char *key) {
+static int64_t ledger_in_source_property(const struct outcomes *self, const char *key) {
     const struct proto_ml_info *source = managed_ledger_stored(self->feature.topic->log);
     int64_t ledger;
     return proto_decimal_read(broker_record_property(source, key), &ledger) ? ledger : -1;
@@ -66,7 +66,7 @@ static void entry_apply(struct outcomes *self, const struct managed_entry *entry
     struct broker_entry_facts facts;
     struct open_txn *txn = NULL;
     if (broker_entry_facts(rt_slice_bytes(entry->payload), &facts) || !facts.has_txn) return;
-    if (entry->position.ledger <= source_ledger(self, BROKER_TXN_RESTORED_KEY))
+    if (entry->position.ledger <= ledger_in_source_property(self, BROKER_TXN_RESTORED_KEY))
         facts.txn.most |= BROKER_TXN_FOREIGN;
     HASH_FIND(hh, self->open, &facts.txn, sizeof(facts.txn), txn);
     const bool commits = facts.marker == BROKER_TXN_COMMIT_MARKER;
@@ -95,7 +95,7 @@ static void stored_outcomes_apply(struct outcomes *self) {
 
 // Ends the transactions that another installation has left open, since no marker will follow. Does
 // not abort one whose commit may be an unreadable entry.
-static void foreign_end(struct outcomes *self) {
+static void foreign_txns_end(struct outcomes *self) {
     const struct broker_topic *topic = self->feature.topic;
     struct open_txn *txn, *next;
     HASH_ITER (hh, self->open, txn, next) {
@@ -109,13 +109,14 @@ static void foreign_end(struct outcomes *self) {
     }
 }
 
-static enum broker_dispatch_decision known_decision(const struct outcomes *self, uint64_t ordinal) {
+static enum broker_dispatch_decision decision_from_known_outcomes(const struct outcomes *self,
+                                                                  uint64_t ordinal) {
     if (broker_ordinal_set_has(&self->aborted, ordinal)) return BROKER_DISPATCH_SKIP;
     return broker_ordinal_set_has(&self->committed, ordinal) ? BROKER_DISPATCH_SEND
                                                              : BROKER_DISPATCH_WAIT;
 }
 
-static bool is_at_end(const struct outcomes *self) {
+static bool has_scanned_whole_log(const struct outcomes *self) {
     return self->scan.next >
            broker_ledger_list_last(managed_ledger_spans(self->feature.topic->log));
 }
@@ -123,7 +124,8 @@ static bool is_at_end(const struct outcomes *self) {
 static void on_entry(struct managed_scan *scan, const struct managed_entry *entry) {
     struct outcomes *self = rt_container_of(scan, struct outcomes, scan);
     entry_apply(self, entry);
-    if (known_decision(self, self->wanted) != BROKER_DISPATCH_WAIT) managed_scan_pause(scan);
+    if (decision_from_known_outcomes(self, self->wanted) != BROKER_DISPATCH_WAIT)
+        managed_scan_pause(scan);
 }
 
 // If a damaged entry is a marker, its transaction stays without an outcome, and readers wait.
@@ -159,16 +161,17 @@ static void scan_reset(struct outcomes *self, uint64_t first) {
 
 static bool is_rescan_due(const struct outcomes *self, uint64_t ordinal) {
     const uint64_t age_ns = rt_loop_now(self->feature.topic->loop) - self->unread_ns;
-    return ordinal <= self->unread && is_at_end(self) && age_ns >= RESCAN_MS * RT_NS_PER_MS;
+    return ordinal <= self->unread && has_scanned_whole_log(self) &&
+           age_ns >= RESCAN_MS * RT_NS_PER_MS;
 }
 
 // Returns whether the entry's transaction cannot end because the source was loaded without
 // coordinators. This broker's setting is not enough: the source's broker may have coordinators.
-static bool is_suspended(const struct outcomes *self, uint64_t ordinal) {
+static bool source_lacks_coordinators(const struct outcomes *self, uint64_t ordinal) {
     const struct broker_topic *topic = self->feature.topic;
     return !topic->settings.transacts &&
            broker_position_of(managed_ledger_spans(topic->log), ordinal).ledger <=
-               source_ledger(self, SUSPENDED_KEY);
+               ledger_in_source_property(self, SUSPENDED_KEY);
 }
 
 enum broker_dispatch_decision broker_txn_shadow_decision(struct broker_topic *topic,
@@ -176,7 +179,7 @@ enum broker_dispatch_decision broker_txn_shadow_decision(struct broker_topic *to
     struct broker_feature *feature = broker_feature_of(topic, &broker_feature_shadow_outcomes);
     struct outcomes *self = feature ? outcomes_of(feature) : RT_NEW(struct outcomes);
     if (!feature) broker_feature_add(topic, &self->feature, &broker_feature_shadow_outcomes);
-    const enum broker_dispatch_decision decision = known_decision(self, ordinal);
+    const enum broker_dispatch_decision decision = decision_from_known_outcomes(self, ordinal);
     if (decision != BROKER_DISPATCH_WAIT || self->is_reading || topic->state != BROKER_TOPIC_READY)
         return decision;
     if (ordinal > self->scan.next || is_rescan_due(self, ordinal)) scan_reset(self, ordinal);
@@ -185,34 +188,36 @@ enum broker_dispatch_decision broker_txn_shadow_decision(struct broker_topic *to
         scan_reset(self, ordinal - (uint64_t)(entry < LOOK_BACK ? entry : LOOK_BACK));
     }
     self->wanted = ordinal;
-    if (!is_at_end(self)) {
+    if (!has_scanned_whole_log(self)) {
         self->is_reading = true;
         broker_topic_hold(topic);
         managed_scan_start(&self->scan, topic->log, self->scan.next, MANAGED_SCAN_END, &scan_calls);
         return BROKER_DISPATCH_WAIT;
     }
     stored_outcomes_apply(self);
-    foreign_end(self);
-    if (known_decision(self, ordinal) == BROKER_DISPATCH_WAIT && is_suspended(self, ordinal))
+    foreign_txns_end(self);
+    if (decision_from_known_outcomes(self, ordinal) == BROKER_DISPATCH_WAIT &&
+        source_lacks_coordinators(self, ordinal))
         return BROKER_DISPATCH_DEFER;
     broker_topic_retry(topic);  // a new entry wakes the topic, but a change of the record does not
-    return known_decision(self, ordinal);
+    return decision_from_known_outcomes(self, ordinal);
 }
 
-static bool outcomes_explain(const struct broker_feature *feature,
-                             const struct broker_subscription *subscription,
-                             struct broker_blocked_reason *why) {
+static bool blocked_reason_get(const struct broker_feature *feature,
+                               const struct broker_subscription *subscription,
+                               struct broker_blocked_reason *why) {
     const struct outcomes *self = outcomes_of(feature);
-    if (!self->open || !is_at_end(self) || broker_subscription_reads_uncommitted(subscription))
+    if (!self->open || !has_scanned_whole_log(self) ||
+        broker_subscription_reads_uncommitted(subscription))
         return false;
     const uint64_t oldest = *(const uint64_t *)self->open->ordinals.data;
-    if (is_suspended(self, oldest)) return false;
+    if (source_lacks_coordinators(self, oldest)) return false;
     *why = (struct broker_blocked_reason){.block = BROKER_BLOCK_TRANSACTION,
                                           .count = self->scan.next - oldest};
     return true;
 }
 
-static void trimmed_forget(struct broker_ordinal_set *set, uint64_t last) {
+static void trimmed_ordinals_forget(struct broker_ordinal_set *set, uint64_t last) {
     for (uint64_t at = broker_ordinal_set_next(set, 1); at && at <= last;
          at = broker_ordinal_set_next(set, at))
         (void)broker_ordinal_set_remove(set, at);
@@ -221,8 +226,8 @@ static void trimmed_forget(struct broker_ordinal_set *set, uint64_t last) {
 static void on_periodic_check(struct broker_feature *feature) {
     struct outcomes *self = outcomes_of(feature);
     const uint64_t last = broker_ledger_list_first(managed_ledger_spans(feature->topic->log));
-    trimmed_forget(&self->committed, last);
-    trimmed_forget(&self->aborted, last);
+    trimmed_ordinals_forget(&self->committed, last);
+    trimmed_ordinals_forget(&self->aborted, last);
 }
 
 static void destroy(struct broker_feature *feature) {
@@ -242,7 +247,7 @@ struct release {
 };
 
 // After a failure the shadow topics wait until the next load of the source.
-static void on_released(struct managed_op *op, rt_err err) {
+static void on_shadow_release_stored(struct managed_op *op, rt_err err) {
     struct release *self = rt_container_of(op, struct release, op);
     (void)err;
     broker_topic_drop(self->source);
@@ -263,12 +268,12 @@ void broker_txn_shadows_release(struct broker_topic *source) {
     snprintf(self->ledger, sizeof(self->ledger), "%" PRId64, ledger);
     broker_topic_hold(source);
     managed_ledger_set_property(source->log, &self->op, RT_BYTES_LITERAL(SUSPENDED_KEY),
-                                rt_bytes_of(self->ledger), on_released);
+                                rt_bytes_of(self->ledger), on_shadow_release_stored);
 }
 
 const struct broker_feature_kind broker_feature_shadow_outcomes = {
     .name = "shadow_outcomes",
     .destroy = destroy,
     .on_periodic_check = on_periodic_check,
-    .get_blocked_reason = outcomes_explain,
+    .get_blocked_reason = blocked_reason_get,
 };

@@ -80,9 +80,9 @@ void broker_snapshot_parts_add_record(struct broker_snapshot_parts *self,
 
 // Appends a segment's transactions. All get the same marker position, since a segment expires as a
 // whole.
-static void aborted_add(struct broker_aborted_txn *aborted, size_t *count,
-                        const struct broker_txn_id *ids, size_t added,
-                        struct proto_ml_position marker) {
+static void aborted_txns_append(struct broker_aborted_txn *aborted, size_t *count,
+                                const struct broker_txn_id *ids, size_t added,
+                                struct proto_ml_position marker) {
     for (size_t i = 0; i < added; i++)
         aborted[(*count)++] = (struct broker_aborted_txn){ids[i], marker};
 }
@@ -103,9 +103,9 @@ static rt_err segments_join(const struct broker_snapshot_parts *self, struct rt_
     }
     struct broker_aborted_txn *aborted = rt_arena_zero(arena, total + 1, sizeof(*aborted));
     for (size_t i = 0; i < index.count; i++)
-        aborted_add(aborted, &count, segments[i].aborted, segments[i].count,
-                    segments[i].last_marker);
-    aborted_add(aborted, &count, index.more, index.more_count, index.last_readable);
+        aborted_txns_append(aborted, &count, segments[i].aborted, segments[i].count,
+                            segments[i].last_marker);
+    aborted_txns_append(aborted, &count, index.more, index.more_count, index.last_readable);
     *snapshot = (struct broker_txn_snapshot){rt_buf_bytes(&self->name), index.last_readable,
                                              aborted, count};
     return RT_OK;

@@ -7,7 +7,7 @@
 
 enum { TIMEOUT_S = 40 };  // longer than clients need to report an error
 
-static struct broker_snapshot_get *get_of(struct rt_list *node) {
+static struct broker_snapshot_get *get_request_of(struct rt_list *node) {
     return rt_container_of(node, struct broker_snapshot_get, link);
 }
 
@@ -19,7 +19,7 @@ static void read_pass_end(struct broker_snapshot_space *space, rt_err failure) {
     rt_list_splice(&gets, &space->gets);
     space->is_passing = false;
     while (!rt_list_is_empty(&gets)) {
-        struct broker_snapshot_get *get = get_of(rt_list_pop_front(&gets));
+        struct broker_snapshot_get *get = get_request_of(rt_list_pop_front(&gets));
         struct broker_snapshot_parts parts = get->parts;
         rt_err err = failure ? failure : broker_snapshot_parts_join(&parts);
         if (parts.lacks_own)
@@ -72,7 +72,7 @@ static void message_apply(struct broker_snapshot_space *space,
         from++;
     rt_list_each (node, &space->gets) {
         if (from < BROKER_SNAPSHOT_TOPICS)
-            broker_snapshot_parts_add_record(&get_of(node)->parts, from, message->key,
+            broker_snapshot_parts_add_record(&get_request_of(node)->parts, from, message->key,
                                              message->is_null ? RT_BYTES(NULL, 0) : message->data);
     }
 }
@@ -95,7 +95,7 @@ static void messages_drain(struct broker_snapshot_space *space) {
     client_consumer_has_more(space->reader, &space->more);
 }
 
-static void on_arrived(struct client_consumer_owner *owner) {
+static void on_messages_arrived(struct client_consumer_owner *owner) {
     struct broker_snapshot_space *space =
         rt_container_of(owner, struct broker_snapshot_space, reader_owner);
     space->has_arrived = true;
@@ -125,7 +125,7 @@ static void reader_open(struct broker_snapshot_space *space, struct client *clie
     space->moved_ns = rt_loop_now(space->owner->loop);
     space->more.done = on_has_more_reply;
     space->reader_owner =
-        (struct client_consumer_owner){.opened = on_reader_opened, .arrived = on_arrived};
+        (struct client_consumer_owner){.opened = on_reader_opened, .arrived = on_messages_arrived};
     space->reader = client_consumer_open(client,
                                          &(struct client_consumer_options){.topics = topics,
                                                                            .topic_count = count,
@@ -145,7 +145,7 @@ void broker_snapshot_space_resume(struct broker_snapshot_space *space) {
 
 static void next_topic_check(struct broker_snapshot_space *space);
 
-static void on_topic_checked(struct meta_record_op *op, rt_err err) {
+static void on_topic_existence_checked(struct meta_record_op *op, rt_err err) {
     struct broker_snapshot_space *space = rt_container_of(op, struct broker_snapshot_space, record);
     bool is_any = false;
     rt_arena_clear(&space->arena);
@@ -165,7 +165,7 @@ static void next_topic_check(struct broker_snapshot_space *space) {
     rt_buf_print(&path, "/managed-ledgers/%s/persistent/%s", space->name,
                  broker_snapshot_topics[space->looked]);
     meta_record_read(space->owner->topics->storage->context.records, &space->record,
-                     rt_buf_bytes(&path), &space->arena, NULL, on_topic_checked);
+                     rt_buf_bytes(&path), &space->arena, NULL, on_topic_existence_checked);
     rt_buf_fini(&path);
 }
 

@@ -35,14 +35,14 @@ void broker_txn_snapshot_encode(const struct broker_txn_snapshot *snapshot, stru
 
 // READING
 
-static bool value_branch_read(struct rt_reader *r) {
+static bool union_has_value_read(struct rt_reader *r) {
     int64_t branch = rt_read_signed_varint(r);
     if (branch != BRANCH_NULL && branch != BRANCH_VALUE) rt_reader_fail(r);
     return branch == BRANCH_VALUE;
 }
 
 static struct rt_bytes text_read(struct rt_reader *r) {
-    if (!value_branch_read(r)) return RT_BYTES(NULL, 0);
+    if (!union_has_value_read(r)) return RT_BYTES(NULL, 0);
     int64_t size = rt_read_signed_varint(r);
     if (size < 0 || (uint64_t)size > rt_reader_left(r)) rt_reader_fail(r);
     return rt_reader_failed(r) ? RT_BYTES(NULL, 0) : rt_read_bytes(r, (size_t)size);
@@ -75,7 +75,7 @@ static bool array_advance(struct rt_reader *r, int64_t *left) {
 static void *array_allocate(struct rt_reader *r, struct rt_arena *arena, size_t size_min,
                             size_t size, size_t *count) {
     *count = 0;
-    if (!value_branch_read(r) || rt_reader_failed(r)) return NULL;
+    if (!union_has_value_read(r) || rt_reader_failed(r)) return NULL;
     return rt_arena_zero(arena, rt_reader_left(r) / size_min + 1, size);
 }
 
@@ -125,7 +125,7 @@ rt_err broker_txn_head_decode(struct rt_bytes bytes, struct rt_arena *arena,
                               struct broker_txn_head *head) {
     struct rt_reader r = rt_reader_over(bytes);
     // Does not decode the transactions of a whole snapshot.
-    if (!value_branch_read(&r) || rt_read_signed_varint(&r)) return RT_EPROTO;
+    if (!union_has_value_read(&r) || rt_read_signed_varint(&r)) return RT_EPROTO;
     (void)position_read(&r);
     (void)text_read(&r);
     if (rt_read_u8(&r) != HEAD_VERSION) return RT_EPROTO;
@@ -174,7 +174,7 @@ rt_err broker_txn_segments_decode(struct rt_bytes bytes, struct rt_arena *arena,
     segments->more = NULL;
     segments->more_count = 0;
     segments->last_readable = (struct proto_ml_position){-1, -1};
-    if (value_branch_read(&r)) {
+    if (union_has_value_read(&r)) {
         segments->more = ids_read(&r, arena, &segments->more_count);
         segments->last_readable = position_read(&r);
     }

@@ -19,7 +19,7 @@ struct client *broker_snapshot_client(struct broker_snapshot_space *space) {
     return space->peer ? space->peer->client : NULL;
 }
 
-static void owner_maybe_free(struct broker_snapshots *self) {
+static void snapshots_maybe_free(struct broker_snapshots *self) {
     struct broker_topics *topics = self->topics;
     if (!self->is_closing || self->spaces) return;
     replication_remote_leave(&self->user);
@@ -41,11 +41,11 @@ void broker_snapshot_space_maybe_free(struct broker_snapshot_space *space) {
     rt_arena_fini(&space->arena);
     rt_free(space->topic);
     rt_free(space);
-    owner_maybe_free(self);
+    snapshots_maybe_free(self);
 }
 
-static struct broker_snapshot_space *namespace_get(struct broker_snapshots *self,
-                                                   const struct broker_topic *topic) {
+static struct broker_snapshot_space *namespace_get_or_add(struct broker_snapshots *self,
+                                                          const struct broker_topic *topic) {
     const struct broker_name *name = &topic->name;
     struct broker_snapshot_space *space = NULL;
     size_t size = name->tenant.size + 1 + name->space.size;
@@ -89,7 +89,8 @@ static void put_end(struct broker_snapshot_put *put, bool is_stored) {
 
 static void producer_end(struct broker_snapshot_space *space);
 
-static void on_sent(struct client_send *send, client_result result, const struct client_id *id) {
+static void on_snapshot_sent(struct client_send *send, client_result result,
+                             const struct client_id *id) {
     struct broker_snapshot_put *put = rt_container_of(send, struct broker_snapshot_put, send);
     struct broker_snapshot_space *space = put->space;
     (void)id;
@@ -108,7 +109,7 @@ static void puts_send(struct broker_snapshot_space *space) {
                                                .key = rt_buf_bytes(&put->key),
                                                .has_key = true,
                                                .is_null = !put->value.size};
-        if (client_producer_send(space->producer, &payload, &put->send, on_sent))
+        if (client_producer_send(space->producer, &payload, &put->send, on_snapshot_sent))
             put_end(put, false);
     }
 }
@@ -185,7 +186,7 @@ static void put_begin(struct broker_snapshot_space *space, struct rt_bytes key,
 void broker_snapshot_put(struct broker_snapshots *self, const struct broker_topic *topic,
                          struct rt_bytes key, struct rt_bytes record,
                          struct broker_snapshot_put *put) {
-    put_begin(namespace_get(self, topic), key, record, put);
+    put_begin(namespace_get_or_add(self, topic), key, record, put);
 }
 
 static void get_begin(struct broker_snapshot_space *space, struct rt_bytes topic,
@@ -199,7 +200,7 @@ static void get_begin(struct broker_snapshot_space *space, struct rt_bytes topic
 
 void broker_snapshot_get(struct broker_snapshots *self, const struct broker_topic *topic,
                          struct broker_snapshot_get *get) {
-    get_begin(namespace_get(self, topic), topic->name.full, get);
+    get_begin(namespace_get_or_add(self, topic), topic->name.full, get);
 }
 
 // DELETED TOPICS. The snapshot is deleted first and at once, since a new topic of the same name may
@@ -231,14 +232,15 @@ static void removal_continue(struct removal *self, bool has_failed) {
     rt_buf_fini(&key);
 }
 
-static void on_removed(struct broker_snapshot_put *put, bool is_stored) {
+static void on_removal_written(struct broker_snapshot_put *put, bool is_stored) {
     struct removal *self = rt_container_of(put, struct removal, put);
     if (is_stored) (void)broker_own_segments_on_written(&self->get.segments);
     removal_continue(self, !is_stored);
 }
 
 // Ignores errors: a failed listing leaves no segments to delete.
-static void on_listed(struct broker_snapshot_get *get, rt_err err, struct rt_bytes record) {
+static void on_segments_listed(struct broker_snapshot_get *get, rt_err err,
+                               struct rt_bytes record) {
     (void)err;
     (void)record;
     removal_continue(rt_container_of(get, struct removal, get), false);
@@ -247,11 +249,12 @@ static void on_listed(struct broker_snapshot_get *get, rt_err err, struct rt_byt
 void broker_snapshot_remove(struct broker_snapshots *self, const struct broker_topic *topic,
                             bool may_have_segments) {
     struct removal *removal = RT_NEW(struct removal);
-    removal->put.done = on_removed;
-    removal->get.done = on_listed;
+    removal->put.done = on_removal_written;
+    removal->get.done = on_segments_listed;
     removal->may_have_segments = may_have_segments;
     rt_buf_append(&removal->topic, topic->name.full);
-    put_begin(namespace_get(self, topic), topic->name.full, RT_BYTES(NULL, 0), &removal->put);
+    put_begin(namespace_get_or_add(self, topic), topic->name.full, RT_BYTES(NULL, 0),
+              &removal->put);
 }
 
 // ALL NAMESPACES
@@ -298,7 +301,7 @@ struct broker_snapshots *broker_snapshots_new(struct broker_topics *topics,
     self->remotes = replication_remotes_new(topics);
     replication_remotes_configure(self->remotes, config);
     replication_remotes_set_keep_alive(self->remotes, KEEP_ALIVE_MS);
-    replication_remotes_serve_own(self->remotes, url, url_tls);
+    replication_remotes_set_own_urls(self->remotes, url, url_tls);
     self->user.changed = on_client_changed;
     replication_remote_join(self->remotes, topics->spaces.cluster, &self->user);
     rt_timer_init(&self->timer, topics->loop, idle_check_fire, "broker.snapshots");
@@ -311,7 +314,7 @@ void broker_snapshots_stop(struct broker_common *common) {
     struct broker_snapshot_space *space, *next;
     rt_timer_cancel(&self->timer);
     self->is_closing = true;
-    if (!self->spaces) return owner_maybe_free(self);
+    if (!self->spaces) return snapshots_maybe_free(self);
     HASH_ITER (hh, self->spaces, space, next) {
         producer_end(space);
         if (!space->producer) puts_fail(space);

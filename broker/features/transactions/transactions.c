@@ -42,7 +42,7 @@ static struct broker_txn_buffer *buffer_find(const struct broker_topic *topic) {
 // TRANSACTIONS THAT STAY OPEN
 
 // Returns NULL if none is open.
-static struct broker_txn *oldest_of(const struct broker_txn_buffer *self) {
+static struct broker_txn *oldest_open_txn(const struct broker_txn_buffer *self) {
     if (rt_list_is_empty(&self->open)) return NULL;
     return rt_container_of(self->open.next, struct broker_txn, link);
 }
@@ -58,7 +58,7 @@ static void inquiry_fire(struct rt_timer *timer) {
     unsigned count = 0;
     self->has_doubts = false;
     if (has_doubts) broker_topic_resume(topic);  // messages that still wait ask again
-    const struct broker_txn *oldest = oldest_of(self);
+    const struct broker_txn *oldest = oldest_open_txn(self);
     if (!oldest) return;
     broker_txn_inquiry_arm(topic, timer);
     if (self->next) return;  // the replay may still find their markers
@@ -102,12 +102,12 @@ static struct broker_txn_buffer *buffer_add(struct broker_topic *topic) {
     return self;
 }
 
-static void on_takeover_found(struct broker_topic *topic) {
+static void on_apache_snapshots_found(struct broker_topic *topic) {
     buffer_add(topic)->is_taken_over = true;
 }
 
-// Without a coordinator the buffer is still added, because txns_trim needs it.
-static void markers_keep(struct broker_topic *topic) {
+// Without a coordinator the buffer is still added, because trim_limit_for_open_txns needs it.
+static void markers_protect_from_trim(struct broker_topic *topic) {
     (void)buffer_add(topic);
     broker_txn_shadows_release(topic);
 }
@@ -116,18 +116,19 @@ static void on_topic_load(struct broker_topic *topic, bool has_cursor) {
     uint64_t start;
     (void)has_cursor;
     if (managed_ledger_is_shadow(topic->log)) return;
-    if (!topic->settings.transacts && broker_txn_was_used(topic)) return markers_keep(topic);
+    if (!topic->settings.transacts && broker_txn_was_used(topic))
+        return markers_protect_from_trim(topic);
     if (!topic->settings.transacts && managed_ledger_spans(topic->log)->count > 1)
-        broker_txn_takeover_check(topic, markers_keep);
+        broker_txn_takeover_check(topic, markers_protect_from_trim);
     if (!topic->settings.transacts) return;
     if (!broker_txn_start_read(topic, &start))
-        return broker_txn_takeover_check(topic, on_takeover_found);
+        return broker_txn_takeover_check(topic, on_apache_snapshots_found);
     struct broker_txn_buffer *self = buffer_add(topic);
     self->is_wanted = self->is_known = self->is_prepared = true;
     self->has_start = self->has_put = true;
     self->saved = start;
     managed_ledger_replay_from(topic->log, start + 1);
-    broker_txn_highest_read(self);
+    broker_txn_highest_committed_read(self);
     broker_txn_replay(self, start + 1);
 }
 
@@ -147,7 +148,8 @@ static struct broker_txn **publish_txn_slot(struct broker_feature *feature,
     return (struct broker_txn **)broker_publish_note(feature, publish);
 }
 
-static enum broker_publish_decision refuse(struct broker_publish *publish, const char *why) {
+static enum broker_publish_decision publish_refuse(struct broker_publish *publish,
+                                                   const char *why) {
     publish->refusal = (struct broker_refusal){BROKER_REASON_NOT_ALLOWED, why};
     return BROKER_PUBLISH_REJECT;
 }
@@ -170,7 +172,8 @@ static enum broker_publish_decision check_publish(struct broker_feature *feature
     const struct broker_entry_facts *facts = publish->facts;
     (void)entry;
     if (!facts->has_txn || !feature->topic->settings.transacts) return BROKER_PUBLISH_CONTINUE;
-    if (facts->is_marker) return refuse(publish, "Only brokers write markers of transactions");
+    if (facts->is_marker)
+        return publish_refuse(publish, "Only brokers write markers of transactions");
     if (!self->is_prepared || (self->next && !self->known_from)) {
         self->is_wanted = true;
         broker_txn_buffer_advance(self);
@@ -178,7 +181,7 @@ static enum broker_publish_decision check_publish(struct broker_feature *feature
     }
     struct broker_txn *txn = broker_txn_find(self, &facts->txn);
     if (broker_txn_presence(feature->topic, &facts->txn) == BROKER_TXN_ENDED)
-        return refuse(publish, "The transaction has ended");
+        return publish_refuse(publish, "The transaction has ended");
     if (!txn && broker_txn_is_over(self->highest_forgotten, &facts->txn) &&
         broker_txn_inquiry_send(feature->topic, NULL, &facts->txn)) {
         self->has_doubts = true;
@@ -217,8 +220,8 @@ void broker_txn_end_on_topic(struct broker_topic *topic, struct broker_txn_end *
 // READING
 
 // Only subscriptions with old entries wait while old parts of the log are read.
-static bool txns_wait(const struct broker_feature *feature,
-                      const struct broker_subscription *subscription) {
+static bool dispatch_awaits_recovery(const struct broker_feature *feature,
+                                     const struct broker_subscription *subscription) {
     const struct broker_txn_buffer *self = buffer_of(feature);
     bool is_behind = subscription->next < self->known_from || subscription->again.count ||
                      subscription->keys.waiting;
@@ -268,9 +271,9 @@ enum broker_dispatch_decision broker_txn_decision(struct broker_topic *topic,
     return txn || transacts ? BROKER_DISPATCH_SEND : BROKER_DISPATCH_DEFER;
 }
 
-static enum broker_dispatch_decision txns_see(struct broker_subscription *subscription,
-                                              const struct managed_entry *entry,
-                                              const struct broker_entry_facts *facts) {
+static enum broker_dispatch_decision entry_filter_by_txn_outcome(
+    struct broker_subscription *subscription, const struct managed_entry *entry,
+    const struct broker_entry_facts *facts) {
     if (broker_subscription_reads_uncommitted(subscription)) return BROKER_DISPATCH_SEND;
     return broker_txn_decision(subscription->topic, entry, facts);
 }
@@ -289,9 +292,9 @@ static bool awaits_outcome(const struct broker_txn_buffer *self,
     return facts.has_txn && broker_txn_outcome_unknown_from(self, id);
 }
 
-static bool txns_explain(const struct broker_feature *feature,
-                         const struct broker_subscription *subscription,
-                         struct broker_blocked_reason *why) {
+static bool blocked_reason_get(const struct broker_feature *feature,
+                               const struct broker_subscription *subscription,
+                               struct broker_blocked_reason *why) {
     const struct broker_topic *topic = feature->topic;
     uint64_t last = broker_ledger_list_last(managed_ledger_spans(topic->log));
     struct broker_txn_buffer *self = buffer_of(feature);
@@ -332,7 +335,7 @@ static void on_periodic_check(struct broker_feature *feature) {
 // Limits trimming while the start of an open transaction may be unknown, since any later ledger may
 // be needed. Otherwise ties between entries keep the markers of retained messages (ending.c,
 // replay.c).
-static bool txns_trim(struct broker_feature *feature, uint64_t *consumed) {
+static bool trim_limit_for_open_txns(struct broker_feature *feature, uint64_t *consumed) {
     const struct broker_txn_buffer *self = buffer_of(feature);
     if (feature->topic->settings.transacts && self->is_known && !self->unread) return true;
     uint64_t done = broker_topic_trimmable(feature->topic);
@@ -378,8 +381,8 @@ void broker_txn_topic_stats(const struct broker_topic *topic, struct broker_txn_
     stats->watermarks = self->watermarks;
     rt_list_each (node, &self->open) stats->open++;
     if (!stats->open) return;
-    stats->oldest = oldest_of(self)->id;
-    stats->oldest_ms = age_ms(self, oldest_of(self));
+    stats->oldest = oldest_open_txn(self)->id;
+    stats->oldest_ms = age_ms(self, oldest_open_txn(self));
 }
 
 bool broker_txn_is_used(const struct broker_topic *topic) {
@@ -420,13 +423,13 @@ const struct broker_feature_kind broker_feature_transactions = {
     .on_settings_change = on_settings_change,
     .on_ledger_rollover = on_ledger_rollover,
     .before_txn_publish = buffer_add_if_needed,
-    .filter_entry = txns_see,
+    .filter_entry = entry_filter_by_txn_outcome,
     .on_topic_close = on_topic_close,
     .destroy = destroy,
     .on_periodic_check = on_periodic_check,
-    .limit_trim = txns_trim,
+    .limit_trim = trim_limit_for_open_txns,
     .check_publish = check_publish,
     .on_append_done = on_append_done,
-    .is_dispatch_paused = txns_wait,
-    .get_blocked_reason = txns_explain,
+    .is_dispatch_paused = dispatch_awaits_recovery,
+    .get_blocked_reason = blocked_reason_get,
 };

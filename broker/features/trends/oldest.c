@@ -50,11 +50,12 @@ static struct searches *searches_of(struct broker_topics *topics) {
     return self;
 }
 
-static struct broker_sampled_oldest *result_of(const struct broker_subscription *subscription) {
+static struct broker_sampled_oldest *sampled_oldest_of(
+    const struct broker_subscription *subscription) {
     return &broker_traffic_sampled(subscription->out)->subscription.oldest;
 }
 
-static uint64_t last_of(const struct broker_subscription *subscription) {
+static uint64_t last_ordinal_of(const struct broker_subscription *subscription) {
     return broker_ledger_list_last(managed_ledger_spans(subscription->topic->log));
 }
 
@@ -64,19 +65,19 @@ static struct broker_subscription *subscription_of(const struct search *search) 
     if (!topic || topic->state != BROKER_TOPIC_READY) return NULL;
     struct broker_subscription *found =
         broker_topic_subscription(topic, rt_bytes_of(search->subscription));
-    return found && found->out && result_of(found)->is_wanted ? found : NULL;
+    return found && found->out && sampled_oldest_of(found)->is_wanted ? found : NULL;
 }
 
 static void searches_advance(struct searches *self);
 
-static void on_found(struct broker_offset_query *query, rt_err err) {
+static void on_oldest_message_found(struct broker_offset_query *query, rt_err err) {
     struct search *search = rt_container_of(query, struct search, query);
     struct searches *self = searches_of(search->topics);
     const struct broker_subscription *subscription = self ? subscription_of(search) : NULL;
     if (subscription && err)
-        *result_of(subscription) = (struct broker_sampled_oldest){0};
+        *sampled_oldest_of(subscription) = (struct broker_sampled_oldest){0};
     else if (subscription)
-        *result_of(subscription) =
+        *sampled_oldest_of(subscription) =
             (struct broker_sampled_oldest){.done = search->done,
                                            .last = search->last,
                                            .offset = query->answer.offset,
@@ -91,13 +92,13 @@ static void on_found(struct broker_offset_query *query, rt_err err) {
 static void search_start(struct search *search, const struct broker_subscription *subscription) {
     struct broker_topic *topic = subscription->topic;
     search->done = broker_subscription_acks(subscription)->done;
-    search->last = last_of(subscription);
+    search->last = last_ordinal_of(subscription);
     search->query = (struct broker_offset_query){
         .query = {.subject = BROKER_OFFSET_BEHIND_POSITION,
                   .position = broker_position_of(managed_ledger_spans(topic->log), search->done),
                   .reads_uncommitted = true,
                   .dates_next_record = true},
-        .done = on_found};
+        .done = on_oldest_message_found};
     broker_offsets_query(topic, &search->query);
 }
 
@@ -114,10 +115,10 @@ static void searches_advance(struct searches *self) {
     }
 }
 
-static bool is_current(const struct broker_subscription *subscription) {
-    const struct broker_sampled_oldest *result = result_of(subscription);
+static bool is_sample_current(const struct broker_subscription *subscription) {
+    const struct broker_sampled_oldest *result = sampled_oldest_of(subscription);
     return result->found_ms && result->done == broker_subscription_acks(subscription)->done &&
-           (result->published_ms >= 0 || result->last == last_of(subscription));
+           (result->published_ms >= 0 || result->last == last_ordinal_of(subscription));
 }
 
 void broker_oldest_sample(struct broker_subscription *subscription) {
@@ -126,8 +127,8 @@ void broker_oldest_sample(struct broker_subscription *subscription) {
     bool has_backlog = broker_subscription_backlog(subscription) > 0;
     if (!has_backlog && !subscription->out) return;
     (void)broker_traffic_of(&subscription->out, topic);
-    struct broker_sampled_oldest *result = result_of(subscription);
-    if (result->is_wanted || is_current(subscription)) return;
+    struct broker_sampled_oldest *result = sampled_oldest_of(subscription);
+    if (result->is_wanted || is_sample_current(subscription)) return;
     struct searches *self = searches_of(topic->topics);
     if (!self || !has_backlog || !broker_offsets_bounds(topic, &bounds) ||
         managed_ledger_reads_tiered(topic->log, broker_subscription_acks(subscription)->done + 1)) {
@@ -145,9 +146,9 @@ void broker_oldest_sample(struct broker_subscription *subscription) {
 
 bool broker_oldest_get(const struct broker_subscription *subscription,
                        struct broker_oldest *oldest) {
-    if (!subscription->out || !result_of(subscription)->found_ms) return false;
-    const struct broker_sampled_oldest *result = result_of(subscription);
-    bool holds = is_current(subscription), has_record = result->published_ms >= 0;
+    if (!subscription->out || !sampled_oldest_of(subscription)->found_ms) return false;
+    const struct broker_sampled_oldest *result = sampled_oldest_of(subscription);
+    bool holds = is_sample_current(subscription), has_record = result->published_ms >= 0;
     uint64_t at_ms = holds ? broker_stats_now_ms(subscription->topic->topics) : result->found_ms;
     *oldest = (struct broker_oldest){
         .done = result->done, .offset = result->offset, .is_absent = holds && !has_record};

@@ -77,8 +77,8 @@ static struct trend_series *series_find(const struct trend_table *table, struct 
 }
 
 // Returns NULL if the table is full, or the rate is too low to get a series.
-static struct trend_series *series_admit(struct trend_table *table, struct rt_bytes name,
-                                         double rate) {
+static struct trend_series *series_try_add(struct trend_table *table, struct rt_bytes name,
+                                           double rate) {
     if (HASH_COUNT(table->series) >= table->capacity || rate < table->admission_rate) {
         table->has_refused = true;
         if (rate > table->refused_rate) table->refused_rate = rate;
@@ -97,7 +97,7 @@ static struct trend_series *series_admit(struct trend_table *table, struct rt_by
 void trend_table_add(struct trend_table *table, struct rt_bytes name,
                      const struct trend_sample *sample) {
     struct trend_series *series = series_find(table, name);
-    if (!series) series = series_admit(table, name, rate_of(sample));
+    if (!series) series = series_try_add(table, name, rate_of(sample));
     for (int i = 0; series && i < TREND_STATS; i++) series->sum.values[i] += sample->values[i];
 }
 

@@ -23,7 +23,7 @@ static bool needs_operator(enum broker_block block) {
            block == BROKER_BLOCK_ABSENT || block == BROKER_BLOCK_MOVE_STUCK;
 }
 
-static bool is_intended(enum broker_block block) {
+static bool is_harmless_block(enum broker_block block) {
     return block == BROKER_BLOCK_MOVED || block == BROKER_BLOCK_CAUGHT_UP ||
            block == BROKER_BLOCK_DELAYED || block == BROKER_BLOCK_RETRY;
 }
@@ -47,7 +47,7 @@ static enum broker_block block_reason_of(const struct broker_subscription *subsc
     size_t count = broker_subscription_blocked_reason(subscription, whys);
     for (size_t i = 0; i < count; i++) {
         if (whys[i].block == BROKER_GOES_ON) return BROKER_BLOCK_NOT_ACKED;
-        if (!is_intended(whys[i].block)) return whys[i].block;
+        if (!is_harmless_block(whys[i].block)) return whys[i].block;
     }
     return BROKER_GOES_ON;
 }

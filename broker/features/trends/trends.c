@@ -83,7 +83,7 @@ static void round_end(struct trends *self, uint64_t now_ns) {
     rt_timer_after(&self->timer, steps * STEP_NS - (now_ns - self->started_ns) % STEP_NS);
 }
 
-static void slice_fire(struct rt_timer *timer) {
+static void topics_sample_next_slice(struct rt_timer *timer) {
     struct trends *self = rt_container_of(timer, struct trends, timer);
     uint64_t now_ns = rt_loop_now(self->common.topics->loop);
     if (!self->is_walking) {
@@ -127,7 +127,7 @@ static void on_loop_start(struct broker_topics *topics) {
     self->started_ns = self->round_ns = rt_loop_now(topics->loop);
     broker_common_add(topics, &self->common, &broker_feature_trends);
     broker_walk_add(topics, &self->walk);
-    rt_timer_init(&self->timer, topics->loop, slice_fire, "broker.trends");
+    rt_timer_init(&self->timer, topics->loop, topics_sample_next_slice, "broker.trends");
     round_end(self, self->started_ns);
 }
 

@@ -39,12 +39,12 @@ static void destroy(struct broker_feature *feature) {
     rt_free(self);
 }
 
-static bool is_aged(const struct broker_topic *topic) {
+static bool is_over_time_quota(const struct broker_topic *topic) {
     const struct backlog *self = backlog_of(topic);
     return self && self->is_aged;
 }
 
-static void aged_clear(const struct broker_topic *topic) {
+static void time_quota_flag_clear(const struct broker_topic *topic) {
     struct backlog *self = backlog_of(topic);
     if (self) self->is_aged = false;
 }
@@ -52,7 +52,7 @@ static void aged_clear(const struct broker_topic *topic) {
 // QUOTAS
 
 // The backlog begins after the ordinal `done`.
-static bool is_too_large(const struct broker_topic *topic, uint64_t done) {
+static bool is_over_size_quota(const struct broker_topic *topic, uint64_t done) {
     int64_t max = topic->settings.quota_bytes;
     if (topic->settings.ignores_quotas || broker_topic_is_system(topic)) return false;
     return max >= 0 && managed_ledger_bytes_behind(topic->log, done) > (uint64_t)max;
@@ -61,7 +61,7 @@ static bool is_too_large(const struct broker_topic *topic, uint64_t done) {
 // Returns the start of the backlog whose quota can block incoming replicators. It ignores local
 // replicators' cursors, and replicated subscriptions without local consumers. Only other clusters
 // can reduce those backlogs, so counting them could deadlock both sides.
-static uint64_t slowest_local(const struct broker_topic *topic) {
+static uint64_t local_backlog_start(const struct broker_topic *topic) {
     uint64_t done = broker_ledger_list_last(managed_ledger_spans(topic->log));
     for (const struct broker_subscription *item = topic->subscriptions; item;
          item = item->hh.next) {
@@ -81,16 +81,18 @@ static bool is_over_quota(const struct broker_topic *topic, bool for_replicators
     const struct broker_settings *settings = &topic->settings;
     bool limits_bytes =
         settings->quota_bytes_policy != BROKER_QUOTA_EVICT && settings->quota_bytes >= 0;
-    if (broker_topic_is_system(topic) || (!limits_bytes && !is_aged(topic))) return false;
+    if (broker_topic_is_system(topic) || (!limits_bytes && !is_over_time_quota(topic)))
+        return false;
     uint64_t slowest = broker_topic_slowest_durable(topic);
-    uint64_t done = for_replicators ? slowest_local(topic) : slowest;
-    if (limits_bytes && is_too_large(topic, done)) {
+    uint64_t done = for_replicators ? local_backlog_start(topic) : slowest;
+    if (limits_bytes && is_over_size_quota(topic, done)) {
         *policy = settings->quota_bytes_policy;
         return true;
     }
     *policy = settings->quota_s_policy;
     // The age is known only for the backlog that lags most.
-    return is_aged(topic) && done <= slowest && settings->quota_s_policy != BROKER_QUOTA_EVICT;
+    return is_over_time_quota(topic) && done <= slowest &&
+           settings->quota_s_policy != BROKER_QUOTA_EVICT;
 }
 
 const char *broker_backlog_limit_reached(const struct broker_topic *topic) {
@@ -120,7 +122,7 @@ static bool reject_producer(const struct broker_topic *topic,
 }
 
 // Skips the oldest messages until at most KEPT_PERCENT of the quota are left.
-static void evict_bytes(struct broker_topic *topic) {
+static void backlog_evict_by_size(struct broker_topic *topic) {
     const struct broker_ledger_list *spans = managed_ledger_spans(topic->log);
     uint64_t from = broker_topic_slowest_durable(topic), low = from,
              high = broker_ledger_list_last(spans);
@@ -141,8 +143,8 @@ static void evict_bytes(struct broker_topic *topic) {
 static void quotas_enforce(struct broker_topic *topic) {
     enum broker_quota_policy policy = BROKER_QUOTA_HOLD;
     if (topic->settings.quota_bytes_policy == BROKER_QUOTA_EVICT &&
-        is_too_large(topic, broker_topic_slowest_durable(topic)))
-        evict_bytes(topic);
+        is_over_size_quota(topic, broker_topic_slowest_durable(topic)))
+        backlog_evict_by_size(topic);
     if (rt_list_is_empty(&topic->producers) ||
         !is_over_quota(topic, !has_local_producers(topic), &policy))
         return;
@@ -185,7 +187,7 @@ static uint64_t cutoff_ms(const struct broker_topic *topic, uint64_t seconds) {
 static void age_quota_check(struct broker_topic *topic) {
     bool has_quota = topic->settings.quota_s >= 0 && !broker_topic_is_system(topic) &&
                      !topic->settings.ignores_quotas;
-    if (!has_quota) aged_clear(topic);
+    if (!has_quota) time_quota_flag_clear(topic);
     if (!has_quota) return quotas_enforce(topic);
     // Without eviction it only matters whether there is an old message.
     bool evicts = topic->settings.quota_s_policy == BROKER_QUOTA_EVICT;
@@ -207,7 +209,7 @@ void broker_backlog_check(struct broker_topic *topic) {
     if (self && self->search) return;
     uint64_t last = broker_ledger_list_last(managed_ledger_spans(topic->log));
     uint64_t done = broker_topic_slowest_durable(topic);
-    if (done >= last) return aged_clear(topic);
+    if (done >= last) return time_quota_flag_clear(topic);
     if (!topic->settings.ttl_s || broker_topic_is_system(topic)) return age_quota_check(topic);
     done = broker_topic_slowest_with_ttl(topic);
     if (done >= last) return age_quota_check(topic);

@@ -43,7 +43,7 @@ static bool is_being_replicated(const struct broker_topic *topic) {
 
 // Whether the topic may be deleted only when it has no messages and no settings. Staging topics are
 // exempt, since users set nothing on them.
-static bool needs_to_be_bare(const struct broker_topic *topic) {
+static bool is_deletable_only_if_empty(const struct broker_topic *topic) {
     return !topic->settings.deletes_any_idle && !broker_name_is_staging(&topic->name);
 }
 
@@ -62,7 +62,7 @@ static bool has_user_properties(const struct broker_topic *topic) {
 
 // Whether the topic was auto-created, and has no known messages or settings that a deletion would
 // lose. A topic without MANAGED_AUTOMATIC_MARK may be an administrator's.
-static bool is_bare(const struct broker_topic *topic) {
+static bool is_auto_created_and_empty(const struct broker_topic *topic) {
     const struct broker_feature *feature = broker_feature_of(topic, &broker_feature_idle);
     if (feature && rt_container_of(feature, struct idle, feature)->has_records) return false;
     if (!topic->name.is_persistent) return !topic->is_explicit;
@@ -79,7 +79,8 @@ static bool is_deletable(const struct broker_topic *topic) {
     if (broker_topic_is_read_by_offset(topic)) return false;  // its offsets would begin again
     if (is_being_replicated(topic)) return false;
     if (topic->settings.idle_rule == BROKER_IDLE_NO_SUBSCRIPTIONS)
-        return !subscription && (!needs_to_be_bare(topic) || is_bare(topic));
+        return !subscription &&
+               (!is_deletable_only_if_empty(topic) || is_auto_created_and_empty(topic));
     for (; subscription; subscription = subscription->hh.next) {
         if (broker_subscription_backlog(subscription) ||
             broker_subscription_feeds_queue(subscription))
@@ -98,7 +99,7 @@ struct deletion {
     struct broker_topics *topics;
 };
 
-static void on_deleted(struct broker_ending *ending, rt_err err) {
+static void on_topic_deleted(struct broker_ending *ending, rt_err err) {
     struct deletion *deletion = rt_container_of(ending, struct deletion, ending);
     if (err && err != RT_EAGAIN)
         rt_log_warn("broker", "an unused topic could not be deleted err=%s", rt_err_name(err));
@@ -111,7 +112,7 @@ static void topic_delete(struct broker_topic *topic) {
     struct deletion *deletion = RT_NEW(struct deletion);
     struct broker_feature *feature = broker_feature_of(topic, &broker_feature_idle);
     rt_container_of(feature, struct idle, feature)->is_deleting = true;
-    deletion->ending.done = on_deleted;
+    deletion->ending.done = on_topic_deleted;
     deletion->topics = topic->topics;
     topic->topics->upkeep_count++;
     broker_topics_hold(topic->topics);
@@ -121,7 +122,7 @@ static void topic_delete(struct broker_topic *topic) {
 
 // Returns true once `is_so` has been true for `seconds`. `since_ns` stores the start of that
 // period; it is NULL if `is_so` was never true.
-static bool has_held_for(bool is_so, uint64_t *since_ns, uint64_t now_ns, uint64_t seconds) {
+static bool has_been_true_for(bool is_so, uint64_t *since_ns, uint64_t now_ns, uint64_t seconds) {
     if (!since_ns) return false;
     if (!is_so) *since_ns = 0;
     if (is_so && *since_ns == 0) *since_ns = now_ns;
@@ -153,7 +154,7 @@ static void subscriptions_expire(struct broker_topic *topic, uint64_t now_ns) {
                          !(subscription->cursor && queue_holder_is_needed(subscription)) &&
                          !rt_bytes_equal(rt_bytes_of(subscription->name),
                                          RT_BYTES_LITERAL(BROKER_UNSENT_SUBSCRIPTION));
-        if (!has_held_for(is_unused, &subscription->unused_since_ns, now_ns, max_s)) continue;
+        if (!has_been_true_for(is_unused, &subscription->unused_since_ns, now_ns, max_s)) continue;
         rt_log_info("broker", "unused subscription deleted topic=%s subscription=%s", topic->full,
                     subscription->name);
         broker_topic_unsubscribe(subscription, NULL);
@@ -197,8 +198,8 @@ static uint64_t idle_max_s(const struct broker_topic *topic) {
 
 static bool is_deletion_due(struct broker_topic *topic) {
     bool is_idle = is_unused(topic) && is_deletable(topic);
-    return has_held_for(is_idle, idle_since_slot(topic, is_idle), rt_loop_now(topic->loop),
-                        idle_max_s(topic));
+    return has_been_true_for(is_idle, idle_since_slot(topic, is_idle), rt_loop_now(topic->loop),
+                             idle_max_s(topic));
 }
 
 // After an error the next round searches again.
@@ -210,7 +211,7 @@ static void on_records_searched(struct broker_topic *topic, rt_err err) {
 
 void broker_idle_check(struct broker_topic *topic) {
     if (!is_deletion_due(topic)) return subscriptions_expire(topic, rt_loop_now(topic->loop));
-    if (!needs_to_be_bare(topic)) return topic_delete(topic);
+    if (!is_deletable_only_if_empty(topic)) return topic_delete(topic);
     broker_topic_records_find(topic, on_records_searched);
 }
 

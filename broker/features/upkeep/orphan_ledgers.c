@@ -27,7 +27,7 @@ static void sweep_end(struct broker_orphans *self, rt_err err) {
     self->swept(self);
 }
 
-static void ledger_next(struct broker_orphans *self);
+static void next_ledger_check(struct broker_orphans *self);
 
 // Reads a record. Only the read for a suspect, which can lead to a deletion, needs a sync.
 static void record_read(struct broker_orphans *self, const char *path, meta_record_done_fn *done) {
@@ -39,7 +39,7 @@ static void record_read(struct broker_orphans *self, const char *path, meta_reco
 
 // AN ORPHAN: rules 4 and 5
 
-static void on_deleted(struct ledger_store_op *op, rt_err err) {
+static void on_orphan_deleted(struct ledger_store_op *op, rt_err err) {
     struct broker_orphans *self = rt_container_of(op, struct broker_orphans, op);
     const struct broker_orphan_ledgers *sweep = &self->ledgers;
     if (!err)
@@ -48,30 +48,31 @@ static void on_deleted(struct ledger_store_op *op, rt_err err) {
     else if (err != RT_ENOTFOUND && !self->closed)
         rt_log_warn("orphans", "could not delete an orphaned ledger ledger=%" PRId64 " err=%s",
                     sweep->id, rt_err_name(err));
-    ledger_next(self);
+    next_ledger_check(self);
 }
 
 static void orphan_delete(struct broker_orphans *self) {
     self->awaits = BROKER_ORPHANS_AT_LEDGER;
-    ledger_store_delete(self->context->store, &self->op, self->ledgers.id, -1, on_deleted);
+    ledger_store_delete(self->context->store, &self->op, self->ledgers.id, -1, on_orphan_deleted);
 }
 
 // Deletes the ledger last, since it is the only way to find the schema's records.
 static void on_schema_folder_deleted(struct meta_record_op *op, rt_err err) {
     struct broker_orphans *self = rt_container_of(op, struct broker_orphans, record);
-    if (self->closed || (err && err != RT_ENOTFOUND && err != RT_EBUSY)) return ledger_next(self);
+    if (self->closed || (err && err != RT_ENOTFOUND && err != RT_EBUSY))
+        return next_ledger_check(self);
     orphan_delete(self);
 }
 
 static void on_locator_deleted(struct meta_record_op *op, rt_err err) {
     struct broker_orphans *self = rt_container_of(op, struct broker_orphans, record);
-    if (self->closed || (err && err != RT_ENOTFOUND)) return ledger_next(self);
+    if (self->closed || (err && err != RT_ENOTFOUND)) return next_ledger_check(self);
     const char *folder = rt_arena_print(&self->arena, SCHEMAS_ROOT "/%s", self->ledgers.space);
     meta_record_delete(self->context->records, op, rt_bytes_of(folder), -1,
                        on_schema_folder_deleted);
 }
 
-static void on_root_read(struct meta_record_op *op, rt_err err) {
+static void on_topics_root_read(struct meta_record_op *op, rt_err err) {
     struct broker_orphans *self = rt_container_of(op, struct broker_orphans, record);
     const struct broker_orphan_ledgers *sweep = &self->ledgers;
     char id[BROKER_STORE_ID_SIZE];
@@ -84,22 +85,22 @@ static void on_root_read(struct meta_record_op *op, rt_err err) {
                        sweep->locator_version, on_locator_deleted);
 }
 
-static void on_guard_verdict(struct broker_kept_guard *guard, bool spares) {
+static void on_kept_guard_verdict(struct broker_kept_guard *guard, bool spares) {
     struct broker_orphans *self = rt_container_of(guard, struct broker_orphans, guard);
     struct broker_orphan_ledgers *sweep = &self->ledgers;
-    if (spares || !broker_suspects_add(&sweep->suspects, sweep->id)) return ledger_next(self);
+    if (spares || !broker_suspects_add(&sweep->suspects, sweep->id)) return next_ledger_check(self);
     if (!self->are_remote || self->deletes_remote)
         return meta_record_stat(self->context->records, &self->record,
-                                rt_bytes_of(BROKER_TOPICS_ROOT), on_root_read);
+                                rt_bytes_of(BROKER_TOPICS_ROOT), on_topics_root_read);
     rt_log_info("orphans",
                 "an orphaned ledger stays, since geminga.orphanSweepDeletesRemoteLedgers is off "
                 "ledger=%" PRId64 " record=%s",
                 sweep->id, sweep->origin.path);
-    ledger_next(self);
+    next_ledger_check(self);
 }
 
-static void orphan_found(struct broker_orphans *self) {
-    broker_kept_guard_check(&self->guard, self->ledgers.origin.path, false, on_guard_verdict);
+static void orphan_check_if_kept(struct broker_orphans *self) {
+    broker_kept_guard_check(&self->guard, self->ledgers.origin.path, false, on_kept_guard_verdict);
 }
 
 // THE RECORD: rules 2 and 3. Each function returns true ("in use") if it cannot tell.
@@ -178,18 +179,19 @@ static bool compaction_cursor_uses_ledger(struct broker_orphans *self) {
     return false;
 }
 
-static bool is_component(const struct broker_orphans *self, const char *name) {
+static bool ledger_has_component(const struct broker_orphans *self, const char *name) {
     return rt_bytes_equal(managed_custom_value(self->ledgers.metadata, "component"),
                           rt_bytes_of(name));
 }
 
 static bool record_uses_ledger(struct broker_orphans *self) {
     const struct broker_orphan_ledgers *sweep = &self->ledgers;
-    if (is_component(self, "delayed-index-bucket") || is_component(self, "compacted-ledger"))
+    if (ledger_has_component(self, "delayed-index-bucket") ||
+        ledger_has_component(self, "compacted-ledger"))
         return property_uses_ledger(self);
     if (sweep->origin.version == MANAGED_ORIGIN_ANY_VERSION) return true;
-    if (is_component(self, "schema")) return locator_uses_ledger(self);
-    if (!is_component(self, "managed-ledger")) return true;
+    if (ledger_has_component(self, "schema")) return locator_uses_ledger(self);
+    if (!ledger_has_component(self, "managed-ledger")) return true;
     return managed_custom_value(sweep->metadata, "pulsar/cursor").size ? cursor_uses_ledger(self)
                                                                        : topic_uses_ledger(self);
 }
@@ -206,15 +208,16 @@ static bool page_is_wanted(struct broker_ledger_walk *walk, const struct broker_
     return page->first_ledger <= id && id <= page->last_ledger;
 }
 
-static void rows_visit(struct broker_ledger_walk *walk, const struct proto_ml_info *rows) {
+static void on_topic_ledgers_visited(struct broker_ledger_walk *walk,
+                                     const struct proto_ml_info *rows) {
     used_ledgers_record(&orphans_of_walk(walk)->ledgers, rows);
 }
 
-static void on_walked(struct broker_ledger_walk *walk, rt_err err) {
+static void on_topic_pages_walked(struct broker_ledger_walk *walk, rt_err err) {
     struct broker_orphans *self = orphans_of_walk(walk);
     self->awaits = BROKER_ORPHANS_AT_RECORD;
-    if (err || self->closed || self->ledgers.is_named) return ledger_next(self);
-    orphan_found(self);
+    if (err || self->closed || self->ledgers.is_named) return next_ledger_check(self);
+    orphan_check_if_kept(self);
 }
 
 static void pages_walk_start(struct broker_orphans *self) {
@@ -222,34 +225,34 @@ static void pages_walk_start(struct broker_orphans *self) {
     self->walk = (struct broker_ledger_walk){.records = self->context->records,
                                              .path = self->ledgers.origin.path,
                                              .wants = page_is_wanted,
-                                             .visit = rows_visit,
-                                             .done = on_walked};
+                                             .visit = on_topic_ledgers_visited,
+                                             .done = on_topic_pages_walked};
     broker_ledger_walk_start(&self->walk);
 }
 
-static void on_compaction_cursor(struct meta_record_op *op, rt_err err) {
+static void on_compaction_cursor_read(struct meta_record_op *op, rt_err err) {
     struct broker_orphans *self = rt_container_of(op, struct broker_orphans, record);
     if (self->closed || (err ? err != RT_ENOTFOUND : compaction_cursor_uses_ledger(self)))
-        return ledger_next(self);
-    orphan_found(self);
+        return next_ledger_check(self);
+    orphan_check_if_kept(self);
 }
 
 static const char *policies_path(struct broker_orphans *self) {
     return rt_arena_print(&self->arena, "/admin/policies/%s", self->ledgers.space);
 }
 
-static void on_policies(struct meta_record_op *op, rt_err err) {
+static void on_namespace_policies_read(struct meta_record_op *op, rt_err err) {
     struct broker_orphans *self = rt_container_of(op, struct broker_orphans, record);
     if (err != RT_ENOTFOUND || self->closed ||
         !meta_records_are_current(self->context->records, rt_bytes_of(policies_path(self))))
-        return ledger_next(self);
-    orphan_found(self);
+        return next_ledger_check(self);
+    orphan_check_if_kept(self);
 }
 
-static void on_topics_folder(struct meta_record_op *op, rt_err err) {
+static void on_topics_folder_read(struct meta_record_op *op, rt_err err) {
     struct broker_orphans *self = rt_container_of(op, struct broker_orphans, record);
-    if (err != RT_ENOTFOUND || self->closed) return ledger_next(self);
-    record_read(self, policies_path(self), on_policies);
+    if (err != RT_ENOTFOUND || self->closed) return next_ledger_check(self);
+    record_read(self, policies_path(self), on_namespace_policies_read);
 }
 
 // Checks the namespace's folder of topics. Missing policies alone prove nothing, since they may be
@@ -257,55 +260,55 @@ static void on_topics_folder(struct meta_record_op *op, rt_err err) {
 static void namespace_read(struct broker_orphans *self, int32_t locator_version) {
     static const char schemas[] = SCHEMAS_ROOT "/";
     struct broker_orphan_ledgers *sweep = &self->ledgers;
-    if (strncmp(sweep->origin.path, schemas, strlen(schemas)) != 0) return ledger_next(self);
+    if (strncmp(sweep->origin.path, schemas, strlen(schemas)) != 0) return next_ledger_check(self);
     const char *tenant = sweep->origin.path + strlen(schemas), *space = strchr(tenant, '/');
     const char *end = space ? strchr(space + 1, '/') : NULL;
-    if (!end) return ledger_next(self);
+    if (!end) return next_ledger_check(self);
     sweep->space = rt_arena_text(&self->arena, RT_BYTES(tenant, (size_t)(end - tenant)));
     sweep->locator_version = locator_version;
     record_read(self, rt_arena_print(&self->arena, BROKER_TOPICS_ROOT "/%s", sweep->space),
-                on_topics_folder);
+                on_topics_folder_read);
 }
 
-static void on_record(struct meta_record_op *op, rt_err err) {
+static void on_origin_record_read(struct meta_record_op *op, rt_err err) {
     struct broker_orphans *self = rt_container_of(op, struct broker_orphans, record);
     const struct managed_origin *origin = &self->ledgers.origin;
     if (self->closed || (err ? err != RT_ENOTFOUND : op->version == origin->version))
-        return ledger_next(self);
+        return next_ledger_check(self);
     bool is_named = !err && record_uses_ledger(self);
     if (self->ledgers.is_paged) return pages_walk_start(self);
     if (origin->version == MANAGED_ORIGIN_NO_RECORD && (err || is_named))
         return namespace_read(self, err ? -1 : op->version);
-    if (is_named) return ledger_next(self);
-    if (err || !is_component(self, "compacted-ledger")) return orphan_found(self);
+    if (is_named) return next_ledger_check(self);
+    if (err || !ledger_has_component(self, "compacted-ledger")) return orphan_check_if_kept(self);
     record_read(self, rt_arena_print(&self->arena, "%s/" BROKER_COMPACTION_CURSOR, origin->path),
-                on_compaction_cursor);
+                on_compaction_cursor_read);
 }
 
 // THE LEDGER: rule 1
 
-static void on_metadata(struct ledger_store_op *op, rt_err err) {
+static void on_ledger_metadata_read(struct ledger_store_op *op, rt_err err) {
     struct broker_orphans *self = rt_container_of(op, struct broker_orphans, op);
     struct broker_orphan_ledgers *sweep = &self->ledgers;
     if (err || self->closed ||
         !managed_origin_read(op->metadata, self->store.value, &self->arena, &sweep->origin) ||
         proto_zk_path_check(rt_bytes_of(sweep->origin.path)))
-        return ledger_next(self);
+        return next_ledger_check(self);
     sweep->metadata = op->metadata;
     sweep->space = NULL;
     sweep->is_named = sweep->is_paged = false;
-    record_read(self, sweep->origin.path, on_record);
+    record_read(self, sweep->origin.path, on_origin_record_read);
 }
 
-static void on_listed(struct ledger_store_op *op, rt_err err) {
+static void on_ledgers_listed(struct ledger_store_op *op, rt_err err) {
     struct broker_orphans *self = rt_container_of(op, struct broker_orphans, op);
     if (err) return sweep_end(self, err);
     self->ledgers.count = op->count;
     self->ledgers.next = 0;
-    ledger_next(self);
+    next_ledger_check(self);
 }
 
-static void ledger_next(struct broker_orphans *self) {
+static void next_ledger_check(struct broker_orphans *self) {
     struct broker_orphan_ledgers *sweep = &self->ledgers;
     struct ledger_store *store = self->context->store;
     rt_arena_clear(&self->arena);
@@ -314,14 +317,16 @@ static void ledger_next(struct broker_orphans *self) {
     while (sweep->next < sweep->count) {
         sweep->id = sweep->page[sweep->next++];
         if (!broker_ordinal_set_has(&sweep->named, (uint64_t)sweep->id))
-            return ledger_store_read(store, &self->op, sweep->id, &self->arena, NULL, on_metadata);
+            return ledger_store_read(store, &self->op, sweep->id, &self->arena, NULL,
+                                     on_ledger_metadata_read);
     }
     if (sweep->count < BROKER_ORPHANS_PAGE) return sweep_end(self, RT_OK);
-    ledger_store_list(store, &self->op, sweep->id, sweep->page, BROKER_ORPHANS_PAGE, on_listed);
+    ledger_store_list(store, &self->op, sweep->id, sweep->page, BROKER_ORPHANS_PAGE,
+                      on_ledgers_listed);
 }
 
 void broker_orphan_ledgers_sweep(struct broker_orphans *self) {
     self->ledgers.id = -1;
     self->ledgers.next = self->ledgers.count = BROKER_ORPHANS_PAGE;
-    ledger_next(self);
+    next_ledger_check(self);
 }

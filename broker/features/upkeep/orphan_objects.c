@@ -32,9 +32,9 @@ static void on_intent_deleted(struct meta_record_op *op, rt_err err) {
     orphans_of(op)->objects.go_on(orphans_of(op));
 }
 
-static void erase_next(struct broker_orphans *self);
+static void next_ledger_erase(struct broker_orphans *self);
 
-static void on_erased(struct managed_source_erase *erase, rt_err err) {
+static void on_objects_erased(struct managed_source_erase *erase, rt_err err) {
     struct broker_orphan_erasure *erasure =
         rt_container_of(erase, struct broker_orphan_erasure, erase);
     struct broker_orphans *self = erasure->owner;
@@ -48,10 +48,10 @@ static void on_erased(struct managed_source_erase *erase, rt_err err) {
     self->objects.has_failed |= err && err != RT_ENOTFOUND && !is_deferred;
     // Gives up, since the credentials may have been deleted with the namespace.
     self->objects.is_hopeless |= err == RT_EACCESS && self->objects.lacks_namespace;
-    erase_next(self);
+    next_ledger_erase(self);
 }
 
-static void intent_end(struct broker_orphans *self) {
+static void intent_delete_if_done(struct broker_orphans *self) {
     const struct broker_orphan_objects *sweep = &self->objects;
     if (sweep->has_failed)
         rt_log_warn("orphans", "could not delete objects that may be orphans, %s record=%s",
@@ -61,7 +61,7 @@ static void intent_end(struct broker_orphans *self) {
     meta_record_delete(self->context->records, &self->record, sweep->path, -1, on_intent_deleted);
 }
 
-static void erase_next(struct broker_orphans *self) {
+static void next_ledger_erase(struct broker_orphans *self) {
     struct broker_orphan_objects *sweep = &self->objects;
     while (sweep->next < sweep->intent.ledger_count && !sweep->has_failed) {
         bool is_named = sweep->is_named[sweep->next];
@@ -75,10 +75,10 @@ static void erase_next(struct broker_orphans *self) {
         erasure->owner = self;
         erasure->ledger = managed_source_copy(&erasure->arena, item);
         erasure->erase = (struct managed_source_erase){self->context, &erasure->ledger,
-                                                       sweep->settings, on_erased};
+                                                       sweep->settings, on_objects_erased};
         return tiered->erase(&erasure->erase);
     }
-    intent_end(self);
+    intent_delete_if_done(self);
 }
 
 // THE EVIDENCE
@@ -101,7 +101,8 @@ static bool page_is_wanted(struct broker_ledger_walk *walk, const struct broker_
 }
 
 // Matches objects by UUID, since a topic that was restored from them has other ledger ids.
-static void rows_visit(struct broker_ledger_walk *walk, const struct proto_ml_info *rows) {
+static void on_topic_ledgers_visited(struct broker_ledger_walk *walk,
+                                     const struct proto_ml_info *rows) {
     struct broker_orphan_objects *sweep = &orphans_of_walk(walk)->objects;
     for (size_t i = 0; i < sweep->intent.ledger_count; i++) {
         const struct proto_ml_ledger *item = &sweep->intent.ledgers[i];
@@ -111,9 +112,9 @@ static void rows_visit(struct broker_ledger_walk *walk, const struct proto_ml_in
     }
 }
 
-static void on_guard_verdict(struct broker_kept_guard *guard, bool spares) {
+static void on_kept_guard_verdict(struct broker_kept_guard *guard, bool spares) {
     struct broker_orphans *self = rt_container_of(guard, struct broker_orphans, guard);
-    (spares ? self->objects.go_on : erase_next)(self);
+    (spares ? self->objects.go_on : next_ledger_erase)(self);
 }
 
 static void on_topic_walked(struct broker_ledger_walk *walk, rt_err err) {
@@ -127,7 +128,7 @@ static void on_topic_walked(struct broker_ledger_walk *walk, rt_err err) {
     sweep->is_pending &= *version && walk->version == strtol(version, NULL, 10);
     sweep->has_failed = false;
     sweep->next = 0;
-    broker_kept_guard_check(&self->guard, sweep->topic_path, true, on_guard_verdict);
+    broker_kept_guard_check(&self->guard, sweep->topic_path, true, on_kept_guard_verdict);
 }
 
 // Returns "tenant/namespace" from the path of a topic's record; empty for any other path.
@@ -140,7 +141,7 @@ static struct rt_bytes namespace_of(const char *path) {
 }
 
 // The policy of the topic or namespace may have the credentials. Otherwise the broker's are tried.
-static void on_namespace(struct meta_record_op *op, rt_err err) {
+static void on_namespace_read(struct meta_record_op *op, rt_err err) {
     struct broker_orphans *self = orphans_of(op);
     struct broker_orphan_objects *sweep = &self->objects;
     json_t *record = NULL, *policy = NULL;
@@ -160,7 +161,7 @@ static void on_namespace(struct meta_record_op *op, rt_err err) {
     self->walk = (struct broker_ledger_walk){.records = self->context->records,
                                              .path = sweep->topic_path,
                                              .wants = page_is_wanted,
-                                             .visit = rows_visit,
+                                             .visit = on_topic_ledgers_visited,
                                              .done = on_topic_walked};
     broker_ledger_walk_start(&self->walk);
 }
@@ -168,20 +169,20 @@ static void on_namespace(struct meta_record_op *op, rt_err err) {
 // Only the logs of topics have offloaded objects.
 void broker_orphan_objects_erase(struct broker_orphans *self) {
     struct rt_bytes space = namespace_of(self->objects.topic_path);
-    if (!space.size) return intent_end(self);
+    if (!space.size) return intent_delete_if_done(self);
     const char *path = rt_arena_print(&self->arena, "/admin/policies/%.*s", (int)space.size,
                                       (const char *)space.data);
     meta_record_read(self->context->records, &self->record, rt_bytes_of(path), &self->arena, NULL,
-                     on_namespace);
+                     on_namespace_read);
 }
 
 // THE SWEEP, through the folders of intents
 
-static void intent_next(struct broker_orphans *self);
+static void next_intent_read(struct broker_orphans *self);
 
 // Skips a recent intent. Its broker handles it, and may still be finishing an upload of these
 // objects.
-static void on_intent(struct meta_record_op *op, rt_err err) {
+static void on_intent_read(struct meta_record_op *op, rt_err err) {
     struct broker_orphans *self = orphans_of(op);
     struct broker_orphan_objects *sweep = &self->objects;
     uint64_t now_ns = rt_machine_wall_ns(rt_loop_machine(self->context->loop));
@@ -189,13 +190,13 @@ static void on_intent(struct meta_record_op *op, rt_err err) {
     sweep->intent = (struct proto_ml_info){0};
     if (err || self->closed || age_ms < (int64_t)self->interval_ms ||
         broker_orphans_decode(self, &proto_ml_info_message, &sweep->intent))
-        return intent_next(self);
+        return next_intent_read(self);
     sweep->is_hopeless = age_ms / DAY_MS >= EXPIRY_DAYS;
     sweep->topic_path = intent_property(self, MANAGED_INTENT_RECORD);
     sweep->policy = rt_bytes_of(intent_property(self, MANAGED_INTENT_POLICY));
     if (!namespace_of(sweep->topic_path).size ||
         proto_zk_path_check(rt_bytes_of(sweep->topic_path)))
-        return intent_next(self);
+        return next_intent_read(self);
     broker_orphan_objects_erase(self);
 }
 
@@ -204,7 +205,7 @@ static void sweep_end(struct broker_orphans *self) {
     self->swept(self);
 }
 
-static void on_listed(struct meta_record_op *op, rt_err err) {
+static void on_intents_folder_listed(struct meta_record_op *op, rt_err err) {
     struct broker_orphans *self = orphans_of(op);
     struct broker_orphan_objects *sweep = &self->objects;
     if (err && err != RT_ENOTFOUND && !self->closed)
@@ -212,7 +213,7 @@ static void on_listed(struct meta_record_op *op, rt_err err) {
                     rt_err_name(err));
     *(sweep->folder.size ? &sweep->intents : &sweep->folders) =
         (struct broker_orphan_names){op->names, err ? 0 : op->name_count};
-    intent_next(self);
+    next_intent_read(self);
 }
 
 const char *broker_orphan_path_pop(struct rt_arena *arena, struct rt_bytes parent,
@@ -222,7 +223,7 @@ const char *broker_orphan_path_pop(struct rt_arena *arena, struct rt_bytes paren
                           (int)name.size, (const char *)name.data);
 }
 
-static void intent_next(struct broker_orphans *self) {
+static void next_intent_read(struct broker_orphans *self) {
     struct broker_orphan_objects *sweep = &self->objects;
     struct meta_records *records = self->context->records;
     rt_arena_clear(&self->arena);
@@ -230,19 +231,21 @@ static void intent_next(struct broker_orphans *self) {
     if (sweep->intents.count) {
         sweep->path =
             rt_bytes_of(broker_orphan_path_pop(&self->arena, sweep->folder, &sweep->intents));
-        return meta_record_read(records, &self->record, sweep->path, &self->arena, NULL, on_intent);
+        return meta_record_read(records, &self->record, sweep->path, &self->arena, NULL,
+                                on_intent_read);
     }
     sweep->folder = rt_bytes_of(broker_orphan_path_pop(
         &sweep->listing, rt_bytes_of(MANAGED_INTENTS_PATH), &sweep->folders));
-    meta_record_list(records, &self->record, sweep->folder, &sweep->listing, NULL, on_listed);
+    meta_record_list(records, &self->record, sweep->folder, &sweep->listing, NULL,
+                     on_intents_folder_listed);
 }
 
 void broker_orphan_objects_sweep(struct broker_orphans *self) {
-    self->objects = (struct broker_orphan_objects){.go_on = intent_next};
+    self->objects = (struct broker_orphan_objects){.go_on = next_intent_read};
     if (offload_custody_is_denied(self->context->offload)) return sweep_end(self);
     self->awaits = BROKER_ORPHANS_AT_RECORD;
     meta_record_list(self->context->records, &self->record, rt_bytes_of(MANAGED_INTENTS_PATH),
-                     &self->objects.listing, NULL, on_listed);
+                     &self->objects.listing, NULL, on_intents_folder_listed);
 }
 
 void broker_orphan_objects_abandon(struct broker_orphans *self) {

@@ -21,7 +21,7 @@ static const struct {
 enum { ROOTS = sizeof(roots) / sizeof(roots[0]), FOLDERS = sizeof(folders) / sizeof(folders[0]) };
 enum { NAMESPACE_DEPTH = 2 };
 
-static void namespace_next(struct broker_orphans *self);
+static void next_namespace_check(struct broker_orphans *self);
 static void record_delete(struct broker_orphans *self);
 
 static struct broker_orphans *orphans_of(struct meta_record_op *op) {
@@ -38,33 +38,35 @@ static const char *record_path(struct broker_orphans *self) {
                           folders[sweep->record].suffix);
 }
 
-static void on_deleted(struct meta_record_op *op, rt_err err) {
+static void on_orphan_deleted(struct meta_record_op *op, rt_err err) {
     struct broker_orphans *self = orphans_of(op);
     if (!err) rt_log_info("orphans", "deleted an orphaned record record=%s", record_path(self));
     if (self->closed || (err && err != RT_ENOTFOUND) || self->spaces.record++ == FOLDERS)
-        return namespace_next(self);
+        return next_namespace_check(self);
     record_delete(self);
 }
 
 // Deletes the local policies only if they are unchanged since the previous sweep, because the
 // namespace may have been created again since it was looked up.
-static void on_local_stat(struct meta_record_op *op, rt_err err) {
+static void on_local_policies_stat(struct meta_record_op *op, rt_err err) {
     struct broker_orphans *self = orphans_of(op);
-    if (self->closed || err) return namespace_next(self);
+    if (self->closed || err) return next_namespace_check(self);
     struct rt_bytes path = rt_bytes_of(record_path(self));
     uint64_t hash = rt_siphash((uint64_t)op->made_zxid, (uint32_t)op->version, path);
-    if (!broker_suspects_add(&self->spaces.suspects, (int64_t)hash)) return namespace_next(self);
+    if (!broker_suspects_add(&self->spaces.suspects, (int64_t)hash))
+        return next_namespace_check(self);
     const struct meta_record_arguments deletion = {META_RECORD_DELETE, path, .version = op->version,
                                                    .made_zxid = op->made_zxid};
-    meta_record_change(self->context->records, op, &deletion, on_deleted);
+    meta_record_change(self->context->records, op, &deletion, on_orphan_deleted);
 }
 
 // A folder was never written, so it has the version 0.
 static void record_delete(struct broker_orphans *self) {
     struct rt_bytes path = rt_bytes_of(record_path(self));
     if (self->spaces.record == FOLDERS)
-        return meta_record_stat(self->context->records, &self->record, path, on_local_stat);
-    meta_record_delete(self->context->records, &self->record, path, 0, on_deleted);
+        return meta_record_stat(self->context->records, &self->record, path,
+                                on_local_policies_stat);
+    meta_record_delete(self->context->records, &self->record, path, 0, on_orphan_deleted);
 }
 
 static struct rt_bytes policies_path(struct broker_orphans *self) {
@@ -75,33 +77,35 @@ static int64_t namespace_hash(const struct broker_orphan_spaces *sweep) {
     return (int64_t)rt_siphash(0, 0, rt_bytes_of(sweep->space));
 }
 
-static void on_policies(struct meta_record_op *op, rt_err err) {
+static void on_namespace_existence_checked(struct meta_record_op *op, rt_err err) {
     struct broker_orphans *self = orphans_of(op);
     struct broker_orphan_spaces *sweep = &self->spaces;
     if (self->closed || err != RT_ENOTFOUND ||
         !meta_records_are_current(self->context->records, policies_path(self)) ||
         !broker_suspects_add(&sweep->suspects, namespace_hash(sweep)))
-        return namespace_next(self);
+        return next_namespace_check(self);
     sweep->record = 0;
     record_delete(self);
 }
 
-static void policies_check(struct broker_orphans *self) {
+static void namespace_existence_check(struct broker_orphans *self) {
     struct meta_records *store = self->context->records;
     if (!broker_suspects_have(&self->spaces.suspects, namespace_hash(&self->spaces)))
-        return meta_record_stat(store, &self->record, policies_path(self), on_policies);
-    meta_record_follow(store, &self->record, policies_path(self), &self->arena, NULL, on_policies);
+        return meta_record_stat(store, &self->record, policies_path(self),
+                                on_namespace_existence_checked);
+    meta_record_follow(store, &self->record, policies_path(self), &self->arena, NULL,
+                       on_namespace_existence_checked);
 }
 
 // THE WALK
 
-static void on_listed(struct meta_record_op *op, rt_err err) {
+static void on_folder_listed(struct meta_record_op *op, rt_err err) {
     struct broker_orphans *self = orphans_of(op);
     if (!err) broker_tree_walk_descend(&self->spaces.tree, op);
-    namespace_next(self);
+    next_namespace_check(self);
 }
 
-static void namespace_next(struct broker_orphans *self) {
+static void next_namespace_check(struct broker_orphans *self) {
     struct broker_orphan_spaces *sweep = &self->spaces;
     struct broker_tree_walk *tree = &sweep->tree;
     const bool has_next = broker_tree_walk_next(tree);
@@ -114,13 +118,13 @@ static void namespace_next(struct broker_orphans *self) {
     if (!has_next) broker_tree_walk_begin(tree, roots[sweep->root++]);
     if (tree->depth < NAMESPACE_DEPTH)
         return meta_record_list(self->context->records, &self->record, rt_bytes_of(tree->path),
-                                &self->arena, NULL, on_listed);
+                                &self->arena, NULL, on_folder_listed);
     sweep->space = tree->path + strlen(roots[sweep->root - 1]);
-    policies_check(self);
+    namespace_existence_check(self);
 }
 
 void broker_orphan_spaces_sweep(struct broker_orphans *self) {
     self->spaces = (struct broker_orphan_spaces){.suspects = self->spaces.suspects};
     self->awaits = BROKER_ORPHANS_AT_RECORD;
-    namespace_next(self);
+    next_namespace_check(self);
 }

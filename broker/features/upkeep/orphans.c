@@ -50,7 +50,7 @@ static void on_namespaces_swept(struct broker_orphans *self) {
     broker_orphan_side_logs_sweep(self);
 }
 
-static void on_guard_begun(struct broker_kept_guard *guard, bool spares) {
+static void on_kept_guard_ready(struct broker_kept_guard *guard, bool spares) {
     struct broker_orphans *self = rt_container_of(guard, struct broker_orphans, guard);
     (void)spares;
     if (finish_if_closing(self)) return;
@@ -64,7 +64,7 @@ static void sweep_begin(struct broker_orphans *self) {
         return on_pages_swept(self);
     }
     self->awaits = BROKER_ORPHANS_AT_RECORD;
-    broker_kept_guard_begin(&self->guard, self->context->records, on_guard_begun);
+    broker_kept_guard_begin(&self->guard, self->context->records, on_kept_guard_ready);
 }
 
 // THE IDENTITY OF THE STORE
@@ -76,20 +76,20 @@ static void store_id_retry(struct broker_orphans *self, rt_err err) {
     rt_timer_retry(&self->pause, RT_RETRY_LONG);
 }
 
-static void on_root_created(struct meta_record_op *op, rt_err err) {
+static void on_topics_root_created(struct meta_record_op *op, rt_err err) {
     struct broker_orphans *self = rt_container_of(op, struct broker_orphans, record);
     if (finish_if_closing(self)) return;
     if (err && err != RT_EEXIST) return store_id_retry(self, err);
     store_id_read(self);
 }
 
-static void on_root_read(struct meta_record_op *op, rt_err err) {
+static void on_topics_root_read(struct meta_record_op *op, rt_err err) {
     struct broker_orphans *self = rt_container_of(op, struct broker_orphans, record);
     if (finish_if_closing(self)) return;
     if (err == RT_ENOTFOUND) {
         self->awaits = BROKER_ORPHANS_AT_RECORD;
         return meta_record_create(self->context->records, op, rt_bytes_of(BROKER_TOPICS_ROOT),
-                                  RT_BYTES(NULL, 0), on_root_created);
+                                  RT_BYTES(NULL, 0), on_topics_root_created);
     }
     if (err) return store_id_retry(self, err);
     broker_store_id_print(self, self->store_id);
@@ -100,12 +100,12 @@ static void on_root_read(struct meta_record_op *op, rt_err err) {
 static void store_id_read(struct broker_orphans *self) {
     self->awaits = BROKER_ORPHANS_AT_RECORD;
     meta_record_stat(self->context->records, &self->record, rt_bytes_of(BROKER_TOPICS_ROOT),
-                     on_root_read);
+                     on_topics_root_read);
 }
 
 // OPENING AND CLOSING
 
-static void pause_fire(struct rt_timer *timer) {
+static void on_sweep_or_retry_due(struct rt_timer *timer) {
     struct broker_orphans *self = rt_container_of(timer, struct broker_orphans, pause);
     if (self->store.value.size)
         sweep_begin(self);
@@ -114,7 +114,7 @@ static void pause_fire(struct rt_timer *timer) {
 }
 
 void broker_orphans_open(struct broker_orphans *self) {
-    rt_timer_init(&self->pause, self->context->loop, pause_fire, "broker.orphans");
+    rt_timer_init(&self->pause, self->context->loop, on_sweep_or_retry_due, "broker.orphans");
     store_id_read(self);
 }
 

@@ -44,7 +44,7 @@ struct erasure {
     struct rt_arena arena;
 };
 
-static void on_erased(struct managed_source_erase *erase, rt_err err) {
+static void on_objects_erased(struct managed_source_erase *erase, rt_err err) {
     struct erasure *erasure = rt_container_of(erase, struct erasure, erase);
     if (err && err != RT_ENOTFOUND && err != RT_ELOCKED && erasure->tiered->erase_later)
         erasure->tiered->erase_later(erase);
@@ -67,12 +67,12 @@ static void objects_erase(struct broker_purge *self) {
         erasure->ledger = managed_source_copy(&erasure->arena, row);
         erasure->erase = (struct managed_source_erase){
             self->context, &erasure->ledger, offload_settings_of(self->context->offload, &layers),
-            on_erased};
+            on_objects_erased};
         tiered->erase(&erasure->erase);
     }
 }
 
-static void on_removed(struct meta_record_op *op, rt_err err) {
+static void on_kept_record_removed(struct meta_record_op *op, rt_err err) {
     struct broker_purge *self = purge_of(op);
     if (err || self->is_canceled) return purge_end(self, err ? err : RT_ECANCELED);
     if (self->log.ledger_count || self->log.record.info.ledger_count)
@@ -86,10 +86,10 @@ static void on_removed(struct meta_record_op *op, rt_err err) {
 static void record_remove(struct meta_record_op *op, rt_err err) {
     struct broker_purge *self = purge_of(op);
     if (err || self->is_canceled) return purge_end(self, err ? err : RT_ECANCELED);
-    meta_records_commit(self->context->records, op, &self->removal, 1, on_removed);
+    meta_records_commit(self->context->records, op, &self->removal, 1, on_kept_record_removed);
 }
 
-static void intent_store(struct broker_purge *self) {
+static void erase_intent_store(struct broker_purge *self) {
     const struct rt_bytes name = rt_bytes_of(rt_json_text_of(self->kept, "name"));
     const struct proto_ml_property record = {rt_bytes_of(MANAGED_INTENT_RECORD),
                                              rt_bytes_of(broker_record_path(name, &self->arena))};
@@ -111,7 +111,7 @@ static void intent_store(struct broker_purge *self) {
 }
 
 // If the record cannot be read, its ledgers are left for the collector of orphans.
-static void on_kept_read(struct meta_record_op *op, rt_err err) {
+static void on_kept_record_read(struct meta_record_op *op, rt_err err) {
     struct broker_purge *self = purge_of(op);
     if (err || self->is_canceled) return purge_end(self, err ? err : RT_ECANCELED);
     self->removal = (struct meta_record_arguments){
@@ -119,13 +119,13 @@ static void on_kept_read(struct meta_record_op *op, rt_err err) {
     if (rt_json_parse(op->data, &self->kept, NULL) ||
         broker_kept_log_read(self->kept, &self->arena, &self->log))
         self->log.ledger_count = self->log.record.info.ledger_count = 0;
-    if (broker_kept_has_objects(&self->log.record.info, false)) return intent_store(self);
+    if (broker_kept_has_objects(&self->log.record.info, false)) return erase_intent_store(self);
     record_remove(op, RT_OK);
 }
 
 void broker_purge_start(struct broker_purge *self) {
     meta_record_read(self->context->records, &self->record, rt_bytes_of(self->path), &self->arena,
-                     NULL, on_kept_read);
+                     NULL, on_kept_record_read);
 }
 
 void broker_purge_cancel(struct broker_purge *self) {
@@ -166,7 +166,7 @@ static void round_schedule(struct rounds *self) {
     rt_timer_after(&self->timer, pause_ms * RT_NS_PER_MS);
 }
 
-static void next_due_purge(struct broker_purge *purge, rt_err err) {
+static void next_due_log_purge(struct broker_purge *purge, rt_err err) {
     struct rounds *self = rt_container_of(purge, struct rounds, purge);
     struct broker_topics *topics = self->common.topics;
     (void)err;  // the next round tries again
@@ -175,7 +175,7 @@ static void next_due_purge(struct broker_purge *purge, rt_err err) {
         *purge = (struct broker_purge){
             .context = &topics->storage->context,
             .path = broker_kept_path(&self->due.items[--self->due.count], &self->arena),
-            .done = next_due_purge};
+            .done = next_due_log_purge};
         return broker_purge_start(purge);
     }
     rt_arena_fini(&self->arena);
@@ -196,7 +196,7 @@ static bool disks_are_full(const struct managed_context *context) {
 
 // Returns whether all kept logs must be purged because disks are full. Never in the first round:
 // earlier replies of the bookies may be from a time when the disks were full.
-static bool disks_full_poll(struct rounds *self, size_t logs) {
+static bool full_disks_require_purge(struct rounds *self, size_t logs) {
     const struct managed_context *context = &self->common.topics->storage->context;
     const bool is_full = logs && self->space_rounds && disks_are_full(context);
     self->space_rounds = logs ? self->space_rounds + 1 : 0;
@@ -212,7 +212,7 @@ struct candidate {
 };
 
 // In each namespace: topics with messages before empty ones, and the latest first.
-static int worth_compare(const void *one, const void *other) {
+static int keep_priority_compare(const void *one, const void *other) {
     const struct candidate *a = one, *b = other;
     const struct broker_kept_name *x = a->names, *y = b->names;
     if (x->space != y->space) return x->space < y->space ? -1 : 1;
@@ -220,19 +220,19 @@ static int worth_compare(const void *one, const void *other) {
     return (x->deleted_ms < y->deleted_ms) - (x->deleted_ms > y->deleted_ms);
 }
 
-static int share_compare(const void *one, const void *other) {
+static int cumulative_bytes_compare(const void *one, const void *other) {
     const struct candidate *a = one, *b = other;
     return (a->share > b->share) - (a->share < b->share);
 }
 
 // Orders the topics, and returns how many of the first ones fit the budget of records.
-static size_t fitting_count(struct candidate *all, size_t count) {
-    qsort(all, count, sizeof(*all), worth_compare);
+static size_t topics_within_budget_count(struct candidate *all, size_t count) {
+    qsort(all, count, sizeof(*all), keep_priority_compare);
     for (size_t i = 0; i < count; i++) {
         const bool follows = i && all[i].names->space == all[i - 1].names->space;
         all[i].share = all[i].topic.record_bytes + (follows ? all[i - 1].share : 0);
     }
-    qsort(all, count, sizeof(*all), share_compare);
+    qsort(all, count, sizeof(*all), cumulative_bytes_compare);
     uint64_t bytes = 0;
     for (size_t i = 0; i < count; i++) {
         bytes += all[i].topic.record_bytes;
@@ -241,13 +241,13 @@ static size_t fitting_count(struct candidate *all, size_t count) {
     return count;
 }
 
-static void due_add(struct rounds *self, const struct broker_kept_name *names, size_t count) {
+static void due_logs_add(struct rounds *self, const struct broker_kept_name *names, size_t count) {
     for (size_t i = 0; i < count; i++) self->due.items[self->due.count++] = names[i];
 }
 
 // With a retention of 0 no times are compared, since the deletion time may come from a clock that
 // is ahead.
-static void due_find(struct rounds *self, struct broker_kept_names names) {
+static void due_logs_find(struct rounds *self, struct broker_kept_names names) {
     const struct broker_topics *topics = self->common.topics;
     const uint64_t now_ms = rt_machine_wall_ns(rt_loop_machine(topics->loop)) / RT_NS_PER_MS;
     const uint64_t keep_ms = broker_keeping_ms(topics);
@@ -260,36 +260,36 @@ static void due_find(struct rounds *self, struct broker_kept_names names) {
         const bool is_void = !keep_ms || (topic.is_empty && own->deleted_ms + EMPTY_MS <= now_ms);
         end = first + topic.logs;
         while (topic.logs && (is_void || own[topic.logs - 1].deleted_ms + keep_ms <= now_ms))
-            due_add(self, &own[--topic.logs], 1);
+            due_logs_add(self, &own[--topic.logs], 1);
         if (topic.logs) all[count++] = (struct candidate){.names = own, .topic = topic};
     }
-    const bool is_full = disks_full_poll(self, names.count);
-    const size_t fitting = is_full ? 0 : fitting_count(all, count);
+    const bool is_full = full_disks_require_purge(self, names.count);
+    const size_t fitting = is_full ? 0 : topics_within_budget_count(all, count);
     if (fitting < count)
         rt_log_warn("broker", "deleted topics are purged early topics=%zu why=\"%s\"",
                     count - fitting, is_full ? "a bookie is nearly full" : "there are too many");
-    for (size_t i = fitting; i < count; i++) due_add(self, all[i].names, all[i].topic.logs);
+    for (size_t i = fitting; i < count; i++) due_logs_add(self, all[i].names, all[i].topic.logs);
 }
 
-static void on_listed(struct meta_record_op *op, rt_err err) {
+static void on_kept_logs_listed(struct meta_record_op *op, rt_err err) {
     struct rounds *self = rt_container_of(op, struct rounds, listing);
     self->due.count = 0;
     if (!err && !self->is_stopped)
-        due_find(self, broker_kept_names_parse(op->names, op->name_count, &self->arena));
-    next_due_purge(&self->purge, RT_OK);
+        due_logs_find(self, broker_kept_names_parse(op->names, op->name_count, &self->arena));
+    next_due_log_purge(&self->purge, RT_OK);
 }
 
 static void round_fire(struct rt_timer *timer) {
     struct rounds *self = rt_container_of(timer, struct rounds, timer);
     struct broker_topics *topics = self->common.topics;
-    if (topics->owners && !broker_peers_lead(broker_owners_peers(topics->owners))) {
+    if (topics->owners && !broker_peers_is_self_leader(broker_owners_peers(topics->owners))) {
         self->space_rounds = 0;
         return round_schedule(self);
     }
     self->is_running = true;
     broker_topics_hold(topics);
     meta_record_list(topics->storage->context.records, &self->listing,
-                     RT_BYTES_LITERAL(BROKER_KEPT_ROOT), &self->arena, NULL, on_listed);
+                     RT_BYTES_LITERAL(BROKER_KEPT_ROOT), &self->arena, NULL, on_kept_logs_listed);
 }
 
 static void on_loop_stop(struct broker_common *common) {

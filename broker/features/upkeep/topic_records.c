@@ -17,7 +17,7 @@ struct visit {
     void (*done)(struct broker_topic *topic, rt_err err);
 };
 
-static struct visit *visit_new(struct broker_topic *topic) {
+static struct visit *records_job_new(struct broker_topic *topic) {
     const struct broker_name *name = &topic->name;
     struct visit *self = RT_NEW(struct visit);
     self->topic = topic;
@@ -29,7 +29,7 @@ static struct visit *visit_new(struct broker_topic *topic) {
     return self;
 }
 
-static void visit_end(struct visit *self, rt_err err) {
+static void records_job_end(struct visit *self, rt_err err) {
     struct broker_topic *topic = self->topic;
     void (*done)(struct broker_topic *topic, rt_err err) =
         topic->state == BROKER_TOPIC_READY ? self->done : NULL;
@@ -69,18 +69,18 @@ static rt_err grants_remove(struct visit *self) {
 
 static void on_grants_read(struct meta_record_op *op, rt_err err) {
     struct visit *self = rt_container_of(op, struct visit, op);
-    visit_end(self, err ? err : grants_remove(self));
+    records_job_end(self, err ? err : grants_remove(self));
 }
 
 static void on_schema_read(struct meta_record_op *op, rt_err err) {
     struct visit *self = rt_container_of(op, struct visit, op);
-    if (err != RT_ENOTFOUND) return visit_end(self, err);
+    if (err != RT_ENOTFOUND) return records_job_end(self, err);
     record_read(self, self->space_path, on_grants_read);
 }
 
 void broker_topic_records_find(struct broker_topic *topic,
                                void (*done)(struct broker_topic *topic, rt_err err)) {
-    struct visit *self = visit_new(topic);
+    struct visit *self = records_job_new(topic);
     struct rt_buf path = {0};
     self->done = done;
     rt_buf_print(&path, "/schemas/");
@@ -93,37 +93,37 @@ void broker_topic_records_find(struct broker_topic *topic,
 
 static void on_namespace_read(struct meta_record_op *op, rt_err err);
 
-static void on_revoked(struct meta_record_op *op, rt_err err) {
+static void on_grants_revoked(struct meta_record_op *op, rt_err err) {
     struct visit *self = rt_container_of(op, struct visit, op);
     if (err == RT_EAGAIN && self->writes < WRITES_MAX)
         return record_read(self, self->space_path, on_namespace_read);
     if (err && err != RT_ENOTFOUND)
         rt_log_warn("broker", "grants of a deleted topic were not deleted topic=%s err=%s",
                     self->topic->full, rt_err_name(err));
-    visit_end(self, err);
+    records_job_end(self, err);
 }
 
 static void on_namespace_read(struct meta_record_op *op, rt_err err) {
     struct visit *self = rt_container_of(op, struct visit, op);
     self->writes++;
     if (!err) err = grants_remove(self);
-    if (err) return on_revoked(op, err);
+    if (err) return on_grants_revoked(op, err);
     meta_record_write(self->topic->topics->storage->context.records, op, self->space_path,
-                      rt_buf_bytes(&self->changed), op->version, on_revoked);
+                      rt_buf_bytes(&self->changed), op->version, on_grants_revoked);
 }
 
 // The grants of a replicated topic also hold in the other clusters, which still have the topic.
-static void on_erased(struct broker_schema_erasing *op, rt_err err) {
+static void on_schema_erased(struct broker_schema_erasing *op, rt_err err) {
     struct visit *self = rt_container_of(op, struct visit, erasing);
     if (err && err != RT_ENOTFOUND)
         rt_log_warn("broker", "schema of a deleted topic was not deleted topic=%s err=%s",
                     self->topic->full, rt_err_name(err));
-    if (self->topic->settings.replicates) return visit_end(self, RT_OK);
+    if (self->topic->settings.replicates) return records_job_end(self, RT_OK);
     record_read(self, self->space_path, on_namespace_read);
 }
 
 void broker_topic_records_delete(struct broker_topic *topic) {
     if (topic->name.partition >= 0) return;
-    broker_schema_erase_of(&topic->topics->storage->context, &visit_new(topic)->erasing,
-                           &topic->name, on_erased);
+    broker_schema_erase_for_topic(&topic->topics->storage->context,
+                                  &records_job_new(topic)->erasing, &topic->name, on_schema_erased);
 }

@@ -16,7 +16,7 @@
 #include "runtime/http/http_origin.h"
 #include "runtime/text/comma_list.h"
 
-static const char *role_shown(const struct admin_call *call) {
+static const char *role_for_messages(const struct admin_call *call) {
     const char *role = call->proxy ? call->proxy : call->role;
     return role ? role : "null";
 }
@@ -61,7 +61,7 @@ static void client_role_assume(struct admin_call *call) {
 
 // REFUSALS with Pulsar's status and text
 
-static const char *policy_of(struct admin_call *call) {
+static const char *policy_name_of(struct admin_call *call) {
     const char *name = rt_http_param(call->http, "policy");
     if (name) return name;
     name = strrchr(call->route->pattern, '/') + 1;
@@ -87,8 +87,8 @@ void admin_deny(struct admin_call *call, enum admin_need need) {
         return admin_refuse(call, 401,
                             "Unauthorized to validateTenantOperation for originalPrincipal [%s] "
                             "and clientAppId [%s] about operation [%s] on tenant [%s]",
-                            call->proxy ? call->role : "null", role_shown(call), operation->name,
-                            admin_param(call, "tenant"));
+                            call->proxy ? call->role : "null", role_for_messages(call),
+                            operation->name, admin_param(call, "tenant"));
     case ADMIN_ABOUT_NAMESPACE:
         return admin_refuse(call, 403,
                             "Unauthorized to validateNamespaceOperation for operation [%s] on "
@@ -98,7 +98,7 @@ void admin_deny(struct admin_call *call, enum admin_need need) {
         return admin_refuse(call, 403,
                             "Unauthorized to validateNamespacePolicyOperation for operation [%s] "
                             "on namespace [%s] on policy [%s]",
-                            does, admin_namespace(call), policy_of(call));
+                            does, admin_namespace(call), policy_name_of(call));
     case ADMIN_ABOUT_PACKAGES:
         return admin_refuse(call, 401,
                             "Role %s has not the 'package' permission to do the packages "
@@ -113,7 +113,7 @@ void admin_deny(struct admin_call *call, enum admin_need need) {
         return admin_refuse(call, 403,
                             "Unauthorized to validateTopicPolicyOperation for operation [%s] on "
                             "topic [%s] on policy [%s]",
-                            does, topic_of(call), policy_of(call));
+                            does, topic_of(call), policy_name_of(call));
     case ADMIN_ABOUT_WEBSOCKET: return admin_refuse(call, 403, "Not authorized");
     }
 }
@@ -149,7 +149,7 @@ static bool may_monitor(const struct admin_call *call) {
 
 // Returns whether the topic's name reveals a group that the client may not see. A RocketMQ group's
 // retry and dead letter topics have its name.
-static bool names_hidden_group(const struct admin_call *call, struct rt_bytes topic) {
+static bool topic_reveals_hidden_group(const struct admin_call *call, struct rt_bytes topic) {
     struct broker_name name;
     if (broker_name_parse(topic, &name)) return false;
     struct rt_bytes group = broker_name_base_local(&name);
@@ -171,7 +171,7 @@ bool admin_is_denied(const struct admin_call *call, enum broker_action action,
     const struct broker_authority by = broker_auth_authority(call->site->auth);
     const struct broker_asking client = {.roles = {call->role, call->proxy}, .lists = call->lists};
     return broker_topic_is_denied(&by, client, action, topic) ||
-           (action == BROKER_LOOKUP && names_hidden_group(call, topic));
+           (action == BROKER_LOOKUP && topic_reveals_hidden_group(call, topic));
 }
 
 // Returns false if the access rules cannot be read.
@@ -223,7 +223,7 @@ static enum broker_operation operation_of(const struct admin_route *route) {
     return grows ? BROKER_OP_ALTER : BROKER_OP_DEFAULT;
 }
 
-static bool changes_all(struct admin_call *call) {
+static bool changes_all_subscriptions(struct admin_call *call) {
     const enum admin_need need = call->route->need;
     return (need == ADMIN_CLEAR_BACKLOG || need == ADMIN_EXPIRE_MESSAGES) &&
            !(rt_http_param(call->http, "subscription") && admin_subscription(call).size);
@@ -231,13 +231,13 @@ static bool changes_all(struct admin_call *call) {
 
 // Returns whether a lookup names a subscription whose group the client may not see. The right to
 // consume includes the right to see the group; the right to look up does not.
-static bool looks_up_hidden(const struct admin_call *call) {
+static bool looks_up_hidden_subscription(const struct admin_call *call) {
     const struct broker_access_request *access_request = &call->permit->access_request;
     return access_request->action == BROKER_LOOKUP && access_request->topic &&
            !admin_sees_subscription(call, access_request->topic, access_request->subscription);
 }
 
-static void permit_answered(struct admin_call *call, rt_err err) {
+static void on_permission_decided(struct admin_call *call, rt_err err) {
     const struct broker_ruling *ruling = &call->steps.decision.ruling;
     if (err == RT_EACCESS && ruling->rule) {
         struct rt_buf rule = {0};
@@ -245,7 +245,8 @@ static void permit_answered(struct admin_call *call, rt_err err) {
         call->audit_detail = rt_arena_text(call->arena, rt_buf_bytes(&rule));
         rt_buf_fini(&rule);
     }
-    if (err == RT_EACCESS && call->steps.decision.ground == BROKER_BY_CLAIM && changes_all(call))
+    if (err == RT_EACCESS && call->steps.decision.ground == BROKER_BY_CLAIM &&
+        changes_all_subscriptions(call))
         return admin_refuse(call, 403,
                             "A group of the namespace belongs to another role. Name one "
                             "subscription, or ask an administrator of the tenant");
@@ -253,7 +254,7 @@ static void permit_answered(struct admin_call *call, rt_err err) {
     if (err) return admin_refuse_err(call, err, "Tenant does not exist");
     call->tenant_record = json_incref(call->permit->tenant_record);
     call->space_record = json_incref(call->permit->space_record);
-    if (looks_up_hidden(call)) return admin_deny(call, call->route->need);
+    if (looks_up_hidden_subscription(call)) return admin_deny(call, call->route->need);
     call->route->run(call);
 }
 
@@ -269,8 +270,8 @@ static void permit_request(struct admin_call *call) {
     if (rt_http_param(call->http, "topic") && admin_topic_parse(call, topic)) request.topic = topic;
     if (request.topic) request.query.operation = operation_of(call->route);
     if (rt_http_param(call->http, "subscription")) request.subscription = admin_subscription(call);
-    request.changes_all = changes_all(call);
-    admin_permit(call, rt_bytes_of(tenant), rt_bytes_of(space), &request, permit_answered);
+    request.changes_all = changes_all_subscriptions(call);
+    admin_permit(call, rt_bytes_of(tenant), rt_bytes_of(space), &request, on_permission_decided);
     call->permit = call->steps.permit;
 }
 
@@ -296,7 +297,7 @@ static bool is_probe(const struct admin_route *route) {
 }
 
 // Checks the site that a web page's request comes from. Returns false after refusing the call.
-static bool page_admit(struct admin_call *call) {
+static bool web_page_origin_check(struct admin_call *call) {
     if (!call->site || is_probe(call->route) || !is_open_to_web_pages(call)) return true;
     const struct rt_http_sites sites = {.is_loopback = call->admin->is_loopback,
                                         .own_name = call->admin->host,
@@ -306,23 +307,23 @@ static bool page_admit(struct admin_call *call) {
     return !reason;
 }
 
-static void run_for_anybody(struct admin_call *call) {
-    if (page_admit(call)) call->route->run(call);
+static void public_route_run(struct admin_call *call) {
+    if (web_page_origin_check(call)) call->route->run(call);
 }
 
-static void on_identified(void *owner, rt_err err, const struct broker_identity *identity,
-                          const char *why) {
+static void on_client_authenticated(void *owner, rt_err err, const struct broker_identity *identity,
+                                    const char *why) {
     struct admin_call *call = owner;
     call->login = NULL;
     if (err && is_scrape(call->route) && !broker_auth_guards_metrics(call->site->auth))
-        return run_for_anybody(call);
+        return public_route_run(call);
     if (err) return admin_refuse(call, err == RT_EACCESS ? 401 : 503, "%s", why);
     call->identity = broker_identity_copy(identity, call->arena);
     call->is_identified = true;
     call->role = call->identity.role;
     call->lists.client = call->identity.role_list;
     call->lists.host = broker_host_of(rt_http_peer(call->http));
-    if (!page_admit(call)) return;
+    if (!web_page_origin_check(call)) return;
     if (!original_role_apply(call))
         return admin_refuse(call, 401,
                             "Invalid combination of Original principal cannot be empty if the "
@@ -338,7 +339,7 @@ static void on_identified(void *owner, rt_err err, const struct broker_identity 
     permit_request(call);
 }
 
-static void identify(struct admin_call *call) {
+static void client_authenticate(struct admin_call *call) {
     struct broker_logins *logins = call->site->service->logins;
     struct broker_login login =
         broker_login_of_http(call->http, strncmp(call->route->pattern, "/ws/", 4) == 0);
@@ -346,14 +347,14 @@ static void identify(struct admin_call *call) {
     struct rt_why why = {{0}};
     login.allows_proxy = true;
     rt_err err = broker_login_try(logins, &login, call->arena, &identity, &why);
-    if (err != RT_EAGAIN) return on_identified(call, err, &identity, why.text);
+    if (err != RT_EAGAIN) return on_client_authenticated(call, err, &identity, why.text);
     if (admin_is_closing(call->admin)) return admin_refuse(call, 503, "The broker is stopping");
-    call->login = broker_login_check_start(logins, &login, call, on_identified);
+    call->login = broker_login_check_start(logins, &login, call, on_client_authenticated);
 }
 
 // Returns whether a scrape's credentials are checked. Even if no login is required, its role
 // decides whether it sees the names of tenants.
-static bool scraper_has_login(struct admin_call *call) {
+static bool scrape_needs_authentication(struct admin_call *call) {
     const struct broker_config *config = call->site->config;
     const char *certified = rt_http_certified_name(call->http);
     if (!config->authenticates || config->opens_metrics) return false;
@@ -367,7 +368,7 @@ void admin_access(struct admin_call *call) {
         return call->route->run(call);
     }
     bool identifies = call->route->need != ADMIN_ANYBODY ||
-                      (call->site && is_scrape(call->route) && scraper_has_login(call));
-    if (identifies) return identify(call);
-    run_for_anybody(call);
+                      (call->site && is_scrape(call->route) && scrape_needs_authentication(call));
+    if (identifies) return client_authenticate(call);
+    public_route_run(call);
 }

@@ -51,7 +51,8 @@ struct broker_admin_site {
     const struct broker_auth *auth;
     struct broker_load_manager *load_manager;  // NULL: none
     const char *service_url;                   // "pulsar://host:6650"
-    const char *service_tls_url;               struct broker_tenant_meter *tenant_meter;  // only the first loop uses it
+    const char *service_tls_url;
+    struct broker_tenant_meter *tenant_meter;  // only the first loop uses it
     struct backup_service *backups;            // the same
     // "": none
     // `shards` has one site for each loop that has topics; they differ in `topics` and `config`.

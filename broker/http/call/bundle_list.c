@@ -8,7 +8,7 @@ static void bundles_extract(struct admin_call *call, rt_err err) {
     if (!record) return;
     const json_t *found = json_object_get(record, "bundles");
     json_decref(call->body);
-    call->body = broker_bundles_take(found, call->site->config->bundles_default);
+    call->body = broker_bundles_normalize(found, call->site->config->bundles_default);
     json_decref(record);
     if (!call->body)
         return admin_refuse(call, 500, "The record of the namespace has invalid bundle boundaries");
@@ -22,7 +22,7 @@ static void on_policies_read(struct admin_call *call, rt_err err) {
         admin_read(call, bundles_extract);
 }
 
-static void on_local_read(struct admin_call *call, rt_err err) {
+static void on_local_policies_read(struct admin_call *call, rt_err err) {
     if (err && err != RT_ENOTFOUND) return call->updated(call, err);
     json_t *record = err ? NULL : admin_record(call);
     if (!err && !record) return;
@@ -36,7 +36,7 @@ void admin_bundles_read_of(struct admin_call *call, struct rt_bytes space, admin
     call->bundles_of = rt_arena_text(call->arena, space);
     call->updated = next;
     if (admin_path_set(call, "/admin/local-policies/%s", call->bundles_of))
-        admin_read(call, on_local_read);
+        admin_read(call, on_local_policies_read);
 }
 
 void admin_bundles_read(struct admin_call *call, admin_step *next) {

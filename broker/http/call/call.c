@@ -82,7 +82,8 @@ bool admin_body_parse(struct admin_call *call) {
 bool admin_body_shape_check(struct admin_call *call, const struct broker_value_shape *shape) {
     struct rt_why why = {{0}};
     json_t *value = broker_value_shape_parse(shape, call->body, &why);
-    if (!value) admin_refuse(call, broker_value_shape_status(shape, call->body), "%s", why.text);
+    if (!value)
+        admin_refuse(call, broker_value_shape_http_status(shape, call->body), "%s", why.text);
     if (!value) return false;
     json_decref(call->body);
     call->body = value;
@@ -153,8 +154,8 @@ static struct admin_call *call_of(struct broker_steps *steps) {
     return rt_container_of(steps, struct admin_call, steps);
 }
 
-static void on_refused(struct broker_steps *steps, enum broker_manage_error error,
-                       const char *why) {
+static void on_step_refused(struct broker_steps *steps, enum broker_manage_error error,
+                            const char *why) {
     admin_refuse(call_of(steps), broker_manage_status(error), "%s", why);
 }
 
@@ -162,7 +163,7 @@ void admin_steps_init(struct admin_call *call) {
     call->steps = (struct broker_steps){.service = call->site ? call->site->service : NULL,
                                         .arena = call->arena,
                                         .is_stopping = &call->admin->is_closing,
-                                        .refused = on_refused};
+                                        .refused = on_step_refused};
 }
 
 bool admin_path_set(struct admin_call *call, const char *format, ...) {
@@ -185,7 +186,7 @@ bool admin_cluster_path_set(struct admin_call *call) {
     return admin_path_set(call, "/admin/clusters/%s", admin_param(call, "cluster"));
 }
 
-static void on_step(struct broker_steps *steps, rt_err err) {
+static void on_step_done(struct broker_steps *steps, rt_err err) {
     call_of(steps)->next(call_of(steps), err);
 }
 
@@ -196,11 +197,11 @@ static struct broker_steps *step_begin(struct admin_call *call, admin_step *next
 }
 
 void admin_read(struct admin_call *call, admin_step *next) {
-    broker_steps_read(step_begin(call, next), on_step);
+    broker_steps_read(step_begin(call, next), on_step_done);
 }
 
 void admin_list(struct admin_call *call, admin_step *next) {
-    broker_steps_list(step_begin(call, next), on_step);
+    broker_steps_list(step_begin(call, next), on_step_done);
 }
 
 void admin_permit(struct admin_call *call, struct rt_bytes tenant, struct rt_bytes space,
@@ -216,31 +217,31 @@ void admin_permit(struct admin_call *call, struct rt_bytes tenant, struct rt_byt
 
 void admin_permit_ask(struct admin_call *call, const struct broker_permit *permit,
                       admin_step *next) {
-    broker_steps_permit(step_begin(call, next), permit, on_step);
+    broker_steps_permit(step_begin(call, next), permit, on_step_done);
 }
 
 void admin_create(struct admin_call *call, const json_t *value, admin_step *next) {
-    broker_steps_create_json(step_begin(call, next), value, on_step);
+    broker_steps_create_json(step_begin(call, next), value, on_step_done);
 }
 
 void admin_delete(struct admin_call *call, admin_step *next) {
-    broker_steps_delete(step_begin(call, next), on_step);
+    broker_steps_delete(step_begin(call, next), on_step_done);
 }
 
 // UPDATES
 
-static bool on_change(struct broker_steps *steps, json_t *record) {
+static bool record_change_apply(struct broker_steps *steps, json_t *record) {
     return call_of(steps)->change(call_of(steps), record);
 }
 
 void admin_update(struct admin_call *call, admin_change *change, admin_step *next) {
     call->change = change;
-    broker_steps_update(step_begin(call, next), on_change, false, on_step);
+    broker_steps_update(step_begin(call, next), record_change_apply, false, on_step_done);
 }
 
 void admin_update_or_create(struct admin_call *call, admin_change *change, admin_step *next) {
     call->change = change;
-    broker_steps_update(step_begin(call, next), on_change, true, on_step);
+    broker_steps_update(step_begin(call, next), record_change_apply, true, on_step_done);
 }
 
 // Replaces the whole record by the body.
@@ -256,7 +257,7 @@ void admin_put(struct admin_call *call, json_t *value, admin_step *next) {
     admin_update_or_create(call, record_replace, next);
 }
 
-static bool default_replace(struct admin_call *call, json_t *value) {
+static bool default_record_replace(struct admin_call *call, json_t *value) {
     if (call->steps.record.version == 0) return json_object_update(value, call->body) == 0;
     admin_refuse(call, 409, "%s", call->exists);
     return false;
@@ -268,15 +269,15 @@ void admin_replace_default(struct admin_call *call, const char *exists) {
                   (!space || strcmp(space, "default") == 0);
     call->exists = exists;
     if (!is_own) return admin_refuse(call, 409, "%s", exists);
-    admin_update(call, default_replace, admin_finish);
+    admin_update(call, default_record_replace, admin_finish);
 }
 
-static void delete_next(struct admin_call *call, rt_err err) {
+static void next_path_delete(struct admin_call *call, rt_err err) {
     if (err && err != RT_ENOTFOUND) return call->updated(call, err);
     if (call->deletes_left == 0) return call->updated(call, RT_OK);
     call->steps.path = *call->deletes++;
     call->deletes_left--;
-    admin_delete(call, delete_next);
+    admin_delete(call, next_path_delete);
 }
 
 void admin_delete_all(struct admin_call *call, char *const *paths, size_t count, admin_step *next) {
@@ -284,13 +285,13 @@ void admin_delete_all(struct admin_call *call, char *const *paths, size_t count,
     call->deletes = paths;
     call->deletes_left = count;
     call->updated = next;
-    delete_next(call, RT_OK);
+    next_path_delete(call, RT_OK);
 }
 
 // OTHER LOOPS. Only the first loop uses `is_on_other_loop`. While it is set, everything else in the
 // call belongs to the loop that the call is visiting.
 
-static void on_arrived(struct rt_task *task) {
+static void on_arrived_at_shard(struct rt_task *task) {
     struct admin_call *call = rt_container_of(task, struct admin_call, travel);
     if (call->shard == 0) call->is_on_other_loop = false;
     call->arrived(call);
@@ -302,7 +303,7 @@ void admin_visit(struct admin_call *call, unsigned shard, admin_handler *arrived
     call->arrived = arrived;
     call->shard = shard;
     call->site = &call->site->shards[shard];
-    rt_task_init(&call->travel, on_arrived, "admin.visit");
+    rt_task_init(&call->travel, on_arrived_at_shard, "admin.visit");
     rt_post(call->site->topics->loop, &call->travel);
 }
 
@@ -348,11 +349,11 @@ void admin_branch_begin(struct admin_call *branch, const struct admin_call *call
     rt_list_push_back(&call->admin->calls, &branch->link);
 }
 
-static void branch_answer(struct admin_call *branch) {
+static void branch_answer_return(struct admin_call *branch) {
     branch->answer.body = rt_arena_copy(branch->arena, branch->answer.body);
     if (branch->shard) return admin_visit(branch, 0, branch->branch_answered);
     branch->arrived = branch->branch_answered;
-    rt_task_init(&branch->travel, on_arrived, "admin.branch");
+    rt_task_init(&branch->travel, on_arrived_at_shard, "admin.branch");
     rt_defer(branch->site->topics->loop, &branch->travel);
 }
 
@@ -368,7 +369,7 @@ void admin_branch_end(struct admin_call *branch) {
 
 // Sets the Location header. A client that came through a port in bindAddresses gets an address of
 // that port's listener, since it can reach no other.
-static void location_put(struct admin_call *call) {
+static void location_header_set(struct admin_call *call) {
     const char *network = rt_http_label(call->http), *url = call->location;
     if (network[0] && call->site)
         url = admin_url_for_network(broker_owners_peers(call->site->owners), url, network,
@@ -378,7 +379,7 @@ static void location_put(struct admin_call *call) {
 
 static void answer_write(struct admin_call *call) {
     const struct admin_answer answer = call->answer;
-    if (call->location) location_put(call);
+    if (call->location) location_header_set(call);
     admin_audit(call, answer.status);
     if (answer.status == 401 || answer.status == 403)
         rt_log_warn("admin", "request refused peer=%s status=%d route=\"%s %s\"",
@@ -406,7 +407,7 @@ static void on_answer_arrived(struct admin_call *call) {
 // The body is copied if the answer is not sent at once, because the caller releases it.
 static void answer_send(struct admin_call *call, struct admin_answer answer) {
     call->answer = answer;
-    if (call->branch_answered) return branch_answer(call);
+    if (call->branch_answered) return branch_answer_return(call);
     if (!call->shard) return answer_write(call);
     call->answer.body.data = (const uint8_t *)rt_arena_text(call->arena, answer.body);
     answer_budget_apply(call, rt_budget_charge);

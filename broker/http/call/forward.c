@@ -49,7 +49,7 @@ struct post {
     admin_posted_fn *done;
 };
 
-static void on_posted(struct admin_forward *forward) {
+static void on_post_answered(struct admin_forward *forward) {
     const struct post *self = rt_container_of(forward, struct post, forward);
     const char *why = NULL;
     if (!admin_forward_is_ok(forward)) (void)broker_peer_refusal(&forward->peer, &why);
@@ -60,6 +60,7 @@ void admin_post_to(struct admin_call *call, const struct broker_location *locati
                    const char *path, struct rt_bytes body, admin_posted_fn *done) {
     const struct broker_urls urls = {.web = location->web_url, .web_tls = location->web_url_tls};
     struct post *self = rt_arena_alloc(call->arena, sizeof(*self));
-    *self = (struct post){.forward = {.done = on_posted, .is_for_client = true}, .done = done};
+    *self =
+        (struct post){.forward = {.done = on_post_answered, .is_for_client = true}, .done = done};
     forward_send(call, &self->forward, admin_forward_url(call, &urls), "POST", path, body);
 }

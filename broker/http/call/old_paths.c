@@ -13,7 +13,7 @@
 
 enum { PATTERN_SIZE = 256 };
 
-static void put_in_place(char pattern[PATTERN_SIZE], const char *old, const char *new) {
+static void pattern_replace_text(char pattern[PATTERN_SIZE], const char *old, const char *new) {
     char *at = strstr(pattern, old);
     size_t size = strlen(pattern) + 1, old_size = strlen(old), new_size = strlen(new);
     if (!at || size - old_size + new_size > PATTERN_SIZE) return;
@@ -21,12 +21,13 @@ static void put_in_place(char pattern[PATTERN_SIZE], const char *old, const char
     memcpy(at, new, new_size);
 }
 
-static size_t both(char text[PATTERN_SIZE], const char *word, const char *const words[2],
-                   struct rt_arena *arena, const char *old[2]) {
+static size_t pattern_variants_make(char text[PATTERN_SIZE], const char *word,
+                                    const char *const words[2], struct rt_arena *arena,
+                                    const char *old[2]) {
     for (size_t i = 0; i < 2; i++) {
         char one[PATTERN_SIZE];
         memcpy(one, text, sizeof(one));
-        put_in_place(one, word, words[i]);
+        pattern_replace_text(one, word, words[i]);
         old[i] = rt_arena_text(arena, rt_bytes_of(one));
     }
     return 2;
@@ -40,14 +41,15 @@ size_t admin_old_paths(const char *pattern, struct rt_arena *arena, const char *
     char text[PATTERN_SIZE] = {0};
     if (!is_lookup && strncmp(pattern, own, sizeof(own) - 1) != 0) return 0;
     snprintf(text, sizeof(text), "%s", pattern);
-    if (is_lookup) put_in_place(text, "/topic/", "/destination/");
-    put_in_place(text, "/admin/v2/tenants", "/admin/v2/properties");
-    put_in_place(text, "/admin/v2/", "/admin/");
-    put_in_place(text, "/:tenant/:namespace", "/:tenant/:cluster/:namespace");
+    if (is_lookup) pattern_replace_text(text, "/topic/", "/destination/");
+    pattern_replace_text(text, "/admin/v2/tenants", "/admin/v2/properties");
+    pattern_replace_text(text, "/admin/v2/", "/admin/");
+    pattern_replace_text(text, "/:tenant/:namespace", "/:tenant/:cluster/:namespace");
     // The domains are written out, because :domain would also match other words, such as v2.
     bool has_domain = !is_lookup && strstr(text, "/:domain/");
-    if (has_domain) return both(text, "/:domain/", domains, arena, old);
-    if (strstr(text, "/:namespace/topics")) return both(text, "/topics", topics, arena, old);
+    if (has_domain) return pattern_variants_make(text, "/:domain/", domains, arena, old);
+    if (strstr(text, "/:namespace/topics"))
+        return pattern_variants_make(text, "/topics", topics, arena, old);
     old[0] = rt_arena_text(arena, rt_bytes_of(text));
     return 1;
 }

@@ -25,7 +25,7 @@ static void query_print(const char *query, bool is_authoritative, const char *wi
 }
 
 // Addresses come from records of other brokers and may be invalid.
-static bool is_clean(const struct rt_buf *location) {
+static bool is_printable_url(const struct rt_buf *location) {
     for (size_t i = 0; i < location->size; i++) {
         if (location->data[i] <= ' ' || location->data[i] >= 0x7f) return false;
     }
@@ -41,7 +41,7 @@ void admin_redirect(struct admin_call *call, const struct broker_urls *urls, boo
     while (size && base[size - 1] == '/') size--;
     rt_buf_print(&location, "%.*s%s", (int)size, base, rt_http_path(call->http));
     query_print(rt_http_query_text(call->http), is_authoritative, without, &location);
-    if (!size || !is_clean(&location)) {
+    if (!size || !is_printable_url(&location)) {
         rt_buf_fini(&location);
         return admin_refuse(
             call, 503, "The owner broker has no valid HTTP address: check its advertisedAddress");
@@ -66,7 +66,7 @@ void admin_search_redirect(struct admin_call *call, const struct admin_search *s
 
 // `here` and `elsewhere` may end the call and free `search`, so its arena is kept until they
 // return.
-static void on_owner(struct broker_ask *ask, rt_err err) {
+static void on_owner_found(struct broker_ask *ask, rt_err err) {
     struct admin_search *search = rt_container_of(ask, struct admin_search, ask);
     struct admin_call *call = search->call;
     struct rt_arena arena = ask->arena;
@@ -87,9 +87,9 @@ void admin_search(struct admin_call *call, struct admin_search *search) {
     struct broker_owners *owners = call->site->owners;
     struct rt_loop *loop = call->site->topics->loop;
     search->call = call;
-    search->ask.done = on_owner;
+    search->ask.done = on_owner_found;
     search->ask.is_authoritative |= admin_query_is_true(call, "authoritative", false);
-    if (broker_owners_have(owners, loop, &search->ask)) return search->here(call);
+    if (broker_owners_own_topic(owners, loop, &search->ask)) return search->here(call);
     broker_owners_ask(owners, loop, &search->ask);
 }
 

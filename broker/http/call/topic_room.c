@@ -19,12 +19,12 @@ void admin_topics_list(struct admin_call *call, const struct broker_name *name, 
         admin_list(call, next);
 }
 
-static bool is_counted(const struct admin_call *call, struct rt_bytes encoded) {
+static bool counts_toward_topic_limit(const struct admin_call *call, struct rt_bytes encoded) {
     struct rt_buf managed = {0}, full = {0};
     struct broker_name name;
     rt_buf_print(&managed, "%s/", call->steps.path + sizeof(BROKER_TOPICS_ROOT));
     rt_buf_append(&managed, encoded);
-    const bool is_internal = !broker_name_of_managed(rt_buf_bytes(&managed), &full) &&
+    const bool is_internal = !broker_name_from_managed_ledger(rt_buf_bytes(&managed), &full) &&
                              !broker_name_parse(rt_buf_bytes(&full), &name) &&
                              broker_topic_is_internal(&name);
     rt_buf_fini(&managed);
@@ -39,7 +39,8 @@ bool admin_topics_fit(struct admin_call *call, rt_err err, int64_t added, int64_
         admin_refuse_err(call, err, NULL);
         return false;
     }
-    for (size_t i = 0; !err && i < list->name_count; i++) count += is_counted(call, list->names[i]);
+    for (size_t i = 0; !err && i < list->name_count; i++)
+        count += counts_toward_topic_limit(call, list->names[i]);
     if (added <= topics_max - count) return true;
     admin_refuse(call, 412,
                  "The namespace has %" PRId64 " topics and partitions, and %" PRId64

@@ -98,7 +98,7 @@ void admin_accounts_print(struct rt_machine *machine, struct rt_buf *out) {
 
 // JSON
 
-static int heavier_first(const void *left, const void *right) {
+static int memory_use_compare(const void *left, const void *right) {
     const struct rt_account_stats *a = left, *b = right;
     bool a_waits = a->waiting[RT_WAITS_MEMORY] != 0, b_waits = b->waiting[RT_WAITS_MEMORY] != 0;
     size_t a_bytes = a->flight_bytes + a->state_bytes, b_bytes = b->flight_bytes + b->state_bytes;
@@ -123,7 +123,7 @@ json_t *admin_accounts_json(struct rt_machine *machine) {
     size_t count;
     struct rt_account_stats *rows = accounts_collect(&accounts, machine, &count);
     json_t *all = json_object(), *tenants = json_array();
-    qsort(rows, count, sizeof(*rows), heavier_first);
+    qsort(rows, count, sizeof(*rows), memory_use_compare);
     for (size_t i = 0; i < count && i < JSON_ACCOUNTS_MAX; i++)
         json_array_append_new(tenants, row_json(&rows[i]));
     field_int(all, "flightBytes", rt_budget_used(&machine->budget));

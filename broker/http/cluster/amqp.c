@@ -5,7 +5,7 @@
 static const char if_absent[] =
     "This broker has no AMQP listener. It needs amqpListeners in broker.conf, or --amqp-port";
 
-static void listener_ask(struct admin_call *call) {
+static void amqp_listener_forward(struct admin_call *call) {
     static const char *const arguments[] = {
         "name",       "source",       "queue",        "exchange",      "properties_key",
         "connection", "operator",     "use_regex",    "page",          "page_size",
@@ -15,7 +15,7 @@ static void listener_ask(struct admin_call *call) {
     admin_listener_ask(call, &amqp);
 }
 
-static void vhost_put(struct admin_call *call) {
+static void put_vhost(struct admin_call *call) {
     static const char *const arguments[] = {"vhost", NULL};
     static const struct admin_listener amqp = {"amqp", arguments, if_absent, .parses_bodies = true};
     const char *vhost = admin_query(call, "vhost");
@@ -23,14 +23,19 @@ static void vhost_put(struct admin_call *call) {
     admin_listener_ask(call, &amqp);
 }
 
-#define ROUTE(method, path, need, help) \
-    { method, "/admin/v3/amqp/" path, need, listener_ask, sizeof(struct admin_listener_call), help }
+#define ROUTE(method, path, need, help)  \
+    {method,                             \
+     "/admin/v3/amqp/" path,             \
+     need,                               \
+     amqp_listener_forward,              \
+     sizeof(struct admin_listener_call), \
+     help}
 #define OF_SPACE(method, last, help) \
     ROUTE(method, ":tenant/:namespace/" last, ADMIN_OF_TENANT, help)
 
 static const struct admin_route routes[] = {
     ROUTE("GET", "vhosts", ADMIN_SUPERUSER, "Get the AMQP vhosts with their namespaces"),
-    {"PUT", "/admin/v3/amqp/vhost", ADMIN_SUPERUSER, vhost_put, sizeof(struct admin_listener_call),
+    {"PUT", "/admin/v3/amqp/vhost", ADMIN_SUPERUSER, put_vhost, sizeof(struct admin_listener_call),
      "Create an AMQP vhost with its namespace: ?vhost"},
     ROUTE("GET", "consumers", ADMIN_SUPERUSER, "Get the AMQP consumers: ?page, page_size, sort"),
     ROUTE("GET", "definitions", ADMIN_SUPERUSER, "Export the AMQP definitions of all vhosts"),

@@ -35,7 +35,7 @@ struct status {
     struct rt_timer timeout;
 };
 
-static struct ledger_access *access_of(const struct status *self) {
+static struct ledger_access *ledger_access_of(const struct status *self) {
     return &self->call.site->topics->storage->access;
 }
 
@@ -54,32 +54,32 @@ static void query_end(struct status *self) {
 
 // LEDGERS THAT LACK COPIES
 
-static void on_mark(struct mark_scan *scan, int64_t ledger) {
+static void on_underreplicated_ledger(struct mark_scan *scan, int64_t ledger) {
     struct status *self = rt_container_of(scan, struct status, scan);
     if (self->marked++ < LEDGERS_MAX) json_array_append_new(self->ledgers, json_integer(ledger));
 }
 
-static void on_scanned(struct mark_scan *scan, rt_err err) {
+static void on_underreplicated_scan_done(struct mark_scan *scan, rt_err err) {
     struct status *self = rt_container_of(scan, struct status, scan);
     self->is_scanned = !err || err == RT_ENOTFOUND;
     query_end(self);
 }
 
-static void marks_find(struct status *self) {
-    mark_scan_init(&self->scan, access_of(self)->records,
+static void underreplicated_scan_start(struct status *self) {
+    mark_scan_init(&self->scan, ledger_access_of(self)->records,
                    broker_config_ledgers(self->call.site->config), &self->random);
-    self->scan.found = on_mark;
-    self->scan.done = on_scanned;
+    self->scan.found = on_underreplicated_ledger;
+    self->scan.done = on_underreplicated_scan_done;
     mark_scan_start(&self->scan);
 }
 
 // RACKS
 
-static void on_rack_check(struct meta_record_op *op, rt_err err) {
+static void on_rack_check_read(struct meta_record_op *op, rt_err err) {
     struct status *self = rt_container_of(op, struct status, rack_check);
     const struct proto_rack_check check =
         err ? (struct proto_rack_check){0} : proto_rack_check_decode(op->data);
-    const uint64_t now_ns = rt_machine_wall_ns(rt_loop_machine(access_of(self)->loop));
+    const uint64_t now_ns = rt_machine_wall_ns(rt_loop_machine(ledger_access_of(self)->loop));
     if (check.ledgers > 0 && check.valid_to_ms > (int64_t)(now_ns / RT_NS_PER_MS))
         self->in_few_racks = (uint64_t)check.ledgers;
     self->is_rack_check_unknown = err && err != RT_ENOTFOUND;
@@ -88,15 +88,15 @@ static void on_rack_check(struct meta_record_op *op, rt_err err) {
 
 static void rack_check_read(struct status *self) {
     const char *path =
-        rt_arena_print(self->call.arena, "%s" PROTO_RACK_CHECK_PATH, access_of(self)->root);
+        rt_arena_print(self->call.arena, "%s" PROTO_RACK_CHECK_PATH, ledger_access_of(self)->root);
     self->left++;
-    meta_record_read(access_of(self)->records, &self->rack_check, rt_bytes_of(path),
-                     self->call.arena, NULL, on_rack_check);
+    meta_record_read(ledger_access_of(self)->records, &self->rack_check, rt_bytes_of(path),
+                     self->call.arena, NULL, on_rack_check_read);
 }
 
 // DISKS AND DOUBT
 
-static void registration_read(struct bookie *bookie, struct rt_bytes data) {
+static void registration_parse(struct bookie *bookie, struct rt_bytes data) {
     struct proto_bookie_info info;
     if (!data.size || proto_bookie_info_decode(data, bookie->status->call.arena, &info))
         info = (struct proto_bookie_info){0};
@@ -111,20 +111,20 @@ static void registration_read(struct bookie *bookie, struct rt_bytes data) {
     }
 }
 
-static void on_registration(struct meta_record_op *op, rt_err err) {
+static void on_registration_read(struct meta_record_op *op, rt_err err) {
     struct bookie *bookie = rt_container_of(op, struct bookie, registration);
     if (err)
         field_text(bookie->json, "fault", RT_BYTES_LITERAL("its registration cannot be read"));
     else
-        registration_read(bookie, op->data);
+        registration_parse(bookie, op->data);
     query_end(bookie->status);
 }
 
 // Handles a bookie's reply about its disks. A bookie that is in doubt reports no disks until its
 // registration shows that state. So the registration is read after the reply; the cached registry
 // may be out of date.
-static void on_info(struct bookies_op *op, enum bookies_result result,
-                    const struct bookies_answer *answer) {
+static void on_disk_info_reply(struct bookies_op *op, enum bookies_result result,
+                               const struct bookies_answer *answer) {
     struct bookie *bookie = rt_container_of(op, struct bookie, op);
     struct status *self = bookie->status;
     if (result == BOOKIES_OK && answer->total_bytes == 0) {
@@ -132,9 +132,9 @@ static void on_info(struct bookies_op *op, enum bookies_result result,
     } else if (result == BOOKIES_OK) {
         field_int(bookie->json, "totalBytes", (uint64_t)answer->total_bytes);
         field_int(bookie->json, "freeBytes", (uint64_t)answer->free_bytes);
-        if (self->is_late) return on_registration(&bookie->registration, RT_ETIMEDOUT);
-        return meta_record_follow(access_of(self)->records, &bookie->registration, bookie->path,
-                                  self->call.arena, NULL, on_registration);
+        if (self->is_late) return on_registration_read(&bookie->registration, RT_ETIMEDOUT);
+        return meta_record_follow(ledger_access_of(self)->records, &bookie->registration,
+                                  bookie->path, self->call.arena, NULL, on_registration_read);
     } else {
         field_text(bookie->json, "fault", rt_bytes_of(bookies_result_text(result)));
     }
@@ -145,7 +145,7 @@ static void on_info(struct bookies_op *op, enum bookies_result result,
 static void bookie_query(struct status *self, struct bookie *bookie, const char *id) {
     const struct bookies_request request = {.kind = PROTO_BK_BOOKIE_INFO};
     const struct bookie_registration *found =
-        bookie_registry_find(access_of(self)->registry, rt_bytes_of(id));
+        bookie_registry_find(ledger_access_of(self)->registry, rt_bytes_of(id));
     bookie->status = self;
     bookie->json = json_object();
     json_array_append_new(self->list, bookie->json);
@@ -156,11 +156,12 @@ static void bookie_query(struct status *self, struct bookie *bookie, const char 
                                               : "writable"));
     if (!found) return;
     field_text(bookie->json, "address", rt_bytes_of(found->address));
-    bookie->path =
-        rt_bytes_of(rt_arena_print(self->call.arena, "%s/available/%s%s", access_of(self)->root,
-                                   found->read_only ? "readonly/" : "", id));
+    bookie->path = rt_bytes_of(rt_arena_print(self->call.arena, "%s/available/%s%s",
+                                              ledger_access_of(self)->root,
+                                              found->read_only ? "readonly/" : "", id));
     self->left++;
-    bookies_send(access_of(self)->bookies, &bookie->op, rt_bytes_of(id), &request, on_info);
+    bookies_send(ledger_access_of(self)->bookies, &bookie->op, rt_bytes_of(id), &request,
+                 on_disk_info_reply);
 }
 
 static void on_timeout(struct rt_timer *timer) {
@@ -169,12 +170,12 @@ static void on_timeout(struct rt_timer *timer) {
     meta_record_cancel(&self->rack_check);
     self->is_late = true;
     for (size_t i = 0; i < json_array_size(self->list); i++) {
-        bookies_cancel(access_of(self)->bookies, &self->bookies[i].op);
+        bookies_cancel(ledger_access_of(self)->bookies, &self->bookies[i].op);
         meta_record_cancel(&self->bookies[i].registration);
     }
 }
 
-static void bookies_listed(struct admin_call *call, rt_err err) {
+static void on_bookies_listed(struct admin_call *call, rt_err err) {
     struct status *self = rt_container_of(call, struct status, call);
     const json_t *name;
     size_t i = 0;
@@ -190,14 +191,14 @@ static void bookies_listed(struct admin_call *call, rt_err err) {
         self, &self->bookies[i], rt_arena_text(call->arena, rt_bytes_of(json_string_value(name))));
     json_decref(names);
     rack_check_read(self);
-    marks_find(self);
+    underreplicated_scan_start(self);
 }
 
 static void get_status(struct admin_call *call) {
     struct status *self = rt_container_of(call, struct status, call);
     rt_random_seed(&self->random, 1);  // the order of the scan does not matter here
     if (admin_path_set(call, "%s/cookies", broker_config_ledgers(call->site->config)))
-        admin_list(call, bookies_listed);
+        admin_list(call, on_bookies_listed);
 }
 
 static const struct admin_route routes[] = {

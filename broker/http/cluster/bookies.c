@@ -7,7 +7,7 @@
 
 // BOOKIES. A bookie has a cookie in the metadata since its first start.
 
-static void bookies_listed(struct admin_call *call, rt_err err) {
+static void on_bookies_listed(struct admin_call *call, rt_err err) {
     size_t i = 0;
     const json_t *name;
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
@@ -20,26 +20,26 @@ static void bookies_listed(struct admin_call *call, rt_err err) {
 
 static void get_bookies(struct admin_call *call) {
     if (admin_path_set(call, "%s/cookies", broker_config_ledgers(call->site->config)))
-        admin_list(call, bookies_listed);
+        admin_list(call, on_bookies_listed);
 }
 
 // RACKS: {"<group>":{"<bookie>":{"rack":"/r1","hostname":"..."}}}
 
-static void racks_read(struct admin_call *call, rt_err err) {
+static void on_racks_read(struct admin_call *call, rt_err err) {
     json_t *racks = admin_record_or_empty(call, err);
     if (racks) admin_reply_json(call, json_incref(racks));
 }
 
 static void get_racks(struct admin_call *call) {
-    if (admin_path_set(call, "/bookies")) admin_read(call, racks_read);
+    if (admin_path_set(call, "/bookies")) admin_read(call, on_racks_read);
 }
 
-static void rack_missing(struct admin_call *call) {
+static void missing_rack_refuse(struct admin_call *call) {
     admin_refuse(call, 404, "Bookie rack placement configuration not found: %s",
                  admin_param(call, "bookie"));
 }
 
-static void rack_read(struct admin_call *call, rt_err err) {
+static void bookie_rack_reply(struct admin_call *call, rt_err err) {
     const char *group;
     json_t *bookies, *found = NULL;
     json_t *racks = admin_record_or_empty(call, err);
@@ -48,12 +48,12 @@ static void rack_read(struct admin_call *call, rt_err err) {
         json_t *rack = json_object_get(bookies, admin_param(call, "bookie"));
         if (rack && !found) found = rack;
     }
-    if (!found) return rack_missing(call);
+    if (!found) return missing_rack_refuse(call);
     admin_reply_json(call, json_incref(found));
 }
 
 static void get_rack(struct admin_call *call) {
-    if (admin_path_set(call, "/bookies")) admin_read(call, rack_read);
+    if (admin_path_set(call, "/bookies")) admin_read(call, bookie_rack_reply);
 }
 
 static bool rack_remove(struct admin_call *call, json_t *racks) {
@@ -63,7 +63,7 @@ static bool rack_remove(struct admin_call *call, json_t *racks) {
     json_object_foreach(racks, group, bookies) found +=
         json_object_del(bookies, admin_param(call, "bookie")) == 0;
     if (found) return true;
-    rack_missing(call);
+    missing_rack_refuse(call);
     return false;
 }
 
@@ -82,7 +82,7 @@ static bool rack_set(struct admin_call *call, json_t *racks) {
 }
 
 // Returns the number of slashes between the parts of a rack.
-static unsigned rack_slashes(const char *rack) {
+static unsigned rack_separator_count(const char *rack) {
     size_t size = strlen(rack);
     unsigned count = 0;
     while (size && rack[size - 1] == '/') size--;
@@ -95,7 +95,7 @@ static void post_rack(struct admin_call *call) {
     const char *rack = json_string_value(json_object_get(call->body, "rack"));
     if (!rack) return admin_refuse(call, 412, "Bookie 'rack' parameters are required");
     const struct broker_config *config = call->site->config;
-    if (config->rack_aware && rack_slashes(rack) > (config->region_aware ? 1U : 0U))
+    if (config->rack_aware && rack_separator_count(rack) > (config->region_aware ? 1U : 0U))
         return admin_refuse(call, 412,
                             "Bookie 'rack' parameter is invalid, a rack is /NAME, or /ZONE/NAME "
                             "with bookkeeperClientRegionawarePolicyEnabled=true");
@@ -104,14 +104,14 @@ static void post_rack(struct admin_call *call) {
 
 // QUOTAS, whose records are read, written and deleted as a whole
 
-static bool record_path(struct admin_call *call) {
+static bool quota_path_set(struct admin_call *call) {
     if (!rt_http_param(call->http, "bundle"))
         return admin_path_set(call, "/loadbalance/resource-quota/default");
     return admin_path_set(call, "/loadbalance/resource-quota/%s/%s/%s", admin_param(call, "tenant"),
                           admin_param(call, "namespace"), admin_param(call, "bundle"));
 }
 
-static void record_read(struct admin_call *call, rt_err err) {
+static void on_quota_read(struct admin_call *call, rt_err err) {
     if (err == RT_ENOTFOUND) {
         return admin_reply_json(call,
                                 json_pack("{s:f, s:f, s:f, s:f, s:f, s:b}", "msgRateIn", 40.0,
@@ -122,12 +122,12 @@ static void record_read(struct admin_call *call, rt_err err) {
     if (record) admin_reply_json(call, json_incref(record));
 }
 
-static void get_record(struct admin_call *call) {
-    if (record_path(call)) admin_read(call, record_read);
+static void get_resource_quota(struct admin_call *call) {
+    if (quota_path_set(call)) admin_read(call, on_quota_read);
 }
 
 // Members that are null keep their value.
-static bool record_merge(struct admin_call *call, json_t *record) {
+static bool quota_merge(struct admin_call *call, json_t *record) {
     const char *name;
     json_t *value;
     json_object_foreach(call->body, name, value) {
@@ -136,19 +136,19 @@ static bool record_merge(struct admin_call *call, json_t *record) {
     return true;
 }
 
-static void put_record(struct admin_call *call) {
+static void put_resource_quota(struct admin_call *call) {
     if (!admin_body_parse(call)) return;
     if (!json_is_object(call->body))
         return admin_refuse(call, 412, "The body must be a JSON object");
-    if (record_path(call)) admin_update_or_create(call, record_merge, admin_finish);
+    if (quota_path_set(call)) admin_update_or_create(call, quota_merge, admin_finish);
 }
 
-static void record_deleted(struct admin_call *call, rt_err err) {
+static void on_quota_deleted(struct admin_call *call, rt_err err) {
     admin_finish(call, err == RT_ENOTFOUND ? RT_OK : err);  // the default applies again
 }
 
-static void delete_record(struct admin_call *call) {
-    if (record_path(call)) admin_delete(call, record_deleted);
+static void delete_resource_quota(struct admin_call *call) {
+    if (quota_path_set(call)) admin_delete(call, on_quota_deleted);
 }
 
 #define Q "/admin/v2/resource-quotas"
@@ -163,13 +163,15 @@ static const struct admin_route routes[] = {
      .help = "Set the rack of a bookie"},
     {"DELETE", "/admin/v2/bookies/racks-info/:bookie", ADMIN_SUPERUSER, delete_rack,
      .help = "Remove the rack of a bookie"},
-    {"GET", Q, ADMIN_SUPERUSER, get_record, .help = "Get the default resource quota of bundles"},
-    {"POST", Q, ADMIN_SUPERUSER, put_record, .help = "Set the default resource quota of bundles"},
-    {"GET", Q "/:tenant/:namespace/:bundle", ADMIN_SUPERUSER, get_record,
+    {"GET", Q, ADMIN_SUPERUSER, get_resource_quota,
+     .help = "Get the default resource quota of bundles"},
+    {"POST", Q, ADMIN_SUPERUSER, put_resource_quota,
+     .help = "Set the default resource quota of bundles"},
+    {"GET", Q "/:tenant/:namespace/:bundle", ADMIN_SUPERUSER, get_resource_quota,
      .help = "Get the resource quota of a bundle"},
-    {"POST", Q "/:tenant/:namespace/:bundle", ADMIN_SUPERUSER, put_record,
+    {"POST", Q "/:tenant/:namespace/:bundle", ADMIN_SUPERUSER, put_resource_quota,
      .help = "Set the resource quota of a bundle"},
-    {"DELETE", Q "/:tenant/:namespace/:bundle", ADMIN_SUPERUSER, delete_record,
+    {"DELETE", Q "/:tenant/:namespace/:bundle", ADMIN_SUPERUSER, delete_resource_quota,
      .help = "Reset the resource quota of a bundle to the default"},
 };
 const struct admin_table admin_bookies = ADMIN_TABLE(routes);

@@ -52,7 +52,8 @@ static void get_bundles(struct admin_call *call) {
     json_t *all = json_object();
     if (strcmp(broker, admin_broker_id(call->admin)) == 0) {
         size_t count;
-        const char **names = broker_owners_held(call->site->owners, call->arena, &count);
+        const char **names =
+            broker_owners_list_held_bundles(call->site->owners, call->arena, &count);
         for (size_t i = 0; i < count; i++) bundle_add(all, names[i]);
     } else if (peer) {
         const json_t *bundles = json_object_get(peer->record, "bundles");
@@ -75,7 +76,7 @@ static void get_ready(struct admin_call *call) {
     admin_reply_text(call, is_ready ? 200 : 503, is_ready ? "ok" : "not ready");
 }
 
-static void get_internal(struct admin_call *call) {
+static void get_internal_config(struct admin_call *call) {
     const char *metadata = call->site->metadata;
     const char *ledgers = broker_config_ledgers(call->site->config);
     const struct broker_config_locations *stores = &call->site->config->locations;
@@ -99,7 +100,7 @@ static void get_backlog_check(struct admin_call *call) {
 // DYNAMIC OPTIONS. The record /admin/configuration maps option names to texts and applies to all
 // brokers.
 
-static void get_names(struct admin_call *call) {
+static void get_dynamic_option_names(struct admin_call *call) {
     json_t *names = json_array();
     for (size_t i = 0; i < broker_options.count; i++) {
         const struct rt_option *option = &broker_options.options[i];
@@ -110,7 +111,7 @@ static void get_names(struct admin_call *call) {
     admin_reply_json(call, names);
 }
 
-static void get_runtime(struct admin_call *call) {
+static void get_runtime_config(struct admin_call *call) {
     json_t *values = json_object();
     for (size_t i = 0; i < broker_options.count; i++) {
         const struct rt_option *option = &broker_options.options[i];
@@ -127,14 +128,14 @@ static void get_runtime(struct admin_call *call) {
     admin_reply_json(call, values);
 }
 
-static void on_values_read(struct admin_call *call, rt_err err) {
+static void on_dynamic_options_read(struct admin_call *call, rt_err err) {
     json_t *values = admin_record_or_empty(call, err);
     json_object_del(values, BROKER_FORMER_STORES);
     if (values) admin_reply_json(call, json_incref(values));
 }
 
-static void get_values(struct admin_call *call) {
-    if (admin_path_set(call, "/admin/configuration")) admin_read(call, on_values_read);
+static void get_dynamic_options(struct admin_call *call) {
+    if (admin_path_set(call, "/admin/configuration")) admin_read(call, on_dynamic_options_read);
 }
 
 // Checks that the option is dynamic. Returns false after refusing the call, with `verb` in the
@@ -150,12 +151,12 @@ static bool may_change(struct admin_call *call, const char *verb) {
 }
 
 // Pulsar answers 200 with an empty body here, and clients accept nothing else.
-static void value_written(struct admin_call *call, rt_err err) {
+static void on_dynamic_option_written(struct admin_call *call, rt_err err) {
     if (err) return admin_refuse_err(call, err, NULL);
     admin_reply_text(call, 200, "");
 }
 
-static bool value_set(struct admin_call *call, json_t *record) {
+static bool dynamic_option_set(struct admin_call *call, json_t *record) {
     struct rt_bytes value = admin_param_text(call, "value");
     json_object_set_new(record, admin_param(call, "name"),
                         json_stringn((const char *)value.data, value.size));
@@ -163,7 +164,7 @@ static bool value_set(struct admin_call *call, json_t *record) {
 }
 
 // Returns whether the call sets another load manager, which would give bundles a second owner.
-static bool is_other_manager(struct admin_call *call) {
+static bool changes_load_manager(struct admin_call *call) {
     const char *own = broker_owners_can_transfer(call->site->owners) ? BROKER_EXTENSIBLE_MANAGER
                                                                      : BROKER_MODULAR_MANAGER;
     return strcmp(admin_param(call, "name"), "loadManagerClassName") == 0 &&
@@ -172,7 +173,7 @@ static bool is_other_manager(struct admin_call *call) {
 
 // Refuses, and returns false for, a value that would prevent the broker's start if it were in
 // broker.conf.
-static bool value_is_valid(struct admin_call *call) {
+static bool option_value_is_valid(struct admin_call *call) {
     const struct rt_option *option = rt_config_option(&broker_options, admin_param(call, "name"));
     struct rt_why why = {{0}};
     // Accepts any value for a boolean option: Pulsar's Go client sets one to arbitrary text and
@@ -187,35 +188,35 @@ static bool value_is_valid(struct admin_call *call) {
     return !err;
 }
 
-static bool is_of_stores(const char *name) {
+static bool is_store_option(const char *name) {
     return broker_store_option_kind(rt_config_option(&broker_options, name)) != 0;
 }
 
-static void post_values(struct admin_call *call) {
+static void post_store_options(struct admin_call *call) {
     if (admin_body_parse(call)) admin_stores_change(call, json_incref(call->body), true);
 }
 
-static void post_value(struct admin_call *call) {
+static void post_dynamic_option(struct admin_call *call) {
     const char *name = admin_param(call, "name");
-    if (is_of_stores(name))
+    if (is_store_option(name))
         return admin_stores_change(
             call, json_pack("{s:o}", name, rt_json_text(admin_param_text(call, "value"))), false);
-    if (is_other_manager(call))
+    if (changes_load_manager(call))
         return admin_refuse(call, 412,
                             "The load manager cannot be changed while brokers run: a bundle could "
                             "get two owners. Stop all brokers and change their configuration");
-    if (may_change(call, "update") && value_is_valid(call) &&
+    if (may_change(call, "update") && option_value_is_valid(call) &&
         admin_path_set(call, "/admin/configuration"))
-        admin_update_or_create(call, value_set, value_written);
+        admin_update_or_create(call, dynamic_option_set, on_dynamic_option_written);
 }
 
-static bool value_remove(struct admin_call *call, json_t *record) {
+static bool dynamic_option_remove(struct admin_call *call, json_t *record) {
     json_object_del(record, admin_param(call, "name"));
     return true;
 }
 
 // `names` is a comma-separated list of options.
-static void stores_reset(struct admin_call *call, const char *names) {
+static void store_options_reset(struct admin_call *call, const char *names) {
     json_t *changes = json_object();
     for (const char *at = names; *at; at += *at == ',') {
         const size_t size = strcspn(at, ",");
@@ -225,11 +226,11 @@ static void stores_reset(struct admin_call *call, const char *names) {
     admin_stores_change(call, changes, strchr(names, ',') != NULL);
 }
 
-static void delete_value(struct admin_call *call) {
+static void delete_dynamic_option(struct admin_call *call) {
     const char *name = admin_param(call, "name");
-    if (is_of_stores(name) || strchr(name, ',')) return stores_reset(call, name);
+    if (is_store_option(name) || strchr(name, ',')) return store_options_reset(call, name);
     if (may_change(call, "delete") && admin_path_set(call, "/admin/configuration"))
-        admin_update_or_create(call, value_remove, value_written);
+        admin_update_or_create(call, dynamic_option_remove, on_dynamic_option_written);
 }
 
 // The broker closes its topics at its own pace, so maxConcurrentUnloadPerSec has no effect.
@@ -276,23 +277,23 @@ static const struct admin_route routes[] = {
     {"GET", B "/version", ADMIN_ANYBODY, get_version, .help = "Get the version of this broker"},
     {"GET", B "/ready", ADMIN_ANYBODY, get_ready,
      .help = "Answers ok while the broker serves requests"},
-    {"GET", B "/internal-configuration", ADMIN_SUPERUSER, get_internal,
+    {"GET", B "/internal-configuration", ADMIN_SUPERUSER, get_internal_config,
      .help = "Get the addresses of the metadata service and the bookies"},
     {"GET", B "/backlog-quota-check", ADMIN_SUPERUSER, get_backlog_check,
      .help = "Enforce the backlog quotas now"},
-    {"GET", B "/configuration", ADMIN_SUPERUSER, get_names,
+    {"GET", B "/configuration", ADMIN_SUPERUSER, get_dynamic_option_names,
      .help = "List the options that can be changed at run time"},
-    {"GET", B "/configuration/values", ADMIN_SUPERUSER, get_values,
+    {"GET", B "/configuration/values", ADMIN_SUPERUSER, get_dynamic_options,
      .help = "Get the options that were changed at run time"},
-    {"GET", B "/configuration/runtime", ADMIN_SUPERUSER, get_runtime,
+    {"GET", B "/configuration/runtime", ADMIN_SUPERUSER, get_runtime_config,
      .help = "Get all options with their current values. Secrets are shown as ***"},
-    {"POST", B "/configuration/:name/:value", ADMIN_SUPERUSER, post_value,
+    {"POST", B "/configuration/:name/:value", ADMIN_SUPERUSER, post_dynamic_option,
      sizeof(struct stores_call), .help = "Change an option at run time"},
-    {"POST", B "/configuration", ADMIN_SUPERUSER, post_values, sizeof(struct stores_call),
+    {"POST", B "/configuration", ADMIN_SUPERUSER, post_store_options, sizeof(struct stores_call),
      .help = "Change several options of the offload store and of backups in one step"},
     {"POST", ADMIN_STORES_TRIAL_PATH, ADMIN_SUPERUSER, admin_stores_try, sizeof(struct stores_call),
      .help = "Try such a change on this broker. Brokers ask each other for this"},
-    {"DELETE", B "/configuration/:name", ADMIN_SUPERUSER, delete_value, sizeof(struct stores_call),
-     .help = "Reset an option that was changed at run time"},
+    {"DELETE", B "/configuration/:name", ADMIN_SUPERUSER, delete_dynamic_option,
+     sizeof(struct stores_call), .help = "Reset an option that was changed at run time"},
 };
 const struct admin_table admin_brokers = ADMIN_TABLE(routes);

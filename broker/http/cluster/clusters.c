@@ -6,18 +6,18 @@
 #include "broker/http/call/call.h"
 #include "broker/http/call/fields.h"
 
-static const char *cluster_of(struct admin_call *call) {
+static const char *cluster_name_of(struct admin_call *call) {
     return admin_param(call, "cluster");
 }
 
-static void cluster_finish(struct admin_call *call, rt_err err) {
+static void cluster_result_reply(struct admin_call *call, rt_err err) {
     if (err) return admin_refuse_err(call, err, "Cluster does not exist");
     admin_reply_empty(call);
 }
 
 // CLUSTERS
 
-static void clusters_listed(struct admin_call *call, rt_err err) {
+static void on_clusters_listed(struct admin_call *call, rt_err err) {
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
     json_t *names = err ? json_array() : admin_names(call);
     for (size_t i = json_array_size(names); i-- > 0;) {
@@ -28,7 +28,7 @@ static void clusters_listed(struct admin_call *call, rt_err err) {
 }
 
 static void list_clusters(struct admin_call *call) {
-    if (admin_path_set(call, "/admin/clusters")) admin_list(call, clusters_listed);
+    if (admin_path_set(call, "/admin/clusters")) admin_list(call, on_clusters_listed);
 }
 
 // Members that a client has not set have Pulsar's defaults.
@@ -40,10 +40,10 @@ static json_t *cluster_defaults(void) {
                      "org.apache.pulsar.common.util.DefaultPulsarSslFactory");
 }
 
-static void cluster_read(struct admin_call *call, rt_err err) {
+static void on_cluster_read(struct admin_call *call, rt_err err) {
     json_t *record = admin_found_record(call, err, "Cluster does not exist");
     if (!record) return;
-    bool is_ours = strcmp(cluster_of(call), call->site->cluster) == 0;
+    bool is_ours = strcmp(cluster_name_of(call), call->site->cluster) == 0;
     if (is_ours && !json_object_get(record, "serviceUrl")) {
         field_text(record, admin_web_url(call->admin)[0] ? "serviceUrl" : "serviceUrlTls",
                    rt_bytes_of(admin_any_web_url(call->admin)));
@@ -60,10 +60,10 @@ static void cluster_read(struct admin_call *call, rt_err err) {
 // The stored record of this broker's cluster has no addresses, since they may change with every
 // start. The broker adds its own to the answer.
 static void get_cluster(struct admin_call *call) {
-    if (admin_cluster_path_set(call)) admin_read(call, cluster_read);
+    if (admin_cluster_path_set(call)) admin_read(call, on_cluster_read);
 }
 
-static bool body_take(struct admin_call *call) {
+static bool cluster_body_parse(struct admin_call *call) {
     if (!admin_body_parse(call)) return false;
     if (json_is_object(call->body)) return true;
     admin_refuse(call, 400, "cluster data is required");
@@ -96,34 +96,34 @@ static bool urls_are_valid(struct admin_call *call) {
     return true;
 }
 
-static void cluster_created(struct admin_call *call, rt_err err) {
+static void on_cluster_created(struct admin_call *call, rt_err err) {
     if (err == RT_EEXIST) return admin_refuse(call, 409, "Cluster already exists");
     admin_finish(call, err);
 }
 
 static void put_cluster(struct admin_call *call) {
-    if (!admin_name_is_valid(cluster_of(call)))
+    if (!admin_name_is_valid(cluster_name_of(call)))
         return admin_refuse(call, 412, "Cluster name is not valid");
-    if (body_take(call) && urls_are_valid(call) && admin_cluster_path_set(call))
-        admin_create(call, call->body, cluster_created);
+    if (cluster_body_parse(call) && urls_are_valid(call) && admin_cluster_path_set(call))
+        admin_create(call, call->body, on_cluster_created);
 }
 
-static bool merge(struct admin_call *call, json_t *record) {
+static bool cluster_record_merge(struct admin_call *call, json_t *record) {
     json_object_update(record, call->body);
     return true;
 }
 
 static void post_cluster(struct admin_call *call) {
-    if (body_take(call) && urls_are_valid(call) && admin_cluster_path_set(call))
-        admin_update(call, merge, cluster_finish);
+    if (cluster_body_parse(call) && urls_are_valid(call) && admin_cluster_path_set(call))
+        admin_update(call, cluster_record_merge, cluster_result_reply);
 }
 
-static void cluster_swept(struct admin_call *call, rt_err err) {
+static void on_cluster_deleted(struct admin_call *call, rt_err err) {
     if (err == RT_EBUSY) return admin_refuse(call, 412, "Cluster not empty");
     admin_finish(call, err);
 }
 
-static void policies_for_delete(struct admin_call *call, rt_err err) {
+static void cluster_delete_if_unused(struct admin_call *call, rt_err err) {
     static const char *const parts[] = {"/namespaceIsolationPolicies", "/failureDomain",
                                         "/policies", ""};
     enum { PARTS = sizeof(parts) / sizeof(parts[0]) };
@@ -132,23 +132,25 @@ static void policies_for_delete(struct admin_call *call, rt_err err) {
     if (!record) return;
     if (json_object_size(record)) return admin_refuse(call, 412, "Cluster not empty");
     for (size_t i = 0; i < PARTS; i++)
-        paths[i] = rt_arena_print(call->arena, "/admin/clusters/%s%s", cluster_of(call), parts[i]);
-    admin_delete_all(call, paths, PARTS, cluster_swept);
+        paths[i] =
+            rt_arena_print(call->arena, "/admin/clusters/%s%s", cluster_name_of(call), parts[i]);
+    admin_delete_all(call, paths, PARTS, on_cluster_deleted);
 }
 
-static void cluster_for_delete(struct admin_call *call, rt_err err) {
+static void on_cluster_read_for_delete(struct admin_call *call, rt_err err) {
     if (err) return admin_refuse_err(call, err, "Cluster does not exist");
-    if (admin_path_set(call, "/admin/clusters/%s/namespaceIsolationPolicies", cluster_of(call)))
-        admin_read(call, policies_for_delete);
+    if (admin_path_set(call, "/admin/clusters/%s/namespaceIsolationPolicies",
+                       cluster_name_of(call)))
+        admin_read(call, cluster_delete_if_unused);
 }
 
 static void delete_cluster(struct admin_call *call) {
-    if (admin_cluster_path_set(call)) admin_read(call, cluster_for_delete);
+    if (admin_cluster_path_set(call)) admin_read(call, on_cluster_read_for_delete);
 }
 
 // PEER CLUSTERS: the member peerClusterNames of the record
 
-static void peers_read(struct admin_call *call, rt_err err) {
+static void peer_clusters_reply(struct admin_call *call, rt_err err) {
     const json_t *record = admin_found_record(call, err, "Cluster does not exist");
     if (!record) return;
     json_t *peers = json_object_get(record, "peerClusterNames");
@@ -157,7 +159,7 @@ static void peers_read(struct admin_call *call, rt_err err) {
 }
 
 static void get_peers(struct admin_call *call) {
-    if (admin_cluster_path_set(call)) admin_read(call, peers_read);
+    if (admin_cluster_path_set(call)) admin_read(call, peer_clusters_reply);
 }
 
 static bool peers_change(struct admin_call *call, json_t *record) {
@@ -166,40 +168,40 @@ static bool peers_change(struct admin_call *call, json_t *record) {
     return true;
 }
 
-static void clusters_for_peers(struct admin_call *call, rt_err err) {
+static void on_clusters_listed_for_peers(struct admin_call *call, rt_err err) {
     size_t i = 0;
     const json_t *name;
     if (err) return admin_refuse_err(call, err, "Cluster does not exist");
     json_array_foreach(call->body, i, name) {
         const char *peer = json_string_value(name);
-        if (strcmp(peer, cluster_of(call)) == 0)
+        if (strcmp(peer, cluster_name_of(call)) == 0)
             return admin_refuse(call, 412, "%s itself can't be part of peer-list", peer);
         if (!admin_has_name(call, peer))
             return admin_refuse(call, 412, "Peer cluster %s does not exist", peer);
     }
-    if (admin_cluster_path_set(call)) admin_update(call, peers_change, cluster_finish);
+    if (admin_cluster_path_set(call)) admin_update(call, peers_change, cluster_result_reply);
 }
 
 static void post_peers(struct admin_call *call) {
     if (!admin_body_parse(call) ||
         (call->body && !admin_body_shape_check(call, &broker_value_texts)))
         return;
-    if (admin_path_set(call, "/admin/clusters")) admin_list(call, clusters_for_peers);
+    if (admin_path_set(call, "/admin/clusters")) admin_list(call, on_clusters_listed_for_peers);
 }
 
 // MIGRATION to another cluster: broker/features/replication/migration.h
 
-static bool migration_path(struct admin_call *call) {
-    return admin_path_set(call, "/admin/clusters/%s/policies", cluster_of(call));
+static bool migration_path_set(struct admin_call *call) {
+    return admin_path_set(call, "/admin/clusters/%s/policies", cluster_name_of(call));
 }
 
-static void migration_read(struct admin_call *call, rt_err err) {
+static void on_migration_read(struct admin_call *call, rt_err err) {
     json_t *record = admin_found_record(call, err, "Cluster does not exist");
     if (record) admin_reply_json(call, json_incref(record));
 }
 
 static void get_migration(struct admin_call *call) {
-    if (migration_path(call)) admin_read(call, migration_read);
+    if (migration_path_set(call)) admin_read(call, on_migration_read);
 }
 
 static bool migration_change(struct admin_call *call, json_t *record) {
@@ -210,14 +212,15 @@ static bool migration_change(struct admin_call *call, json_t *record) {
     return true;
 }
 
-static void migration_written(struct admin_call *call, rt_err err) {
+static void on_migration_written(struct admin_call *call, rt_err err) {
     if (err) return admin_refuse_err(call, err, "Cluster does not exist");
     admin_reply_text(call, 200, "");
 }
 
-static void cluster_for_migration(struct admin_call *call, rt_err err) {
+static void on_cluster_read_for_migration(struct admin_call *call, rt_err err) {
     if (err) return admin_refuse_err(call, err, "Cluster does not exist");
-    if (migration_path(call)) admin_update_or_create(call, migration_change, migration_written);
+    if (migration_path_set(call))
+        admin_update_or_create(call, migration_change, on_migration_written);
 }
 
 static bool has_address(const json_t *body) {
@@ -231,26 +234,26 @@ static bool has_address(const json_t *body) {
 }
 
 static void post_migration(struct admin_call *call) {
-    if (!body_take(call)) return;
+    if (!cluster_body_parse(call)) return;
     if (admin_query_is_true(call, "migrated", false) && !has_address(call->body))
         return admin_refuse(call, 400, "Cluster url must not be empty");
-    if (admin_cluster_path_set(call)) admin_read(call, cluster_for_migration);
+    if (admin_cluster_path_set(call)) admin_read(call, on_cluster_read_for_migration);
 }
 
 // FAILURE DOMAINS: one record for each
 
-static bool domain_path(struct admin_call *call) {
-    return admin_path_set(call, "/admin/clusters/%s/failureDomain/%s", cluster_of(call),
+static bool domain_path_set(struct admin_call *call) {
+    return admin_path_set(call, "/admin/clusters/%s/failureDomain/%s", cluster_name_of(call),
                           admin_param(call, "name"));
 }
 
 static void domain_refuse(struct admin_call *call, rt_err err) {
     admin_refuse_err(call, err,
                      rt_arena_print(call->arena, "Domain %s for cluster %s does not exist",
-                                    admin_param(call, "name"), cluster_of(call)));
+                                    admin_param(call, "name"), cluster_name_of(call)));
 }
 
-static void domain_read(struct admin_call *call, rt_err err) {
+static void on_domain_read(struct admin_call *call, rt_err err) {
     if (err) return domain_refuse(call, err);
     json_t *record = admin_record(call);
     if (record) admin_reply_json(call, record);
@@ -258,33 +261,33 @@ static void domain_read(struct admin_call *call, rt_err err) {
 
 static bool cluster_exists(struct admin_call *call, rt_err err) {
     if (err == RT_ENOTFOUND)
-        admin_refuse(call, 412, "Cluster %s does not exist.", cluster_of(call));
+        admin_refuse(call, 412, "Cluster %s does not exist.", cluster_name_of(call));
     else if (err)
         admin_refuse_err(call, err, NULL);
     return !err;
 }
 
-static void cluster_for_get(struct admin_call *call, rt_err err) {
-    if (cluster_exists(call, err) && domain_path(call)) admin_read(call, domain_read);
+static void on_cluster_read_for_get_domain(struct admin_call *call, rt_err err) {
+    if (cluster_exists(call, err) && domain_path_set(call)) admin_read(call, on_domain_read);
 }
 
 static void get_domain(struct admin_call *call) {
-    if (admin_cluster_path_set(call)) admin_read(call, cluster_for_get);
+    if (admin_cluster_path_set(call)) admin_read(call, on_cluster_read_for_get_domain);
 }
 
 // Reads all failure domains, one after the other. call->body collects the results, call->put has
 // the names that are left.
-static void domains_read(struct admin_call *call, rt_err err);
+static void on_listed_domain_read(struct admin_call *call, rt_err err);
 
-static void domains_next(struct admin_call *call) {
+static void next_listed_domain_read(struct admin_call *call) {
     size_t left = json_array_size(call->put);
     if (left == 0) return admin_reply_json(call, json_incref(call->body));
     const char *name = json_string_value(json_array_get(call->put, left - 1));
-    if (admin_path_set(call, "/admin/clusters/%s/failureDomain/%s", cluster_of(call), name))
-        admin_read(call, domains_read);
+    if (admin_path_set(call, "/admin/clusters/%s/failureDomain/%s", cluster_name_of(call), name))
+        admin_read(call, on_listed_domain_read);
 }
 
-static void domains_read(struct admin_call *call, rt_err err) {
+static void on_listed_domain_read(struct admin_call *call, rt_err err) {
     size_t last = json_array_size(call->put) - 1;
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
     json_t *record = err ? NULL : admin_record(call);
@@ -293,36 +296,36 @@ static void domains_read(struct admin_call *call, rt_err err) {
         json_object_set_new(call->body, json_string_value(json_array_get(call->put, last)), record);
     }
     json_array_remove(call->put, last);
-    domains_next(call);
+    next_listed_domain_read(call);
 }
 
-static void domains_listed(struct admin_call *call, rt_err err) {
+static void on_domains_listed(struct admin_call *call, rt_err err) {
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
     call->put = err ? json_array() : admin_names(call);
     call->body = json_object();
-    domains_next(call);
+    next_listed_domain_read(call);
 }
 
 static void get_domains(struct admin_call *call) {
-    if (admin_path_set(call, "/admin/clusters/%s/failureDomain", cluster_of(call)))
-        admin_list(call, domains_listed);
+    if (admin_path_set(call, "/admin/clusters/%s/failureDomain", cluster_name_of(call)))
+        admin_list(call, on_domains_listed);
 }
 
 // A broker can be in one failure domain only, so all others are read first. call->spaces has their
 // names.
-static void other_read(struct admin_call *call, rt_err err);
+static void on_other_domain_read(struct admin_call *call, rt_err err);
 
-static void other_next(struct admin_call *call) {
+static void next_other_domain_check(struct admin_call *call) {
     if (call->space_at == call->space_count) {
-        if (domain_path(call)) admin_put(call, json_incref(call->body), admin_finish);
+        if (domain_path_set(call)) admin_put(call, json_incref(call->body), admin_finish);
         return;
     }
-    if (admin_path_set(call, "/admin/clusters/%s/failureDomain/%s", cluster_of(call),
+    if (admin_path_set(call, "/admin/clusters/%s/failureDomain/%s", cluster_name_of(call),
                        call->spaces[call->space_at]))
-        admin_read(call, other_read);
+        admin_read(call, on_other_domain_read);
 }
 
-static const char *common_broker(const json_t *one, const json_t *other) {
+static const char *common_broker_find(const json_t *one, const json_t *other) {
     size_t i = 0, j = 0;
     const json_t *item, *same;
     json_array_foreach(json_object_get(one, "brokers"), i, item) {
@@ -333,44 +336,45 @@ static const char *common_broker(const json_t *one, const json_t *other) {
     return NULL;
 }
 
-static void other_read(struct admin_call *call, rt_err err) {
+static void on_other_domain_read(struct admin_call *call, rt_err err) {
     const char *name = call->spaces[call->space_at++];
     json_t *record = admin_record_or_empty(call, err);
     if (!record) return;
     bool is_itself = strcmp(name, admin_param(call, "name")) == 0;
-    const char *broker = is_itself ? NULL : common_broker(call->body, record);
+    const char *broker = is_itself ? NULL : common_broker_find(call->body, record);
     if (broker) return admin_refuse(call, 409, "[%s] already exists in %s", broker, name);
-    other_next(call);
+    next_other_domain_check(call);
 }
 
-static void others_listed(struct admin_call *call, rt_err err) {
+static void on_other_domains_listed(struct admin_call *call, rt_err err) {
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
     call->spaces = err ? NULL : admin_stored_names(call);
     call->space_count = err ? 0 : call->steps.record.name_count;
-    other_next(call);
+    next_other_domain_check(call);
 }
 
-static void cluster_for_domain(struct admin_call *call, rt_err err) {
+static void on_cluster_read_for_set_domain(struct admin_call *call, rt_err err) {
     if (!cluster_exists(call, err)) return;
-    if (admin_path_set(call, "/admin/clusters/%s/failureDomain", cluster_of(call)))
-        admin_list(call, others_listed);
+    if (admin_path_set(call, "/admin/clusters/%s/failureDomain", cluster_name_of(call)))
+        admin_list(call, on_other_domains_listed);
 }
 
 static void post_domain(struct admin_call *call) {
-    if (body_take(call) && admin_cluster_path_set(call)) admin_read(call, cluster_for_domain);
+    if (cluster_body_parse(call) && admin_cluster_path_set(call))
+        admin_read(call, on_cluster_read_for_set_domain);
 }
 
-static void domain_deleted(struct admin_call *call, rt_err err) {
+static void on_domain_deleted(struct admin_call *call, rt_err err) {
     if (err) return domain_refuse(call, err);
     admin_reply_empty(call);
 }
 
-static void cluster_for_removal(struct admin_call *call, rt_err err) {
-    if (cluster_exists(call, err) && domain_path(call)) admin_delete(call, domain_deleted);
+static void domain_delete_after_check(struct admin_call *call, rt_err err) {
+    if (cluster_exists(call, err) && domain_path_set(call)) admin_delete(call, on_domain_deleted);
 }
 
 static void delete_domain(struct admin_call *call) {
-    if (admin_cluster_path_set(call)) admin_read(call, cluster_for_removal);
+    if (admin_cluster_path_set(call)) admin_read(call, domain_delete_after_check);
 }
 
 #define C "/admin/v2/clusters/:cluster"

@@ -68,7 +68,7 @@ static void round_end(struct admin_damage_watch *self, rt_err err) {
 
 static void record_read(struct admin_damage_watch *self);
 
-static void on_written(struct meta_record_op *op, rt_err err) {
+static void on_damage_record_written(struct meta_record_op *op, rt_err err) {
     struct admin_damage_watch *self = rt_container_of(op, struct admin_damage_watch, record);
     if (err == RT_EAGAIN || err == RT_EEXIST) return record_read(self);
     round_end(self, err);
@@ -89,14 +89,16 @@ static void record_write(struct admin_damage_watch *self) {
     struct rt_bytes data = rt_bytes_of(rt_arena_text(&self->arena, rt_buf_bytes(&lines)));
     rt_buf_fini(&lines);
     if (self->version == NO_RECORD)
-        meta_record_create(records, &self->record, self->path, data, on_written);
+        meta_record_create(records, &self->record, self->path, data, on_damage_record_written);
     else
-        meta_record_write(records, &self->record, self->path, data, self->version, on_written);
+        meta_record_write(records, &self->record, self->path, data, self->version,
+                          on_damage_record_written);
 }
 
 // TOPICS
 
-static struct rt_bytes custom_of(const struct proto_ledger_metadata *metadata, const char *key) {
+static struct rt_bytes ledger_custom_value(const struct proto_ledger_metadata *metadata,
+                                           const char *key) {
     for (size_t i = 0; i < metadata->custom_count; i++) {
         if (rt_bytes_equal(metadata->custom[i].key, rt_bytes_of(key)))
             return metadata->custom[i].value;
@@ -105,18 +107,18 @@ static struct rt_bytes custom_of(const struct proto_ledger_metadata *metadata, c
 }
 
 static void topic_print(const struct proto_ledger_metadata *metadata, struct rt_buf *out) {
-    struct rt_bytes name = custom_of(metadata, "pulsar/managed-ledger");
-    struct rt_bytes cursor = custom_of(metadata, "pulsar/cursor");
-    if (broker_name_of_managed(name, out)) return rt_buf_append(out, name);
+    struct rt_bytes name = ledger_custom_value(metadata, "pulsar/managed-ledger");
+    struct rt_bytes cursor = ledger_custom_value(metadata, "pulsar/cursor");
+    if (broker_name_from_managed_ledger(name, out)) return rt_buf_append(out, name);
     if (cursor.size)
         rt_buf_print(out, " (acknowledgements of %.*s)", (int)cursor.size,
                      (const char *)cursor.data);
 }
 
-static void topic_next(struct admin_damage_watch *self);
+static void next_report_topic_look_up(struct admin_damage_watch *self);
 
 // After any other error the next round tries again.
-static void on_ledger(struct ledger_store_op *op, rt_err err) {
+static void on_ledger_metadata_read(struct ledger_store_op *op, rt_err err) {
     struct admin_damage_watch *self = rt_container_of(op, struct admin_damage_watch, ledger);
     struct rt_damage *report = &self->list->reports[self->next++];
     struct rt_buf topic = {0};
@@ -127,36 +129,36 @@ static void on_ledger(struct ledger_store_op *op, rt_err err) {
         rt_buf_fini(&topic);
         self->has_changed = true;
     }
-    topic_next(self);
+    next_report_topic_look_up(self);
 }
 
-static void topic_next(struct admin_damage_watch *self) {
+static void next_report_topic_look_up(struct admin_damage_watch *self) {
     if (self->is_late) return round_end(self, RT_ECANCELED);
     for (; self->next < self->list->count; self->next++) {
         const struct rt_damage *report = &self->list->reports[self->next];
         if (report->entries.ledger == RT_DAMAGE_UNKNOWN || report->topic[0]) continue;
         return ledger_store_read(self->access->store, &self->ledger, report->entries.ledger,
-                                 &self->arena, NULL, on_ledger);
+                                 &self->arena, NULL, on_ledger_metadata_read);
     }
     record_write(self);
 }
 
 // READING THE RECORD
 
-static void on_read(struct meta_record_op *op, rt_err err) {
+static void on_damage_record_read(struct meta_record_op *op, rt_err err) {
     struct admin_damage_watch *self = rt_container_of(op, struct admin_damage_watch, record);
     if (err && err != RT_ENOTFOUND) return round_end(self, err);
     self->version = err ? NO_RECORD : op->version;
     rt_damage_list_parse(self->list, err ? (struct rt_bytes){0} : op->data);
     self->has_changed = rt_damage_list_merge(self->list, self->surveyed);
     self->next = 0;
-    topic_next(self);
+    next_report_topic_look_up(self);
 }
 
 static void record_read(struct admin_damage_watch *self) {
     if (self->is_late) return round_end(self, RT_ECANCELED);
     meta_record_follow(self->access->records, &self->record, self->path, &self->arena, NULL,
-                       on_read);
+                       on_damage_record_read);
 }
 
 static void on_servers_queried(struct broker_metadata_survey *survey, json_t *servers,
@@ -176,7 +178,7 @@ static void round_cancel(struct admin_damage_watch *self) {
     ledger_store_cancel(&self->ledger);
 }
 
-static void on_timer(struct rt_timer *timer) {
+static void on_round_due_or_timeout(struct rt_timer *timer) {
     struct admin_damage_watch *self = rt_container_of(timer, struct admin_damage_watch, timer);
     if (self->list) return round_cancel(self);
     self->list = RT_NEW(struct rt_damage_list);
@@ -212,7 +214,7 @@ struct admin_damage_watch *admin_damage_watch_open(const struct broker_admin_sit
                           (const char *)labels.data);
     }
     rt_buf_fini(&labels);
-    rt_timer_init(&self->timer, self->access->loop, on_timer, "admin.damage");
+    rt_timer_init(&self->timer, self->access->loop, on_round_due_or_timeout, "admin.damage");
     rt_timer_after(&self->timer, INTERVAL_MS * RT_NS_PER_MS);
     return self;
 }

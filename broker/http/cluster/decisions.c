@@ -42,7 +42,7 @@ static enum broker_action grant_action_of(const struct broker_request *query) {
     }
 }
 
-static bool operation_fits(const struct broker_request *query) {
+static bool operation_fits_resource(const struct broker_request *query) {
     const enum broker_operation operation = query->operation;
     if (query->resource <= BROKER_ON_USER)
         return operation > BROKER_OP_ALL && operation < BROKER_OP_CONNECT;
@@ -62,7 +62,7 @@ static bool action_read(struct admin_call *call, struct broker_access_request *a
     }
     access_request->query.operation = broker_operation_named(word);
     access_request->action = grant_action_of(&access_request->query);
-    if (operation_fits(&access_request->query) ||
+    if (operation_fits_resource(&access_request->query) ||
         (!access_request->query.resource && rt_bytes_equal(word, RT_BYTES_LITERAL("manage"))))
         return true;
     admin_refuse(call, 400,
@@ -91,8 +91,8 @@ static bool topic_read(struct decision_call *self, struct broker_access_request 
 // Completes an AMQP query. Sets the queue's topic, so that a Deny on that topic counts, but only if
 // the queue's name needs no escapes. Unless `client` is given, {vhost} stands for the namespace's
 // usual vhost name.
-static void amqp_complete(struct decision_call *self,
-                          struct broker_access_request *access_request) {
+static void amqp_request_complete(struct decision_call *self,
+                                  struct broker_access_request *access_request) {
     struct admin_call *call = &self->call;
     struct broker_request *query = &access_request->query;
     const char *tenant = admin_param(call, "tenant"), *space = admin_param(call, "namespace");
@@ -128,7 +128,7 @@ static bool query_read(struct decision_call *self, struct broker_access_request 
     access_request->accepts_any_topic = resource > BROKER_ON_TOPIC && resource <= BROKER_ON_USER;
     if (resource == BROKER_ON_GROUP) access_request->subscription = access_request->query.name;
     if (!action_read(call, access_request)) return false;
-    amqp_complete(self, access_request);
+    amqp_request_complete(self, access_request);
     return resource != BROKER_ON_TOPIC || topic_read(self, access_request);
 }
 

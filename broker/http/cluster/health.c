@@ -41,13 +41,13 @@ struct status_call {
     bool is_there;
 };
 
-static void status_look(struct rt_work *work) {
+static void status_file_check(struct rt_work *work) {
     struct status_call *self = rt_container_of(work, struct status_call, work);
     if (rt_path_exists_now(rt_loop_machine(work->loop), self->path, &self->is_there))
         self->is_there = false;
 }
 
-static void status_looked(struct rt_work *work) {
+static void on_status_file_checked(struct rt_work *work) {
     struct status_call *self = rt_container_of(work, struct status_call, work);
     if (self->is_there) return admin_reply_text(&self->call, 200, "OK");
     admin_refuse(&self->call, 404, "The file of statusFilePath does not exist");
@@ -58,7 +58,7 @@ static void get_status(struct admin_call *call) {
     if (!is_ready(call)) return admin_reply_text(call, 503, state_of(call));
     if (!call->site->config->status_file[0]) return admin_reply_text(call, 200, "OK");
     self->path = rt_arena_text(call->arena, rt_bytes_of(call->site->config->status_file));
-    rt_work_submit(&self->work, rt_http_loop(call->http), status_look, status_looked,
+    rt_work_submit(&self->work, rt_http_loop(call->http), status_file_check, on_status_file_checked,
                    "admin.status");
 }
 
@@ -69,14 +69,14 @@ static void get_ready(struct admin_call *call) {
 }
 
 // `geminga bookie gc`, `compact` and `readonly` use this path.
-static void any_bookie(struct admin_call *call) {
+static void bookie_request_forward(struct admin_call *call) {
     struct broker_admin_guest *guest = admin_guest(call->admin);
     if (!guest) return admin_refuse(call, 404, "There is no bookie in this process");
     guest->answer(guest, admin_take_request(call));
 }
 
 // The standby module checks its shared key itself, since a standby has no users yet.
-static void any_pair(struct admin_call *call) {
+static void standby_request_forward(struct admin_call *call) {
     struct broker_admin_guest *pair = call->admin->pair;
     if (!pair && call->admin->has_standby_key)
         return admin_refuse(call, 503, "The broker is starting or stopping");
@@ -84,7 +84,7 @@ static void any_pair(struct admin_call *call) {
     pair->answer(pair, admin_take_request(call));
 }
 
-static void list(struct rt_buf *page, const struct admin_table *table) {
+static void route_links_print(struct rt_buf *page, const struct admin_table *table) {
     for (size_t i = 0; i < table->count; i++) {
         const struct admin_route *route = &table->routes[i];
         rt_buf_print(page, "<li><a href=\"%s\">%s</a>: %s</li>\n", route->pattern, route->pattern,
@@ -98,9 +98,9 @@ static void get_index(struct admin_call *call) {
                  "<!DOCTYPE html>\n<html lang=\"en\"><head><meta charset=\"utf-8\">"
                  "<title>Geminga</title></head>\n<body><h1>Geminga %s</h1>\n<ul>\n",
                  admin_version(call->admin));
-    list(&page, &admin_plain);
-    list(&page, &admin_console);
-    list(&page, &admin_metrics);
+    route_links_print(&page, &admin_plain);
+    route_links_print(&page, &admin_console);
+    route_links_print(&page, &admin_metrics);
     rt_buf_print(&page, "</ul></body></html>\n");
     rt_http_reply(admin_take_request(call), 200, "text/html; charset=utf-8", rt_buf_bytes(&page));
     rt_buf_fini(&page);
@@ -113,9 +113,9 @@ static const struct admin_route routes[] = {
      .help = "Answers 200 while the broker serves requests or is a standby's, otherwise 503"},
     {"GET", "/status.html", ADMIN_ANYBODY, get_status, sizeof(struct status_call),
      "Answers OK while load balancers may send requests to this broker"},
-    {"*", "/api/v1/bookie/*", ADMIN_SUPERUSER, any_bookie,
+    {"*", "/api/v1/bookie/*", ADMIN_SUPERUSER, bookie_request_forward,
      .help = "Admin API of the bookie that runs in the same process"},
-    {"*", "/admin/v2/standby/*", ADMIN_ANYBODY, any_pair,
+    {"*", "/admin/v2/standby/*", ADMIN_ANYBODY, standby_request_forward,
      .help = "The link to a standby cluster, and its role; needs geminga.standbyKeyFile"},
 };
 const struct admin_table admin_plain = ADMIN_TABLE(routes);

@@ -35,7 +35,7 @@ struct heartbeat {
     struct rt_slice entry;
 };
 
-static void refuse(struct heartbeat *beat, int status, const char *why) {
+static void heartbeat_refuse(struct heartbeat *beat, int status, const char *why) {
     struct admin_call *call = beat->call;
     beat->call = NULL;
     if (call) admin_refuse(call, status, "%s", why);
@@ -53,31 +53,34 @@ static void beat_fail(struct heartbeat *beat, const char *what, const char *why)
     struct rt_buf text = {0};
     rt_buf_print(&text, "Failed to %s: %s", what, why);
     rt_buf_append(&text, RT_BYTES("", 1));
-    refuse(beat, 500, (const char *)text.data);
+    heartbeat_refuse(beat, 500, (const char *)text.data);
     rt_buf_fini(&text);
     beat_end(beat);
 }
 
 static void on_timeout(struct rt_timer *timer) {
-    refuse(rt_container_of(timer, struct heartbeat, timeout), 503,
-           "A message was not stored and read within 10 s: check whether enough bookies are "
-           "available");
+    heartbeat_refuse(
+        rt_container_of(timer, struct heartbeat, timeout), 503,
+        "A message was not stored and read within 10 s: check whether enough bookies are "
+        "available");
 }
 
-static void on_read(struct managed_lookup *lookup, const struct managed_answer *answer) {
+static void on_message_read_back(struct managed_lookup *lookup,
+                                 const struct managed_answer *answer) {
     struct heartbeat *beat = rt_container_of(lookup, struct heartbeat, lookup);
     if (answer->err) return beat_fail(beat, "read a message", rt_err_text(answer->err));
     bool is_same =
         rt_bytes_equal(rt_slice_bytes(answer->entry->payload), rt_slice_bytes(beat->entry));
-    if (!is_same) refuse(beat, 500, "The message that was read is not the one that was published");
+    if (!is_same)
+        heartbeat_refuse(beat, 500, "The message that was read is not the one that was published");
     if (beat->call) admin_reply_text(beat->call, 200, "ok");
     beat_end(beat);
 }
 
-static void on_added(struct managed_add *add, rt_err err) {
+static void on_message_stored(struct managed_add *add, rt_err err) {
     struct heartbeat *beat = rt_container_of(add, struct heartbeat, add);
     if (err) return beat_fail(beat, "store a message", rt_err_text(err));
-    managed_lookup_start(&beat->lookup, beat->topic->log, add->ordinal, on_read);
+    managed_lookup_start(&beat->lookup, beat->topic->log, add->ordinal, on_message_read_back);
 }
 
 static struct rt_slice entry_build(const struct broker_topic *topic) {
@@ -95,7 +98,7 @@ static struct rt_slice entry_build(const struct broker_topic *topic) {
     return slice;
 }
 
-static void on_topic(struct broker_wait *wait, rt_err err) {
+static void on_topic_loaded(struct broker_wait *wait, rt_err err) {
     struct heartbeat *beat = rt_container_of(wait, struct heartbeat, wait);
     // Retries on RT_EAGAIN: the topic is just being closed, because it was inactive.
     if (err == RT_EAGAIN && beat->call) return rt_timer_retry(&beat->retry, RT_RETRY_FAST);
@@ -103,11 +106,11 @@ static void on_topic(struct broker_wait *wait, rt_err err) {
     beat->topic = wait->topic;
     broker_topic_hold(beat->topic);
     beat->entry = entry_build(beat->topic);
-    err = managed_ledger_append(beat->topic->log, &beat->add, beat->entry, on_added);
+    err = managed_ledger_append(beat->topic->log, &beat->add, beat->entry, on_message_stored);
     if (err) beat_fail(beat, "store a message", rt_err_text(err));
 }
 
-static void topic_get(struct rt_timer *retry) {
+static void heartbeat_topic_load(struct rt_timer *retry) {
     struct heartbeat *beat = rt_container_of(retry, struct heartbeat, retry);
     if (!beat->call) return beat_end(beat);
     broker_topic_get(beat->call->site->topics, name_of(beat->call), &beat->wait, true);
@@ -118,11 +121,11 @@ static void beat_begin(struct admin_call *call) {
     struct heartbeat *beat = RT_NEW(struct heartbeat);
     struct rt_loop *loop = call->site->topics->loop;
     beat->call = call;
-    beat->wait.done = on_topic;
-    rt_timer_init(&beat->retry, loop, topic_get, "admin.health_retry");
+    beat->wait.done = on_topic_loaded;
+    rt_timer_init(&beat->retry, loop, heartbeat_topic_load, "admin.health_retry");
     rt_timer_init(&beat->timeout, loop, on_timeout, "admin.health");
     rt_timer_after(&beat->timeout, TIMEOUT_MS * RT_NS_PER_MS);
-    topic_get(&beat->retry);
+    heartbeat_topic_load(&beat->retry);
 }
 
 static void get_health(struct admin_call *call) {

@@ -18,25 +18,27 @@ static struct isolation_call *isolation_of(struct admin_call *call) {
     return rt_container_of(call, struct isolation_call, call);
 }
 
-static const char *cluster_of(struct admin_call *call) {
+static const char *cluster_name_of(struct admin_call *call) {
     return admin_param(call, "cluster");
 }
 
-static bool policies_path(struct admin_call *call) {
-    return admin_path_set(call, "/admin/clusters/%s/namespaceIsolationPolicies", cluster_of(call));
+static bool policies_path_set(struct admin_call *call) {
+    return admin_path_set(call, "/admin/clusters/%s/namespaceIsolationPolicies",
+                          cluster_name_of(call));
 }
 
-static void refuse_cluster(struct admin_call *call, rt_err err) {
+static void cluster_error_refuse(struct admin_call *call, rt_err err) {
     if (err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
-    admin_refuse(call, 412, "Cluster %s does not exist.", cluster_of(call));
+    admin_refuse(call, 412, "Cluster %s does not exist.", cluster_name_of(call));
 }
 
 // READING
 
 // Returns NULL after refusing the call.
 static json_t *policies_record(struct admin_call *call, rt_err err) {
-    const char *not_found = rt_arena_print(
-        call->arena, "NamespaceIsolationPolicies for cluster %s does not exist", cluster_of(call));
+    const char *not_found =
+        rt_arena_print(call->arena, "NamespaceIsolationPolicies for cluster %s does not exist",
+                       cluster_name_of(call));
     return admin_found_record(call, err, not_found);
 }
 
@@ -45,15 +47,15 @@ static void on_policies_read(struct admin_call *call, rt_err err) {
     if (record) admin_reply_json(call, json_incref(record));
 }
 
-static void on_cluster_for_policies(struct admin_call *call, rt_err err) {
+static void on_cluster_read_for_list(struct admin_call *call, rt_err err) {
     if (err == RT_ENOTFOUND)
-        return admin_refuse(call, 404, "Cluster %s does not exist.", cluster_of(call));
+        return admin_refuse(call, 404, "Cluster %s does not exist.", cluster_name_of(call));
     if (err) return admin_refuse_err(call, err, NULL);
-    if (policies_path(call)) admin_read(call, on_policies_read);
+    if (policies_path_set(call)) admin_read(call, on_policies_read);
 }
 
 static void get_policies(struct admin_call *call) {
-    if (admin_cluster_path_set(call)) admin_read(call, on_cluster_for_policies);
+    if (admin_cluster_path_set(call)) admin_read(call, on_cluster_read_for_list);
 }
 
 static void on_policy_read(struct admin_call *call, rt_err err) {
@@ -62,17 +64,17 @@ static void on_policy_read(struct admin_call *call, rt_err err) {
     json_t *policy = json_object_get(record, admin_param(call, "policy"));
     if (!policy)
         return admin_refuse(call, 404, "Cannot find NamespaceIsolationPolicy %s for cluster %s",
-                            admin_param(call, "policy"), cluster_of(call));
+                            admin_param(call, "policy"), cluster_name_of(call));
     admin_reply_json(call, json_incref(policy));
 }
 
-static void on_cluster_for_read(struct admin_call *call, rt_err err) {
-    if (err) return refuse_cluster(call, err);
-    if (policies_path(call)) admin_read(call, on_policy_read);
+static void on_cluster_read_for_get(struct admin_call *call, rt_err err) {
+    if (err) return cluster_error_refuse(call, err);
+    if (policies_path_set(call)) admin_read(call, on_policy_read);
 }
 
 static void get_policy(struct admin_call *call) {
-    if (admin_cluster_path_set(call)) admin_read(call, on_cluster_for_read);
+    if (admin_cluster_path_set(call)) admin_read(call, on_cluster_read_for_get);
 }
 
 // CHECKING a new policy, as strictly as Pulsar
@@ -139,8 +141,8 @@ static bool has_same_texts(const json_t *a, const json_t *b) {
     return true;
 }
 
-static void patterns_add(struct isolation_call *self, const json_t *from, const json_t *other,
-                         bool takes_common) {
+static void unload_patterns_add(struct isolation_call *self, const json_t *from,
+                                const json_t *other, bool takes_common) {
     size_t i;
     const json_t *item;
     json_array_foreach(from, i, item) {
@@ -153,7 +155,7 @@ static void patterns_add(struct isolation_call *self, const json_t *from, const 
 
 // Chooses patterns of namespaces to unload. With the scope "changed" these are the patterns that
 // were added or removed, or all if the primary brokers have changed.
-static void patterns_choose(struct isolation_call *self, const json_t *old) {
+static void unload_patterns_choose(struct isolation_call *self, const json_t *old) {
     const json_t *policy = self->call.body;
     const json_t *now = json_object_get(policy, "namespaces");
     const json_t *before = json_object_get(old, "namespaces");
@@ -165,8 +167,8 @@ static void patterns_choose(struct isolation_call *self, const json_t *old) {
     self->pattern_count = 0;
     self->patterns = rt_arena_zero(self->call.arena, most + 1, sizeof(*self->patterns));
     if (strcmp(scope, "none") == 0) return;
-    patterns_add(self, now, before, takes_all);
-    patterns_add(self, before, now, takes_all);
+    unload_patterns_add(self, now, before, takes_all);
+    unload_patterns_add(self, before, now, takes_all);
 }
 
 static bool needs_unload(const struct isolation_call *self, const char *space) {
@@ -176,15 +178,15 @@ static bool needs_unload(const struct isolation_call *self, const char *space) {
     return false;
 }
 
-static void namespace_next(struct admin_call *call);
+static void next_namespace_unload(struct admin_call *call);
 
 static void on_unloaded(struct admin_forward *forward) {
     if (!admin_forward_is_ok(forward) && forward->peer.status != 404)
         return admin_forward_refuse(forward);
-    namespace_next(forward->call);
+    next_namespace_unload(forward->call);
 }
 
-static void namespace_next(struct admin_call *call) {
+static void next_namespace_unload(struct admin_call *call) {
     struct isolation_call *self = isolation_of(call);
     while (self->next < json_array_size(call->result)) {
         const char *name = json_string_value(json_array_get(call->result, self->next++));
@@ -200,21 +202,21 @@ static void namespace_next(struct admin_call *call) {
 
 static bool policy_change(struct admin_call *call, json_t *record) {
     const char *name = admin_param(call, "policy");
-    patterns_choose(isolation_of(call), json_object_get(record, name));
+    unload_patterns_choose(isolation_of(call), json_object_get(record, name));
     json_object_set(record, name, call->body);
     return true;
 }
 
 // Policies of other clusters have no effect on the brokers of this one.
-static void policy_written(struct admin_call *call, rt_err err) {
-    bool is_ours = strcmp(cluster_of(call), call->site->cluster) == 0;
+static void on_policy_written(struct admin_call *call, rt_err err) {
+    bool is_ours = strcmp(cluster_name_of(call), call->site->cluster) == 0;
     if (err || !is_ours || !isolation_of(call)->pattern_count) return admin_finish(call, err);
-    admin_list_all_spaces(call, namespace_next);
+    admin_list_all_spaces(call, next_namespace_unload);
 }
 
-static void on_cluster_for_write(struct admin_call *call, rt_err err) {
-    if (err) return refuse_cluster(call, err);
-    if (policies_path(call)) admin_update_or_create(call, policy_change, policy_written);
+static void on_cluster_read_for_write(struct admin_call *call, rt_err err) {
+    if (err) return cluster_error_refuse(call, err);
+    if (policies_path_set(call)) admin_update_or_create(call, policy_change, on_policy_written);
 }
 
 static void post_policy(struct admin_call *call) {
@@ -222,7 +224,7 @@ static void post_policy(struct admin_call *call) {
     if (!list_is_valid(call, "namespaces", false) || !list_is_valid(call, "primary", false) ||
         !list_is_valid(call, "secondary", true) || !failover_is_valid(call))
         return;
-    if (admin_cluster_path_set(call)) admin_read(call, on_cluster_for_write);
+    if (admin_cluster_path_set(call)) admin_read(call, on_cluster_read_for_write);
 }
 
 // As in Pulsar, deleting a policy that does not exist succeeds.
@@ -231,13 +233,13 @@ static bool policy_remove(struct admin_call *call, json_t *record) {
     return true;
 }
 
-static void on_cluster_for_removal(struct admin_call *call, rt_err err) {
-    if (err) return refuse_cluster(call, err);
-    if (policies_path(call)) admin_update_or_create(call, policy_remove, admin_finish);
+static void on_cluster_read_for_removal(struct admin_call *call, rt_err err) {
+    if (err) return cluster_error_refuse(call, err);
+    if (policies_path_set(call)) admin_update_or_create(call, policy_remove, admin_finish);
 }
 
 static void delete_policy(struct admin_call *call) {
-    if (admin_cluster_path_set(call)) admin_read(call, on_cluster_for_removal);
+    if (admin_cluster_path_set(call)) admin_read(call, on_cluster_read_for_removal);
 }
 
 // BROKERS and their policies
@@ -272,7 +274,7 @@ static json_t *broker_describe(struct admin_call *call, json_t *record, const ch
     return broker;
 }
 
-static void on_policies_for_brokers(struct admin_call *call, rt_err err) {
+static void on_policies_read_for_brokers(struct admin_call *call, rt_err err) {
     json_t *record = policies_record(call, err), *answer;
     if (!record) return;
     if (rt_http_param(call->http, "broker")) {
@@ -288,13 +290,13 @@ static void on_policies_for_brokers(struct admin_call *call, rt_err err) {
     admin_reply_json(call, answer);
 }
 
-static void on_cluster_for_brokers(struct admin_call *call, rt_err err) {
-    if (err) return refuse_cluster(call, err);
-    if (policies_path(call)) admin_read(call, on_policies_for_brokers);
+static void on_cluster_read_for_brokers(struct admin_call *call, rt_err err) {
+    if (err) return cluster_error_refuse(call, err);
+    if (policies_path_set(call)) admin_read(call, on_policies_read_for_brokers);
 }
 
 static void get_brokers(struct admin_call *call) {
-    if (admin_cluster_path_set(call)) admin_read(call, on_cluster_for_brokers);
+    if (admin_cluster_path_set(call)) admin_read(call, on_cluster_read_for_brokers);
 }
 
 #define POLICIES "/admin/v2/clusters/:cluster/namespaceIsolationPolicies"

@@ -41,7 +41,8 @@ static void on_metrics_report(struct admin_survey *survey, json_t *report) {
 void admin_health_metrics_print(struct admin_call *call, struct rt_buf *out) {
     struct broker_admin *admin = call->admin;
     struct broker_owners *owners = admin->site->owners;
-    if (admin->is_closing || !owners || !broker_peers_lead(broker_owners_peers(owners))) return;
+    if (admin->is_closing || !owners || !broker_peers_is_self_leader(broker_owners_peers(owners)))
+        return;
     if (!admin->health) admin->health = RT_NEW(struct admin_health);
     struct admin_health *self = admin->health;
     const uint64_t age_s = (rt_loop_now(admin->loop) - self->ended_ns) / RT_NS_PER_S;
@@ -79,7 +80,7 @@ static void on_health_report(struct admin_survey *survey, json_t *report) {
 
 // If SURVEYS_MAX surveys are running, returns the latest one's call, to be joined. Otherwise
 // returns NULL.
-static struct health_call *call_to_join(struct admin_call *call) {
+static struct health_call *running_survey_call_find(struct admin_call *call) {
     unsigned count = 0;
     rt_list_each (node, &call->admin->calls) {
         struct admin_call *other = rt_container_of(node, struct admin_call, link);
@@ -96,7 +97,7 @@ static void health_cancel(struct admin_call *call) {
 
 static void get_health(struct admin_call *call) {
     struct health_call *self = rt_container_of(call, struct health_call, call);
-    struct health_call *joined = call_to_join(call);
+    struct health_call *joined = running_survey_call_find(call);
     struct admin_survey *survey = &self->survey;
     if (joined) {
         self->next = joined->next;

@@ -8,19 +8,19 @@ static const char *const arguments[] = {"search", "group", "topic",   "partition
 static const char if_absent[] =
     "This broker has no Kafka listener. It needs kafkaListeners in broker.conf, or --kafka-port";
 
-static void share_ask(struct admin_call *call) {
+static void kafka_forward_at_named_broker(struct admin_call *call) {
     static const struct admin_listener kafka = {"kafka", arguments, if_absent,
                                                 .names_brokers = true};
     if (admin_is_for_this_broker(call)) admin_listener_ask(call, &kafka);
 }
 
-static void listener_ask(struct admin_call *call) {
+static void kafka_listener_forward(struct admin_call *call) {
     static const struct admin_listener kafka = {
         .name = "kafka", .arguments = arguments, .if_absent = if_absent};
     admin_listener_ask(call, &kafka);
 }
 
-static void registry_ask(struct admin_call *call) {
+static void schema_registry_forward(struct admin_call *call) {
     static const char *const names[] = {"subject", "version", NULL};
     static const struct admin_listener registry = {
         .name = "registry",
@@ -37,18 +37,20 @@ static void registry_ask(struct admin_call *call) {
             sizeof(struct admin_listener_call), help                   \
     }
 // The listener checks the permissions of Kafka's requests.
-#define AS_KAFKA(method, last, help) ROUTE(method, last, ADMIN_KNOWN, listener_ask, help)
-#define OF_REGISTRY(last, help)                                                          \
-    {                                                                                    \
-        "GET", "/admin/v3/registry/:tenant/:namespace/" last, ADMIN_KNOWN, registry_ask, \
-            sizeof(struct admin_listener_call), help                                     \
-    }
+#define AS_KAFKA(method, last, help) ROUTE(method, last, ADMIN_KNOWN, kafka_listener_forward, help)
+#define OF_REGISTRY(last, help)                     \
+    {"GET",                                         \
+     "/admin/v3/registry/:tenant/:namespace/" last, \
+     ADMIN_KNOWN,                                   \
+     schema_registry_forward,                       \
+     sizeof(struct admin_listener_call),            \
+     help}
 
 static const struct admin_route routes[] = {
-    ROUTE("GET", "groups", ADMIN_OF_TENANT, share_ask,
+    ROUTE("GET", "groups", ADMIN_OF_TENANT, kafka_forward_at_named_broker,
           "Get the groups that a broker coordinates, with members and offsets: ?search, group, "
           "broker"),
-    ROUTE("GET", "transactions", ADMIN_OF_TENANT, share_ask,
+    ROUTE("GET", "transactions", ADMIN_OF_TENANT, kafka_forward_at_named_broker,
           "Get the transactional ids with an open transaction that a broker coordinates: ?broker"),
     AS_KAFKA("GET", "group-list", "Get the names, types and states of Kafka's groups"),
     AS_KAFKA("GET", "group", "Get a Kafka group with members, offsets and lag: ?group"),

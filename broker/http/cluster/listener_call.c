@@ -4,8 +4,8 @@
 
 #include "broker/http/call/redirect.h"
 
-static void on_answer(struct broker_operator_call *passed, enum broker_manage_error error,
-                      const char *why, json_t *answer) {
+static void on_listener_answered(struct broker_operator_call *passed,
+                                 enum broker_manage_error error, const char *why, json_t *answer) {
     struct admin_listener_call *self = rt_container_of(passed, struct admin_listener_call, passed);
     self->call.cancel = NULL;
     broker_principal_fini(&self->principal);
@@ -18,7 +18,7 @@ static void on_answer(struct broker_operator_call *passed, enum broker_manage_er
 
 static void on_canceled(struct rt_task *task) {
     struct admin_listener_call *self = rt_container_of(task, struct admin_listener_call, canceled);
-    on_answer(&self->passed, BROKER_MANAGE_UNAVAILABLE, "The broker is stopping", NULL);
+    on_listener_answered(&self->passed, BROKER_MANAGE_UNAVAILABLE, "The broker is stopping", NULL);
 }
 
 static void call_cancel(struct admin_call *call) {
@@ -65,10 +65,11 @@ static void call_forward(struct admin_call *call, const char *space) {
         .text = rt_http_body(call->http),
         .authorization = rt_http_header(call->http, "Authorization"),
         .principal = &self->principal,
-        .done = on_answer};
+        .done = on_listener_answered};
     call->cancel = call_cancel;
     if (!broker_operator_call_start(&self->passed, call->site->service, self->listener->name))
-        on_answer(&self->passed, BROKER_MANAGE_UNSUPPORTED, self->listener->if_absent, NULL);
+        on_listener_answered(&self->passed, BROKER_MANAGE_UNSUPPORTED, self->listener->if_absent,
+                             NULL);
 }
 
 static void not_found_reply(struct admin_call *call) {
@@ -77,7 +78,7 @@ static void not_found_reply(struct admin_call *call) {
     admin_finish_namespace(call, RT_ENOTFOUND);
 }
 
-static void on_absence_permit(struct admin_call *call, rt_err err) {
+static void on_missing_namespace_permit(struct admin_call *call, rt_err err) {
     if (err == RT_EACCESS) return call_forward(call, admin_namespace(call));
     if (err) return admin_refuse_err(call, err, "Tenant does not exist");
     not_found_reply(call);
@@ -86,22 +87,22 @@ static void on_absence_permit(struct admin_call *call, rt_err err) {
 // Answers a call for a missing namespace. If only the listener checks permissions, a role without
 // any is refused as if the namespace existed. So, as with Pulsar's routes, that role cannot probe
 // for namespaces.
-static void absence_answer(struct admin_call *call, bool is_being_deleted) {
+static void missing_namespace_answer(struct admin_call *call, bool is_being_deleted) {
     const struct broker_access_request any = {.action = BROKER_LOOKUP, .accepts_any_topic = true};
     rt_container_of(call, struct admin_listener_call, call)->is_being_deleted = is_being_deleted;
     if (call->route->need != ADMIN_KNOWN || admin_is_superuser(call)) return not_found_reply(call);
     admin_permit(call, rt_bytes_of(admin_param(call, "tenant")),
-                 rt_bytes_of(admin_param(call, "namespace")), &any, on_absence_permit);
+                 rt_bytes_of(admin_param(call, "namespace")), &any, on_missing_namespace_permit);
 }
 
 // Treats a namespace that is being deleted as missing, because a record written during the deletion
 // would outlast it.
 static void on_namespace_read(struct admin_call *call, rt_err err) {
-    if (err == RT_ENOTFOUND) return absence_answer(call, false);
+    if (err == RT_ENOTFOUND) return missing_namespace_answer(call, false);
     json_t *record = admin_namespace_record(call, err);
     if (!record) return;
     bool is_deleted = json_is_true(json_object_get(record, "deleted"));
-    if (is_deleted) return absence_answer(call, true);
+    if (is_deleted) return missing_namespace_answer(call, true);
     call_forward(call, admin_namespace(call));
 }
 

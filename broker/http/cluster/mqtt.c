@@ -2,7 +2,7 @@
 // and MQTT topics are in the query, since they may contain slashes and dots.
 #include "broker/http/cluster/listener_call.h"
 
-static void listener_ask(struct admin_call *call) {
+static void mqtt_listener_forward(struct admin_call *call) {
     static const char *const arguments[] = {"clientId",  "topic",  "role",  "prefix",
                                             "connected", "filter", "limit", "after",
                                             "follows",   "final",  NULL};
@@ -14,14 +14,16 @@ static void listener_ask(struct admin_call *call) {
     admin_listener_ask(call, &mqtt);
 }
 
-#define OF_SPACE(method, last, help)                                                      \
-    {                                                                                     \
-        method, "/admin/v3/mqtt/:tenant/:namespace/" last, ADMIN_OF_TENANT, listener_ask, \
-            sizeof(struct admin_listener_call), help                                      \
-    }
+#define OF_SPACE(method, last, help)            \
+    {method,                                    \
+     "/admin/v3/mqtt/:tenant/:namespace/" last, \
+     ADMIN_OF_TENANT,                           \
+     mqtt_listener_forward,                     \
+     sizeof(struct admin_listener_call),        \
+     help}
 
 static const struct admin_route routes[] = {
-    {"GET", "/admin/v3/mqtt/shards", ADMIN_SUPERUSER, listener_ask,
+    {"GET", "/admin/v3/mqtt/shards", ADMIN_SUPERUSER, mqtt_listener_forward,
      sizeof(struct admin_listener_call),
      "Get the shards of MQTT's sessions, with their brokers and problems"},
     OF_SPACE("GET", "stats", "Get the MQTT totals, data topics and problems of a namespace"),

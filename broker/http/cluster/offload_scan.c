@@ -35,7 +35,7 @@ static json_t *object_json(struct admin_call *call, const struct offload_scan_ob
     return out;
 }
 
-static void on_scanned(struct offload_scan *scan, rt_err err) {
+static void on_objects_scanned(struct offload_scan *scan, rt_err err) {
     struct scan_call *self = rt_container_of(scan, struct scan_call, scan);
     json_t *objects = json_array();
     uint64_t unknown = 0, named = 0;
@@ -57,7 +57,7 @@ static void on_scanned(struct offload_scan *scan, rt_err err) {
                  scan->why.text);
 }
 
-static void on_policies(struct admin_call *call, rt_err err) {
+static void on_namespace_policies_read(struct admin_call *call, rt_err err) {
     struct scan_call *self = rt_container_of(call, struct scan_call, call);
     const struct managed_context *context = &call->site->topics->storage->context;
     err = admin_namespace_err(call, err);
@@ -73,12 +73,12 @@ static void on_policies(struct admin_call *call, rt_err err) {
         return admin_refuse(call, 412,
                             "The namespace has no offload driver: see managedLedgerOffloadDriver");
     self->scan.after = admin_query(call, "after");
-    self->scan.done = on_scanned;
+    self->scan.done = on_objects_scanned;
     offload_scan_start(&self->scan);
 }
 
 static void get_objects(struct admin_call *call) {
-    if (admin_namespace_path_set(call)) admin_read(call, on_policies);
+    if (admin_namespace_path_set(call)) admin_read(call, on_namespace_policies_read);
 }
 
 static void delete_orphans(struct admin_call *call) {

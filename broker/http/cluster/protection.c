@@ -50,7 +50,7 @@ static json_t *settings_of(const struct broker_config *config) {
     return settings;
 }
 
-static void age_put(json_t *object, const char *key, uint64_t then_ms, uint64_t now_ms) {
+static void age_field_set(json_t *object, const char *key, uint64_t then_ms, uint64_t now_ms) {
     if (then_ms) field_int(object, key, now_ms > then_ms ? (now_ms - then_ms) / 1000 : 0);
 }
 
@@ -61,8 +61,8 @@ void admin_protection_describe(struct admin_call *call, json_t *view) {
     json_t *backups = json_object();
     field_int(backups, "intervalSeconds", state.interval_s);
     field_int(backups, "failures", state.failures);
-    age_put(backups, "ageSeconds", state.since_ms, now_ms);
-    age_put(backups, "lastSeconds", state.last_ms, now_ms);
+    age_field_set(backups, "ageSeconds", state.since_ms, now_ms);
+    age_field_set(backups, "lastSeconds", state.last_ms, now_ms);
     if (state.error && state.error[0]) field_text(backups, "error", rt_bytes_of(state.error));
     json_object_set_new(view, "backups", backups);
     json_object_set_new(view, "isStandalone", json_boolean(state.is_alone));
@@ -73,8 +73,8 @@ void admin_protection_describe(struct admin_call *call, json_t *view) {
 // TOPICS
 
 // Counts the topic, and keeps as the example the one whose condition has lasted longest.
-static void topic_count(json_t *sum, const struct broker_topic *topic, const char *reason,
-                        uint64_t seconds) {
+static void topic_count_with_example(json_t *sum, const struct broker_topic *topic,
+                                     const char *reason, uint64_t seconds) {
     const uint64_t count = (uint64_t)json_integer_value(json_object_get(sum, "count"));
     field_int(sum, "count", count + 1);
     if (count && seconds <= (uint64_t)json_integer_value(json_object_get(sum, "seconds"))) return;
@@ -84,7 +84,7 @@ static void topic_count(json_t *sum, const struct broker_topic *topic, const cha
 }
 
 void admin_view_count_topic(json_t *view, const char *member, const struct broker_topic *topic) {
-    topic_count(rt_json_object_ensure(view, member), topic, NULL, 0);
+    topic_count_with_example(rt_json_object_ensure(view, member), topic, NULL, 0);
 }
 
 static void replicator_check(json_t *view, const struct broker_subscription *cursor) {
@@ -92,20 +92,23 @@ static void replicator_check(json_t *view, const struct broker_subscription *cur
     struct broker_replication_view state;
     if (!cluster || !broker_replication_view(cursor, &state)) return;
     if (state.held_up_ns)
-        topic_count(
+        topic_count_with_example(
             rt_json_object_ensure(rt_json_object_ensure(view, "heldUpReplication"), cluster),
             cursor->topic, state.trouble, state.held_up_ns / RT_NS_PER_S);
     else if (state.delay_s)
-        topic_count(rt_json_object_ensure(rt_json_object_ensure(view, "lateReplication"), cluster),
-                    cursor->topic, NULL, state.delay_s);
+        topic_count_with_example(
+            rt_json_object_ensure(rt_json_object_ensure(view, "lateReplication"), cluster),
+            cursor->topic, NULL, state.delay_s);
 }
 
 void admin_protection_add_topic(json_t *view, const struct broker_topic *topic) {
     if (topic->state != BROKER_TOPIC_READY || !topic->log) return;
     const char *limit = broker_backlog_limit_reached(topic);
     const char *failure = broker_offload_failure(topic);
-    if (limit) topic_count(rt_json_object_ensure(view, "refusingTopics"), topic, limit, 0);
-    if (failure) topic_count(rt_json_object_ensure(view, "failingOffloads"), topic, failure, 0);
+    if (limit)
+        topic_count_with_example(rt_json_object_ensure(view, "refusingTopics"), topic, limit, 0);
+    if (failure)
+        topic_count_with_example(rt_json_object_ensure(view, "failingOffloads"), topic, failure, 0);
     for (const struct broker_subscription *at = topic->cursors; at; at = at->hh.next)
         replicator_check(view, at);
 }

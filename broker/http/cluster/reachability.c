@@ -44,7 +44,7 @@ static struct view *view_of(struct admin_call *call) {
     return rt_container_of(call, struct view, call);
 }
 
-static struct ledger_access *access_of(const struct view *self) {
+static struct ledger_access *ledger_access_of(const struct view *self) {
     return &self->call.site->topics->storage->access;
 }
 
@@ -82,7 +82,7 @@ static void waiting_readers_check(struct view *self, const struct broker_topic *
     self->awaiting_reason = managed_absence_text(absence->err);
 }
 
-static void absences_describe(struct view *self) {
+static void waiting_readers_describe(struct view *self) {
     json_t *waiting = json_object();
     field_int(waiting, "count", self->awaiting_count);
     field_text(waiting, "topic", rt_bytes_of(self->awaiting_topic));
@@ -106,7 +106,7 @@ static void topics_check(struct admin_call *call) {
 static void view_reply(struct admin_call *call) {
     struct view *self = view_of(call);
     uint64_t since_ns = 0;
-    if (!meta_records_are_reachable(access_of(self)->records, &since_ns))
+    if (!meta_records_are_reachable(ledger_access_of(self)->records, &since_ns))
         field_int(self->answer, "metadataSilentSeconds",
                   (rt_loop_now(call->site->topics->loop) - since_ns) / RT_NS_PER_S);
     field_int(self->answer, "stalledTopicCount", self->stalled_count);
@@ -116,7 +116,7 @@ static void view_reply(struct admin_call *call) {
         json_object_set_new(self->answer, "lostEntries",
                             json_pack("{s:I}", "count", (json_int_t)self->lost_count));
     if (self->large_count) records_describe(self);
-    if (self->awaiting_count) absences_describe(self);
+    if (self->awaiting_count) waiting_readers_describe(self);
     json_object_set_new(self->answer, "memory",
                         admin_accounts_json(rt_loop_machine(call->site->topics->loop)));
     admin_reply_json(call, self->answer);
@@ -144,8 +144,8 @@ static void on_servers_queried(struct broker_metadata_survey *survey, json_t *se
     query_end(self);
 }
 
-static void on_info(struct bookies_op *op, enum bookies_result result,
-                    const struct bookies_answer *answer) {
+static void on_bookie_info_reply(struct bookies_op *op, enum bookies_result result,
+                                 const struct bookies_answer *answer) {
     struct bookie *bookie = rt_container_of(op, struct bookie, op);
     (void)answer;
     bookie->is_asked = false;
@@ -157,13 +157,13 @@ static void on_timeout(struct rt_timer *timer) {
     struct view *self = rt_container_of(timer, struct view, timeout);
     for (size_t i = 0; i < self->bookie_count; i++) {
         if (self->bookies[i].is_asked)
-            bookies_cancel(access_of(self)->bookies, &self->bookies[i].op);
+            bookies_cancel(ledger_access_of(self)->bookies, &self->bookies[i].op);
     }
 }
 
 static void bookies_query(struct view *self) {
     const struct bookies_request request = {.kind = PROTO_BK_BOOKIE_INFO};
-    struct ledger_access *access = access_of(self);
+    struct ledger_access *access = ledger_access_of(self);
     self->bookie_count = bookie_registry_count(access->registry);
     self->bookies = rt_arena_zero(self->call.arena, self->bookie_count + 1, sizeof(struct bookie));
     self->left += self->bookie_count;
@@ -172,7 +172,8 @@ static void bookies_query(struct view *self) {
         bookie->view = self;
         bookie->id = rt_arena_text(self->call.arena, bookie_registry_at(access->registry, i)->id);
         bookie->is_asked = true;
-        bookies_send(access->bookies, &bookie->op, rt_bytes_of(bookie->id), &request, on_info);
+        bookies_send(access->bookies, &bookie->op, rt_bytes_of(bookie->id), &request,
+                     on_bookie_info_reply);
     }
 }
 

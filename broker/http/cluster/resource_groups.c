@@ -13,11 +13,11 @@ static struct group_call *group_call_of(struct admin_call *call) {
     return rt_container_of(call, struct group_call, call);
 }
 
-static bool group_path(struct admin_call *call) {
+static bool group_path_set(struct admin_call *call) {
     return admin_path_set(call, "/admin/resourcegroups/%s", admin_param(call, "group"));
 }
 
-static void group_finish(struct admin_call *call, rt_err err) {
+static void group_result_reply(struct admin_call *call, rt_err err) {
     if (err) return admin_refuse_err(call, err, "ResourceGroup does not exist");
     admin_reply_empty(call);
 }
@@ -34,7 +34,7 @@ static void on_group_read(struct admin_call *call, rt_err err) {
 }
 
 static void get_group(struct admin_call *call) {
-    if (group_path(call)) admin_read(call, on_group_read);
+    if (group_path_set(call)) admin_read(call, on_group_read);
 }
 
 // CREATING AND CHANGING. Rates that a new group does not set are -1, which is no limit. Rates that
@@ -60,13 +60,13 @@ static void put_group(struct admin_call *call) {
     if (!admin_body_parse(call)) return;
     if (!json_is_object(call->body))
         return admin_refuse(call, 412, "The body must be a JSON object");
-    if (admin_body_shape_check(call, &shape) && group_path(call))
+    if (admin_body_shape_check(call, &shape) && group_path_set(call))
         admin_update_or_create(call, rates_merge, admin_finish);
 }
 
 // DELETING. Reads all namespaces first, because one that uses the group would lose its limit.
 
-static void namespace_next(struct admin_call *call);
+static void next_namespace_check(struct admin_call *call);
 
 static void on_namespace_read(struct admin_call *call, rt_err err) {
     const json_t *record = admin_record_or_empty(call, err);
@@ -74,25 +74,25 @@ static void on_namespace_read(struct admin_call *call, rt_err err) {
     const char *group = json_string_value(json_object_get(record, "resource_group_name"));
     if (group && strcmp(group, admin_param(call, "group")) == 0)
         return admin_refuse(call, 412, "ResourceGroup is in use");
-    namespace_next(call);
+    next_namespace_check(call);
 }
 
-static void namespace_next(struct admin_call *call) {
+static void next_namespace_check(struct admin_call *call) {
     const json_t *space = json_array_get(call->result, group_call_of(call)->next++);
     if (!space) {
-        if (group_path(call)) admin_delete(call, group_finish);
+        if (group_path_set(call)) admin_delete(call, group_result_reply);
     } else if (admin_path_set(call, "/admin/policies/%s", json_string_value(space))) {
         admin_read(call, on_namespace_read);
     }
 }
 
-static void on_group_for_delete(struct admin_call *call, rt_err err) {
-    if (err) return group_finish(call, err);
-    admin_list_all_spaces(call, namespace_next);
+static void on_group_read_for_delete(struct admin_call *call, rt_err err) {
+    if (err) return group_result_reply(call, err);
+    admin_list_all_spaces(call, next_namespace_check);
 }
 
 static void delete_group(struct admin_call *call) {
-    if (group_path(call)) admin_read(call, on_group_for_delete);
+    if (group_path_set(call)) admin_read(call, on_group_read_for_delete);
 }
 
 #define G "/admin/v2/resourcegroups"

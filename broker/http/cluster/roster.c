@@ -92,7 +92,7 @@ void broker_admin_sign_off(struct broker_admin *admin) {
 
 // ENLISTING
 
-static void on_enlisted(struct meta_record_op *op, rt_err err) {
+static void on_enlist_attempt_done(struct meta_record_op *op, rt_err err) {
     struct admin_roster *self = rt_container_of(op, struct admin_roster, op);
     self->is_busy = false;
     if (self->is_leaving) return end_if_idle(self);
@@ -103,30 +103,32 @@ static void on_enlisted(struct meta_record_op *op, rt_err err) {
 
 // RT_ENOTFOUND means that another new broker has replaced that roster entry. The next attempt seeks
 // another entry.
-static void on_replaced(struct meta_record_op *op, rt_err err) {
+static void on_old_entry_removed(struct meta_record_op *op, rt_err err) {
     struct admin_roster *self = rt_container_of(op, struct admin_roster, op);
-    if (err || self->is_leaving) return on_enlisted(op, err);
-    meta_record_create(self->records, op, self->path, RT_BYTES_LITERAL("{}"), on_enlisted);
+    if (err || self->is_leaving) return on_enlist_attempt_done(op, err);
+    meta_record_create(self->records, op, self->path, RT_BYTES_LITERAL("{}"),
+                       on_enlist_attempt_done);
 }
 
 static void old_entry_replace(struct admin_roster *self) {
-    if (!self->replaced) return on_replaced(&self->op, RT_OK);
-    meta_record_delete(self->records, &self->op, rt_bytes_of(self->replaced), -1, on_replaced);
+    if (!self->replaced) return on_old_entry_removed(&self->op, RT_OK);
+    meta_record_delete(self->records, &self->op, rt_bytes_of(self->replaced), -1,
+                       on_old_entry_removed);
 }
 
-static void candidate_next(struct admin_roster *self);
+static void next_candidate_entry_read(struct admin_roster *self);
 
 // Prefers to replace the roster entry of a stopped broker, so that a rolling update hides no
 // missing broker.
-static void on_candidate(struct meta_record_op *op, rt_err err) {
+static void on_candidate_entry_read(struct meta_record_op *op, rt_err err) {
     struct admin_roster *self = rt_container_of(op, struct admin_roster, op);
-    if ((err && err != RT_ENOTFOUND) || self->is_leaving) return on_enlisted(op, err);
+    if ((err && err != RT_ENOTFOUND) || self->is_leaving) return on_enlist_attempt_done(op, err);
     if (!err) self->replaced = self->candidate;
     if (!err && !rt_bytes_equal(op->data, RT_BYTES_LITERAL("{}"))) return old_entry_replace(self);
-    candidate_next(self);
+    next_candidate_entry_read(self);
 }
 
-static void candidate_next(struct admin_roster *self) {
+static void next_candidate_entry_read(struct admin_roster *self) {
     struct rt_buf name = {0};
     self->candidate = NULL;
     while (!self->candidate && self->name_count) {
@@ -138,27 +140,28 @@ static void candidate_next(struct admin_roster *self) {
     rt_buf_fini(&name);
     if (!self->candidate) return old_entry_replace(self);
     meta_record_read(self->records, &self->op, rt_bytes_of(self->candidate), &self->arena, NULL,
-                     on_candidate);
+                     on_candidate_entry_read);
 }
 
-static void on_listed(struct meta_record_op *op, rt_err err) {
+static void on_roster_listed(struct meta_record_op *op, rt_err err) {
     struct admin_roster *self = rt_container_of(op, struct admin_roster, op);
-    if ((err && err != RT_ENOTFOUND) || self->is_leaving) return on_enlisted(op, err);
+    if ((err && err != RT_ENOTFOUND) || self->is_leaving) return on_enlist_attempt_done(op, err);
     self->names = op->names;
     self->name_count = err ? 0 : op->name_count;
     self->replaced = NULL;
-    candidate_next(self);
+    next_candidate_entry_read(self);
 }
 
-static void on_written(struct meta_record_op *op, rt_err err) {
+static void on_own_entry_written(struct meta_record_op *op, rt_err err) {
     struct admin_roster *self = rt_container_of(op, struct admin_roster, op);
-    if (err != RT_ENOTFOUND || self->is_leaving) return on_enlisted(op, err);
-    if (self->was_enlisted) return on_replaced(op, RT_OK);  // it is no successor of another broker
+    if (err != RT_ENOTFOUND || self->is_leaving) return on_enlist_attempt_done(op, err);
+    if (self->was_enlisted)
+        return on_old_entry_removed(op, RT_OK);  // it is no successor of another broker
     meta_record_list(self->records, op, RT_BYTES_LITERAL(ROSTER_PATH), &self->arena, NULL,
-                     on_listed);
+                     on_roster_listed);
 }
 
-static void on_timer(struct rt_timer *timer) {
+static void on_enlist_timer(struct rt_timer *timer) {
     struct admin_roster *self = rt_container_of(timer, struct admin_roster, timer);
     if (self->is_leaving) {
         if (self->is_signing_off) meta_record_cancel(&self->sign_off);
@@ -176,7 +179,8 @@ static void on_timer(struct rt_timer *timer) {
     if (is_new || !session || self->is_enlisted)
         return rt_timer_after(timer, (session ? ENLIST_MS : 100) * RT_NS_PER_MS);
     self->is_busy = true;
-    meta_record_write(self->records, &self->op, self->path, RT_BYTES_LITERAL("{}"), -1, on_written);
+    meta_record_write(self->records, &self->op, self->path, RT_BYTES_LITERAL("{}"), -1,
+                      on_own_entry_written);
 }
 
 void admin_roster_open(struct broker_admin *admin) {
@@ -185,7 +189,7 @@ void admin_roster_open(struct broker_admin *admin) {
     self->admin = admin;
     self->records = admin->site->topics->storage->access.records;
     self->path = rt_bytes_of(path_of(admin_broker_id(admin), &self->arena));
-    rt_timer_init(&self->timer, admin->loop, on_timer, "admin.roster");
+    rt_timer_init(&self->timer, admin->loop, on_enlist_timer, "admin.roster");
     rt_timer_after(&self->timer, 0);
 }
 
@@ -196,9 +200,9 @@ struct absent_call {
     size_t next;
 };
 
-static void absent_next(struct admin_call *call);
+static void next_absent_broker_read(struct admin_call *call);
 
-static void on_absent_read(struct admin_call *call, rt_err err) {
+static void on_absent_broker_read(struct admin_call *call, rt_err err) {
     struct absent_call *self = rt_container_of(call, struct absent_call, call);
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
     json_t *record = err ? NULL : admin_record(call);
@@ -213,46 +217,48 @@ static void on_absent_read(struct admin_call *call, rt_err err) {
         json_array_set_new(call->result, self->next++,
                            json_pack("{s:O, s:O*}", "id", id, "stoppedMs", stopped));
     json_decref(record);
-    absent_next(call);
+    next_absent_broker_read(call);
 }
 
-static void absent_next(struct admin_call *call) {
+static void next_absent_broker_read(struct admin_call *call) {
     const size_t next = rt_container_of(call, struct absent_call, call)->next;
     const char *id;
     while ((id = json_string_value(json_array_get(call->result, next))) &&
            is_registered(call->admin, id))
         json_array_remove(call->result, next);
     if (!id) return admin_reply_json(call, json_incref(call->result));
-    if (admin_path_set(call, "%s", path_of(id, call->arena))) admin_read(call, on_absent_read);
+    if (admin_path_set(call, "%s", path_of(id, call->arena)))
+        admin_read(call, on_absent_broker_read);
 }
 
-static void absent_listed(struct admin_call *call, rt_err err) {
+static void on_roster_listed_for_get(struct admin_call *call, rt_err err) {
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
     call->result = err ? json_array() : admin_names(call);
-    absent_next(call);
+    next_absent_broker_read(call);
 }
 
-static void get_absent(struct admin_call *call) {
+static void get_absent_brokers(struct admin_call *call) {
     if (!broker_owners_peers(call->site->owners)->is_known)
         return admin_refuse(call, 503, "The other brokers are not known yet");
-    if (admin_path_set(call, ROSTER_PATH)) admin_list(call, absent_listed);
+    if (admin_path_set(call, ROSTER_PATH)) admin_list(call, on_roster_listed_for_get);
 }
 
-static void absent_deleted(struct admin_call *call, rt_err err) {
+static void on_absent_broker_deleted(struct admin_call *call, rt_err err) {
     if (err) return admin_refuse_err(call, err, "No broker with this id is missing or stopped");
     admin_reply_empty(call);
 }
 
-static void delete_absent(struct admin_call *call) {
+static void delete_absent_broker(struct admin_call *call) {
     const char *id = admin_param(call, "broker");
     if (is_registered(call->admin, id)) return admin_refuse(call, 409, "This broker is registered");
-    if (admin_path_set(call, "%s", path_of(id, call->arena))) admin_delete(call, absent_deleted);
+    if (admin_path_set(call, "%s", path_of(id, call->arena)))
+        admin_delete(call, on_absent_broker_deleted);
 }
 
 static const struct admin_route routes[] = {
-    {"GET", HEALTH_ABSENT_PATH, ADMIN_MONITOR, get_absent, sizeof(struct absent_call),
+    {"GET", HEALTH_ABSENT_PATH, ADMIN_MONITOR, get_absent_brokers, sizeof(struct absent_call),
      "Get the brokers that are missing, or were stopped within a day"},
-    {"DELETE", HEALTH_ABSENT_PATH "/:broker", ADMIN_SUPERUSER, delete_absent,
+    {"DELETE", HEALTH_ABSENT_PATH "/:broker", ADMIN_SUPERUSER, delete_absent_broker,
      .help = "Forget a missing or stopped broker"},
 };
 const struct admin_table admin_absent_brokers = ADMIN_TABLE(routes);

@@ -57,7 +57,7 @@ static void signal_sample(struct admin_strain *self, const struct signal *signal
     if (is_active) course->active_ns = rt_loop_now(self->loop);
 }
 
-static void on_sample(struct rt_timer *timer) {
+static void on_sample_due(struct rt_timer *timer) {
     struct admin_strain *self = rt_container_of(timer, struct admin_strain, timer);
     for (size_t i = 0; i < SIGNALS; i++) signal_sample(self, &signals[i], &self->courses[i]);
     rt_timer_after(timer, SAMPLE_S * RT_NS_PER_S);
@@ -69,7 +69,7 @@ void admin_strain_open(struct broker_admin *admin) {
     struct admin_strain *self = admin->strain = RT_NEW(struct admin_strain);
     self->loop = admin->loop;
     self->metrics = metrics;
-    rt_timer_init(&self->timer, self->loop, on_sample, "admin.strain");
+    rt_timer_init(&self->timer, self->loop, on_sample_due, "admin.strain");
     rt_timer_after(&self->timer, SAMPLE_S * RT_NS_PER_S);
 }
 

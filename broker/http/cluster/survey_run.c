@@ -40,7 +40,7 @@ static void reply_store(struct admin_survey_request *request, int status, struct
     request_end(request->survey);
 }
 
-static void on_own_answer(struct rt_http_inner *inner, int status, struct rt_bytes body) {
+static void on_local_broker_answer(struct rt_http_inner *inner, int status, struct rt_bytes body) {
     reply_store(rt_container_of(inner, struct admin_survey_request, inner), status, body);
 }
 
@@ -75,7 +75,7 @@ static void round_begin(struct admin_survey *self) {
         struct admin_survey_request *request = &self->requests[i];
         request->survey = self;
         request->query = &self->plan.queries[i];
-        request->inner.done = on_own_answer;
+        request->inner.done = on_local_broker_answer;
         if (!request->query->broker)
             rt_http_inner_get(&request->inner, self->admin->ports[0].http, request->query->path);
         request->is_open = !request->query->broker || peer_query(self, request);
@@ -101,7 +101,7 @@ static void round_give_up(struct admin_survey *self) {
     request_end(self);
 }
 
-static void on_timer(struct rt_timer *timer) {
+static void on_round_due_or_timeout(struct rt_timer *timer) {
     struct admin_survey *self = rt_container_of(timer, struct admin_survey, timer);
     if (self->requests)
         round_give_up(self);
@@ -113,7 +113,7 @@ static void on_timer(struct rt_timer *timer) {
 
 void admin_survey_start(struct admin_survey *self) {
     health_survey_init(&self->plan, admin_broker_id(self->admin));
-    rt_timer_init(&self->timer, self->admin->loop, on_timer, "admin.survey");
+    rt_timer_init(&self->timer, self->admin->loop, on_round_due_or_timeout, "admin.survey");
     round_plan(self);
 }
 

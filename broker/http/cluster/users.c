@@ -20,13 +20,13 @@ enum {
 
 // READING
 
-static json_t *value_of(const struct broker_entry *entry) {
+static json_t *entry_value_json(const struct broker_entry *entry) {
     struct rt_why why = {{0}};
     json_t *value = NULL;
     return rt_json_parse(entry->text, &value, &why) ? NULL : value;
 }
 
-static json_t *user_show(struct admin_call *call, const struct broker_entry *entry) {
+static json_t *user_json(struct admin_call *call, const struct broker_entry *entry) {
     const struct broker_user *user = entry->value;
     json_t *tags = json_array();
     for (size_t i = 0; i < user->tag_count; i++)
@@ -36,18 +36,18 @@ static json_t *user_show(struct admin_call *call, const struct broker_entry *ent
     if (!user->password_id || !admin_query_is_true(call, "hashes", false) ||
         !admin_is_superuser(call))
         return shown;
-    json_t *value = value_of(entry);
+    json_t *value = entry_value_json(entry);
     json_object_set_new(shown, "hash",
                         rt_json_text(broker_password_hash(json_object_get(value, "password"))));
     json_decref(value);
     return shown;
 }
 
-static json_t *rules_show(struct admin_call *call, const struct broker_entry *entry) {
+static json_t *rules_json(struct admin_call *call, const struct broker_entry *entry) {
     json_t *shown = json_pack("{so s[] s[] s[]}", "principal", rt_json_text(entry->key), "kafka",
                               "rabbitmq", "mosquitto");
     (void)call;
-    json_object_update_new(shown, value_of(entry));
+    json_object_update_new(shown, entry_value_json(entry));
     return shown;
 }
 
@@ -75,7 +75,7 @@ static void page_reply(struct admin_call *call, enum broker_table_kind kind, con
                    : broker_table_next(table, rt_bytes_of(after ? after : ""), &entry);
     while (!err && json_array_size(list) < limit && bytes < PAGE_BYTES) {
         json_array_append_new(list,
-                              (kind == BROKER_TABLE_USERS ? user_show : rules_show)(call, entry));
+                              (kind == BROKER_TABLE_USERS ? user_json : rules_json)(call, entry));
         bytes += entry->text.size;
         last = entry;
         err = only ? RT_ENOTFOUND : broker_table_next(table, last->key, &entry);
@@ -92,7 +92,7 @@ static void list_users(struct admin_call *call) {
 
 // Checks that the client is a superuser or the user that the path names. Returns false after
 // refusing the call.
-static bool user_may_be_named(struct admin_call *call) {
+static bool self_or_superuser_require(struct admin_call *call) {
     if (admin_is_superuser(call)) return true;
     if (call->role && strcmp(call->role, admin_param(call, "user")) == 0) return true;
     admin_deny(call, ADMIN_SUPERUSER);
@@ -101,13 +101,13 @@ static bool user_may_be_named(struct admin_call *call) {
 
 static void get_user(struct admin_call *call) {
     const struct broker_entry *entry;
-    if (!user_may_be_named(call)) return;
+    if (!self_or_superuser_require(call)) return;
     rt_err err =
         broker_tables_find(broker_auth_tables(call->site->auth), BROKER_TABLE_USERS,
                            RT_BYTES("", 0), rt_bytes_of(admin_param(call, "user")), &entry);
     if (err == RT_ENOTFOUND) return admin_refuse(call, 404, "The user does not exist");
     if (err) return table_error_refuse(call, err);
-    admin_reply_json(call, user_show(call, entry));
+    admin_reply_json(call, user_json(call, entry));
 }
 
 static void on_namespace_read(struct admin_call *call, rt_err err) {
@@ -157,7 +157,7 @@ static void on_edited(struct admin_call *call, const struct broker_manage_result
     admin_reply_json(call, json_incref(result->value));
 }
 
-static bool sets_login(const json_t *edit) {
+static bool changes_credentials(const json_t *edit) {
     const char *action = json_string_value(json_object_get(edit, "action"));
     return json_object_get(edit, "password") || json_object_get(edit, "hash") ||
            json_object_get(edit, "scram") || (action && strcmp(action, "remove") == 0);
@@ -176,7 +176,7 @@ static void on_user_edited(struct admin_call *call, const struct broker_manage_r
                                 "%s among the stored users. The name is in basicAuthConf: edit "
                                 "that file. Deleting a line leaves the grants of its name",
                                 reason);
-    if (is_in_file && !error && sets_login(edit))
+    if (is_in_file && !error && changes_credentials(edit))
         json_object_set_new(own, "warning",
                             json_string("The name is also in basicAuthConf. Until you delete its "
                                         "line, that line's password counts instead of the stored "
@@ -209,7 +209,7 @@ static void edit_rules(struct admin_call *call) {
     if (admin_body_parse(call)) edits_run(call, BROKER_MANAGE_EDIT_RULES, on_edited);
 }
 
-static void user_edit(struct admin_call *call) {
+static void single_user_edit(struct admin_call *call) {
     json_t *name = json_string(admin_param(call, "user"));
     if (!name) return admin_refuse(call, 400, "A user's name is UTF-8");
     json_object_set_new(call->body, "name", name);
@@ -218,17 +218,17 @@ static void user_edit(struct admin_call *call) {
 }
 
 static void put_user(struct admin_call *call) {
-    if (!user_may_be_named(call)) return;
+    if (!self_or_superuser_require(call)) return;
     if (rt_http_body(call->http).size > USER_BODY_BYTES_MAX)
         return admin_refuse(call, 413, "The body is too large for a user");
     if (!admin_body_parse(call)) return;
     if (!json_is_object(call->body)) return admin_refuse(call, 400, "The body is a JSON object");
-    user_edit(call);
+    single_user_edit(call);
 }
 
 static void delete_user(struct admin_call *call) {
     call->body = json_pack("{ss}", "action", "remove");
-    user_edit(call);
+    single_user_edit(call);
 }
 
 #define USER_PATH "/admin/v2/users/:user"

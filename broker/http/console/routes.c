@@ -30,7 +30,7 @@ static void file_reply(struct admin_call *call, const struct console_file *file)
 
 // Returns false after refusing the call if the console is off, or the broker does not serve yet.
 // Until then the configuration is unknown, and the page could show nothing.
-static bool is_served(struct admin_call *call) {
+static bool console_available_or_refuse(struct admin_call *call) {
     if (!call->site && call->admin->hindrance)
         admin_refuse(call, 503, ADMIN_HINDRANCE_FORMAT, call->admin->hindrance);
     else if (!call->site)
@@ -43,7 +43,7 @@ static bool is_served(struct admin_call *call) {
 }
 
 static void get_file(struct admin_call *call) {
-    if (!is_served(call)) return;
+    if (!console_available_or_refuse(call)) return;
     const struct console_file *file = console_file_find(admin_param(call, "*"));
     if (!file) return admin_refuse(call, 404, "The console has no such file");
     file_reply(call, file);
@@ -53,7 +53,7 @@ static void get_file(struct admin_call *call) {
 // adds a prefix to the path.
 static void get_page(struct admin_call *call) {
     const char *path = rt_http_path(call->http);
-    if (!is_served(call)) return;
+    if (!console_available_or_refuse(call)) return;
     if (path[strlen(path) - 1] == '/') return file_reply(call, console_file_find(""));
     call->location = "console/";
     admin_refuse(call, 307, "The console is at /console/");

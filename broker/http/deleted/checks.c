@@ -28,12 +28,12 @@ static void restore_or_report(struct deleted_call *self) {
 
 // THE LIMITS of topics, of the namespace and then of the tenant
 
-static uint32_t logs_wanted(const struct deleted_call *self) {
+static uint32_t needed_log_count(const struct deleted_call *self) {
     const json_t *whole = json_object_get(self->logs->kept, "whole");
     return whole ? (uint32_t)json_integer_value(json_object_get(whole, "partitions")) : 1;
 }
 
-static void on_claimed(void *owner, rt_err err, const char *why) {
+static void on_tenant_capacity_claimed(void *owner, rt_err err, const char *why) {
     struct deleted_call *self = owner;
     if (err) return admin_refuse(&self->call, err == RT_EACCESS ? 412 : 503, "%s", why);
     deleted_restore_start(self);
@@ -41,21 +41,21 @@ static void on_claimed(void *owner, rt_err err, const char *why) {
 
 static void tenant_capacity_claim(struct deleted_call *self) {
     struct rt_loop *loop = self->call.site->topics->loop;
-    if (is_dry_run(self) || !broker_tenant_limits_topics(loop, &self->target))
+    if (is_dry_run(self) || !broker_tenant_has_topic_limit(loop, &self->target))
         return restore_or_report(self);
-    broker_tenant_claim_topics(loop, self->target.tenant, logs_wanted(self),
-                               self->call.steps.is_stopping, self, on_claimed);
+    broker_tenant_claim_topics(loop, self->target.tenant, needed_log_count(self),
+                               self->call.steps.is_stopping, self, on_tenant_capacity_claimed);
 }
 
 static void on_topics_listed(struct admin_call *call, rt_err err) {
     struct deleted_call *self = deleted_call_of(call);
-    if (admin_topics_fit(call, err, logs_wanted(self), self->topics_max))
+    if (admin_topics_fit(call, err, needed_log_count(self), self->topics_max))
         tenant_capacity_claim(self);
 }
 
 // Checks the limits on topics, unless an earlier request has reserved the name and so has passed
 // them.
-static void capacity_claim(struct deleted_call *self) {
+static void topic_limits_check(struct deleted_call *self) {
     if (self->release.path.size) return restore_or_report(self);
     if (!self->topics_max) return tenant_capacity_claim(self);
     admin_topics_list(&self->call, &self->target, on_topics_listed);
@@ -65,7 +65,7 @@ static void capacity_claim(struct deleted_call *self) {
 
 static void data_check(struct deleted_call *self);
 
-static void data_read_handle(struct deleted_call *self, rt_err err) {
+static void data_check_result_handle(struct deleted_call *self, rt_err err) {
     if (err == RT_ENOTFOUND)
         return admin_refuse(&self->call, 410, "Messages of %.*s are gone, so it is not restored",
                             NAME_TEXT(self->logs[self->at].former));
@@ -73,12 +73,12 @@ static void data_read_handle(struct deleted_call *self, rt_err err) {
     data_check(self);
 }
 
-static void on_ledger(struct ledger_store_op *op, rt_err err) {
-    data_read_handle(rt_container_of(op, struct deleted_call, ledger), err);
+static void on_ledger_checked(struct ledger_store_op *op, rt_err err) {
+    data_check_result_handle(rt_container_of(op, struct deleted_call, ledger), err);
 }
 
-static void on_page(struct meta_record_op *op, rt_err err) {
-    data_read_handle(rt_container_of(op, struct deleted_call, commit), err);
+static void on_page_checked(struct meta_record_op *op, rt_err err) {
+    data_check_result_handle(rt_container_of(op, struct deleted_call, commit), err);
 }
 
 static void page_check(struct deleted_call *self, const struct deleted_log *log, size_t index) {
@@ -86,7 +86,7 @@ static void page_check(struct deleted_call *self, const struct deleted_log *log,
     broker_page_path(rt_bytes_of(rt_json_text_of(log->kept, "name")), BROKER_PAGE_ROWS,
                      log->content.record.directory.pages[index].id, &path);
     meta_record_stat(self->call.site->topics->storage->context.records, &self->commit,
-                     rt_buf_bytes(&path), on_page);
+                     rt_buf_bytes(&path), on_page_checked);
     rt_buf_fini(&path);
 }
 
@@ -100,13 +100,13 @@ static void data_check(struct deleted_call *self) {
             const struct broker_kept_ledger ledger = content->ledgers[self->inner++];
             if (ledger.is_needed)
                 return ledger_store_read(call->site->topics->storage->context.store, &self->ledger,
-                                         ledger.id, call->arena, NULL, on_ledger);
+                                         ledger.id, call->arena, NULL, on_ledger_checked);
         }
         if (self->inner < content->ledger_count + content->record.directory.count)
             return page_check(self, log, self->inner++ - content->ledger_count);
     }
     self->at = 0;
-    capacity_claim(self);
+    topic_limits_check(self);
 }
 
 static void data_check_begin(struct admin_call *call) {
@@ -121,7 +121,7 @@ size_t deleted_restored_count(const struct deleted_call *self) {
     return count;
 }
 
-static void name_holder_record(struct deleted_call *self, bool is_own) {
+static void existing_name_note(struct deleted_call *self, bool is_own) {
     const struct broker_steps *read = &self->call.steps;
     self->is_taken |= !is_own;
     if (is_own)
@@ -131,7 +131,7 @@ static void name_holder_record(struct deleted_call *self, bool is_own) {
                                                        .made_zxid = read->record.made_zxid};
 }
 
-static bool has_read_own_claim(struct deleted_call *self) {
+static bool record_is_own_claim(struct deleted_call *self) {
     struct rt_arena *arena = self->call.arena;
     struct broker_log_record record;
     return !broker_record_decode(self->call.steps.record.data, arena, &record) &&
@@ -140,10 +140,10 @@ static bool has_read_own_claim(struct deleted_call *self) {
                   deleted_claim_mark(self)) == 0;
 }
 
-static void on_log(struct admin_call *call, rt_err err) {
+static void on_target_log_read(struct admin_call *call, rt_err err) {
     struct deleted_call *self = deleted_call_of(call);
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
-    if (!err) name_holder_record(self, has_read_own_claim(self));
+    if (!err) existing_name_note(self, record_is_own_claim(self));
     if (self->is_taken && is_dry_run(self)) self->release.path = (struct rt_bytes){0};
     if (self->is_taken)
         return deleted_restore_refuse(
@@ -157,22 +157,23 @@ static void on_log(struct admin_call *call, rt_err err) {
         return self->then(call);
     }
     if (admin_path_set(call, "%s", deleted_log_path(self, &self->logs[self->at++].target)))
-        admin_read(call, on_log);
+        admin_read(call, on_target_log_read);
 }
 
 static void on_partitions_read(struct admin_call *call, rt_err err) {
     struct deleted_call *self = deleted_call_of(call);
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
-    json_t *whole = err ? NULL : deleted_hold(self, admin_record(call));
+    json_t *whole = err ? NULL : deleted_json_retain(self, admin_record(call));
     if (!err && !whole) return;
     if (whole)
-        name_holder_record(self, json_equal(json_object_get(whole, DELETED_WHOLE_RETURNING),
+        existing_name_note(self, json_equal(json_object_get(whole, DELETED_WHOLE_RETURNING),
                                             json_object_get(deleted_partitioned_record(self),
                                                             DELETED_WHOLE_RETURNING)));
     if (!whole && deleted_restored_count(self))
         return admin_refuse(call, 410, "%.*s was deleted again before all partitions were back",
                             NAME_TEXT(self->target));
-    if (admin_path_set(call, "%s", deleted_log_path(self, &self->target))) admin_read(call, on_log);
+    if (admin_path_set(call, "%s", deleted_log_path(self, &self->target)))
+        admin_read(call, on_target_log_read);
 }
 
 void deleted_name_check(struct deleted_call *self, admin_handler *then) {
@@ -185,7 +186,7 @@ void deleted_name_check(struct deleted_call *self, admin_handler *then) {
 
 // Called when all logs are restored already. Refuses if the topic was deleted again, because the
 // remaining steps must not give the groups' offsets to a later topic.
-static void on_restored_read(struct admin_call *call, rt_err err) {
+static void on_restored_topic_read(struct admin_call *call, rt_err err) {
     struct deleted_call *self = deleted_call_of(call);
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
     if (err || call->steps.record.made_ms > self->logs->changed_ms)
@@ -202,11 +203,11 @@ static void on_namespace_read(struct broker_steps *steps, rt_err err) {
     const bool is_former =
         rt_bytes_equal(broker_name_namespace(&self->target), broker_name_namespace(&self->former));
     self->creates_space =
-        err == RT_ENOTFOUND && is_former && deleted_is_at_home(self, self->logs->kept);
+        err == RT_ENOTFOUND && is_former && deleted_is_of_same_namespace(self, self->logs->kept);
     if (err && !self->creates_space)
         return admin_refuse_err(call, err, "The namespace to restore the topic in does not exist");
     const json_t *space = self->creates_space ? deleted_namespace_record(self)
-                                              : deleted_hold(self, admin_record(call));
+                                              : deleted_json_retain(self, admin_record(call));
     if (!space) return;
     if (json_is_true(json_object_get(space, "deleted")))
         return admin_refuse(call, 409,
@@ -219,12 +220,12 @@ static void on_namespace_read(struct broker_steps *steps, rt_err err) {
     if (deleted_restored_count(self) < self->count)
         return deleted_name_check(self, data_check_begin);
     if (admin_path_set(call, "%s", deleted_log_path(self, &self->logs->target)))
-        admin_read(call, on_restored_read);
+        admin_read(call, on_restored_topic_read);
 }
 
 // Saves the version of the topics' root, which a namespace's deletion changes after marking it
 // (broker/storage/topic_creation.h).
-static void on_root(struct broker_steps *steps, rt_err err) {
+static void on_topics_root_read(struct broker_steps *steps, rt_err err) {
     struct admin_call *call = rt_container_of(steps, struct admin_call, steps);
     struct deleted_call *self = deleted_call_of(call);
     const struct rt_bytes space = broker_name_namespace(&self->target);
@@ -262,7 +263,7 @@ static bool target_parse(struct deleted_call *self, const char *as) {
     if (queues && json_object_get(self->logs->kept, "queue") &&
         !queues->locate(target, 1, call->arena, paths))
         return REFUSE(self, 412, "It is a queue, so --as needs the topic of a queue: amqp.NAME");
-    if (!as && !deleted_is_at_home(self, self->logs->kept))
+    if (!as && !deleted_is_of_same_namespace(self, self->logs->kept))
         return REFUSE(self, 409,
                       "Its tenant was deleted, or its namespace was created anew, perhaps by "
                       "others. Create a namespace for it, and name that with --as");
@@ -333,5 +334,6 @@ void deleted_restore_check(struct deleted_call *self) {
     for (size_t i = 0; i < self->count; i++) {
         if (!log_prepare(self, &self->logs[i])) return;
     }
-    if (admin_path_set(call, BROKER_TOPICS_ROOT)) broker_steps_read_current(&call->steps, on_root);
+    if (admin_path_set(call, BROKER_TOPICS_ROOT))
+        broker_steps_read_current(&call->steps, on_topics_root_read);
 }

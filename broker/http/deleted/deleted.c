@@ -44,7 +44,7 @@ static bool log_parse(struct deleted_call *self, json_t *kept, struct deleted_lo
     log->deleted_ms = self->names.items[self->at].deleted_ms;
     log->kept = kept;
     log->has_returned = json_object_get(kept, "returnedAs") != NULL;
-    rt_err err = broker_name_of_managed(rt_bytes_of(rt_json_text_of(kept, "name")), &full);
+    rt_err err = broker_name_from_managed_ledger(rt_bytes_of(rt_json_text_of(kept, "name")), &full);
     if (!err)
         err = broker_name_parse(rt_arena_copy(call->arena, rt_buf_bytes(&full)), &log->former);
     rt_buf_fini(&full);
@@ -56,11 +56,11 @@ static bool log_parse(struct deleted_call *self, json_t *kept, struct deleted_lo
     if (is_cluster_wide(call)) return true;
     if (!rt_bytes_equal(broker_name_namespace(&log->former), rt_bytes_of(namespace_of_path(call))))
         return false;
-    return admin_is_superuser(call) ||
-           (deleted_is_at_home(self, kept) && !admin_is_denied(call, BROKER_LOOKUP, whole));
+    return admin_is_superuser(call) || (deleted_is_of_same_namespace(self, kept) &&
+                                        !admin_is_denied(call, BROKER_LOOKUP, whole));
 }
 
-static void kept_read(struct deleted_call *self, admin_step *next) {
+static void kept_record_read(struct deleted_call *self, admin_step *next) {
     struct admin_call *call = &self->call;
     if (admin_path_set(call, "%s", broker_kept_path(&self->names.items[self->at], call->arena)))
         admin_read(call, next);
@@ -68,9 +68,9 @@ static void kept_read(struct deleted_call *self, admin_step *next) {
 
 // LISTING reads one record of each topic.
 
-static void row_next(struct deleted_call *self);
+static void next_listed_topic_read(struct deleted_call *self);
 
-static json_t *row_of(struct deleted_call *self, const json_t *kept) {
+static json_t *deleted_topic_json(struct deleted_call *self, const json_t *kept) {
     const struct broker_kept_name *name = &self->names.items[self->at];
     const uint64_t until_ms = name->deleted_ms + broker_keeping_ms(self->call.site->topics);
     return json_pack(
@@ -82,67 +82,69 @@ static json_t *row_of(struct deleted_call *self, const json_t *kept) {
         "keptUntilMs", (json_int_t)until_ms);
 }
 
-static void on_row(struct admin_call *call, rt_err err) {
+static void on_listed_topic_read(struct admin_call *call, rt_err err) {
     struct deleted_call *self = deleted_call_of(call);
     struct deleted_log log;
     json_t *kept = NULL;
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
     if (!err && !rt_json_parse(call->steps.record.data, &kept, NULL) && log_parse(self, kept, &log))
-        json_array_append_new(json_object_get(call->result, "topics"), row_of(self, kept));
+        json_array_append_new(json_object_get(call->result, "topics"),
+                              deleted_topic_json(self, kept));
     json_decref(kept);
     self->at += broker_kept_topic_at(self->names, self->at).logs;
-    row_next(self);
+    next_listed_topic_read(self);
 }
 
-static void row_next(struct deleted_call *self) {
+static void next_listed_topic_read(struct deleted_call *self) {
     while (self->at < self->names.count) {
         const struct broker_kept_topic topic = broker_kept_topic_at(self->names, self->at);
-        if (!topic.is_empty) return kept_read(self, on_row);
+        if (!topic.is_empty) return kept_record_read(self, on_listed_topic_read);
         self->at += topic.logs;
     }
     admin_reply_json(&self->call, json_incref(json_object_get(self->call.result, "topics")));
 }
 
 static void rows_list(struct admin_call *call) {
-    row_next(deleted_call_of(call));
+    next_listed_topic_read(deleted_call_of(call));
 }
 
 // ONE TOPIC
 
-static void refuse_missing(struct admin_call *call) {
+static void missing_topic_refuse(struct admin_call *call) {
     admin_refuse(call, 404, "No deleted topic with this id is kept");
 }
 
-static void on_log(struct admin_call *call, rt_err err) {
+static void on_kept_log_read(struct admin_call *call, rt_err err) {
     struct deleted_call *self = deleted_call_of(call);
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
-    json_t *kept = err ? NULL : deleted_hold(self, admin_record(call));
+    json_t *kept = err ? NULL : deleted_json_retain(self, admin_record(call));
     if (!err && !kept) return;
-    if (kept && !log_parse(self, kept, &self->logs[self->count++])) return refuse_missing(call);
-    if (++self->at < self->names.count) return kept_read(self, on_log);
-    if (!self->count) return refuse_missing(call);
+    if (kept && !log_parse(self, kept, &self->logs[self->count++]))
+        return missing_topic_refuse(call);
+    if (++self->at < self->names.count) return kept_record_read(self, on_kept_log_read);
+    if (!self->count) return missing_topic_refuse(call);
     self->at = 0;
     call->audit_detail = rt_arena_text(call->arena, self->former.full);
     self->then(call);
 }
 
 static void logs_read(struct deleted_call *self, admin_handler *then) {
-    if (!self->names.count) return refuse_missing(&self->call);
+    if (!self->names.count) return missing_topic_refuse(&self->call);
     self->logs = rt_arena_zero(self->call.arena, self->names.count, sizeof(*self->logs));
     self->then = then;
-    kept_read(self, on_log);
+    kept_record_read(self, on_kept_log_read);
 }
 
-static void purge_next(struct admin_call *call);
+static void next_log_purge(struct admin_call *call);
 
 static void on_purged(struct broker_purge *purge, rt_err err) {
     struct deleted_call *self = rt_container_of(purge, struct deleted_call, purge);
     if (err == RT_EAGAIN) return admin_refuse(&self->call, 409, "The topic is being restored");
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(&self->call, err, NULL);
-    purge_next(&self->call);
+    next_log_purge(&self->call);
 }
 
-static void purge_next(struct admin_call *call) {
+static void next_log_purge(struct admin_call *call) {
     struct deleted_call *self = deleted_call_of(call);
     if (self->at == self->count) return admin_reply_empty(call);
     if (admin_is_closing(call->admin)) return admin_refuse_err(call, RT_ECANCELED, NULL);
@@ -152,15 +154,15 @@ static void purge_next(struct admin_call *call) {
     broker_purge_start(&self->purge);
 }
 
-static void purge_check(struct admin_call *call) {
+static void purge_if_permitted(struct admin_call *call) {
     const struct deleted_call *self = deleted_call_of(call);
     if (deleted_is_denied(self, BROKER_OP_DELETE, &self->former))
         return admin_refuse(call, 403, "A rule denies the role to delete this topic");
-    purge_next(call);
+    next_log_purge(call);
 }
 
 static void purge_begin(struct admin_call *call) {
-    logs_read(deleted_call_of(call), purge_check);
+    logs_read(deleted_call_of(call), purge_if_permitted);
 }
 
 static void restore_check(struct admin_call *call) {
@@ -182,7 +184,7 @@ struct deleted_listing {
     struct broker_kept_name names[];  // in the order of struct broker_kept_names
 };
 
-static void listing_keep(struct deleted_call *self) {
+static void listing_cache_store(struct deleted_call *self) {
     const size_t size = self->names.count * sizeof(*self->names.items);
     struct deleted_listing *listing = rt_alloc(sizeof(*listing) + size);
     listing->stamp = self->stamp;
@@ -197,7 +199,7 @@ static uint64_t id_of_path(struct admin_call *call) {
 }
 
 // Copies the names with the id in the path. Returns false if the listing may lack some.
-static bool listing_use(struct deleted_call *self) {
+static bool listing_cache_look_up(struct deleted_call *self) {
     const struct deleted_listing *listing = self->call.admin->deleted;
     if (!listing || listing->stamp.made_zxid != self->stamp.made_zxid ||
         listing->stamp.children_made != self->stamp.children_made)
@@ -237,25 +239,26 @@ static void names_select(struct deleted_call *self) {
     self->then(call);
 }
 
-static void on_names(struct admin_call *call, rt_err err) {
+static void on_kept_names_listed(struct admin_call *call, rt_err err) {
     struct deleted_call *self = deleted_call_of(call);
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
     self->names = broker_kept_names_parse(call->steps.record.names,
                                           err ? 0 : call->steps.record.name_count, call->arena);
-    if (!err) listing_keep(self);
+    if (!err) listing_cache_store(self);
     names_select(self);
 }
 
-static void on_synced(struct broker_steps *steps, rt_err err) {
+static void on_kept_folder_synced(struct broker_steps *steps, rt_err err) {
     struct deleted_call *self = rt_container_of(steps, struct deleted_call, call.steps);
-    if (err) return on_names(&self->call, err);
+    if (err) return on_kept_names_listed(&self->call, err);
     self->stamp = (struct deleted_stamp){steps->record.made_zxid, steps->record.children_made};
-    if (self->then != rows_list && listing_use(self)) return names_select(self);
-    admin_list(&self->call, on_names);
+    if (self->then != rows_list && listing_cache_look_up(self)) return names_select(self);
+    admin_list(&self->call, on_kept_names_listed);
 }
 
 static void names_list(struct admin_call *call) {
-    if (admin_path_set(call, BROKER_KEPT_ROOT)) broker_steps_read_current(&call->steps, on_synced);
+    if (admin_path_set(call, BROKER_KEPT_ROOT))
+        broker_steps_read_current(&call->steps, on_kept_folder_synced);
 }
 
 static void on_namespace_read(struct admin_call *call, rt_err err) {
@@ -263,14 +266,14 @@ static void on_namespace_read(struct admin_call *call, rt_err err) {
     char id[BROKER_NAMESPACE_ID_SIZE];
     if (err == RT_ENOTFOUND) return names_list(call);
     if (err) return admin_refuse_err(call, err, NULL);
-    self->space = deleted_hold(self, admin_record(call));
+    self->space = deleted_json_retain(self, admin_record(call));
     if (!self->space) return;
     broker_namespace_id(&call->steps.record, self->space, id);
     self->space_id = rt_arena_text(call->arena, rt_bytes_of(id));
     names_list(call);
 }
 
-static void on_tenant(struct broker_steps *steps, rt_err err) {
+static void on_tenant_read(struct broker_steps *steps, rt_err err) {
     struct admin_call *call = rt_container_of(steps, struct admin_call, steps);
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
     deleted_call_of(call)->tenant_ms = err ? 0 : steps->record.made_ms;
@@ -290,7 +293,7 @@ static void call_start(struct admin_call *call, admin_handler *then) {
     deleted_call_of(call)->then = then;
     if (is_cluster_wide(call)) return names_list(call);
     if (admin_path_set(call, "/admin/policies/%s", admin_param(call, "tenant")))
-        broker_steps_read_current(&call->steps, on_tenant);
+        broker_steps_read_current(&call->steps, on_tenant_read);
 }
 
 static void get_topics(struct admin_call *call) {

@@ -99,12 +99,12 @@ void deleted_restore_reply(struct deleted_call *self);  // after a success
 // Refuses the call with 409, and releases the name unless a log has been restored. Borrows `why`.
 void deleted_restore_refuse(struct deleted_call *self, const char *why);
 
-// records.c. Results live in the call's arena, or are kept by deleted_hold.
-json_t *deleted_hold(struct deleted_call *self, json_t *value);      // until the call ends
+// records.c. Results live in the call's arena, or are kept by deleted_json_retain.
+json_t *deleted_json_retain(struct deleted_call *self, json_t *value);  // until the call ends
 void deleted_note_add(struct deleted_call *self, const char *text);  // for the answer
 // Whether the topic was deleted from this tenant and, if it exists, this namespace, not from
 // earlier namesakes.
-bool deleted_is_at_home(const struct deleted_call *self, const json_t *kept);
+bool deleted_is_of_same_namespace(const struct deleted_call *self, const json_t *kept);
 const char *deleted_log_path(struct deleted_call *self, const struct broker_name *name);
 const char *deleted_partitioned_path(struct deleted_call *self);
 json_t *deleted_namespace_record(struct deleted_call *self);

@@ -15,7 +15,7 @@
 #include "broker/topic/queue_topic.h"
 #include "proto/zookeeper/zookeeper_path.h"
 
-json_t *deleted_hold(struct deleted_call *self, json_t *value) {
+json_t *deleted_json_retain(struct deleted_call *self, json_t *value) {
     if (value) json_array_append_new(json_object_get(self->call.result, "held"), value);
     return value;
 }
@@ -26,7 +26,7 @@ void deleted_note_add(struct deleted_call *self, const char *text) {
         json_array_append_new(notes, rt_json_text(rt_bytes_of(text)));
 }
 
-bool deleted_is_at_home(const struct deleted_call *self, const json_t *kept) {
+bool deleted_is_of_same_namespace(const struct deleted_call *self, const json_t *kept) {
     const char *id = rt_json_text_of(kept, "spaceId");
     if (json_integer_value(json_object_get(kept, "tenantMs")) != self->tenant_ms) return false;
     return !self->space || strcmp(id, self->space_id) == 0 ||
@@ -42,7 +42,7 @@ static const char *text_move_to_arena(struct deleted_call *self, struct rt_buf *
 const char *deleted_log_path(struct deleted_call *self, const struct broker_name *name) {
     struct rt_buf path = {0};
     rt_buf_print(&path, BROKER_TOPICS_ROOT "/");
-    broker_name_managed(name, &path);
+    broker_name_to_managed_ledger(name, &path);
     return text_move_to_arena(self, &path);
 }
 
@@ -53,7 +53,7 @@ const char *deleted_partitioned_path(struct deleted_call *self) {
 }
 
 static json_t *member_copy(struct deleted_call *self, const char *key) {
-    return deleted_hold(self, json_deep_copy(json_object_get(self->logs->kept, key)));
+    return deleted_json_retain(self, json_deep_copy(json_object_get(self->logs->kept, key)));
 }
 
 // Builds the namespace's record without its grants, because the Deny rules that limited them were
@@ -153,8 +153,8 @@ static struct rt_bytes record_encode(struct deleted_call *self,
 }
 
 // Builds the log's record. `queue_id` is 0 if the topic has no queue any more.
-static struct broker_log_record log_record(struct deleted_call *self, const struct deleted_log *log,
-                                           uint64_t queue_id) {
+static struct broker_log_record log_record_build(struct deleted_call *self,
+                                                 const struct deleted_log *log, uint64_t queue_id) {
     struct rt_arena *arena = self->call.arena;
     struct broker_log_record record = log->content.record;
     struct proto_ml_property *all =
@@ -192,7 +192,7 @@ const char *deleted_claim_mark(struct deleted_call *self) {
 // Builds the claim's record. It already has the id that the topic will keep, since a coordinator
 // may cache that id for groups' offsets.
 struct rt_bytes deleted_claim_record(struct deleted_call *self) {
-    const struct proto_ml_info info = log_record(self, self->logs, 0).info;
+    const struct proto_ml_info info = log_record_build(self, self->logs, 0).info;
     struct proto_ml_property *all =
         rt_arena_zero(self->call.arena, info.property_count + 1, sizeof(*all));
     size_t count = 0;
@@ -236,7 +236,7 @@ void deleted_queue_prepare(struct deleted_call *self, const struct deleted_log *
                                    : "Its bindings were not kept. Bind the queue again");
 }
 
-static struct meta_record_arguments create_change_of(const char *path, struct rt_bytes data) {
+static struct meta_record_arguments record_creation_of(const char *path, struct rt_bytes data) {
     return (struct meta_record_arguments){
         .verb = META_RECORD_CREATE, .path = rt_bytes_of(path), .data = data};
 }
@@ -257,7 +257,7 @@ struct meta_record_arguments *deleted_log_changes(struct deleted_call *self,
     json_t *cursors = json_object_get(log->kept, "cursors"), *cursor;
     const char *path = deleted_log_path(self, &log->target), *name;
     const uint64_t queue_id = self->queue_id;
-    const struct broker_log_record record = log_record(self, log, queue_id);
+    const struct broker_log_record record = log_record_build(self, log, queue_id);
     const bool has_claim = !json_object_get(log->kept, "whole");
     struct meta_record_arguments *changes = rt_arena_zero(
         arena, 6 + json_object_size(cursors) + BROKER_QUEUE_RECORDS + self->binding_count,
@@ -272,16 +272,16 @@ struct meta_record_arguments *deleted_log_changes(struct deleted_call *self,
     changes[at++] = (struct meta_record_arguments){.verb = META_RECORD_CHECK,
                                                    .path = RT_BYTES_LITERAL(BROKER_TOPICS_ROOT),
                                                    .version = self->root_version};
-    changes[at++] = create_change_of(path, record_encode(self, &record));
+    changes[at++] = record_creation_of(path, record_encode(self, &record));
     json_object_foreach(cursors, name, cursor) {
-        changes[at++] = create_change_of(rt_arena_print(arena, "%s/%s", path, name),
-                                         broker_kept_decode(cursor, arena));
+        changes[at++] = record_creation_of(rt_arena_print(arena, "%s/%s", path, name),
+                                           broker_kept_decode(cursor, arena));
     }
     for (size_t i = 0; queue_id && i < BROKER_QUEUE_RECORDS; i++)
-        changes[at++] = create_change_of(queue[i].path, queue[i].data);
+        changes[at++] = record_creation_of(queue[i].path, queue[i].data);
     for (size_t i = 0; i < self->binding_count; i++) {
         const struct broker_queue_record *binding = &self->bindings.items[i].record;
-        changes[at++] = create_change_of(binding->path, binding->data);
+        changes[at++] = record_creation_of(binding->path, binding->data);
     }
     *folder =
         queue_id ? rt_arena_text(arena, proto_zk_path_parent(rt_bytes_of(queue->path))) : NULL;

@@ -20,7 +20,7 @@ static const struct managed_context *context_of(const struct deleted_call *self)
 }
 
 // Returns false after refusing the call.
-static bool check_or_refuse(struct deleted_call *self, rt_err err) {
+static bool step_ok_or_refuse(struct deleted_call *self, rt_err err) {
     if (!err && admin_is_closing(self->call.admin)) err = RT_ECANCELED;
     if (err) admin_refuse_err(&self->call, err, "A record is gone. Repeat the restore");
     return !err;
@@ -31,7 +31,7 @@ static void pause_begin(struct deleted_call *self, void (*fire)(struct rt_timer 
     rt_timer_after(&self->pause, ms * RT_NS_PER_MS);
 }
 
-static void on_released(struct meta_record_op *op, rt_err err) {
+static void on_name_claim_released(struct meta_record_op *op, rt_err err) {
     struct deleted_call *self = rt_container_of(op, struct deleted_call, commit);
     admin_refuse(&self->call, 409, "%s%s", self->refusal,
                  err && err != RT_ENOTFOUND ? ". The name may still be claimed: repeat the restore"
@@ -41,8 +41,8 @@ static void on_released(struct meta_record_op *op, rt_err err) {
 void deleted_restore_refuse(struct deleted_call *self, const char *why) {
     self->refusal = why;
     if (!self->release.path.size || deleted_restored_count(self))
-        return on_released(&self->commit, RT_OK);
-    if (!check_or_refuse(self, RT_OK)) return;
+        return on_name_claim_released(&self->commit, RT_OK);
+    if (!step_ok_or_refuse(self, RT_OK)) return;
     struct meta_record_arguments *changes = rt_arena_zero(self->call.arena, 3, sizeof(*changes));
     size_t count = deleted_release_changes(self, changes);
     // Checks the kept record's version, because another request may have restored the first log
@@ -50,7 +50,8 @@ void deleted_restore_refuse(struct deleted_call *self, const char *why) {
     changes[count++] = (struct meta_record_arguments){.verb = META_RECORD_CHECK,
                                                       .path = rt_bytes_of(self->logs->path),
                                                       .version = self->logs->version};
-    meta_records_commit(context_of(self)->records, &self->commit, changes, count, on_released);
+    meta_records_commit(context_of(self)->records, &self->commit, changes, count,
+                        on_name_claim_released);
 }
 
 void deleted_restore_reply(struct deleted_call *self) {
@@ -61,44 +62,46 @@ void deleted_restore_reply(struct deleted_call *self) {
 
 // THE KEPT RECORDS
 
-static void kept_delete(struct admin_call *call, rt_err err) {
+static void next_kept_record_delete(struct admin_call *call, rt_err err) {
     struct deleted_call *self = deleted_call_of(call);
-    if (!check_or_refuse(self, err == RT_ENOTFOUND ? RT_OK : err)) return;
+    if (!step_ok_or_refuse(self, err == RT_ENOTFOUND ? RT_OK : err)) return;
     if (self->at == self->count) return deleted_restore_reply(self);
-    if (admin_path_set(call, "%s", self->logs[self->at++].path)) admin_delete(call, kept_delete);
+    if (admin_path_set(call, "%s", self->logs[self->at++].path))
+        admin_delete(call, next_kept_record_delete);
 }
 
 // GROUPS. A coordinator that has an offset for this topic id keeps it. Otherwise it commits the
 // offset of the group's mirror. A mirror may have missed a reset, so the coordinator is first asked
 // for the group's last commit on the deleted topic.
 
-static void group_next(struct rt_timer *timer);
+static void next_group_offset_restore(struct rt_timer *timer);
 
-static json_t *groups_of(const struct deleted_call *self) {
+static json_t *remaining_groups_of(const struct deleted_call *self) {
     return json_object_get(self->logs[self->at].kept, "groups");
 }
 
-static const char *mirror_of(const struct deleted_call *self) {
-    return json_object_iter_key(json_object_iter(groups_of(self)));
+static const char *current_group_mirror_name(const struct deleted_call *self) {
+    return json_object_iter_key(json_object_iter(remaining_groups_of(self)));
 }
 
-static json_t *offset_of(const struct deleted_call *self) {
-    return json_object_iter_value(json_object_iter(groups_of(self)));
+static json_t *current_group_offset(const struct deleted_call *self) {
+    return json_object_iter_value(json_object_iter(remaining_groups_of(self)));
 }
 
-static void group_drop(struct deleted_call *self) {
-    json_object_del(groups_of(self), rt_arena_text(self->call.arena, rt_bytes_of(mirror_of(self))));
+static void current_group_remove(struct deleted_call *self) {
+    json_object_del(remaining_groups_of(self),
+                    rt_arena_text(self->call.arena, rt_bytes_of(current_group_mirror_name(self))));
 }
 
-static void on_group(struct broker_remote_call *remote, const struct broker_refusal *refusal,
-                     struct rt_bytes answer) {
+static void on_group_offset_answered(struct broker_remote_call *remote,
+                                     const struct broker_refusal *refusal, struct rt_bytes answer) {
     struct deleted_call *self = rt_container_of(remote, struct deleted_call, remote);
     const bool has_offset =
         !refusal && answer.size == 1 &&
         (answer.data[0] == BROKER_MIRROR_CHANGED || answer.data[0] == BROKER_MIRROR_OUTDATED);
     // Retries, because the coordinator may not have seen the topic yet.
     if (!has_offset && ++self->tries < GROUP_TRIES)
-        return pause_begin(self, group_next, RT_RETRY_SHORT.first_ms);
+        return pause_begin(self, next_group_offset_restore, RT_RETRY_SHORT.first_ms);
     if (refusal)
         return admin_refuse(&self->call, 503,
                             "The topic is back, but its groups may lack their offsets: %s. Repeat "
@@ -110,70 +113,77 @@ static void on_group(struct broker_remote_call *remote, const struct broker_refu
     else
         deleted_note_add(self, rt_arena_print(self->call.arena,
                                               "The group %s did not take its offset %lld of %.*s",
-                                              mirror_of(self), json_integer_value(offset_of(self)),
+                                              current_group_mirror_name(self),
+                                              json_integer_value(current_group_offset(self)),
                                               (int)log->local.size, (const char *)log->local.data));
-    group_drop(self);
-    group_next(&self->pause);
+    current_group_remove(self);
+    next_group_offset_restore(&self->pause);
 }
 
-static bool group_recall(struct deleted_call *self, bool is_foreign);
+static bool group_last_commit_recall(struct deleted_call *self, bool is_foreign);
 
-static void on_recalled(struct broker_remote_call *remote, const struct broker_refusal *refusal,
-                        struct rt_bytes answer) {
+static void on_last_commit_recalled(struct broker_remote_call *remote,
+                                    const struct broker_refusal *refusal, struct rt_bytes answer) {
     struct deleted_call *self = rt_container_of(remote, struct deleted_call, remote);
-    if (refusal) return on_group(remote, refusal, answer);
-    if (!check_or_refuse(self, RT_OK)) return;
+    if (refusal) return on_group_offset_answered(remote, refusal, answer);
+    if (!step_ok_or_refuse(self, RT_OK)) return;
     struct rt_reader reader = rt_reader_over(answer);
     (void)rt_read_u8(&reader);
     const int64_t last = (int64_t)rt_read_be64(&reader);
     const uint64_t committed_ms = rt_read_be64(&reader);
     const bool has_committed = !rt_reader_failed(&reader);
     // A group of another namespace must not get the offset just because its name matches.
-    if (!has_committed && self->is_foreign && group_recall(self, false)) return;
+    if (!has_committed && self->is_foreign && group_last_commit_recall(self, false)) return;
     // A commit after the deletion belongs to a later topic of this name.
     const bool is_own = committed_ms <= self->logs[self->at].deleted_ms + CLOCK_MARGIN_MS;
-    if (has_committed && is_own && last >= 0 && last < json_integer_value(offset_of(self)))
-        json_integer_set(offset_of(self), last);
-    self->remote = (struct broker_remote_call){.done = on_group};
-    if (broker_mirror_offer(self->call.steps.service, &self->remote, &self->logs[self->at].target,
-                            mirror_of(self), self->is_foreign, json_integer_value(offset_of(self))))
+    if (has_committed && is_own && last >= 0 &&
+        last < json_integer_value(current_group_offset(self)))
+        json_integer_set(current_group_offset(self), last);
+    self->remote = (struct broker_remote_call){.done = on_group_offset_answered};
+    if (broker_mirror_commit_if_absent(self->call.steps.service, &self->remote,
+                                       &self->logs[self->at].target,
+                                       current_group_mirror_name(self), self->is_foreign,
+                                       json_integer_value(current_group_offset(self))))
         return;
-    pause_begin(self, group_next, RT_RETRY_SHORT.first_ms);
+    pause_begin(self, next_group_offset_restore, RT_RETRY_SHORT.first_ms);
 }
 
-static bool group_recall(struct deleted_call *self, bool is_foreign) {
+static bool group_last_commit_recall(struct deleted_call *self, bool is_foreign) {
     self->is_foreign = is_foreign;
-    self->remote = (struct broker_remote_call){.done = on_recalled};
-    return broker_mirror_recall(self->call.steps.service, &self->remote,
-                                &self->logs[self->at].former, mirror_of(self), is_foreign);
+    self->remote = (struct broker_remote_call){.done = on_last_commit_recalled};
+    return broker_mirror_request_last_commit(self->call.steps.service, &self->remote,
+                                             &self->logs[self->at].former,
+                                             current_group_mirror_name(self), is_foreign);
 }
 
-static bool may_be_foreign(const struct deleted_call *self) {
-    const struct rt_bytes group = broker_mirror_group_name(rt_bytes_of(mirror_of(self)));
+static bool may_be_other_namespaces_group(const struct deleted_call *self) {
+    const struct rt_bytes group =
+        broker_mirror_group_name(rt_bytes_of(current_group_mirror_name(self)));
     const struct rt_bytes space = broker_name_namespace(&self->former);
     return broker_mirror_may_be_foreign(group) &&
            !(rt_bytes_starts_with(group, space) && group.data[space.size] == '/');
 }
 
-static void group_next(struct rt_timer *timer) {
+static void next_group_offset_restore(struct rt_timer *timer) {
     struct deleted_call *self = rt_container_of(timer, struct deleted_call, pause);
-    if (!check_or_refuse(self, RT_OK)) return;
+    if (!step_ok_or_refuse(self, RT_OK)) return;
     while (self->at < self->count) {
-        if (!json_object_size(groups_of(self)))
+        if (!json_object_size(remaining_groups_of(self)))
             self->at++;
-        else if (group_recall(self, may_be_foreign(self)))
+        else if (group_last_commit_recall(self, may_be_other_namespaces_group(self)))
             return;
         else
-            group_drop(self);
+            current_group_remove(self);
     }
     self->at = 0;
-    kept_delete(&self->call, RT_OK);
+    next_kept_record_delete(&self->call, RT_OK);
 }
 
-static void groups_commit(struct admin_call *call, rt_err err) {
+static void group_offsets_restore(struct admin_call *call, rt_err err) {
     struct deleted_call *self = deleted_call_of(call);
     self->at = self->tries = 0;
-    if (check_or_refuse(self, err == RT_ENOTFOUND ? RT_OK : err)) group_next(&self->pause);
+    if (step_ok_or_refuse(self, err == RT_ENOTFOUND ? RT_OK : err))
+        next_group_offset_restore(&self->pause);
 }
 
 // THE MARK of a partitioned topic
@@ -188,29 +198,29 @@ static bool deleted_unmark(struct admin_call *call, json_t *record) {
     return true;
 }
 
-static void partitioned_unmark(struct deleted_call *self) {
+static void partitioned_deleted_mark_clear(struct deleted_call *self) {
     struct admin_call *call = &self->call;
-    if (!json_object_get(self->logs->kept, "whole")) return groups_commit(call, RT_OK);
+    if (!json_object_get(self->logs->kept, "whole")) return group_offsets_restore(call, RT_OK);
     if (admin_path_set(call, "%s", deleted_partitioned_path(self)))
-        admin_update(call, deleted_unmark, groups_commit);
+        admin_update(call, deleted_unmark, group_offsets_restore);
 }
 
 // THE LOGS
 
-static void log_next(struct deleted_call *self);
+static void next_log_restore(struct deleted_call *self);
 
 // Checks whether the log is already restored: the failed commit may have been a retry of one that
 // succeeded.
-static void on_kept_reread(struct broker_steps *steps, rt_err err) {
+static void on_kept_record_reread(struct broker_steps *steps, rt_err err) {
     struct deleted_call *self = rt_container_of(steps, struct deleted_call, call.steps);
     struct admin_call *call = &self->call;
     if (err) return admin_refuse_err(call, err, "The deleted topic was purged or restored");
-    const json_t *kept = deleted_hold(self, admin_record(call));
+    const json_t *kept = deleted_json_retain(self, admin_record(call));
     if (!kept) return;
     if (rt_bytes_equal(broker_kept_decode(json_object_get(kept, "returnedAs"), call->arena),
                        self->target.full)) {
         self->logs[self->at].has_returned = true;
-        return log_next(self);
+        return next_log_restore(self);
     }
     if (self->err == RT_EEXIST)
         return deleted_restore_refuse(
@@ -221,23 +231,23 @@ static void on_kept_reread(struct broker_steps *steps, rt_err err) {
                  rt_err_text(self->err));
 }
 
-static void on_committed(struct meta_record_op *op, rt_err err) {
+static void on_log_committed(struct meta_record_op *op, rt_err err) {
     struct deleted_call *self = rt_container_of(op, struct deleted_call, commit);
     self->err = err;
     self->logs[self->at].has_returned = !err;
-    if (!err) return log_next(self);
+    if (!err) return next_log_restore(self);
     if (admin_path_set(&self->call, "%s", self->logs[self->at].path))
-        broker_steps_read_current(&self->call.steps, on_kept_reread);
+        broker_steps_read_current(&self->call.steps, on_kept_record_reread);
 }
 
 static void log_commit(struct admin_call *call, rt_err err) {
     struct deleted_call *self = deleted_call_of(call);
-    if (check_or_refuse(self, err == RT_EEXIST ? RT_OK : err))
+    if (step_ok_or_refuse(self, err == RT_EEXIST ? RT_OK : err))
         meta_records_commit(context_of(self)->records, &self->commit, self->changes,
-                            self->change_count, on_committed);
+                            self->change_count, on_log_committed);
 }
 
-static void changes_build(struct deleted_call *self) {
+static void log_changes_build_and_commit(struct deleted_call *self) {
     struct admin_call *call = &self->call;
     const char *folder = NULL;
     self->changes = deleted_log_changes(self, &self->logs[self->at], &self->change_count, &folder);
@@ -249,7 +259,7 @@ static void changes_build(struct deleted_call *self) {
 // fill with new messages. If an exchange is deleted after this check, the sweep of orphans removes
 // its binding.
 
-static void binding_next(struct deleted_call *self);
+static void next_binding_check(struct deleted_call *self);
 
 static void binding_keep_or_skip(struct deleted_call *self, const char *obstacle) {
     const struct broker_queue_binding binding = self->bindings.items[self->inner++];
@@ -261,43 +271,44 @@ static void binding_keep_or_skip(struct deleted_call *self, const char *obstacle
         self->bindings.items[self->binding_count++] = binding;
 }
 
-static void on_exchange(struct admin_call *call, rt_err err) {
+static void on_exchange_read(struct admin_call *call, rt_err err) {
     struct deleted_call *self = deleted_call_of(call);
-    if (!check_or_refuse(self, err == RT_ENOTFOUND ? RT_OK : err)) return;
+    if (!step_ok_or_refuse(self, err == RT_ENOTFOUND ? RT_OK : err)) return;
     binding_keep_or_skip(self, err ? "the exchange was deleted" : NULL);
-    binding_next(self);
+    next_binding_check(self);
 }
 
-static void binding_next(struct deleted_call *self) {
+static void next_binding_check(struct deleted_call *self) {
     while (self->inner < self->bindings.count) {
         const char *exchange = self->bindings.items[self->inner].exchange_path;
         if (exchange && !self->is_renamed) {
-            if (admin_path_set(&self->call, "%s", exchange)) admin_read(&self->call, on_exchange);
+            if (admin_path_set(&self->call, "%s", exchange))
+                admin_read(&self->call, on_exchange_read);
             return;
         }
         binding_keep_or_skip(self, self->is_renamed ? "the queue has another name" : NULL);
     }
-    changes_build(self);
+    log_changes_build_and_commit(self);
 }
 
 // THE LEDGERS of a log that gets another name
 
-static void origin_next(struct deleted_call *self);
+static void next_ledger_origin_remove(struct deleted_call *self);
 
-static void on_origin_removed(struct ledger_store_op *op, rt_err err) {
+static void on_ledger_origin_removed(struct ledger_store_op *op, rt_err err) {
     struct deleted_call *self = rt_container_of(op, struct deleted_call, ledger);
     if (!err || err == RT_ENOTFOUND) self->inner++;
-    if (check_or_refuse(self, err == RT_EAGAIN || err == RT_ENOTFOUND ? RT_OK : err))
-        origin_next(self);
+    if (step_ok_or_refuse(self, err == RT_EAGAIN || err == RT_ENOTFOUND ? RT_OK : err))
+        next_ledger_origin_remove(self);
 }
 
 // Removes the former topic's name from the ledger's metadata. Otherwise the collector of orphans
 // would look for the ledger in that topic's record, and reports of damage would name that topic.
-static void origin_remove(struct ledger_store_op *op, rt_err err) {
+static void ledger_origin_remove(struct ledger_store_op *op, rt_err err) {
     struct deleted_call *self = rt_container_of(op, struct deleted_call, ledger);
     const struct broker_kept_ledger ledger = self->logs[self->at].content.ledgers[self->inner];
     if (err || !managed_custom_value(op->metadata, MANAGED_ORIGIN_KEY).size)
-        return on_origin_removed(op, err);
+        return on_ledger_origin_removed(op, err);
     struct proto_ledger_metadata *next = rt_arena_alloc(self->call.arena, sizeof(*next));
     struct proto_ledger_custom *custom =
         rt_arena_zero(self->call.arena, op->metadata->custom_count, sizeof(*custom));
@@ -312,35 +323,35 @@ static void origin_remove(struct ledger_store_op *op, rt_err err) {
         if (!rt_bytes_equal(item.key, RT_BYTES_LITERAL(MANAGED_ORIGIN_KEY)))
             custom[next->custom_count++] = item;
     }
-    if (check_or_refuse(self, RT_OK))
+    if (step_ok_or_refuse(self, RT_OK))
         ledger_store_write(context_of(self)->store, op, ledger.id, next, op->version,
-                           on_origin_removed);
+                           on_ledger_origin_removed);
 }
 
-static void origin_next(struct deleted_call *self) {
+static void next_ledger_origin_remove(struct deleted_call *self) {
     struct admin_call *call = &self->call;
     const struct deleted_log *log = &self->logs[self->at];
     if (self->is_renamed && self->inner < log->content.ledger_count)
         return ledger_store_read(context_of(self)->store, &self->ledger,
                                  log->content.ledgers[self->inner].id, call->arena, NULL,
-                                 origin_remove);
+                                 ledger_origin_remove);
     self->inner = 0;
     deleted_queue_prepare(self, log);
-    binding_next(self);
+    next_binding_check(self);
 }
 
-static void log_next(struct deleted_call *self) {
+static void next_log_restore(struct deleted_call *self) {
     while (self->at < self->count && self->logs[self->at].has_returned) self->at++;
     self->inner = 0;
-    if (!check_or_refuse(self, RT_OK)) return;
-    if (self->at == self->count) return partitioned_unmark(self);
-    origin_next(self);
+    if (!step_ok_or_refuse(self, RT_OK)) return;
+    if (self->at == self->count) return partitioned_deleted_mark_clear(self);
+    next_ledger_origin_remove(self);
 }
 
-static void on_folder(struct admin_call *call, rt_err err) {
+static void on_folder_created(struct admin_call *call, rt_err err) {
     struct deleted_call *self = deleted_call_of(call);
     self->at = 0;
-    if (check_or_refuse(self, err == RT_EEXIST ? RT_OK : err)) log_next(self);
+    if (step_ok_or_refuse(self, err == RT_EEXIST ? RT_OK : err)) next_log_restore(self);
 }
 
 // WHAT A LOG NEEDS BEFORE IT IS LOADED: policies, schemas and origins
@@ -348,12 +359,12 @@ static void on_folder(struct admin_call *call, rt_err err) {
 // A topic without partitions has its claim in the folder already.
 static void folder_create(struct admin_call *call, rt_err err) {
     struct deleted_call *self = deleted_call_of(call);
-    if (!err && !json_object_get(self->logs->kept, "whole")) return on_folder(call, RT_OK);
+    if (!err && !json_object_get(self->logs->kept, "whole")) return on_folder_created(call, RT_OK);
     const struct rt_bytes folder =
         proto_zk_path_parent(rt_bytes_of(deleted_log_path(self, &self->target)));
-    if (check_or_refuse(self, err) &&
+    if (step_ok_or_refuse(self, err) &&
         admin_path_set(call, "%.*s", (int)folder.size, (const char *)folder.data))
-        admin_create(call, NULL, on_folder);
+        admin_create(call, NULL, on_folder_created);
 }
 
 // Stores the topic's policies in a metadata record. Unlike __change_events, that is in force at
@@ -369,9 +380,9 @@ static void policies_store(struct deleted_call *self) {
     if (is_valid) admin_put(call, json_incref(policies), folder_create);
 }
 
-static void schema_next(struct deleted_call *self);
+static void next_schema_restore(struct deleted_call *self);
 
-static void on_schema(struct broker_schema_op *op, rt_err err) {
+static void on_schema_restored(struct broker_schema_op *op, rt_err err) {
     struct deleted_call *self = rt_container_of(op, struct deleted_call, schema);
     const bool is_misplaced = !err && op->schemas->version != op->wanted.version;
     broker_schema_op_fini(op);
@@ -380,10 +391,10 @@ static void on_schema(struct broker_schema_op *op, rt_err err) {
             self,
             "The name has other schemas now. Delete them with `geminga admin "
             "schemas delete --force`, or use --as NAME");
-    if (check_or_refuse(self, err)) schema_next(self);
+    if (step_ok_or_refuse(self, err)) next_schema_restore(self);
 }
 
-static void schema_next(struct deleted_call *self) {
+static void next_schema_restore(struct deleted_call *self) {
     const struct broker_topics *topics = self->call.site->topics;
     const json_t *schemas = json_object_get(self->logs->kept, "schemas");
     if (!json_is_array(schemas))
@@ -393,14 +404,14 @@ static void schema_next(struct deleted_call *self) {
     const struct broker_schema schema = deleted_schema(self, json_array_get(schemas, self->at++));
     struct rt_buf id = {0};
     broker_schema_id(&self->target, &id);
-    broker_schema_restore(&registry, &self->schema, rt_buf_bytes(&id), &schema, on_schema);
+    broker_schema_restore(&registry, &self->schema, rt_buf_bytes(&id), &schema, on_schema_restored);
     rt_buf_fini(&id);
 }
 
 // Records where the restored topic's messages came from, so that Deny rules on its former name, or
 // on the sources of its dead letters, still apply. The list of those sources was deleted with the
 // topic, so they count as unknown (broker/auth/origins.h).
-static bool origins_record(struct deleted_call *self, const struct broker_auth *auth) {
+static bool topic_origins_store(struct deleted_call *self, const struct broker_auth *auth) {
     bool has_origins = false;
     for (size_t i = 0; i < self->count; i++)
         has_origins |= json_is_true(json_object_get(self->logs[i].kept, "hasOrigins"));
@@ -414,13 +425,13 @@ static bool origins_record(struct deleted_call *self, const struct broker_auth *
            broker_origin_record(auth, self->former.full, self->target.full, false);
 }
 
-static void origins_await(struct broker_origins_wait *wait) {
+static void origins_await_stored(struct broker_origins_wait *wait) {
     struct deleted_call *self = rt_container_of(wait, struct deleted_call, origins_wait);
     const struct broker_auth *auth = broker_topics_auth(self->call.site->topics);
-    if (!check_or_refuse(self, RT_OK)) return;
-    if (!auth || origins_record(self, auth)) return schema_next(self);
+    if (!step_ok_or_refuse(self, RT_OK)) return;
+    if (!auth || topic_origins_store(self, auth)) return next_schema_restore(self);
     if (rt_loop_now(self->call.site->topics->loop) < self->origins_end_ns)
-        return broker_origins_await(auth, wait, origins_await);
+        return broker_origins_await(auth, wait, origins_await_stored);
     admin_refuse(&self->call, 503,
                  "The origins of the topic were not stored; see the broker's log");
 }
@@ -429,31 +440,31 @@ static void origins_await(struct broker_origins_wait *wait) {
 // then checked again, since partitioned and non-partitioned topics of one name use different
 // records.
 
-static void on_name_held(struct admin_call *call) {
+static void on_name_claim_verified(struct admin_call *call) {
     struct deleted_call *self = deleted_call_of(call);
     self->origins_end_ns =
         rt_loop_now(self->call.site->topics->loop) + BROKER_ORIGINS_TIMEOUT_S * RT_NS_PER_S;
-    if (check_or_refuse(self, self->release.path.size ? RT_OK : RT_ENOTFOUND))
-        origins_await(&self->origins_wait);
+    if (step_ok_or_refuse(self, self->release.path.size ? RT_OK : RT_ENOTFOUND))
+        origins_await_stored(&self->origins_wait);
 }
 
-static void on_claimed(struct admin_call *call, rt_err err) {
+static void on_name_claimed(struct admin_call *call, rt_err err) {
     struct deleted_call *self = deleted_call_of(call);
-    if (check_or_refuse(self, err == RT_EEXIST ? RT_OK : err))
-        deleted_name_check(self, on_name_held);
+    if (step_ok_or_refuse(self, err == RT_EEXIST ? RT_OK : err))
+        deleted_name_check(self, on_name_claim_verified);
 }
 
 static void on_log_claimed(struct broker_steps *steps, rt_err err) {
-    on_claimed(rt_container_of(steps, struct admin_call, steps), err);
+    on_name_claimed(rt_container_of(steps, struct admin_call, steps), err);
 }
 
 static void name_claim(struct admin_call *call, rt_err err) {
     struct deleted_call *self = deleted_call_of(call);
     const json_t *whole = deleted_partitioned_record(self);
-    if (!check_or_refuse(self, err)) return;
-    if (self->release.path.size) return on_name_held(call);
+    if (!step_ok_or_refuse(self, err)) return;
+    if (self->release.path.size) return on_name_claim_verified(call);
     if (whole && admin_path_set(call, "%s", deleted_partitioned_path(self)))
-        admin_create(call, whole, on_claimed);
+        admin_create(call, whole, on_name_claimed);
     else if (!whole && admin_path_set(call, "%s", deleted_log_path(self, &self->target)))
         broker_steps_create_topic(&call->steps, deleted_claim_record(self), on_log_claimed);
 }
@@ -465,7 +476,7 @@ void deleted_restore_start(struct deleted_call *self) {
         "destination_auth");
     if (json_object_size(json_object_get(grants, rt_arena_text(call->arena, self->former.full))))
         deleted_note_add(self, "The permissions on the topic did not return. Grant them again");
-    if (deleted_restored_count(self) == self->count) return partitioned_unmark(self);
+    if (deleted_restored_count(self) == self->count) return partitioned_deleted_mark_clear(self);
     if (!self->creates_space) return name_claim(call, RT_OK);
     deleted_note_add(self, "The namespace was created again, without permissions and rules");
     if (admin_namespace_path_set(call))

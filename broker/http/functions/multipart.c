@@ -28,7 +28,7 @@ static struct rt_bytes trimmed(struct rt_bytes text) {
     return text;
 }
 
-static bool is_word(struct rt_bytes text, const char *word) {
+static bool equals_word_ignoring_case(struct rt_bytes text, const char *word) {
     text = trimmed(text);
     return text.size == strlen(word) && strncasecmp((const char *)text.data, word, text.size) == 0;
 }
@@ -50,9 +50,9 @@ static struct rt_bytes value_parse(struct rt_bytes *rest) {
 // Finds a parameter in a value of the form `type; name=value; ...`. Returns an empty text if it is
 // missing, or the value has another type.
 static struct rt_bytes parameter_of(struct rt_bytes rest, const char *type, const char *name) {
-    bool has_type = is_word(take_until(&rest, RT_BYTES_LITERAL(";")), type);
+    bool has_type = equals_word_ignoring_case(take_until(&rest, RT_BYTES_LITERAL(";")), type);
     while (has_type && rest.size) {
-        bool is_wanted = is_word(take_until(&rest, RT_BYTES_LITERAL("=")), name);
+        bool is_wanted = equals_word_ignoring_case(take_until(&rest, RT_BYTES_LITERAL("=")), name);
         struct rt_bytes value = value_parse(&rest);
         if (is_wanted) return value;
     }
@@ -67,9 +67,11 @@ static bool head_parse(struct rt_bytes head, struct rt_bytes *name) {
     while (head.size) {
         struct rt_bytes value = take_until(&head, CRLF);
         struct rt_bytes field = take_until(&value, RT_BYTES_LITERAL(":"));
-        if (is_word(field, "Content-Disposition")) *name = parameter_of(value, "form-data", "name");
-        if (is_word(field, "Content-Transfer-Encoding") && !is_word(value, "binary") &&
-            !is_word(value, "8bit") && !is_word(value, "7bit"))
+        if (equals_word_ignoring_case(field, "Content-Disposition"))
+            *name = parameter_of(value, "form-data", "name");
+        if (equals_word_ignoring_case(field, "Content-Transfer-Encoding") &&
+            !equals_word_ignoring_case(value, "binary") &&
+            !equals_word_ignoring_case(value, "8bit") && !equals_word_ignoring_case(value, "7bit"))
             return false;
     }
     return true;
@@ -99,13 +101,13 @@ void multipart_feed(struct multipart *parser, struct rt_bytes piece) {
     rt_buf_append(input, piece);
 }
 
-static struct rt_bytes unconsumed(const struct multipart *parser) {
+static struct rt_bytes unconsumed_input(const struct multipart *parser) {
     return rt_bytes_skip(rt_buf_bytes(&parser->input), parser->consumed);
 }
 
-static enum multipart_event head_next(struct multipart *parser, struct rt_bytes *name) {
+static enum multipart_event part_head_read(struct multipart *parser, struct rt_bytes *name) {
     const struct rt_bytes end = RT_BYTES_LITERAL("\r\n\r\n");
-    struct rt_bytes rest = unconsumed(parser);
+    struct rt_bytes rest = unconsumed_input(parser);
     if (rt_bytes_starts_with(rest, RT_BYTES_LITERAL("--"))) {
         parser->state = MULTIPART_ENDED;
         return MULTIPART_END;
@@ -122,7 +124,7 @@ static enum multipart_event head_next(struct multipart *parser, struct rt_bytes 
 
 // Consumes the bytes that cannot belong to a delimiter, and the delimiter if it is complete.
 static struct rt_bytes content_take(struct multipart *parser) {
-    struct rt_bytes rest = unconsumed(parser);
+    struct rt_bytes rest = unconsumed_input(parser);
     size_t size = offset_of(rest, RT_BYTES(parser->delimiter, parser->delimiter_size));
     if (size < rest.size) {
         parser->consumed += parser->delimiter_size;
@@ -141,5 +143,6 @@ enum multipart_event multipart_next(struct multipart *parser, struct rt_bytes *b
         *bytes = content_take(parser);
         if (is_in_part && bytes->size) return MULTIPART_DATA;
     }
-    return parser->state == MULTIPART_IN_HEAD ? head_next(parser, bytes) : MULTIPART_NEEDS_INPUT;
+    return parser->state == MULTIPART_IN_HEAD ? part_head_read(parser, bytes)
+                                              : MULTIPART_NEEDS_INPUT;
 }

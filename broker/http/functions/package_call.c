@@ -13,7 +13,7 @@ enum { CALLS_MAX = 128, ROLE_CALLS_MAX = 32, FILE_NAME_SIZE_MAX = 255 };
 // NAMES
 
 // Returns NULL for an unknown type. Pulsar ignores the case.
-static const char *type_of(const char *given) {
+static const char *package_type_find(const char *given) {
     for (size_t i = 0; i < PACKAGE_TYPES; i++) {
         if (strcasecmp(given, package_types[i]) == 0) return package_types[i];
     }
@@ -34,7 +34,7 @@ static bool names_parse(struct package_call *self) {
     static const char *const parameters[] = {"tenant", "namespace", "name", "version"};
     static const char *const separators[] = {"://", "/", "/", "@"};
     struct admin_call *call = &self->call;
-    const char *path = self->name = type_of(admin_param(call, "type"));
+    const char *path = self->name = package_type_find(admin_param(call, "type"));
     for (size_t i = 0; path && i < sizeof(parameters) / sizeof(parameters[0]); i++) {
         const char *part = rt_http_param(call->http, parameters[i]);
         if (!part) break;

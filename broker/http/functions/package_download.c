@@ -21,7 +21,7 @@ static void reply_abort(struct package_call *package, rt_err err) {
     rt_http_reply_abort(request_take(package));
 }
 
-static void on_read(struct package_call *package, rt_err err);
+static void on_chunk_read(struct package_call *package, rt_err err);
 
 static void read_next(struct package_call *package) {
     const struct rt_http_request *request = package->call.http;
@@ -31,14 +31,14 @@ static void read_next(struct package_call *package) {
     else if (is_head || package->access.offset == package->access.size)
         package_call_run(package, package_release_now, reply_end);
     else
-        package_call_run(package, package_download_read_now, on_read);
+        package_call_run(package, package_download_read_now, on_chunk_read);
 }
 
 static void on_drained(struct rt_http_drain *drain) {
     read_next(&rt_container_of(drain, struct package_download, drain)->package);
 }
 
-static void on_read(struct package_call *package, rt_err err) {
+static void on_chunk_read(struct package_call *package, rt_err err) {
     if (err) {
         package_call_log_failure(package, err);
         return package_call_run(package, package_release_now, reply_abort);
@@ -47,16 +47,16 @@ static void on_read(struct package_call *package, rt_err err) {
         read_next(package);
 }
 
-static void on_unopened_released(struct package_call *package, rt_err err) {
+static void on_released_after_open_error(struct package_call *package, rt_err err) {
     (void)err;
     package_call_finish(package, download_of(package)->open_err);
 }
 
-static void on_opened(struct package_call *package, rt_err err) {
+static void on_archive_opened(struct package_call *package, rt_err err) {
     struct package_download *self = download_of(package);
     struct rt_http_request *request = package->call.http;
     self->open_err = err;
-    if (err) return package_call_run(package, package_release_now, on_unopened_released);
+    if (err) return package_call_run(package, package_release_now, on_released_after_open_error);
     self->drain.drained = on_drained;
     rt_http_on_drained(request, &self->drain);
     rt_http_reply_header(request, "X-Content-Type-Options", "nosniff");
@@ -72,5 +72,5 @@ void package_download_start(struct admin_call *call) {
     struct package_call *package = package_call_begin(call);
     if (!package) return;
     call->cancel = download_cancel;
-    package_call_run(package, package_download_begin_now, on_opened);
+    package_call_run(package, package_download_begin_now, on_archive_opened);
 }

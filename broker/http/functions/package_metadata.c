@@ -73,13 +73,13 @@ struct decoder {
     size_t repeated_size;  // of the strings that references have named
 };
 
-static json_t *refuse(struct decoder *d) {
+static json_t *decoding_fail(struct decoder *d) {
     rt_reader_fail(&d->r);
     return json_null();
 }
 
 // Java encodes each UTF-16 unit by itself, in one to three bytes.
-static uint32_t unit_read(struct rt_reader *r) {
+static uint32_t utf16_unit_read(struct rt_reader *r) {
     uint32_t unit = rt_read_u8(r);
     if (unit < 0x80) return unit;
     if (unit >= 0xe0)
@@ -89,11 +89,11 @@ static uint32_t unit_read(struct rt_reader *r) {
     return unit << 6 | (rt_read_u8(r) & 0x3fU);
 }
 
-static uint32_t code_read(struct rt_reader *r) {
-    uint32_t unit = unit_read(r);
+static uint32_t code_point_read(struct rt_reader *r) {
+    uint32_t unit = utf16_unit_read(r);
     if (unit >> 11 != 0xd800 >> 11) return unit;
     struct rt_reader ahead = *r;
-    uint32_t low = unit_read(&ahead);
+    uint32_t low = utf16_unit_read(&ahead);
     if (unit >= 0xdc00 || low >> 10 != 0xdc00 >> 10) return '?';
     *r = ahead;
     return 0x10000 + ((unit & 0x3ff) << 10 | (low & 0x3ff));
@@ -104,7 +104,7 @@ static json_t *text_read(struct decoder *d) {
     struct rt_buf text = {0};
     while (rt_reader_left(&r)) {
         uint8_t bytes[RT_UTF8_SIZE_MAX];
-        rt_buf_append(&text, RT_BYTES(bytes, rt_utf8_encode(code_read(&r), bytes)));
+        rt_buf_append(&text, RT_BYTES(bytes, rt_utf8_encode(code_point_read(&r), bytes)));
     }
     json_t *value = json_stringn(text.size ? (const char *)text.data : "", text.size);
     rt_buf_fini(&text);
@@ -115,7 +115,7 @@ static json_t *reference_read(struct decoder *d, json_type type) {
     json_t *value = json_array_get(d->handles, (uint32_t)(rt_read_be32(&d->r) - FIRST_HANDLE));
     d->repeated_size += json_string_length(value);
     if (!value || json_typeof(value) != type || d->repeated_size > REPEATED_SIZE_MAX)
-        return refuse(d);
+        return decoding_fail(d);
     return json_incref(value);
 }
 
@@ -126,7 +126,7 @@ static json_t *class_read(struct decoder *d, unsigned depth) {
     uint8_t tag = rt_read_u8(&d->r);
     if (tag == TAG_NULL) return json_null();
     if (tag == TAG_REFERENCE) return reference_read(d, JSON_ARRAY);
-    if (tag != TAG_CLASS || depth > DEPTH_MAX) return refuse(d);
+    if (tag != TAG_CLASS || depth > DEPTH_MAX) return decoding_fail(d);
     json_decref(text_read(d));
     rt_read_be64(&d->r);  // serialVersionUID
     size_t handle = json_array_size(d->handles);
@@ -191,7 +191,7 @@ static json_t *value_read(struct decoder *d, uint8_t tag, unsigned depth) {
         json_array_append(d->handles, text);
         return text;
     }
-    if (tag != TAG_OBJECT) return refuse(d);
+    if (tag != TAG_OBJECT) return decoding_fail(d);
     json_t *class = class_read(d, depth), *object = json_object();
     json_array_append_new(d->handles, json_null());
     fields_read(d, class, object, depth);
@@ -212,7 +212,7 @@ json_t *package_metadata_decode(struct rt_bytes stored) {
 
 // ENCODING
 
-static void unit_append(struct rt_buf *out, uint32_t unit) {
+static void utf16_unit_append(struct rt_buf *out, uint32_t unit) {
     struct rt_writer w = rt_writer_into(out);
     if (unit && unit < 0x80) return rt_write_u8(&w, (uint8_t)unit);
     if (unit >= 0x800) rt_write_u8(&w, (uint8_t)(0xe0 | unit >> 12));
@@ -225,8 +225,8 @@ static void text_write(struct rt_writer *w, uint8_t kind, struct rt_bytes text) 
     struct rt_buf units = {0};
     uint32_t code = 0;
     for (size_t size; (size = rt_utf8_decode(text, &code)); text = rt_bytes_skip(text, size)) {
-        if (code >= 0x10000) unit_append(&units, 0xd800 | (code - 0x10000) >> 10);
-        unit_append(&units, code >= 0x10000 ? 0xdc00 | (code & 0x3ff) : code);
+        if (code >= 0x10000) utf16_unit_append(&units, 0xd800 | (code - 0x10000) >> 10);
+        utf16_unit_append(&units, code >= 0x10000 ? 0xdc00 | (code & 0x3ff) : code);
     }
     assert(units.size <= UINT16_MAX);
     rt_write_u8(w, kind);

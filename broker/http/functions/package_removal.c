@@ -16,7 +16,7 @@ static void packages_delete_now(struct rt_work *work) {
     self->err = package_job_run_now(&self->access, package_owner_delete_now);
 }
 
-static void on_removed(struct rt_work *work) {
+static void on_packages_removed(struct rt_work *work) {
     struct removal *self = rt_container_of(work, struct removal, work);
     package_access_fini(&self->access);
     if (!self->err) return self->next(self->call, RT_OK);
@@ -40,6 +40,6 @@ void admin_packages_remove(struct admin_call *call, const char *tenant, const ch
     self->next = next;
     self->access = package_access_of(call);
     self->access.path = rt_arena_print(call->arena, "%s/%s", tenant, space);
-    rt_work_submit_detached(&self->work, rt_loop_current(), packages_delete_now, on_removed,
-                            "packages");
+    rt_work_submit_detached(&self->work, rt_loop_current(), packages_delete_now,
+                            on_packages_removed, "packages");
 }

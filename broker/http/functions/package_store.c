@@ -40,7 +40,7 @@ static uint64_t wall_s(const struct package_access *a) {
     return rt_machine_wall_ns(a->machine) / RT_NS_PER_S;
 }
 
-static rt_err scratch_create(struct package_access *a) {
+static rt_err scratch_folder_create(struct package_access *a) {
     uint64_t random = 0;
     rt_err err = path_find(a, a->root);
     if (err) return err;
@@ -52,7 +52,7 @@ static rt_err scratch_create(struct package_access *a) {
 
 // THE STORE
 
-static bool is_abandoned(const struct package_access *a, const char *name) {
+static bool is_scratch_folder_abandoned(const struct package_access *a, const char *name) {
     char *rest = NULL;
     uint64_t began_s = strtoull(name, &rest, 10);
     const char *broker = *rest == '-' ? strchr(rest + 1, '-') : NULL;
@@ -69,7 +69,7 @@ rt_err package_store_open_now(struct package_access *a) {
     if (err || rt_dir_list_now(a->machine, scratch, &listing, NULL)) return err;
     for (size_t i = 0; i < listing.count; i++) {
         const char *name = listing.entries[i].name;
-        if (is_abandoned(a, name))
+        if (is_scratch_folder_abandoned(a, name))
             RT_IGNORE(rt_path_remove_tree_now(a->machine, path_join(a, scratch, name)));
     }
     rt_dir_listing_fini(&listing);
@@ -124,7 +124,7 @@ rt_err package_metadata_read_now(struct package_access *a) {
 rt_err package_metadata_replace_now(struct package_access *a) {
     const char *folder = folder_of(a);
     rt_err err = version_find(a, folder);
-    if (!err) err = scratch_create(a);
+    if (!err) err = scratch_folder_create(a);
     if (!err) err = scratch_metadata_write(a);
     if (!err)
         err = rt_path_rename_now(a->machine, path_join(a, a->scratch, "meta"),
@@ -135,7 +135,7 @@ rt_err package_metadata_replace_now(struct package_access *a) {
 }
 
 static rt_err folder_delete(struct package_access *a) {
-    rt_err err = scratch_create(a);
+    rt_err err = scratch_folder_create(a);
     if (!err)
         err = rt_path_rename_now(a->machine, folder_of(a), path_join(a, a->scratch, "deleted"));
     if (!err) err = rt_dir_sync_now(a->machine, parent_of(a));
@@ -202,7 +202,7 @@ rt_err package_names_list_now(struct package_access *a) {
 rt_err package_upload_begin_now(struct package_access *a) {
     rt_err err = version_find(a, folder_of(a));
     if (err != RT_ENOTFOUND) return err ? err : RT_EEXIST;
-    err = scratch_create(a);
+    err = scratch_folder_create(a);
     return err ? err : scratch_file_open(a, "data");
 }
 

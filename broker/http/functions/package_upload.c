@@ -24,7 +24,7 @@ static bool is_too_large(const struct package_upload *self, uint64_t size) {
 
 // JOBS
 
-static void on_released(struct package_call *package, rt_err err) {
+static void on_package_released(struct package_call *package, rt_err err) {
     struct package_upload *self = upload_of(package);
     (void)err;
     multipart_fini(&self->parser);
@@ -51,10 +51,10 @@ static bool is_marked_deleted(struct rt_bytes record) {
     return is_deleted;
 }
 
-static void on_committed(struct package_call *package, rt_err err) {
+static void on_upload_committed(struct package_call *package, rt_err err) {
     if (err == RT_ENOTFOUND) refusal_record(upload_of(package), 404, SPACE_DELETED);
     upload_of(package)->store_err = err;
-    package_call_run(package, package_release_now, on_released);
+    package_call_run(package, package_release_now, on_package_released);
 }
 
 static void on_namespace_reread(struct broker_steps *steps, rt_err err) {
@@ -64,12 +64,13 @@ static void on_namespace_reread(struct broker_steps *steps, rt_err err) {
     else if (err || steps->record.made_zxid != self->space_zxid ||
              is_marked_deleted(steps->record.data))
         refusal_record(self, 404, SPACE_DELETED);
-    if (self->status) return package_call_run(&self->package, package_release_now, on_released);
-    package_call_run(&self->package, package_upload_commit_now, on_committed);
+    if (self->status)
+        return package_call_run(&self->package, package_release_now, on_package_released);
+    package_call_run(&self->package, package_upload_commit_now, on_upload_committed);
 }
 
-static void on_prepared(struct package_call *package, rt_err err) {
-    if (err) return on_committed(package, err);
+static void on_upload_prepared(struct package_call *package, rt_err err) {
+    if (err) return on_upload_committed(package, err);
     broker_steps_read_current(&package->call.steps, on_namespace_reread);
 }
 
@@ -84,7 +85,7 @@ static void form_check(struct package_upload *self) {
         refusal_record(self, 400, PACKAGE_BAD_METADATA);
 }
 
-static void on_written(struct package_call *package, rt_err err);
+static void on_chunk_written(struct package_call *package, rt_err err);
 
 // Starts the next job, or asks for more of the body.
 static void upload_advance(struct package_upload *self) {
@@ -100,15 +101,15 @@ static void upload_advance(struct package_upload *self) {
         return rt_http_body_resume(request);
     rt_http_body_pause(request);
     if (!has_failed && !self->has_body_ended)
-        return package_call_run(package, package_upload_write_now, on_written);
+        return package_call_run(package, package_upload_write_now, on_chunk_written);
     package->call.cancel = NULL;
     if (has_failed)
-        package_call_run(package, package_release_now, on_released);
+        package_call_run(package, package_release_now, on_package_released);
     else
-        package_call_run(package, package_upload_prepare_now, on_prepared);
+        package_call_run(package, package_upload_prepare_now, on_upload_prepared);
 }
 
-static void on_written(struct package_call *package, rt_err err) {
+static void on_chunk_written(struct package_call *package, rt_err err) {
     upload_of(package)->store_err = err;
     upload_advance(upload_of(package));
 }
@@ -166,11 +167,11 @@ static void upload_cancel(struct admin_call *call) {
     upload_advance(self);
 }
 
-static void on_begun(struct package_call *package, rt_err err) {
+static void on_upload_begun(struct package_call *package, rt_err err) {
     struct package_upload *self = upload_of(package);
     self->reader = (struct rt_http_body_reader){.piece = on_body_chunk, .ended = on_body_ended};
     if (!err) rt_http_body_read(package->call.http, &self->reader);
-    on_written(package, err);
+    on_chunk_written(package, err);
 }
 
 static void on_namespace_read(struct broker_steps *steps, rt_err err) {
@@ -188,7 +189,7 @@ static void on_namespace_read(struct broker_steps *steps, rt_err err) {
     if (!type || !multipart_init(&self->parser, rt_bytes_of(type)))
         return admin_refuse(call, 415, "An upload has to be multipart/form-data with a boundary");
     call->cancel = upload_cancel;
-    package_call_run(package, package_upload_begin_now, on_begun);
+    package_call_run(package, package_upload_begin_now, on_upload_begun);
 }
 
 // Reads the namespace's record first. call->steps keeps its path for the second read.

@@ -16,7 +16,7 @@ static void job_start(struct admin_call *call, package_job *job, package_step *n
 
 // METADATA AND DELETION
 
-static void on_metadata(struct package_call *self, rt_err err) {
+static void on_metadata_read(struct package_call *self, rt_err err) {
     if (err) return package_call_finish(self, err);
     json_t *metadata = package_metadata_decode(rt_buf_bytes(&self->access.metadata));
     if (!metadata) return package_call_finish(self, RT_ECORRUPT);
@@ -24,7 +24,7 @@ static void on_metadata(struct package_call *self, rt_err err) {
 }
 
 static void get_metadata(struct admin_call *call) {
-    job_start(call, package_metadata_read_now, on_metadata);
+    job_start(call, package_metadata_read_now, on_metadata_read);
 }
 
 static void put_metadata(struct admin_call *call) {
@@ -41,7 +41,7 @@ static void delete_version(struct admin_call *call) {
 
 // LISTS
 
-static void on_listed(struct package_call *self, rt_err err) {
+static void on_names_listed(struct package_call *self, rt_err err) {
     if (err && err != RT_ENOTFOUND) return package_call_finish(self, err);
     json_t *names = json_array();
     for (struct rt_bytes rest = rt_buf_bytes(&self->access.data); rest.size;) {
@@ -53,11 +53,11 @@ static void on_listed(struct package_call *self, rt_err err) {
 }
 
 static void get_versions(struct admin_call *call) {
-    job_start(call, package_versions_list_now, on_listed);
+    job_start(call, package_versions_list_now, on_names_listed);
 }
 
-static void get_names(struct admin_call *call) {
-    job_start(call, package_names_list_now, on_listed);
+static void get_package_names(struct admin_call *call) {
+    job_start(call, package_names_list_now, on_names_listed);
 }
 
 // THE START
@@ -78,7 +78,7 @@ rt_err admin_packages_open_now(struct broker_admin *admin, const struct broker_c
 #define CALL sizeof(struct package_call)
 
 static const struct admin_route routes[] = {
-    {"GET", NAMESPACE, ADMIN_PACKAGES, get_names, CALL, "List the packages of a type"},
+    {"GET", NAMESPACE, ADMIN_PACKAGES, get_package_names, CALL, "List the packages of a type"},
     {"GET", NAMESPACE "/:name", ADMIN_PACKAGES, get_versions, CALL,
      "List the versions of a package"},
     {"GET", VERSION, ADMIN_PACKAGES, package_download_start, sizeof(struct package_download),

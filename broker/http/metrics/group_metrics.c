@@ -43,7 +43,7 @@ static const struct row {
     {"calculated_bytes_quota", "Bytes a second that this broker allows the group", false, true},
 };
 
-static int64_t value_of(const struct row *row, const struct broker_group_side *side) {
+static int64_t usage_or_limit_of(const struct row *row, const struct broker_group_side *side) {
     int64_t limit = row->is_bytes ? side->limit.bytes : side->limit.messages;
     uint64_t used = row->is_bytes ? side->used.bytes : side->used.messages;
     return row->is_counter ? (int64_t)used : limit;
@@ -61,7 +61,7 @@ static void row_print(const struct row *row, const struct admin_group_counts *co
             rt_metric_label(&labels, "ResourceGroup", rt_bytes_of(group->name));
             rt_metric_label(&labels, "MonitoringClass", rt_bytes_of(flows[flow]));
             rt_buf_print(out, "pulsar_resource_group_%s{%s} %" PRId64 "\n", row->name,
-                         (const char *)labels.data, value_of(row, &group->sides[flow]));
+                         (const char *)labels.data, usage_or_limit_of(row, &group->sides[flow]));
             rt_buf_fini(&labels);
         }
     }

@@ -39,7 +39,7 @@ static enum admin_metric_kind kind_of(const struct admin_metric_family *family) 
 }
 
 // Whether the object has this metric at all.
-static bool row_has(const struct row *row, const struct admin_metric_family *family) {
+static bool row_has_metric(const struct row *row, const struct admin_metric_family *family) {
     return (!family->of_writes || row->has_writes) &&
            (!family->of_compactions || row->has_compactions) &&
            (!family->of_queues || row->has_queues) &&
@@ -110,7 +110,7 @@ static void row_add(struct admin_metric_rows *rows, enum admin_metric_kind kind,
         const struct admin_metric_family *family = &admin_metric_families[i];
         if (kind_of(family) != kind) continue;
         of->index = family->index;
-        double value = row_has(&head, family) ? family->value(of) : 0;
+        double value = row_has_metric(&head, family) ? family->value(of) : 0;
         if (value != 0) {
             head.filled[column / 64] |= UINT64_C(1) << column % 64;
             values[count++] = value;
@@ -284,7 +284,8 @@ static bool family_print(struct admin_metric_rows *rows, size_t size, struct rt_
             const struct row *row =
                 (const struct row *)((const uint8_t *)rows->block->data + rows->at);
             if (out->size > size) return true;
-            if (row_has(row, family)) row_print(row, RT_BYTES(text, length + 1), rows->column, out);
+            if (row_has_metric(row, family))
+                row_print(row, RT_BYTES(text, length + 1), rows->column, out);
             rows->at += row->size;
         }
     }

@@ -113,8 +113,8 @@ static void namespaces_print(struct scrape *scrape, struct space **spaces) {
     }
 }
 
-static void traffic_print(struct scrape *scrape, const char *name, const char *help,
-                          const uint64_t bytes[BOOKIES_ZONES]) {
+static void bookie_traffic_print(struct scrape *scrape, const char *name, const char *help,
+                                 const uint64_t bytes[BOOKIES_ZONES]) {
     static const char *const zones[] = {[BOOKIES_ZONE_UNKNOWN] = "unknown",
                                         [BOOKIES_ZONE_OWN] = "own",
                                         [BOOKIES_ZONE_OTHER] = "other"};
@@ -180,10 +180,11 @@ static void broker_print(struct scrape *scrape) {
                  "Entries that no bookie has any more and subscriptions skipped", true);
     sample_print(&scrape->piece, "geminga_broker_lost_entries_total", &scrape->labels,
                  (double)scrape->totals.lost);
-    traffic_print(scrape, "geminga_broker_bookie_sent_bytes_total",
-                  "Bytes sent to bookies, by their zone", scrape->totals.traffic.sent);
-    traffic_print(scrape, "geminga_broker_bookie_received_bytes_total",
-                  "Bytes received from bookies, by their zone", scrape->totals.traffic.received);
+    bookie_traffic_print(scrape, "geminga_broker_bookie_sent_bytes_total",
+                         "Bytes sent to bookies, by their zone", scrape->totals.traffic.sent);
+    bookie_traffic_print(scrape, "geminga_broker_bookie_received_bytes_total",
+                         "Bytes received from bookies, by their zone",
+                         scrape->totals.traffic.received);
     admin_load_metrics_print(&scrape->call, &scrape->piece);
     admin_region_metrics_print(&scrape->call, &scrape->piece);
     admin_health_metrics_print(&scrape->call, &scrape->piece);
@@ -244,7 +245,7 @@ static void topic_collect(struct scrape *scrape, const struct broker_topic *topi
         admin_metric_rows_add(&scrape->rows, scrape->call.site->cluster, topic);
 }
 
-static void topics_begin(struct admin_call *call);
+static void loop_metrics_collect_begin(struct admin_call *call);
 
 static void topics_collect(struct rt_task *task) {
     struct scrape *scrape = rt_container_of(task, struct scrape, collecting);
@@ -256,12 +257,12 @@ static void topics_collect(struct rt_task *task) {
     if (scrape->walk.next) return rt_defer(call->site->topics->loop, &scrape->collecting);
     broker_walk_end(call->site->topics, &scrape->walk);
     if (call->shard + 1 < call->site->shard_count)
-        admin_visit(call, call->shard + 1, topics_begin);
+        admin_visit(call, call->shard + 1, loop_metrics_collect_begin);
     else
         admin_visit(call, 0, totals_print);
 }
 
-static void topics_begin(struct admin_call *call) {
+static void loop_metrics_collect_begin(struct admin_call *call) {
     struct scrape *scrape = rt_container_of(call, struct scrape, call);
     scrape->totals.lost += call->site->topics->lost_entries;
     scrape->totals.cached += call->site->topics->storage->tails.bytes;
@@ -284,7 +285,7 @@ static void process_scrape_continue(struct scrape *scrape) {
     scrape->process = NULL;
     if (call->admin->pair) call->admin->pair->metrics_print(call->admin->pair, &scrape->piece);
     if (!has_broker(scrape)) return chunk_send(call);
-    topics_begin(call);
+    loop_metrics_collect_begin(call);
 }
 
 static void scrape_continue(struct rt_task *task) {
@@ -295,7 +296,7 @@ static void scrape_continue(struct rt_task *task) {
     chunk_send(&scrape->call);
 }
 
-static void scrape_drained(struct rt_http_drain *drain) {
+static void on_scrape_drained(struct rt_http_drain *drain) {
     struct scrape *scrape = rt_container_of(drain, struct scrape, drain);
     rt_list_remove(&scrape->stalled);
     rt_defer(rt_http_loop(scrape->call.http), &scrape->task);
@@ -303,7 +304,7 @@ static void scrape_drained(struct rt_http_drain *drain) {
 
 // Disconnects the longest-stalled scrape, so that clients that do not read cannot keep Prometheus
 // out. Returns whether it did.
-static bool stalled_scrape_end(struct broker_admin *admin) {
+static bool stalled_scrape_disconnect(struct broker_admin *admin) {
     if (rt_list_is_empty(&admin->stalled_scrapes)) return false;
     struct scrape *oldest = rt_container_of(admin->stalled_scrapes.next, struct scrape, stalled);
     if (rt_loop_now(admin->loop) - oldest->stalled_ns < STALLED_NS) return false;
@@ -321,7 +322,7 @@ static bool may_see_names(const struct admin_call *call) {
 
 // Replies with only the primary-standby metrics. The other metrics need a login, which a standby
 // cannot check: it has no users.
-static void pair_metrics_reply(struct admin_call *call) {
+static void standby_metrics_reply(struct admin_call *call) {
     struct rt_buf page = {0};
     call->admin->pair->metrics_print(call->admin->pair, &page);
     admin_reply(call, 200, PAGE_TYPE, rt_buf_bytes(&page));
@@ -335,14 +336,14 @@ static void get_metrics(struct admin_call *call) {
     // A cluster that does not serve because of its role, such as a standby, counts as ready.
     if (!call->site && !call->admin->hindrance)
         return admin_refuse(call, 503, "The broker is starting");
-    if (!call->site && call->admin->guards_metrics) return pair_metrics_reply(call);
-    if (call->admin->scrapes >= SCRAPES_MAX && !stalled_scrape_end(call->admin))
+    if (!call->site && call->admin->guards_metrics) return standby_metrics_reply(call);
+    if (call->admin->scrapes >= SCRAPES_MAX && !stalled_scrape_disconnect(call->admin))
         return admin_refuse(call, 503, "Too many clients read the metrics at the same time");
     call->admin->scrapes++;
     scrape->withholds_names = !may_see_names(call);
     scrape->until_ns = rt_loop_now(loop) + SCRAPE_NS;
     scrape->process = rt_metrics_scrape_new(rt_loop_machine(loop)->metrics);
-    scrape->drain.drained = scrape_drained;
+    scrape->drain.drained = on_scrape_drained;
     rt_task_init(&scrape->task, scrape_continue, "broker.metrics");
     rt_http_on_drained(call->http, &scrape->drain);
     rt_http_reply_begin(call->http, 200, PAGE_TYPE);

@@ -63,8 +63,8 @@ static void text_add(struct rt_buf *out, unsigned field, const char *text) {
 }
 
 // `value`: an encoded AnyValue.
-static void pair_add(struct rt_buf *out, unsigned field, const char *key,
-                     const struct rt_buf *value) {
+static void key_value_add(struct rt_buf *out, unsigned field, const char *key,
+                          const struct rt_buf *value) {
     struct rt_buf pair = {0};
     text_add(&pair, KEY, key);
     bytes_add(&pair, VALUE, rt_buf_bytes(value));
@@ -75,14 +75,14 @@ static void pair_add(struct rt_buf *out, unsigned field, const char *key,
 void otlp_attribute(struct rt_buf *out, unsigned field, const char *key, struct rt_bytes value) {
     struct rt_buf any = {0};
     bytes_add(&any, VALUE_TEXT, value);
-    pair_add(out, field, key, &any);
+    key_value_add(out, field, key, &any);
     rt_buf_fini(&any);
 }
 
 void otlp_attribute_number(struct rt_buf *out, unsigned field, const char *key, int64_t value) {
     struct rt_buf any = {0};
     number_add(&any, VALUE_INTEGER, (uint64_t)value);
-    pair_add(out, field, key, &any);
+    key_value_add(out, field, key, &any);
     rt_buf_fini(&any);
 }
 

@@ -71,7 +71,7 @@ static const struct admin_metric_family *family_of(const struct row *row) {
 }
 
 // Rows with the same name are one metric.
-static struct otlp_metric *metric_of(struct otlp_topics *topics, const struct row *row) {
+static struct otlp_metric *metric_get_or_add(struct otlp_topics *topics, const struct row *row) {
     for (size_t i = 0; i < topics->count; i++) {
         if (strcmp(topics->metrics[i].name, row->name) == 0) return &topics->metrics[i];
     }
@@ -131,7 +131,7 @@ void otlp_topics_add(struct otlp_topics *topics, const struct broker_topic *topi
             .now_ns = topics->now_ns,
             .value = rows[i].divisor > 0 ? value / rows[i].divisor : value,
             .attributes = rt_buf_bytes(&attributes)};
-        otlp_point(&metric_of(topics, &rows[i])->points, &point);
+        otlp_point(&metric_get_or_add(topics, &rows[i])->points, &point);
     }
     rt_buf_fini(&attributes);
 }

@@ -38,7 +38,7 @@ struct telemetry {
 // COLLECTING, on the loop of a shard
 
 static void on_topics_encoded(struct rt_task *task);
-static void on_abandoned(struct rt_task *task);
+static void on_walk_abandoned(struct rt_task *task);
 
 static void walk_end(struct telemetry *self) {
     if (self->has_walk) broker_walk_end(self->site->shards[self->shard].topics, &self->walk);
@@ -73,7 +73,7 @@ static void topics_collect(struct rt_task *task) {
 static void walk_abandon(struct rt_task *task) {
     struct telemetry *self = rt_container_of(task, struct telemetry, task);
     walk_end(self);
-    rt_task_init(task, on_abandoned, "telemetry.abandoned");
+    rt_task_init(task, on_walk_abandoned, "telemetry.abandoned");
     rt_post(self->loop, task);
 }
 
@@ -108,7 +108,7 @@ static void round_end(struct telemetry *self) {
     rt_timer_after(&self->timer, self->next_round_ns - now_ns);
 }
 
-static void on_abandoned(struct rt_task *task) {
+static void on_walk_abandoned(struct rt_task *task) {
     round_end(rt_container_of(task, struct telemetry, task));
 }
 
@@ -135,7 +135,7 @@ static uint64_t retry_delay_ns(struct telemetry *self) {
 
 // Schedules a retry if OTLP allows one: only after these statuses, or without a response. Returns
 // whether it did.
-static bool retry_plan(struct telemetry *self, rt_err err) {
+static bool retry_schedule_if_allowed(struct telemetry *self, rt_err err) {
     int status = self->fetch.status;
     bool may_pass = err || status == 429 || status == 502 || status == 503 || status == 504;
     if (!may_pass || self->tries == TRIES_MAX) return false;
@@ -147,12 +147,12 @@ static bool retry_plan(struct telemetry *self, rt_err err) {
 }
 
 // Logs the first failure, and later the first round that succeeds again.
-static void on_answer(struct rt_fetch *fetch, rt_err err) {
+static void on_collector_answered(struct rt_fetch *fetch, rt_err err) {
     struct telemetry *self = rt_container_of(fetch, struct telemetry, fetch);
     bool is_taken = !err && fetch->status / 100 == 2;
     self->is_sending = false;
     if (self->closed) return round_end(self);
-    if (!is_taken && retry_plan(self, err)) return;
+    if (!is_taken && retry_schedule_if_allowed(self, err)) return;
     rt_buf_clear(&self->body);
     self->has_sent = true;
     self->has_failed |= !is_taken;
@@ -179,7 +179,7 @@ static void request_send(struct rt_timer *retry) {
                                     .timeout_ms = self->settings.timeout_ms,
                                     .stall_ms = self->settings.timeout_ms,
                                     .tls = self->settings.tls,
-                                    .done = on_answer};
+                                    .done = on_collector_answered};
     self->is_pausing = false;
     self->is_sending = true;
     self->tries++;

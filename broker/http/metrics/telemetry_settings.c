@@ -77,7 +77,7 @@ static void attribute_add(struct telemetry_settings *settings, const char *key, 
 }
 
 // Whether OTEL_RESOURCE_ATTRIBUTES sets this attribute.
-static bool is_given(const char *attributes, const char *key) {
+static bool has_resource_attribute(const char *attributes, const char *key) {
     size_t size = strlen(key);
     for (const char *at = attributes; at; at = strchr(at, ',')) {
         while (*at == ',' || *at == ' ') at++;
@@ -97,7 +97,7 @@ static void resource_read(const struct rt_machine *machine,
                                   {"service.instance.id", identity->id},
                                   {"host.name", identity->host}};
     for (size_t i = 0; i < sizeof(own) / sizeof(own[0]); i++) {
-        if (!is_given(attributes, own[i][0]) || (i == 0 && service))
+        if (!has_resource_attribute(attributes, own[i][0]) || (i == 0 && service))
             attribute_add(settings, own[i][0], own[i][1]);
     }
     pairs_read(attributes, settings, attribute_add);

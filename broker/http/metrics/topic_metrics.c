@@ -11,14 +11,14 @@
 
 // VALUES
 
-static uint64_t consumers_of(const struct broker_topic *topic) {
+static uint64_t consumer_count_of(const struct broker_topic *topic) {
     const struct broker_subscription *item = topic->subscriptions;
     uint64_t count = 0;
     for (; item; item = item->hh.next) count += item->consumer_count;
     return count;
 }
 
-static uint64_t backlog_of(const struct broker_topic *topic) {
+static uint64_t total_backlog_of(const struct broker_topic *topic) {
     const struct broker_subscription *item = topic->subscriptions;
     uint64_t count = 0;
     for (; item; item = item->hh.next)
@@ -26,7 +26,7 @@ static uint64_t backlog_of(const struct broker_topic *topic) {
     return count;
 }
 
-static uint64_t producers_of(const struct broker_topic *topic) {
+static uint64_t producer_count_of(const struct broker_topic *topic) {
     uint64_t count = 0;
     rt_list_each (node, &topic->producers) count++;
     return count;
@@ -38,8 +38,8 @@ static uint64_t producers_of(const struct broker_topic *topic) {
         return (double)(expression);                            \
     }
 TOPIC_VALUE(topic_subscriptions, HASH_COUNT(topic->subscriptions))
-TOPIC_VALUE(topic_producers, producers_of(topic))
-TOPIC_VALUE(topic_consumers, consumers_of(topic))
+TOPIC_VALUE(topic_producers, producer_count_of(topic))
+TOPIC_VALUE(topic_consumers, consumer_count_of(topic))
 TOPIC_VALUE(topic_rate_in, BROKER_RATE(topic->in, messages, of->now_ns))
 TOPIC_VALUE(topic_rate_out, BROKER_RATE(topic->out, messages, of->now_ns))
 TOPIC_VALUE(topic_throughput_in, BROKER_RATE(topic->in, bytes, of->now_ns))
@@ -48,7 +48,7 @@ TOPIC_VALUE(topic_bytes_in, broker_passed(topic->in)->bytes.count)
 TOPIC_VALUE(topic_messages_in, broker_passed(topic->in)->messages.count)
 TOPIC_VALUE(topic_bytes_out, broker_passed(topic->out)->bytes.count)
 TOPIC_VALUE(topic_messages_out, broker_passed(topic->out)->messages.count)
-TOPIC_VALUE(topic_backlog, backlog_of(topic))
+TOPIC_VALUE(topic_backlog, total_backlog_of(topic))
 TOPIC_VALUE(topic_storage, managed_ledger_bytes_behind(topic->log, 0))
 TOPIC_VALUE(topic_backlog_size, broker_stats_topic_backlog_bytes(topic))
 TOPIC_VALUE(topic_quota, topic->settings.quota_bytes)
@@ -135,13 +135,13 @@ LAG_VALUE(lag_empty, is_empty)
 
 // TRANSACTIONS
 
-static struct broker_txn_stats txns_of(const struct admin_metric_subject *of) {
+static struct broker_txn_stats txn_stats_of(const struct admin_metric_subject *of) {
     struct broker_txn_stats stats;
     broker_txn_topic_stats(of->topic, &stats);
     return stats;
 }
 
-static struct broker_ack_stats txn_acks_of(const struct admin_metric_subject *of) {
+static struct broker_ack_stats txn_ack_stats_of(const struct admin_metric_subject *of) {
     struct broker_ack_stats stats;
     broker_txn_ack_stats(of->subscription, &stats);
     return stats;
@@ -151,27 +151,28 @@ static struct broker_ack_stats txn_acks_of(const struct admin_metric_subject *of
     static double name(const struct admin_metric_subject *of) { \
         return (double)(expression);                            \
     }
-TXN_VALUE(txns_open, txns_of(of).open)
-TXN_VALUE(txns_oldest_age, (double)txns_of(of).oldest_ms / 1000)
-TXN_VALUE(txns_committed, txns_of(of).committed)
-TXN_VALUE(txns_aborted, txns_of(of).aborted)
-TXN_VALUE(txn_acks_committed, txn_acks_of(of).committed)
-TXN_VALUE(txn_acks_aborted, txn_acks_of(of).aborted)
+TXN_VALUE(txns_open, txn_stats_of(of).open)
+TXN_VALUE(txns_oldest_age, (double)txn_stats_of(of).oldest_ms / 1000)
+TXN_VALUE(txns_committed, txn_stats_of(of).committed)
+TXN_VALUE(txns_aborted, txn_stats_of(of).aborted)
+TXN_VALUE(txn_acks_committed, txn_ack_stats_of(of).committed)
+TXN_VALUE(txn_acks_aborted, txn_ack_stats_of(of).aborted)
 
 static double txn_acks_latency(const struct admin_metric_subject *of) {
-    const struct broker_ack_stats stats = txn_acks_of(of);
+    const struct broker_ack_stats stats = txn_ack_stats_of(of);
     return stats.committed ? (double)stats.commit_ms / (double)stats.committed : 0;
 }
 
 // REPLICATION. `subscription` is the cursor of the replicator.
 
-static const struct broker_traffic *inbound_of(const struct admin_metric_subject *of) {
+static const struct broker_traffic *inbound_replication_traffic(
+    const struct admin_metric_subject *of) {
     const struct broker_producer *producer =
         replication_inbound(of->topic, broker_replication_cluster(of->subscription));
     return producer ? producer->in : NULL;
 }
 
-static struct broker_replication_view view_of(const struct admin_metric_subject *of) {
+static struct broker_replication_view replication_view_of(const struct admin_metric_subject *of) {
     struct broker_replication_view view;
     (void)broker_replication_view(of->subscription, &view);  // it is that of a replicator
     return view;
@@ -181,12 +182,13 @@ static struct broker_replication_view view_of(const struct admin_metric_subject 
     static double name(const struct admin_metric_subject *of) { \
         return (double)(expression);                            \
     }
-REPLICATION_VALUE(repl_rate_in, BROKER_RATE(inbound_of(of), messages, of->now_ns))
-REPLICATION_VALUE(repl_throughput_in, BROKER_RATE(inbound_of(of), bytes, of->now_ns))
-REPLICATION_VALUE(repl_delay, view_of(of).delay_s)
-REPLICATION_VALUE(repl_connected, view_of(of).is_connected)
-REPLICATION_VALUE(repl_disconnected, !view_of(of).is_connected)
-REPLICATION_VALUE(repl_held_up, view_of(of).trouble[0] != '\0')
+REPLICATION_VALUE(repl_rate_in, BROKER_RATE(inbound_replication_traffic(of), messages, of->now_ns))
+REPLICATION_VALUE(repl_throughput_in,
+                  BROKER_RATE(inbound_replication_traffic(of), bytes, of->now_ns))
+REPLICATION_VALUE(repl_delay, replication_view_of(of).delay_s)
+REPLICATION_VALUE(repl_connected, replication_view_of(of).is_connected)
+REPLICATION_VALUE(repl_disconnected, !replication_view_of(of).is_connected)
+REPLICATION_VALUE(repl_held_up, replication_view_of(of).trouble[0] != '\0')
 
 // QUEUES
 
@@ -433,9 +435,9 @@ void admin_metric_sums_add(struct admin_metric_sums *sums, const struct broker_t
     const struct admin_metric_subject of = {.topic = topic, .now_ns = rt_loop_now(topic->loop)};
     sums->topics++;
     sums->subscriptions += HASH_COUNT(topic->subscriptions);
-    sums->producers += producers_of(topic);
-    sums->consumers += consumers_of(topic);
-    sums->backlog += backlog_of(topic);
+    sums->producers += producer_count_of(topic);
+    sums->consumers += consumer_count_of(topic);
+    sums->backlog += total_backlog_of(topic);
     sums->bytes += managed_ledger_bytes_behind(topic->log, 0);
     sums->messages_in += topic_rate_in(&of);
     sums->bytes_in += topic_throughput_in(&of);

@@ -10,7 +10,7 @@ static const char public_labels[] =
     "cluster, loop, le, quantile, version, listener, success, bookie, bookie_zone, pool, kind, "
     "type, status, coordinator_id, owner, session, file, standby_role";
 
-static bool is_public(struct rt_bytes line) {
+static bool has_only_public_labels(struct rt_bytes line) {
     const uint8_t *end = line.data + line.size, *at = memchr(line.data, '{', line.size);
     if (line.data[0] == '#' || !at) return true;
     for (at++; at < end && *at != '}'; at++) {
@@ -31,7 +31,7 @@ void admin_totals_keep(struct rt_buf *page) {
     for (size_t at = 0, size; at < page->size; at += size) {
         const uint8_t *line = page->data + at, *end = memchr(line, '\n', page->size - at);
         size = end ? (size_t)(end - line) + 1 : page->size - at;
-        if (!is_public(RT_BYTES(line, size))) continue;
+        if (!has_only_public_labels(RT_BYTES(line, size))) continue;
         memmove(page->data + kept, line, size);
         kept += size;
     }

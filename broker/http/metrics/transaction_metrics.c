@@ -29,7 +29,8 @@ void admin_txn_free(struct admin_txn_counts *counts) {
     counts->items = NULL;
 }
 
-static void head_print(struct rt_buf *out, const char *name, const char *help, bool is_counter) {
+static void metric_header_print(struct rt_buf *out, const char *name, const char *help,
+                                bool is_counter) {
     rt_buf_print(out, "# HELP pulsar_txn_%s %s\n# TYPE pulsar_txn_%s %s\n", name, help, name,
                  is_counter ? "counter" : "gauge");
 }
@@ -40,8 +41,8 @@ static void latencies_print(const struct admin_txn_counts *counts, const char *l
         char name[64] = "execution_latency_le_overflow";
         if (i < TXN_LATENCIES - 1)
             snprintf(name, sizeof(name), "execution_latency_le_%" PRIu64, txn_latencies_ms[i]);
-        head_print(out, name, "Transactions by the milliseconds from their start to their end",
-                   true);
+        metric_header_print(out, name,
+                            "Transactions by the milliseconds from their start to their end", true);
         for (size_t k = 0; k < counts->count; k++)
             rt_buf_print(out, "pulsar_txn_%s{%s,coordinator_id=\"%" PRIu64 "\"} %" PRIu64 "\n",
                          name, labels, counts->items[k].id, counts->items[k].counts.latencies[i]);
@@ -66,7 +67,7 @@ static void coordinators_print(const struct admin_txn_counts *counts, const char
 #undef AT
     };
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
-        head_print(out, rows[i].name, rows[i].help, rows[i].is_counter);
+        metric_header_print(out, rows[i].name, rows[i].help, rows[i].is_counter);
         for (size_t k = 0; k < counts->count; k++) {
             const char *item = (const char *)&counts->items[k];
             rt_buf_print(out, "pulsar_txn_%s{%s,coordinator_id=\"%" PRIu64 "\"} %" PRIu64 "\n",
@@ -95,7 +96,7 @@ void admin_txn_print(const struct admin_txn_counts *counts, const char *labels,
     coordinators_print(counts, labels, out);
     latencies_print(counts, labels, out);
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
-        head_print(out, rows[i].name, rows[i].help, rows[i].is_counter);
+        metric_header_print(out, rows[i].name, rows[i].help, rows[i].is_counter);
         rt_buf_print(out, "pulsar_txn_%s{%s} %" PRIu64 "\n", rows[i].name, labels, rows[i].value);
     }
 }

@@ -34,8 +34,8 @@ static struct split_call *split_of(struct admin_call *call) {
 static bool bundles_change(struct admin_call *call, json_t *record) {
     const struct split_call *own = split_of(call);
     const json_t *present = json_object_get(record, "bundles");
-    json_t *bundles = broker_bundles_take(json_is_object(present) ? present : call->body,
-                                          call->site->config->bundles_default);
+    json_t *bundles = broker_bundles_normalize(json_is_object(present) ? present : call->body,
+                                               call->site->config->bundles_default);
     const char *fault = NULL;
     if (!bundles)
         fault = "The record of the namespace has invalid bundle boundaries";
@@ -53,30 +53,30 @@ static bool bundles_change(struct admin_call *call, json_t *record) {
 
 // Returns whether to unload the bundle. With the extensible load manager the parameter is ignored,
 // as in Pulsar.
-static bool unloads(struct admin_call *call) {
+static bool unloads_after_split(struct admin_call *call) {
     return admin_query_is_true(call, "unload", false) &&
            !broker_owners_can_transfer(call->site->owners);
 }
 
-static void on_released(struct broker_release *release) {
+static void on_bundle_released(struct broker_release *release) {
     admin_reply_empty(&rt_container_of(release, struct split_call, release)->call);
 }
 
-static void record_changed(struct admin_call *call, rt_err err) {
+static void on_boundaries_stored(struct admin_call *call, rt_err err) {
     struct split_call *own = split_of(call);
-    if (err || !unloads(call)) return admin_finish(call, err);
-    own->release.done = on_released;
+    if (err || !unloads_after_split(call)) return admin_finish(call, err);
+    own->release.done = on_bundle_released;
     broker_owners_release(call->site->owners, rt_bytes_of(admin_namespace(call)), &own->range,
                           &own->release);
 }
 
-static void record_change(struct admin_call *call) {
+static void boundaries_store(struct admin_call *call) {
     if (admin_path_set(call, "/admin/local-policies/%s/%s", admin_param(call, "tenant"),
                        admin_param(call, "namespace")))
-        admin_update_or_create(call, bundles_change, record_changed);
+        admin_update_or_create(call, bundles_change, on_boundaries_stored);
 }
 
-static void on_split(struct broker_split *split, rt_err err) {
+static void on_bundle_split(struct broker_split *split, rt_err err) {
     struct split_call *own = rt_container_of(split, struct split_call, split);
     if (err == RT_EBUSY)
         admin_refuse(&own->call, 503, "The bundle is being moved or split: try again");
@@ -86,14 +86,14 @@ static void on_split(struct broker_split *split, rt_err err) {
         admin_finish(&own->call, err);
 }
 
-static void split_here(struct admin_call *call) {
+static void split_on_this_broker(struct admin_call *call) {
     struct split_call *own = split_of(call);
-    if (unloads(call)) return record_change(call);
+    if (unloads_after_split(call)) return boundaries_store(call);
     own->split = (struct broker_split){
-        .done = on_split, .boundaries = own->boundaries, .count = own->boundary_count};
+        .done = on_bundle_split, .boundaries = own->boundaries, .count = own->boundary_count};
     if (!broker_owners_split(call->site->owners, rt_bytes_of(admin_namespace(call)), &own->range,
                              &own->split))
-        record_change(call);
+        boundaries_store(call);
 }
 
 // As in Pulsar, the call succeeds without a change if there is no boundary. The split runs on the
@@ -101,12 +101,12 @@ static void split_here(struct admin_call *call) {
 static void split_start(struct admin_call *call) {
     struct split_call *own = split_of(call);
     if (!own->boundary_count) return admin_reply_empty(call);
-    if (!broker_owners_can_transfer(call->site->owners) && !unloads(call))
-        return record_change(call);
+    if (!broker_owners_can_transfer(call->site->owners) && !unloads_after_split(call))
+        return boundaries_store(call);
     own->search = (struct admin_search){.ask = {.space = rt_bytes_of(admin_namespace(call)),
                                                 .hash = own->range.low,
                                                 .only_looks = true},
-                                        .here = split_here};
+                                        .here = split_on_this_broker};
     admin_search(call, &own->search);
 }
 
@@ -141,7 +141,7 @@ static void boundaries_choose(struct admin_call *call) {
     split_start(call);
 }
 
-static void hash_add(struct split_call *own, struct rt_bytes full) {
+static void topic_hash_add_if_in_range(struct split_call *own, struct rt_bytes full) {
     if (broker_range_has(&own->range, full))
         own->hashes[own->hash_count++] = broker_bundle_hash(full);
 }
@@ -164,17 +164,17 @@ static void topics_hash(struct admin_call *call) {
         rt_buf_print(&full, "persistent://%s/%s/", admin_param(call, "tenant"),
                      admin_param(call, "namespace"));
         if (!broker_name_decode(call->steps.record.names[i], &full))
-            hash_add(own, rt_buf_bytes(&full));
+            topic_hash_add_if_in_range(own, rt_buf_bytes(&full));
     }
     for (; topic; topic = topic->hh.next) {
         if (!topic->name.is_persistent && is_in_namespace(call, topic))
-            hash_add(own, topic->name.full);
+            topic_hash_add_if_in_range(own, topic->name.full);
     }
     rt_buf_fini(&full);
     admin_visit(call, 0, boundaries_choose);
 }
 
-static void on_listed(struct admin_call *call, rt_err err) {
+static void on_topics_listed(struct admin_call *call, rt_err err) {
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
     if (err) call->steps.record.name_count = 0;
     unsigned shard =
@@ -193,7 +193,7 @@ static void range_split(struct admin_call *call, struct broker_range range) {
     }
     if (admin_path_set(call, "/managed-ledgers/%s/%s/persistent", admin_param(call, "tenant"),
                        admin_param(call, "namespace")))
-        admin_list(call, on_listed);
+        admin_list(call, on_topics_listed);
 }
 
 // CHOOSING THE BUNDLE. LARGEST and HOT stand for the one with the most loaded topics.
@@ -212,7 +212,7 @@ static size_t bundle_index(const json_t *bundles, uint32_t hash) {
     return low;
 }
 
-static void bundles_count(struct admin_call *call) {
+static void topics_count_per_bundle(struct admin_call *call) {
     const struct broker_topic *topic = call->site->topics->items;
     for (; topic; topic = topic->hh.next) {
         if (is_in_namespace(call, topic))
@@ -221,7 +221,7 @@ static void bundles_count(struct admin_call *call) {
     }
 }
 
-static void largest_split(struct admin_call *call) {
+static void largest_bundle_split(struct admin_call *call) {
     const size_t *counts = split_of(call)->counts;
     struct broker_range range = {0, 0};
     size_t largest = 0;
@@ -240,7 +240,7 @@ static void on_bundles_read(struct admin_call *call, rt_err err) {
     if (strcmp(name, "LARGEST") == 0 || strcmp(name, "HOT") == 0) {
         split_of(call)->counts =
             rt_arena_zero(call->arena, broker_bundles_count(call->body), sizeof(size_t));
-        return admin_visit_all(call, bundles_count, largest_split);
+        return admin_visit_all(call, topics_count_per_bundle, largest_bundle_split);
     }
     if (admin_bundle_parse(call, &range)) range_split(call, range);
 }

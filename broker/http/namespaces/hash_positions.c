@@ -16,7 +16,7 @@ static struct positions_call *position_call_of(struct admin_call *call) {
 
 // Whether the query names the topic, or the partitioned topic that it belongs to. A query without
 // `topics` means all topics.
-static bool is_wanted(struct admin_call *call, const struct broker_name *name) {
+static bool is_topic_in_query(struct admin_call *call, const struct broker_name *name) {
     static const char key[] = "topics=";
     bool has_any = false;
     for (const char *at = rt_http_query_text(call->http); *at;) {
@@ -45,7 +45,7 @@ static void position_add(struct admin_call *call, struct rt_bytes full) {
     struct positions_call *own = position_call_of(call);
     struct broker_name name;
     bool is_here = broker_range_has(&own->range, full) && !broker_name_parse(full, &name);
-    if (is_here && is_wanted(call, &name))
+    if (is_here && is_topic_in_query(call, &name))
         json_object_set_new(own->positions, rt_arena_text(call->arena, full),
                             json_integer(broker_bundle_hash(full)));
 }
@@ -58,7 +58,7 @@ static void positions_reply(struct admin_call *call) {
 }
 
 // Non-persistent topics exist only while they are loaded.
-static void non_persistent_add(struct admin_call *call) {
+static void nonpersistent_topics_add(struct admin_call *call) {
     const struct broker_topic *topic = call->site->topics->items;
     const char *prefix =
         rt_arena_print(call->arena, "non-persistent://%s/%s/", admin_param(call, "tenant"),
@@ -69,7 +69,7 @@ static void non_persistent_add(struct admin_call *call) {
     positions_reply(call);
 }
 
-static void on_listed(struct admin_call *call, rt_err err) {
+static void on_topics_listed(struct admin_call *call, rt_err err) {
     const char *tenant = admin_param(call, "tenant"), *space = admin_param(call, "namespace");
     struct rt_buf full = {0};
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
@@ -81,13 +81,13 @@ static void on_listed(struct admin_call *call, rt_err err) {
             position_add(call, rt_buf_bytes(&full));
     }
     rt_buf_fini(&full);
-    admin_visit(call, admin_shard_of_namespace(call, tenant, space), non_persistent_add);
+    admin_visit(call, admin_shard_of_namespace(call, tenant, space), nonpersistent_topics_add);
 }
 
 static void topics_list(struct admin_call *call) {
     if (admin_path_set(call, "/managed-ledgers/%s/%s/persistent", admin_param(call, "tenant"),
                        admin_param(call, "namespace")))
-        admin_list(call, on_listed);
+        admin_list(call, on_topics_listed);
 }
 
 static void on_bundles_read(struct admin_call *call, rt_err err) {

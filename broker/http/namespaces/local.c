@@ -9,13 +9,13 @@ static const char affinity[] = "bookieAffinityGroup",
                   anti_affinity[] = "namespaceAntiAffinityGroup";
 
 // The local record is read or changed only after the namespace's record was found.
-static bool local_path(struct admin_call *call) {
+static bool local_policies_path_set(struct admin_call *call) {
     return admin_path_set(call, "/admin/local-policies/%s", admin_namespace(call));
 }
 
 // PREFERRED BOOKIES
 
-static void affinity_answer(struct admin_call *call, rt_err err) {
+static void bookie_affinity_reply(struct admin_call *call, rt_err err) {
     const json_t *record = admin_record_or_empty(call, err);
     if (!record) return;
     json_t *value = json_object_get(record, affinity);
@@ -23,13 +23,13 @@ static void affinity_answer(struct admin_call *call, rt_err err) {
     admin_reply_json(call, json_incref(value));
 }
 
-static void affinity_find(struct admin_call *call, rt_err err) {
+static void bookie_affinity_read(struct admin_call *call, rt_err err) {
     if (err) return admin_finish_namespace(call, err);
-    if (local_path(call)) admin_read(call, affinity_answer);
+    if (local_policies_path_set(call)) admin_read(call, bookie_affinity_reply);
 }
 
 static void get_affinity(struct admin_call *call) {
-    if (admin_namespace_path_set(call)) admin_read(call, affinity_find);
+    if (admin_namespace_path_set(call)) admin_read(call, bookie_affinity_read);
 }
 
 static bool affinity_change(struct admin_call *call, json_t *record) {
@@ -39,7 +39,7 @@ static bool affinity_change(struct admin_call *call, json_t *record) {
 
 static void affinity_write(struct admin_call *call, rt_err err) {
     if (err) return admin_finish_namespace(call, err);
-    if (local_path(call)) admin_update_or_create(call, affinity_change, admin_finish);
+    if (local_policies_path_set(call)) admin_update_or_create(call, affinity_change, admin_finish);
 }
 
 static void set_affinity(struct admin_call *call) {
@@ -61,9 +61,10 @@ static bool local_migration_change(struct admin_call *call, json_t *record) {
     return true;
 }
 
-static void migration_local(struct admin_call *call, rt_err err) {
+static void migration_flag_store_locally(struct admin_call *call, rt_err err) {
     if (err) return admin_finish_namespace(call, err);
-    if (local_path(call)) admin_update_or_create(call, local_migration_change, admin_finish);
+    if (local_policies_path_set(call))
+        admin_update_or_create(call, local_migration_change, admin_finish);
 }
 
 // Stores the flag by cluster name, since clusters may share this record.
@@ -75,12 +76,12 @@ static bool migration_change(struct admin_call *call, json_t *record) {
 
 static void set_migration(struct admin_call *call) {
     if (admin_body_parse(call) && admin_namespace_path_set(call))
-        admin_update(call, migration_change, migration_local);
+        admin_update(call, migration_change, migration_flag_store_locally);
 }
 
 // ANTI-AFFINITY GROUPS. The name of the group is sent as plain text, not as JSON.
 
-static void group_answer(struct admin_call *call, rt_err err) {
+static void anti_affinity_group_reply(struct admin_call *call, rt_err err) {
     const json_t *record = admin_record_or_empty(call, err);
     if (!record) return;
     const char *group = rt_json_string_of(record, anti_affinity);
@@ -88,37 +89,38 @@ static void group_answer(struct admin_call *call, rt_err err) {
     admin_reply_text(call, 200, rt_arena_text(call->arena, rt_bytes_of(group)));
 }
 
-static void group_find(struct admin_call *call, rt_err err) {
+static void anti_affinity_group_read(struct admin_call *call, rt_err err) {
     if (err) return admin_finish_namespace(call, err);
-    if (local_path(call)) admin_read(call, group_answer);
+    if (local_policies_path_set(call)) admin_read(call, anti_affinity_group_reply);
 }
 
-static void get_group(struct admin_call *call) {
-    if (admin_namespace_path_set(call)) admin_read(call, group_find);
+static void get_anti_affinity_group(struct admin_call *call) {
+    if (admin_namespace_path_set(call)) admin_read(call, anti_affinity_group_read);
 }
 
-static bool group_change(struct admin_call *call, json_t *record) {
+static bool anti_affinity_group_change(struct admin_call *call, json_t *record) {
     json_object_set_new(record, anti_affinity, call->body ? json_incref(call->body) : json_null());
     return true;
 }
 
-static void group_write(struct admin_call *call, rt_err err) {
+static void anti_affinity_group_write(struct admin_call *call, rt_err err) {
     if (err) return admin_finish_namespace(call, err);
-    if (local_path(call)) admin_update_or_create(call, group_change, admin_finish);
+    if (local_policies_path_set(call))
+        admin_update_or_create(call, anti_affinity_group_change, admin_finish);
 }
 
 // Some clients send the name in quotes.
-static void set_group(struct admin_call *call) {
+static void set_anti_affinity_group(struct admin_call *call) {
     struct rt_bytes text = rt_http_body(call->http);
     bool is_quoted = text.size >= 2 && text.data[0] == '"' && text.data[text.size - 1] == '"';
     if (is_quoted) text = RT_BYTES(text.data + 1, text.size - 2);
     if (text.size) call->body = json_stringn((const char *)text.data, text.size);
     if (!call->body) return admin_refuse(call, 412, "anti-affinity group can't be empty");
-    if (admin_namespace_path_set(call)) admin_read(call, group_write);
+    if (admin_namespace_path_set(call)) admin_read(call, anti_affinity_group_write);
 }
 
-static void delete_group(struct admin_call *call) {
-    if (admin_namespace_path_set(call)) admin_read(call, group_write);
+static void delete_anti_affinity_group(struct admin_call *call) {
+    if (admin_namespace_path_set(call)) admin_read(call, anti_affinity_group_write);
 }
 
 // Lists the namespaces of a tenant that are in one group. Their records are read one after the
@@ -132,16 +134,16 @@ static struct group_call *group_call_of(struct admin_call *call) {
     return rt_container_of(call, struct group_call, call);
 }
 
-static void member_read(struct admin_call *call, rt_err err);
+static void on_namespace_group_read(struct admin_call *call, rt_err err);
 
-static void member_next(struct group_call *own) {
+static void next_namespace_group_read(struct group_call *own) {
     struct admin_call *call = &own->call;
     if (own->at == call->space_count) return admin_reply_json(call, json_incref(call->body));
     if (admin_path_set(call, "/admin/local-policies/%s/%s", own->tenant, call->spaces[own->at]))
-        admin_read(call, member_read);
+        admin_read(call, on_namespace_group_read);
 }
 
-static void member_read(struct admin_call *call, rt_err err) {
+static void on_namespace_group_read(struct admin_call *call, rt_err err) {
     struct group_call *own = group_call_of(call);
     const json_t *record = admin_record_or_empty(call, err);
     if (!record) return;
@@ -150,26 +152,26 @@ static void member_read(struct admin_call *call, rt_err err) {
         json_array_append_new(call->body,
                               json_sprintf("%s/%s", own->tenant, call->spaces[own->at]));
     own->at++;
-    member_next(own);
+    next_namespace_group_read(own);
 }
 
-static void members_listed(struct admin_call *call, rt_err err) {
+static void on_namespaces_listed(struct admin_call *call, rt_err err) {
     if (err) return admin_refuse_err(call, err, "Tenant not found");
     call->body = json_array();
-    member_next(group_call_of(call));
+    next_namespace_group_read(group_call_of(call));
 }
 
-static void cluster_read(struct admin_call *call, rt_err err) {
+static void on_cluster_read(struct admin_call *call, rt_err err) {
     if (err) return admin_refuse_err(call, err, "Cluster does not exist");
-    admin_list_spaces(call, group_call_of(call)->tenant, members_listed);
+    admin_list_spaces(call, group_call_of(call)->tenant, on_namespaces_listed);
 }
 
 // Pulsar's client uses the old path, where the tenant is called `property`.
-static void list_group(struct admin_call *call) {
+static void list_anti_affinity_namespaces(struct admin_call *call) {
     const char *tenant = admin_query(call, "tenant");
     group_call_of(call)->tenant = tenant ? tenant : admin_query(call, "property");
     if (!group_call_of(call)->tenant) return admin_refuse(call, 412, "Tenant should not be null");
-    if (admin_cluster_path_set(call)) admin_read(call, cluster_read);
+    if (admin_cluster_path_set(call)) admin_read(call, on_cluster_read);
 }
 
 #define N "/admin/v2/namespaces/:tenant/:namespace"
@@ -182,16 +184,17 @@ static const struct admin_route routes[] = {
      .help = "Remove the bookie affinity group of a namespace"},
     {"POST", N "/migration", ADMIN_SUPERUSER, set_migration,
      .help = "Send the clients of a namespace to the cluster that this one migrates to"},
-    {"GET", N "/antiAffinity", ADMIN_NAMESPACE_POLICY, get_group,
+    {"GET", N "/antiAffinity", ADMIN_NAMESPACE_POLICY, get_anti_affinity_group,
      .help = "Get the anti-affinity group of a namespace"},
-    {"POST", N "/antiAffinity", ADMIN_NAMESPACE_POLICY, set_group,
+    {"POST", N "/antiAffinity", ADMIN_NAMESPACE_POLICY, set_anti_affinity_group,
      .help = "Set the anti-affinity group of a namespace"},
-    {"DELETE", N "/antiAffinity", ADMIN_NAMESPACE_POLICY, delete_group,
+    {"DELETE", N "/antiAffinity", ADMIN_NAMESPACE_POLICY, delete_anti_affinity_group,
      .help = "Remove a namespace from its anti-affinity group"},
-    {"GET", "/admin/v2/namespaces/:cluster/antiAffinity/:group", ADMIN_SUPERUSER, list_group,
-     sizeof(struct group_call), "List the namespaces of an anti-affinity group"},
-    {"GET", "/admin/namespaces/:cluster/antiAffinity/:group", ADMIN_SUPERUSER, list_group,
-     sizeof(struct group_call),
+    {"GET", "/admin/v2/namespaces/:cluster/antiAffinity/:group", ADMIN_SUPERUSER,
+     list_anti_affinity_namespaces, sizeof(struct group_call),
+     "List the namespaces of an anti-affinity group"},
+    {"GET", "/admin/namespaces/:cluster/antiAffinity/:group", ADMIN_SUPERUSER,
+     list_anti_affinity_namespaces, sizeof(struct group_call),
      "List the namespaces of an anti-affinity group, under the path of Pulsar 2"},
 };
 const struct admin_table admin_local = ADMIN_TABLE(routes);

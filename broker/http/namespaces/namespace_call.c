@@ -22,7 +22,7 @@ static void topics_visit(struct topic_call *topic) {
     topic_run_names(topic, self->names, self->name_count, self->each, self->last);
 }
 
-static void many_deleted(struct topic_call *topic) {
+static void on_user_topics_deleted(struct topic_call *topic) {
     const struct namespace_call *self = namespace_call_of(&topic->call);
     bool *is_done = rt_arena_zero(topic->call.arena, self->name_count + 1, sizeof(*is_done));
     memcpy(is_done, topic->is_done, topic->bulk.count * sizeof(*is_done));
@@ -32,14 +32,14 @@ static void many_deleted(struct topic_call *topic) {
 
 // Deletes the topics, system topics last. System topics hold the other topics' policies, with the
 // credentials for deleting offloaded ledgers.
-static void many_delete(struct admin_call *call) {
+static void topics_delete_system_last(struct admin_call *call) {
     struct namespace_call *self = namespace_call_of(call);
     struct broker_name *names = rt_arena_zero(call->arena, self->name_count + 1, sizeof(*names));
     uint32_t users = 0, end = self->name_count;
     for (uint32_t i = 0; i < self->name_count; i++)
         names[broker_name_is_system(&self->names[i]) ? --end : users++] = self->names[i];
     self->names = names;
-    topic_delete_many(&self->topic, names, users, many_deleted);
+    topic_delete_many(&self->topic, names, users, on_user_topics_deleted);
 }
 
 // Runs on the loop of the namespace's non-persistent topics, since no metadata record lists them.
@@ -66,11 +66,11 @@ static void names_gather(struct admin_call *call) {
     rt_buf_fini(&full);
     self->names = names;
     self->name_count = count;
-    if (self->deletes) return admin_visit(call, 0, many_delete);
+    if (self->deletes) return admin_visit(call, 0, topics_delete_system_last);
     topics_visit(&self->topic);
 }
 
-static void on_listed(struct admin_call *call, rt_err err) {
+static void on_topics_listed(struct admin_call *call, rt_err err) {
     struct namespace_call *self = namespace_call_of(call);
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
     self->logs = err ? 0 : call->steps.record.name_count;
@@ -82,7 +82,7 @@ void space_run(struct namespace_call *self, topic_step *each, topic_step *last) 
     self->last = last;
     if (admin_path_set(&self->topic.call, "/managed-ledgers/%s/%s/persistent", self->tenant,
                        self->space))
-        admin_list(&self->topic.call, on_listed);
+        admin_list(&self->topic.call, on_topics_listed);
 }
 
 // SUBSCRIPTIONS of all topics. System topics are skipped, and so are delayed messages, which are in
@@ -93,7 +93,7 @@ static bool is_internal_topic(const struct topic_call *self) {
            broker_name_holds_delays(&self->topic->name);
 }
 
-static void each_clear(struct topic_call *self) {
+static void each_topic_clear_backlog(struct topic_call *self) {
     struct rt_bytes name = namespace_call_of(&self->call)->subscription;
     struct broker_subscription *item = self->topic->subscriptions;
     if (is_internal_topic(self) || !self->topic->name.is_persistent) return topic_next(self);
@@ -106,7 +106,7 @@ static void each_clear(struct topic_call *self) {
     topic_next_when_stored(self, NULL);
 }
 
-static void each_unsubscribe(struct topic_call *self) {
+static void each_topic_unsubscribe(struct topic_call *self) {
     struct rt_bytes name = namespace_call_of(&self->call)->subscription;
     struct broker_subscription *found = broker_topic_subscription(self->topic, name);
     if (!found || is_internal_topic(self)) return topic_next(self);
@@ -116,7 +116,7 @@ static void each_unsubscribe(struct topic_call *self) {
     topic_unsubscribe(self, found);
 }
 
-static void run_here(struct admin_call *call) {
+static void action_run_on_this_broker(struct admin_call *call) {
     struct namespace_call *self = namespace_call_of(call);
     space_run(self, self->each, NULL);
 }
@@ -126,7 +126,7 @@ static void on_bundles_read(struct admin_call *call, rt_err err) {
     self->range = (struct broker_range){0, UINT32_MAX};
     if (err) return admin_finish_namespace(call, err);
     if (rt_http_param(call->http, "bundle") && !admin_bundle_parse(call, &self->range)) return;
-    admin_bundle_calls(call, &self->shares, run_here);
+    admin_bundle_calls(call, &self->shares, action_run_on_this_broker);
 }
 
 static void action_start(struct admin_call *call, topic_step *each) {
@@ -138,26 +138,26 @@ static void action_start(struct admin_call *call, topic_step *each) {
     admin_bundles_read(call, on_bundles_read);
 }
 
-static void post_clear(struct admin_call *call) {
-    action_start(call, each_clear);
+static void post_clear_backlog(struct admin_call *call) {
+    action_start(call, each_topic_clear_backlog);
 }
 
 static void post_unsubscribe(struct admin_call *call) {
-    action_start(call, each_unsubscribe);
+    action_start(call, each_topic_unsubscribe);
 }
 
 #define N "/admin/v2/namespaces/:tenant/:namespace"
 static const struct admin_route routes[] = {
-    {"POST", N "/clearBacklog", ADMIN_CLEAR_BACKLOG, post_clear, SPACE_CALL,
+    {"POST", N "/clearBacklog", ADMIN_CLEAR_BACKLOG, post_clear_backlog, SPACE_CALL,
      "Clear the backlog of all topics of a namespace"},
-    {"POST", N "/clearBacklog/:subscription", ADMIN_CLEAR_BACKLOG, post_clear, SPACE_CALL,
+    {"POST", N "/clearBacklog/:subscription", ADMIN_CLEAR_BACKLOG, post_clear_backlog, SPACE_CALL,
      "Clear the backlog of a subscription on all topics of a namespace"},
     {"POST", N "/unsubscribe/:subscription", ADMIN_UNSUBSCRIBE_NAMESPACE, post_unsubscribe,
      SPACE_CALL, "Delete a subscription from all topics of a namespace"},
-    {"POST", N "/:bundle/clearBacklog", ADMIN_CLEAR_BACKLOG, post_clear, SPACE_CALL,
+    {"POST", N "/:bundle/clearBacklog", ADMIN_CLEAR_BACKLOG, post_clear_backlog, SPACE_CALL,
      "Clear the backlog of all topics of a bundle"},
-    {"POST", N "/:bundle/clearBacklog/:subscription", ADMIN_CLEAR_BACKLOG, post_clear, SPACE_CALL,
-     "Clear the backlog of a subscription on all topics of a bundle"},
+    {"POST", N "/:bundle/clearBacklog/:subscription", ADMIN_CLEAR_BACKLOG, post_clear_backlog,
+     SPACE_CALL, "Clear the backlog of a subscription on all topics of a bundle"},
     {"POST", N "/:bundle/unsubscribe/:subscription", ADMIN_UNSUBSCRIBE_NAMESPACE, post_unsubscribe,
      SPACE_CALL, "Delete a subscription from all topics of a bundle"},
 };

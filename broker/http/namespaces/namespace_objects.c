@@ -27,7 +27,7 @@ struct namespace_objects {
     admin_step *gone;
 };
 
-static void lookup_next(struct namespace_objects *self);
+static void next_lookup_start(struct namespace_objects *self);
 
 static void lookup_add(struct namespace_objects *self, enum look_kind kind, const char *path) {
     struct look *look = rt_arena_alloc(self->owner->topic.call.arena, sizeof(*look));
@@ -35,7 +35,7 @@ static void lookup_add(struct namespace_objects *self, enum look_kind kind, cons
     self->looks = look;
 }
 
-static bool is_own_intent(const struct namespace_objects *self, struct rt_bytes stored) {
+static bool is_intent_of_namespace(const struct namespace_objects *self, struct rt_bytes stored) {
     struct rt_arena arena = {0};
     struct broker_log_record intent;
     bool is_own = false;
@@ -51,7 +51,7 @@ static bool is_own_intent(const struct namespace_objects *self, struct rt_bytes 
 }
 
 static void pause_fire(struct rt_timer *timer) {
-    lookup_next(rt_container_of(timer, struct namespace_objects, pause));
+    next_lookup_start(rt_container_of(timer, struct namespace_objects, pause));
 }
 
 static void objects_await(struct namespace_objects *self) {
@@ -73,7 +73,7 @@ static void on_lookup_done(struct admin_call *call, rt_err err) {
     const bool has_only_policy =
         count == 1 && rt_bytes_equal(record->names[0], rt_bytes_of(MANAGED_INTENT_POLICY));
     if ((look->kind == PAGE_FOLDER && count && !has_only_policy) ||
-        (look->kind == INTENT && !err && is_own_intent(self, record->data)))
+        (look->kind == INTENT && !err && is_intent_of_namespace(self, record->data)))
         return objects_await(self);
     self->looks = look->next;
     for (size_t i = 0; i < count && look->kind != PAGE_FOLDER; i++) {
@@ -85,10 +85,10 @@ static void on_lookup_done(struct admin_call *call, rt_err err) {
         else if (strncmp(path, self->pages, strlen(self->pages)) == 0)
             lookup_add(self, PAGE_FOLDER, path);
     }
-    lookup_next(self);
+    next_lookup_start(self);
 }
 
-static void lookup_next(struct namespace_objects *self) {
+static void next_lookup_start(struct namespace_objects *self) {
     struct admin_call *call = &self->owner->topic.call;
     if (!self->looks) return self->gone(call, RT_OK);
     if (admin_path_set(call, "%s", self->looks->path))
@@ -111,5 +111,5 @@ void namespace_objects_await(struct namespace_call *owner, admin_step *gone) {
     rt_timer_init(&self->pause, call->steps.service->loop, pause_fire, "admin.objects");
     lookup_add(self, PAGES, BROKER_PAGES_ROOT);
     lookup_add(self, INTENTS, MANAGED_INTENTS_PATH);
-    lookup_next(self);
+    next_lookup_start(self);
 }

@@ -63,7 +63,8 @@ static bool fits_quotas(const json_t *record, const json_t *retention) {
 
 // Records the time if keeps_queues_local has changed. `former` is from before the record's
 // properties were changed.
-static void sharing_compare(struct admin_call *call, json_t *record, struct broker_sharing former) {
+static void sharing_change_note(struct admin_call *call, json_t *record,
+                                struct broker_sharing former) {
     if (broker_sharing_of(record).keeps_queues_local != former.keeps_queues_local)
         broker_sharing_note_change(record, broker_stats_now_ms(call->site->topics));
 }
@@ -93,7 +94,7 @@ static bool policy_change(struct admin_call *call, json_t *record) {
     } else {
         json_object_set_new(record, policy->namespace.member, value);
     }
-    sharing_compare(call, record, former);
+    sharing_change_note(call, record, former);
     return true;
 }
 
@@ -167,7 +168,7 @@ static bool property_set(struct admin_call *call, json_t *record) {
     struct rt_bytes value = admin_param_text(call, "value");
     json_object_set_new(rt_json_object_ensure(record, "properties"), key_of(call),
                         json_stringn((const char *)value.data, value.size));
-    sharing_compare(call, record, former);
+    sharing_change_note(call, record, former);
     return true;
 }
 
@@ -205,34 +206,35 @@ static bool property_delete(struct admin_call *call, json_t *record) {
     json_decref(call->body);
     call->body = old ? json_incref(old) : NULL;
     if (old) json_object_del(pairs, key_of(call));
-    sharing_compare(call, record, former);
+    sharing_change_note(call, record, former);
     return true;
 }
 
-static void property_deleted(struct admin_call *call, rt_err err) {
+static void on_property_deleted(struct admin_call *call, rt_err err) {
     if (err || !call->body) return admin_finish_namespace(call, err);
     admin_reply_text(call, 200,
                      rt_arena_text(call->arena, rt_bytes_of(json_string_value(call->body))));
 }
 
 static void delete_property(struct admin_call *call) {
-    if (admin_namespace_path_set(call)) admin_update(call, property_delete, property_deleted);
+    if (admin_namespace_path_set(call)) admin_update(call, property_delete, on_property_deleted);
 }
 
 // RESOURCE GROUPS. The name of the group is in the path.
 
-static bool group_change(struct admin_call *call, json_t *record) {
+static bool resource_group_change(struct admin_call *call, json_t *record) {
     return json_object_set(record, "resource_group_name", call->body) == 0;
 }
 
-static void group_write(struct admin_call *call) {
-    if (admin_namespace_path_set(call)) admin_update(call, group_change, admin_finish_namespace);
+static void resource_group_write(struct admin_call *call) {
+    if (admin_namespace_path_set(call))
+        admin_update(call, resource_group_change, admin_finish_namespace);
 }
 
-static void set_group(struct admin_call *call) {
+static void set_resource_group(struct admin_call *call) {
     call->body = json_string(admin_param(call, "group"));
     if (!call->body) return admin_refuse(call, 412, "ResourceGroup does not exist");
-    admin_policy_check(call, broker_policy_of_member("resource_group_name"), group_write);
+    admin_policy_check(call, broker_policy_of_member("resource_group_name"), resource_group_write);
 }
 
 #define N "/admin/v2/namespaces/:tenant/:namespace"
@@ -255,7 +257,7 @@ static const struct admin_route routes[] = {
      .help = "Set a property of a namespace"},
     {"DELETE", N "/property/:key", ADMIN_OF_TENANT, delete_property,
      .help = "Remove a property of a namespace"},
-    {"POST", N "/resourcegroup/:group", ADMIN_NAMESPACE_POLICY, set_group,
+    {"POST", N "/resourcegroup/:group", ADMIN_NAMESPACE_POLICY, set_resource_group,
      .help = "Set the resource group of a namespace"},
 };
 const struct admin_table admin_policies = ADMIN_TABLE(routes);

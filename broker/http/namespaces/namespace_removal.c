@@ -86,14 +86,15 @@ static bool deleted_unmark(struct admin_call *call, json_t *record) {
     return true;
 }
 
-static void on_unmarked(struct admin_call *call, rt_err err) {
+static void on_deleted_mark_cleared(struct admin_call *call, rt_err err) {
     namespace_call_of(call)->removed(call, err && err != RT_ENOTFOUND ? err : RT_EBUSY);
 }
 
 // Gives up the deletion because the namespace is not empty, and removes its mark.
 static void removal_end(struct namespace_call *self) {
     if (!self->is_marked) return self->removed(&self->topic.call, RT_EBUSY);
-    if (namespace_path_set(self)) admin_update(&self->topic.call, deleted_unmark, on_unmarked);
+    if (namespace_path_set(self))
+        admin_update(&self->topic.call, deleted_unmark, on_deleted_mark_cleared);
 }
 
 static void records_delete(struct namespace_call *self);
@@ -129,7 +130,7 @@ static void removal_repeat_later(struct namespace_call *self) {
     rt_timer_backoff(&wait->timer, RT_RETRY_FAST, self->tries);
 }
 
-static void record_deleted(struct admin_call *call, rt_err err) {
+static void on_record_deleted(struct admin_call *call, rt_err err) {
     struct namespace_call *self = namespace_call_of(call);
     if (err == RT_EBUSY && may_have_children(self)) err = RT_OK;
     const bool pauses = self->is_forced || records[self->at].children == OWNERS;
@@ -149,7 +150,7 @@ static void record_deleted(struct admin_call *call, rt_err err) {
     records_delete(self);
 }
 
-static bool record_path(struct namespace_call *self) {
+static bool record_path_set(struct namespace_call *self) {
     const struct record *record = &records[self->at];
     struct rt_bytes space = rt_bytes_of(self->space);
     if (record->children == SCHEMAS) space = broker_namespace_local(space);
@@ -159,29 +160,30 @@ static bool record_path(struct namespace_call *self) {
 }
 
 static void record_delete(struct namespace_call *self) {
-    if (record_path(self)) admin_delete(&self->topic.call, record_deleted);
+    if (record_path_set(self)) admin_delete(&self->topic.call, on_record_deleted);
 }
 
 // SCHEMAS with the ledgers of their versions
 
-static void schema_next(struct namespace_call *self);
+static void next_schema_erase(struct namespace_call *self);
 
-static void on_schema(struct broker_schema_erasing *op, rt_err err) {
+static void on_schema_erased(struct broker_schema_erasing *op, rt_err err) {
     struct namespace_call *self = rt_container_of(op, struct namespace_call, schema);
     if (err && err != RT_ENOTFOUND) return self->removed(&self->topic.call, err);
-    schema_next(self);
+    next_schema_erase(self);
 }
 
-static void schema_next(struct namespace_call *self) {
+static void next_schema_erase(struct namespace_call *self) {
     const struct managed_context *context = &self->topic.call.site->topics->storage->context;
     if (!self->child_count) return record_delete(self);
     const char *path = self->children[--self->child_count];
-    broker_schema_erase(context, &self->schema, rt_bytes_of(path + sizeof("/schemas")), on_schema);
+    broker_schema_erase(context, &self->schema, rt_bytes_of(path + sizeof("/schemas")),
+                        on_schema_erased);
 }
 
 // Deletes only the schemas of the topics that were just deleted, since other namespaces may share
 // the folder.
-static void schemas_of_topics(struct namespace_call *self) {
+static void deleted_topics_schemas_erase(struct namespace_call *self) {
     const struct topic_call *topics = &self->topic;
     size_t count = self->deletes_topics ? topics->partitions : 0;
     self->children = rt_arena_zero(topics->call.arena, count + 1, sizeof(*self->children));
@@ -193,22 +195,22 @@ static void schemas_of_topics(struct namespace_call *self) {
         self->children[i] = rt_arena_text(topics->call.arena, rt_buf_bytes(&path));
         rt_buf_fini(&path);
     }
-    schema_next(self);
+    next_schema_erase(self);
 }
 
 // CHILDREN of a record are deleted before it
 
-static void children_deleted(struct admin_call *call, rt_err err) {
+static void on_children_deleted(struct admin_call *call, rt_err err) {
     struct namespace_call *self = namespace_call_of(call);
     if (err) return self->removed(call, err);
     record_delete(self);
 }
 
 static void on_folder_erased(struct broker_folder_erasing *erasing, rt_err err) {
-    children_deleted(&rt_container_of(erasing, struct namespace_call, folder)->topic.call, err);
+    on_children_deleted(&rt_container_of(erasing, struct namespace_call, folder)->topic.call, err);
 }
 
-static void on_children(struct admin_call *call, rt_err err) {
+static void on_children_listed(struct admin_call *call, rt_err err) {
     struct namespace_call *self = namespace_call_of(call);
     bool are_schemas = records[self->at].children == SCHEMAS;
     size_t count = err ? 0 : call->steps.record.name_count;
@@ -221,17 +223,17 @@ static void on_children(struct admin_call *call, rt_err err) {
         self->children[i] = rt_arena_print(call->arena, "%s/%.*s", call->steps.path, (int)name.size,
                                            (const char *)name.data);
     }
-    if (are_schemas) return schema_next(self);
+    if (are_schemas) return next_schema_erase(self);
     if (records[self->at].children != FOLDER)
-        return admin_delete_all(call, self->children, count, children_deleted);
+        return admin_delete_all(call, self->children, count, on_children_deleted);
     self->folder = (struct broker_folder_erasing){self->children, count, on_folder_erased};
     broker_folder_erase(&self->folder, call->steps.service);
 }
 
 // THE TIME OF THE DELETION, which tells group coordinators to drop the namespace's state
 
-static rt_err end_merge(struct broker_table_edit *edit, size_t item, json_t **value,
-                        struct rt_why *why) {
+static rt_err deletion_time_merge(struct broker_table_edit *edit, size_t item, json_t **value,
+                                  struct rt_why *why) {
     const struct namespace_call *self = rt_container_of(edit, struct namespace_call, end_edit);
     uint64_t now_ns = rt_machine_wall_ns(rt_loop_machine(self->topic.call.steps.service->loop));
     (void)item;
@@ -247,7 +249,7 @@ static rt_err end_merge(struct broker_table_edit *edit, size_t item, json_t **va
 
 // Goes on even if the time could not be stored, so that a full table does not keep namespaces from
 // being deleted.
-static void on_end_recorded(struct broker_table_edit *edit, rt_err err) {
+static void on_deletion_time_stored(struct broker_table_edit *edit, rt_err err) {
     struct namespace_call *self = rt_container_of(edit, struct namespace_call, end_edit);
     if (err) return self->removed(&self->topic.call, err);
     if (self->end_item.err)
@@ -256,7 +258,7 @@ static void on_end_recorded(struct broker_table_edit *edit, rt_err err) {
     record_delete(self);
 }
 
-static void end_time_record(struct namespace_call *self) {
+static void deletion_time_store(struct namespace_call *self) {
     struct admin_call *call = &self->topic.call;
     self->end_item = (struct broker_table_item){
         .key = rt_bytes_of(rt_arena_print(call->arena, "%s/%s", self->tenant, self->space))};
@@ -264,45 +266,45 @@ static void end_time_record(struct namespace_call *self) {
                                                 .items = &self->end_item,
                                                 .count = 1,
                                                 .arena = call->arena,
-                                                .merge = end_merge,
-                                                .done = on_end_recorded};
+                                                .merge = deletion_time_merge,
+                                                .done = on_deletion_time_stored};
     broker_table_edit_start(&self->end_edit, broker_service_tables(call->steps.service));
 }
 
-static void packages_gone(struct admin_call *call, rt_err err) {
+static void on_packages_deleted(struct admin_call *call, rt_err err) {
     struct namespace_call *self = namespace_call_of(call);
     if (err) return self->removed(call, err);
-    end_time_record(self);
+    deletion_time_store(self);
 }
 
-static void objects_gone(struct admin_call *call, rt_err err) {
+static void on_offloaded_objects_gone(struct admin_call *call, rt_err err) {
     struct namespace_call *self = namespace_call_of(call);
     if (err) return self->removed(call, err);
-    admin_packages_remove(call, self->tenant, self->space, packages_gone);
+    admin_packages_remove(call, self->tenant, self->space, on_packages_deleted);
 }
 
 static void records_delete(struct namespace_call *self) {
     enum children children = self->at == RECORDS ? KEPT : records[self->at].children;
     if (self->at == RECORDS || (children == KEPT && !has_cluster(self)))
         return self->removed(&self->topic.call, RT_OK);
-    if (children == SCHEMAS && has_cluster(self)) return schemas_of_topics(self);
+    if (children == SCHEMAS && has_cluster(self)) return deleted_topics_schemas_erase(self);
     if (children == NOTED && self->has_credentials)
-        return namespace_objects_await(self, objects_gone);
-    if (children == NOTED) return objects_gone(&self->topic.call, RT_OK);
+        return namespace_objects_await(self, on_offloaded_objects_gone);
+    if (children == NOTED) return on_offloaded_objects_gone(&self->topic.call, RT_OK);
     if (children == END_DELETION || children == OWNERS || children == KEPT ||
         (children == DELETED_WITH_TOPICS && !self->deletes_topics))
         return record_delete(self);
-    if (record_path(self)) admin_list(&self->topic.call, on_children);
+    if (record_path_set(self)) admin_list(&self->topic.call, on_children_listed);
 }
 
 // TOPICS. Disconnected clients return at once and may create a topic again before they see the
 // mark. Then the topics are deleted again.
 
-static void each_delete(struct topic_call *self) {
+static void each_topic_delete(struct topic_call *self) {
     topic_end(self, true);
 }
 
-static void topics_deleted(struct topic_call *self) {
+static void on_topics_deleted(struct topic_call *self) {
     records_delete(namespace_call_of(&self->call));
 }
 
@@ -310,7 +312,7 @@ static void topics_delete(struct namespace_call *self) {
     self->at = 0;
     self->range = (struct broker_range){0, UINT32_MAX};
     self->deletes = true;
-    space_run(self, each_delete, topics_deleted);
+    space_run(self, each_topic_delete, on_topics_deleted);
 }
 
 // A namespace with only system topics counts as empty, and they are deleted with it. The topics are
@@ -326,7 +328,7 @@ enum { TOPIC_LISTS = sizeof(topic_lists) / sizeof(topic_lists[0]) };
 
 static void topic_folder_list(struct namespace_call *self);
 
-static bool root_touch(struct admin_call *call, json_t *record) {
+static bool record_keep_unchanged(struct admin_call *call, json_t *record) {
     (void)call;
     (void)record;
     return true;
@@ -335,24 +337,24 @@ static bool root_touch(struct admin_call *call, json_t *record) {
 // Rewrites each root node of topics. Its new version fails topic creations that read the namespace
 // before the mark. RT_EAGAIN is fine: it means that other deletions have rewritten the root, which
 // has the same effect.
-static void root_next(struct admin_call *call, rt_err err) {
+static void next_root_version_bump(struct admin_call *call, rt_err err) {
     struct namespace_call *self = namespace_call_of(call);
     if (err && err != RT_ENOTFOUND && err != RT_EAGAIN) return self->removed(call, err);
     if (self->at == BROKER_TOPIC_ROOTS) return removal_repeat(self);
     if (admin_path_set(call, "%s", broker_topic_roots[self->at++]))
-        admin_update(call, root_touch, root_next);
+        admin_update(call, record_keep_unchanged, next_root_version_bump);
 }
 
-static void on_marked(struct admin_call *call, rt_err err) {
+static void on_marked_deleted(struct admin_call *call, rt_err err) {
     struct namespace_call *self = namespace_call_of(call);
     if (err) return self->removed(call, err);
     self->is_marked = true;
     self->at = 0;
-    root_next(call, RT_OK);
+    next_root_version_bump(call, RT_OK);
 }
 
-static void namespace_mark(struct namespace_call *self) {
-    if (namespace_path_set(self)) admin_update(&self->topic.call, deleted_mark, on_marked);
+static void namespace_mark_deleted(struct namespace_call *self) {
+    if (namespace_path_set(self)) admin_update(&self->topic.call, deleted_mark, on_marked_deleted);
 }
 
 // Returns whether the topic is a system topic that is deleted with its namespace. The log of a
@@ -362,7 +364,7 @@ static bool ends_with_namespace(const struct namespace_call *self, struct rt_byt
            !broker_local_is_machine_log(local);
 }
 
-static void on_topics(struct admin_call *call, rt_err err) {
+static void on_topic_folder_listed(struct admin_call *call, rt_err err) {
     struct namespace_call *self = namespace_call_of(call);
     bool are_internal = true;
     if (err && err != RT_ENOTFOUND) return self->removed(call, err);
@@ -375,7 +377,7 @@ static void on_topics(struct admin_call *call, rt_err err) {
     if (!err) self->system_topics += call->steps.record.name_count;
     if (!are_internal) return removal_end(self);
     if (++self->at < TOPIC_LISTS) return topic_folder_list(self);
-    if (!self->is_marked) return namespace_mark(self);
+    if (!self->is_marked) return namespace_mark_deleted(self);
     self->deletes_topics = self->keeps_user_topics = self->system_topics > 0;
     self->at = 0;
     if (self->deletes_topics)
@@ -387,7 +389,7 @@ static void on_topics(struct admin_call *call, rt_err err) {
 static void topic_folder_list(struct namespace_call *self) {
     if (admin_path_set(&self->topic.call, "%s/%s/%s/%s", topic_lists[self->at].prefix, self->tenant,
                        self->space, topic_lists[self->at].domain))
-        admin_list(&self->topic.call, on_topics);
+        admin_list(&self->topic.call, on_topic_folder_listed);
 }
 
 static void topics_list(struct namespace_call *self) {
@@ -427,7 +429,7 @@ void namespace_remove(struct namespace_call *self, bool deletes_topics, admin_st
     self->removed = removed;
     self->at = self->tries = 0;
     if (deletes_topics)
-        namespace_mark(self);
+        namespace_mark_deleted(self);
     else
         topics_list(self);
 }

@@ -12,7 +12,7 @@
 
 // LISTING AND READING
 
-static void namespaces_listed(struct admin_call *call, rt_err err) {
+static void on_namespaces_listed(struct admin_call *call, rt_err err) {
     const char *tenant = admin_param(call, "tenant"),
                *cluster = rt_http_param(call->http, "cluster");
     json_t *names = json_array();
@@ -27,12 +27,12 @@ static void namespaces_listed(struct admin_call *call, rt_err err) {
 }
 
 static void list_namespaces(struct admin_call *call) {
-    admin_list_spaces(call, admin_param(call, "tenant"), namespaces_listed);
+    admin_list_spaces(call, admin_param(call, "tenant"), on_namespaces_listed);
 }
 
 static void on_cluster_read(struct admin_call *call, rt_err err) {
     if (err) return admin_refuse_err(call, err, "Cluster does not exist");
-    admin_list_spaces(call, admin_param(call, "tenant"), namespaces_listed);
+    admin_list_spaces(call, admin_param(call, "tenant"), on_namespaces_listed);
 }
 
 static void list_namespaces_of_cluster(struct admin_call *call) {
@@ -79,7 +79,7 @@ static const char *own_cluster(struct admin_call *call) {
     return strcmp(cluster, "global") == 0 ? "" : cluster;
 }
 
-static json_t *namespace_new(const struct admin_call *call) {
+static json_t *default_policies_new(const struct admin_call *call) {
     return json_pack(
         "{s:{s:{}, s:{}, s:{}}, s:[s], s:{}, s:{}, s:{}, s:{}, s:{}, s:{}, s:{}, s:b, s:b, s:s, "
         "s:i, s:i, s:s, s:b, s:[], s:{}, s:b}",
@@ -103,8 +103,8 @@ static bool namespace_fill(struct admin_call *call, json_t *space) {
         if (policy) is_known = !broker_value_shape_is_absent(policy->value, given);
         if (is_known) json_object_set(space, name, given);
     }
-    json_t *bundles =
-        broker_bundles_take(json_object_get(space, "bundles"), call->site->config->bundles_default);
+    json_t *bundles = broker_bundles_normalize(json_object_get(space, "bundles"),
+                                               call->site->config->bundles_default);
     if (bundles) json_object_set_new(space, "bundles", bundles);
     if (!bundles) admin_refuse(call, 412, "Invalid number of bundles, or invalid boundaries");
     return bundles != NULL;
@@ -132,36 +132,36 @@ static bool queue_settings_are_valid(struct admin_call *call) {
     return false;
 }
 
-static void namespace_created(struct admin_call *call, rt_err err) {
+static void on_namespace_created(struct admin_call *call, rt_err err) {
     if (err == RT_EEXIST) return admin_replace_default(call, "Namespace already exists");
     admin_finish(call, err);
 }
 
-static void namespaces_counted(struct admin_call *call, rt_err err) {
+static void create_if_below_limit(struct admin_call *call, rt_err err) {
     int64_t most = call->site->config->namespaces_max;
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
     if (!err && most && call->space_count >= (size_t)most) {
         return admin_refuse(call, 412, "Exceed the maximum number of namespace in tenant :%s",
                             admin_param(call, "tenant"));
     }
-    if (admin_namespace_path_set(call)) admin_create(call, call->body, namespace_created);
+    if (admin_namespace_path_set(call)) admin_create(call, call->body, on_namespace_created);
 }
 
 // Checks the tenant, after the policies were checked. A v1 name includes a cluster, which the
 // tenant must allow.
-static void on_tenant_for_create(struct admin_call *call, rt_err err) {
+static void on_tenant_read_for_create(struct admin_call *call, rt_err err) {
     const char *own = own_cluster(call), *name = admin_param(call, "tenant");
     json_t *tenant = admin_found_record(call, err, "Tenant does not exist");
     if (!tenant) return;
     bool is_allowed = !*own || rt_json_has_text(json_object_get(tenant, "allowedClusters"), own);
-    if (is_allowed) return admin_list_spaces(call, name, namespaces_counted);
+    if (is_allowed) return admin_list_spaces(call, name, create_if_below_limit);
     admin_refuse(call, 403,
                  "Cluster [%s] is not in the list of allowed clusters list for tenant [%s]", own,
                  name);
 }
 
-static void policies_checked(struct admin_call *call) {
-    if (admin_tenant_path_set(call)) admin_read(call, on_tenant_for_create);
+static void on_policies_checked(struct admin_call *call) {
+    if (admin_tenant_path_set(call)) admin_read(call, on_tenant_read_for_create);
 }
 
 static void namespace_create(struct admin_call *call) {
@@ -171,7 +171,7 @@ static void namespace_create(struct admin_call *call) {
     if (call->body && !json_is_object(call->body))
         return admin_refuse(call, 400,
                             "The body must be a JSON object with the policies of the namespace");
-    json_t *space = namespace_new(call);
+    json_t *space = default_policies_new(call);
     if (admin_path_is_old(call)) json_array_clear(json_object_get(space, "replication_clusters"));
     if (!namespace_fill(call, space)) {
         json_decref(space);
@@ -186,7 +186,7 @@ static void namespace_create(struct admin_call *call) {
     if (is_nowhere && !admin_path_is_old(call))
         json_object_set_new(space, "replication_clusters", json_pack("[s]", call->site->cluster));
     if (!is_nowhere && !clusters_fit_name(call, clusters)) return;
-    if (queue_settings_are_valid(call)) admin_policies_check(call, policies_checked);
+    if (queue_settings_are_valid(call)) admin_policies_check(call, on_policies_checked);
 }
 
 static void put_namespace(struct admin_call *call) {
@@ -252,7 +252,7 @@ static void post_replication(struct admin_call *call) {
 
 // ALLOWED CLUSTERS: the subset of the tenant's clusters that replication may be set to
 
-static bool allowed_change(struct admin_call *call, json_t *record) {
+static bool allowed_clusters_change(struct admin_call *call, json_t *record) {
     const char *missing =
         broker_first_not_allowed(json_object_get(record, "replication_clusters"), call->body);
     if (!missing) return json_object_set(record, "allowed_clusters", call->body) == 0;
@@ -263,18 +263,20 @@ static bool allowed_change(struct admin_call *call, json_t *record) {
     return false;
 }
 
-static void allowed_write(struct admin_call *call) {
-    if (admin_namespace_path_set(call)) admin_update(call, allowed_change, admin_finish_namespace);
+static void allowed_clusters_write(struct admin_call *call) {
+    if (admin_namespace_path_set(call))
+        admin_update(call, allowed_clusters_change, admin_finish_namespace);
 }
 
-static void post_allowed(struct admin_call *call) {
+static void post_allowed_clusters(struct admin_call *call) {
     if (admin_body_parse(call) && admin_body_shape_check(call, &broker_value_texts))
-        admin_policy_check(call, broker_policy_of_member("allowed_clusters"), allowed_write);
+        admin_policy_check(call, broker_policy_of_member("allowed_clusters"),
+                           allowed_clusters_write);
 }
 
 // TOPICS, including single partitions
 
-static bool has_mode(struct admin_call *call, const char *wanted) {
+static bool is_listing_mode(struct admin_call *call, const char *wanted) {
     const char *mode = admin_query(call, "mode");
     return strcmp(mode ? mode : "PERSISTENT", wanted) == 0;
 }
@@ -291,7 +293,8 @@ static bool names_add(struct admin_call *call, const struct broker_manage_result
     return true;
 }
 
-static void last_listed(struct admin_call *call, const struct broker_manage_result *result) {
+static void on_last_topics_listed(struct admin_call *call,
+                                  const struct broker_manage_result *result) {
     if (names_add(call, result)) admin_reply_json(call, json_incref(call->body));
 }
 
@@ -303,36 +306,37 @@ static void topics_list(struct admin_call *call, bool is_persistent, admin_manag
     admin_manage_run(request, next);
 }
 
-static void persistent_listed(struct admin_call *call, const struct broker_manage_result *result) {
-    if (names_add(call, result)) topics_list(call, false, last_listed);
+static void on_persistent_topics_listed(struct admin_call *call,
+                                        const struct broker_manage_result *result) {
+    if (names_add(call, result)) topics_list(call, false, on_last_topics_listed);
 }
 
-static void on_namespace_for_topics(struct admin_call *call, rt_err err) {
+static void on_namespace_read_for_topics(struct admin_call *call, rt_err err) {
     if (err) return admin_finish_namespace(call, err);
     call->body = json_array();
-    topics_list(call, !has_mode(call, "NON_PERSISTENT"),
-                has_mode(call, "ALL") ? persistent_listed : last_listed);
+    topics_list(call, !is_listing_mode(call, "NON_PERSISTENT"),
+                is_listing_mode(call, "ALL") ? on_persistent_topics_listed : on_last_topics_listed);
 }
 
 static void get_topics(struct admin_call *call) {
     const char *mode = admin_query(call, "mode");
     if (mode && strcmp(mode, "ALL") && strcmp(mode, "PERSISTENT") && strcmp(mode, "NON_PERSISTENT"))
         return admin_refuse(call, 400, "mode must be PERSISTENT, NON_PERSISTENT or ALL");
-    if (admin_namespace_path_set(call)) admin_read(call, on_namespace_for_topics);
+    if (admin_namespace_path_set(call)) admin_read(call, on_namespace_read_for_topics);
 }
 
 // DELETING
 
-static void on_removed(struct admin_call *call, rt_err err) {
+static void on_namespace_removed(struct admin_call *call, rt_err err) {
     if (err == RT_EBUSY) return admin_refuse(call, 409, "Cannot delete non empty namespace");
     admin_finish_namespace(call, err);
 }
 
-static void on_namespace_for_delete(struct admin_call *call, rt_err err) {
+static void on_namespace_read_for_delete(struct admin_call *call, rt_err err) {
     struct namespace_call *self = namespace_call_of(call);
     if (err) return admin_finish_namespace(call, err);
     if (namespace_may_be_removed(call, self->space))
-        namespace_remove(self, admin_query_is_true(call, "force", false), on_removed);
+        namespace_remove(self, admin_query_is_true(call, "force", false), on_namespace_removed);
 }
 
 static void delete_namespace(struct admin_call *call) {
@@ -341,7 +345,7 @@ static void delete_namespace(struct admin_call *call) {
         return admin_refuse(call, 405, "Broker doesn't allow forced deletion of namespaces");
     self->tenant = admin_param(call, "tenant");
     self->space = admin_param(call, "namespace");
-    if (admin_namespace_path_set(call)) admin_read(call, on_namespace_for_delete);
+    if (admin_namespace_path_set(call)) admin_read(call, on_namespace_read_for_delete);
 }
 
 #define N "/admin/v2/namespaces/:tenant/:namespace"
@@ -363,7 +367,7 @@ static const struct admin_route routes[] = {
      .help = "Get the replication clusters of a namespace"},
     {"POST", N "/replication", ADMIN_NAMESPACE_POLICY, post_replication,
      .help = "Set the replication clusters of a namespace"},
-    {"POST", N "/allowedClusters", ADMIN_NAMESPACE_POLICY, post_allowed,
+    {"POST", N "/allowedClusters", ADMIN_NAMESPACE_POLICY, post_allowed_clusters,
      .help = "Set the clusters to which a namespace may be replicated"},
 };
 const struct admin_table admin_namespaces = ADMIN_TABLE(routes);

@@ -2,7 +2,7 @@
 
 #include "broker/http/topics/manage_call.h"
 
-static void on_checked(struct admin_call *call, const struct broker_manage_result *result) {
+static void on_policy_checked(struct admin_call *call, const struct broker_manage_result *result) {
     if (admin_manage_has_failed(call, result)) return;
     call->body = json_incref(result->value);
     call->then(call);
@@ -13,7 +13,7 @@ static void body_check(struct admin_call *call, struct broker_manage_request *re
     request->value = call->body;
     call->body = NULL;
     call->then = next;
-    admin_manage_run(request, on_checked);
+    admin_manage_run(request, on_policy_checked);
 }
 
 void admin_policy_check(struct admin_call *call, const struct broker_policy *policy,

@@ -9,15 +9,15 @@ struct limits_call {
 
 static const char no_tenant[] = "Tenant does not exist";
 
-static bool tenant_path(struct admin_call *call) {
+static bool tenant_path_set(struct admin_call *call) {
     const char *tenant = admin_param(call, "tenant");
     if (!strchr(tenant, '/')) return admin_path_set(call, "/admin/policies/%s", tenant);
     admin_refuse(call, 404, "%s", no_tenant);
     return false;
 }
 
-static void meter_query(struct admin_call *call,
-                        void (*done)(struct broker_tenant_query *, rt_err)) {
+static void tenant_usage_query(struct admin_call *call,
+                               void (*done)(struct broker_tenant_query *, rt_err)) {
     struct broker_tenant_query *query = &rt_container_of(call, struct limits_call, call)->query;
     *query = (struct broker_tenant_query){.tenant = admin_param(call, "tenant"), .done = done};
     broker_tenant_meter_ask(call->site->tenant_meter, query);
@@ -25,7 +25,7 @@ static void meter_query(struct admin_call *call,
 
 // READING
 
-static void on_measured(struct broker_tenant_query *query, rt_err err) {
+static void on_usage_measured(struct broker_tenant_query *query, rt_err err) {
     struct admin_call *call = &rt_container_of(query, struct limits_call, query)->call;
     if (err == RT_EUNREACHABLE || err == RT_ETIMEDOUT || err == RT_ECANCELED)
         return admin_refuse(call, 503, "The use of the tenant cannot be measured now");
@@ -36,19 +36,19 @@ static void on_measured(struct broker_tenant_query *query, rt_err err) {
 }
 
 static void get_limits(struct admin_call *call) {
-    if (tenant_path(call)) meter_query(call, on_measured);
+    if (tenant_path_set(call)) tenant_usage_query(call, on_usage_measured);
 }
 
 // CHANGING. The answer waits until the limits hold on this broker.
 
-static void on_applied(struct broker_tenant_query *query, rt_err err) {
+static void on_limits_applied(struct broker_tenant_query *query, rt_err err) {
     (void)err;  // The limits are stored, and a later round applies them.
     admin_reply_empty(&rt_container_of(query, struct limits_call, query)->call);
 }
 
-static void on_updated(struct admin_call *call, rt_err err) {
+static void on_limits_stored(struct admin_call *call, rt_err err) {
     if (err) return admin_refuse_err(call, err, no_tenant);
-    meter_query(call, on_applied);
+    tenant_usage_query(call, on_limits_applied);
 }
 
 static bool limits_change(struct admin_call *call, json_t *record) {
@@ -61,7 +61,8 @@ static bool limits_change(struct admin_call *call, json_t *record) {
 static void post_limits(struct admin_call *call) {
     if (strcmp(admin_param(call, "tenant"), "pulsar") == 0)
         return admin_refuse(call, 412, "The tenant of the brokers' own topics can have no limits");
-    if (admin_body_parse(call) && tenant_path(call)) admin_update(call, limits_change, on_updated);
+    if (admin_body_parse(call) && tenant_path_set(call))
+        admin_update(call, limits_change, on_limits_stored);
 }
 
 static const struct admin_route routes[] = {

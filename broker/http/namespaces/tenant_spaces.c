@@ -5,69 +5,70 @@
 
 #include "broker/http/call/call.h"
 
-static bool spaces_path(struct admin_call *call, const char *cluster) {
+static bool namespaces_path_set(struct admin_call *call, const char *cluster) {
     return admin_path_set(call, "/admin/policies/%s%s%s", call->spaces_of, cluster ? "/" : "",
                           cluster ? cluster : "");
 }
 
 // Makes room in call->spaces for `more` namespaces.
-static void room(struct admin_call *call, size_t more) {
+static void namespaces_reserve(struct admin_call *call, size_t more) {
     size_t count = call->space_count;
     char **spaces = rt_arena_zero(call->arena, count + more + 1, sizeof(*spaces));
     if (count) memcpy(spaces, call->spaces, count * sizeof(*spaces));
     call->spaces = spaces;
 }
 
-static int compare(const void *a, const void *b) {
+static int name_compare(const void *a, const void *b) {
     return strcmp(*(char *const *)a, *(char *const *)b);
 }
 
-static void look(struct admin_call *call);
+static void next_cluster_search(struct admin_call *call);
 
-static void on_itself(struct admin_call *call, rt_err err) {
+static void on_childless_record_read(struct admin_call *call, rt_err err) {
     char *name = call->clusters[call->space_at++];
     if (err && err != RT_ENOTFOUND) return call->updated(call, err);
     // A child with content is a namespace; a cluster's record has none.
     if (!err && call->steps.record.data.size) {
-        room(call, 1);
+        namespaces_reserve(call, 1);
         call->spaces[call->space_count++] = name;
     }
-    look(call);
+    next_cluster_search(call);
 }
 
-static void on_inside(struct admin_call *call, rt_err err) {
+static void on_cluster_children_listed(struct admin_call *call, rt_err err) {
     const char *cluster = call->clusters[call->space_at];
     size_t count = err ? 0 : call->steps.record.name_count;
     if (err && err != RT_ENOTFOUND) return call->updated(call, err);
     if (!count) {
-        if (spaces_path(call, cluster)) admin_read(call, on_itself);
+        if (namespaces_path_set(call, cluster)) admin_read(call, on_childless_record_read);
         return;
     }
-    room(call, count);
+    namespaces_reserve(call, count);
     for (size_t i = 0; i < count; i++) {
         struct rt_bytes name = call->steps.record.names[i];
         call->spaces[call->space_count++] = rt_arena_print(call->arena, "%s/%.*s", cluster,
                                                            (int)name.size, (const char *)name.data);
     }
     call->space_at++;
-    look(call);
+    next_cluster_search(call);
 }
 
-static void look(struct admin_call *call) {
+static void next_cluster_search(struct admin_call *call) {
     if (call->space_at < call->cluster_count) {
-        if (spaces_path(call, call->clusters[call->space_at])) admin_list(call, on_inside);
+        if (namespaces_path_set(call, call->clusters[call->space_at]))
+            admin_list(call, on_cluster_children_listed);
         return;
     }
-    if (call->space_count) qsort(call->spaces, call->space_count, sizeof(char *), compare);
+    if (call->space_count) qsort(call->spaces, call->space_count, sizeof(char *), name_compare);
     call->updated(call, RT_OK);
 }
 
-static void on_clusters(struct admin_call *call, rt_err err) {
+static void on_clusters_listed(struct admin_call *call, rt_err err) {
     size_t count = call->cluster_count;
     if (err && err != RT_ENOTFOUND) return call->updated(call, err);
     if (err) call->steps.record.name_count = 0;
     call->cluster_count = 0;
-    room(call, count);
+    namespaces_reserve(call, count);
     for (size_t i = 0; i < count; i++) {
         char *name = call->clusters[i];
         if (admin_has_name(call, name) || strcmp(name, "global") == 0)
@@ -75,21 +76,21 @@ static void on_clusters(struct admin_call *call, rt_err err) {
         else
             call->spaces[call->space_count++] = name;
     }
-    look(call);
+    next_cluster_search(call);
 }
 
-static void on_listed(struct admin_call *call, rt_err err) {
+static void on_tenant_children_listed(struct admin_call *call, rt_err err) {
     if (err) return call->updated(call, err);
     call->cluster_count = call->steps.record.name_count;
     call->clusters = admin_stored_names(call);
-    if (admin_path_set(call, "/admin/clusters")) admin_list(call, on_clusters);
+    if (admin_path_set(call, "/admin/clusters")) admin_list(call, on_clusters_listed);
 }
 
 void admin_list_spaces(struct admin_call *call, const char *tenant, admin_step *next) {
     call->spaces_of = tenant;
     call->updated = next;
     call->space_count = call->space_at = 0;
-    if (spaces_path(call, NULL)) admin_list(call, on_listed);
+    if (namespaces_path_set(call, NULL)) admin_list(call, on_tenant_children_listed);
 }
 
 // ALL TENANTS. One that is deleted meanwhile is skipped.

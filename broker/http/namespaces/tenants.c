@@ -17,7 +17,7 @@ static void list_tenants(struct admin_call *call) {
     if (admin_path_set(call, "/admin/policies")) admin_list(call, admin_reply_names);
 }
 
-static void tenant_read(struct admin_call *call, rt_err err) {
+static void on_tenant_read(struct admin_call *call, rt_err err) {
     struct rt_why why = {{0}};
     json_t *record = admin_found_record(call, err, "Tenant does not exist");
     if (!record) return;
@@ -27,7 +27,7 @@ static void tenant_read(struct admin_call *call, rt_err err) {
 }
 
 static void get_tenant(struct admin_call *call) {
-    if (admin_tenant_path_set(call)) admin_read(call, tenant_read);
+    if (admin_tenant_path_set(call)) admin_read(call, on_tenant_read);
 }
 
 // WRITING. The clusters in allowedClusters must exist.
@@ -51,7 +51,7 @@ static bool roles_are_valid(struct admin_call *call) {
     return true;
 }
 
-static bool body_take(struct admin_call *call) {
+static bool tenant_body_parse(struct admin_call *call) {
     if (!admin_body_parse(call)) return false;
     if (!call->body) call->body = json_object();
     if (!admin_body_shape_check(call, &shape)) return false;
@@ -79,30 +79,30 @@ static bool clusters_exist(struct admin_call *call, rt_err err) {
     return true;
 }
 
-static void tenant_created(struct admin_call *call, rt_err err) {
+static void on_tenant_created(struct admin_call *call, rt_err err) {
     if (err == RT_EEXIST)
         return admin_replace_default(call, "Tenant already exist");  // Pulsar's spelling
     admin_finish(call, err);
 }
 
-static void tenants_counted(struct admin_call *call, rt_err err) {
+static void create_if_below_limit(struct admin_call *call, rt_err err) {
     int64_t most = call->site->config->tenants_max;
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
     if (!err && most && call->steps.record.name_count >= (size_t)most)
         return admin_refuse(call, 412, "Exceed the maximum number of tenants");
-    if (admin_tenant_path_set(call)) admin_create(call, call->body, tenant_created);
+    if (admin_tenant_path_set(call)) admin_create(call, call->body, on_tenant_created);
 }
 
-static void clusters_for_new(struct admin_call *call, rt_err err) {
+static void on_clusters_listed_for_create(struct admin_call *call, rt_err err) {
     if (!clusters_exist(call, err)) return;
-    if (admin_path_set(call, "/admin/policies")) admin_list(call, tenants_counted);
+    if (admin_path_set(call, "/admin/policies")) admin_list(call, create_if_below_limit);
 }
 
 static void put_tenant(struct admin_call *call) {
-    if (!body_take(call)) return;
+    if (!tenant_body_parse(call)) return;
     if (!admin_name_is_valid(admin_param(call, "tenant")))
         return admin_refuse(call, 412, "Tenant name is not valid");
-    if (admin_path_set(call, "/admin/clusters")) admin_list(call, clusters_for_new);
+    if (admin_path_set(call, "/admin/clusters")) admin_list(call, on_clusters_listed_for_create);
 }
 
 static bool tenant_change(struct admin_call *call, json_t *record) {
@@ -110,20 +110,20 @@ static bool tenant_change(struct admin_call *call, json_t *record) {
     return true;
 }
 
-static void tenant_updated(struct admin_call *call, rt_err err) {
+static void on_tenant_updated(struct admin_call *call, rt_err err) {
     if (err == RT_ENOTFOUND)
         return admin_refuse(call, 404, "Tenant %s not found", admin_param(call, "tenant"));
     admin_finish(call, err);
 }
 
-static void clusters_for_old(struct admin_call *call, rt_err err) {
+static void on_clusters_listed_for_update(struct admin_call *call, rt_err err) {
     if (clusters_exist(call, err) && admin_tenant_path_set(call))
-        admin_update(call, tenant_change, tenant_updated);
+        admin_update(call, tenant_change, on_tenant_updated);
 }
 
 static void post_tenant(struct admin_call *call) {
-    if (body_take(call) && admin_path_set(call, "/admin/clusters"))
-        admin_list(call, clusters_for_old);
+    if (tenant_body_parse(call) && admin_path_set(call, "/admin/clusters"))
+        admin_list(call, on_clusters_listed_for_update);
 }
 
 // DELETING. Deletes the namespaces if `force` is set, then the leftover records of deleted
@@ -137,14 +137,14 @@ static struct tenant_call *tenant_call_of(struct admin_call *call) {
     return rt_container_of(namespace_call_of(call), struct tenant_call, space);
 }
 
-static void tenant_swept(struct admin_call *call, rt_err err) {
+static void tenant_deletion_reply(struct admin_call *call, rt_err err) {
     if (err == RT_EBUSY) return admin_refuse(call, 409, "The tenant still has active namespaces");
     admin_finish(call, err);
 }
 
 // Deletes the standby records of deleted namespaces, which Geminga 0.4 may have left.
-static void standbys_listed(struct admin_call *call, rt_err err) {
-    if (err && err != RT_ENOTFOUND) return tenant_swept(call, err);
+static void on_standby_records_listed(struct admin_call *call, rt_err err) {
+    if (err && err != RT_ENOTFOUND) return tenant_deletion_reply(call, err);
     const size_t count = err ? 0 : call->steps.record.name_count;
     char **paths = rt_arena_zero(call->arena, count + 2, sizeof(*paths));
     paths[count] = rt_arena_text(call->arena, rt_bytes_of(call->steps.path));
@@ -155,16 +155,16 @@ static void standbys_listed(struct admin_call *call, rt_err err) {
         paths[i] = rt_arena_print(call->arena, "%s/%.*s", paths[count], (int)name.size,
                                   (const char *)name.data);
     }
-    admin_delete_all(call, paths, count + 2, tenant_swept);
+    admin_delete_all(call, paths, count + 2, tenant_deletion_reply);
 }
 
-static void roots_deleted(struct admin_call *call, rt_err err) {
-    if (err) return tenant_swept(call, err);
+static void on_tenant_folders_deleted(struct admin_call *call, rt_err err) {
+    if (err) return tenant_deletion_reply(call, err);
     if (admin_path_set(call, BROKER_STANDBY_PATH "/%s", admin_param(call, "tenant")))
-        admin_list(call, standbys_listed);
+        admin_list(call, on_standby_records_listed);
 }
 
-static void deletes(struct admin_call *call) {
+static void tenant_folders_delete(struct admin_call *call) {
     static const char *const roots[] = {"/managed-ledgers",
                                         "/admin/partitioned-topics",
                                         "/admin/topic-policies/local",
@@ -179,49 +179,49 @@ static void deletes(struct admin_call *call) {
     char **paths = rt_arena_zero(call->arena, ROOTS, sizeof(*paths));
     for (size_t i = 0; i < ROOTS; i++)
         paths[i] = rt_arena_print(call->arena, "%s/%s", roots[i], admin_param(call, "tenant"));
-    admin_delete_all(call, paths, ROOTS, roots_deleted);
+    admin_delete_all(call, paths, ROOTS, on_tenant_folders_deleted);
 }
 
-static void space_removed(struct admin_call *call, rt_err err) {
+static void next_namespace_remove(struct admin_call *call, rt_err err) {
     struct tenant_call *self = tenant_call_of(call);
-    if (err && err != RT_ENOTFOUND) return tenant_swept(call, err);
-    if (self->removed == call->space_count) return deletes(call);
+    if (err && err != RT_ENOTFOUND) return tenant_deletion_reply(call, err);
+    if (self->removed == call->space_count) return tenant_folders_delete(call);
     self->space.space = call->spaces[self->removed++];
-    namespace_remove(&self->space, true, space_removed);
+    namespace_remove(&self->space, true, next_namespace_remove);
 }
 
-static void spaces_check(struct admin_call *call);
+static void next_namespace_check(struct admin_call *call);
 
-static void space_read(struct admin_call *call, rt_err err) {
+static void on_namespace_read(struct admin_call *call, rt_err err) {
     const char *space = call->spaces[tenant_call_of(call)->checked++];
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
-    if (err || namespace_may_be_removed(call, space)) spaces_check(call);
+    if (err || namespace_may_be_removed(call, space)) next_namespace_check(call);
 }
 
 // Nothing is deleted if one of the namespaces has to stay.
-static void spaces_check(struct admin_call *call) {
+static void next_namespace_check(struct admin_call *call) {
     const struct tenant_call *self = tenant_call_of(call);
-    if (self->checked == call->space_count) return space_removed(call, RT_OK);
+    if (self->checked == call->space_count) return next_namespace_remove(call, RT_OK);
     if (admin_path_set(call, "/admin/policies/%s/%s", self->space.tenant,
                        call->spaces[self->checked]))
-        admin_read(call, space_read);
+        admin_read(call, on_namespace_read);
 }
 
-static void spaces_listed(struct admin_call *call, rt_err err) {
+static void on_namespaces_listed(struct admin_call *call, rt_err err) {
     struct tenant_call *self = tenant_call_of(call);
     bool deletes_topics = admin_query_is_true(call, "force", false);
     if (err) return admin_refuse_err(call, err, "Tenant doesn't exist");
-    if (call->space_count && !deletes_topics) return tenant_swept(call, RT_EBUSY);
+    if (call->space_count && !deletes_topics) return tenant_deletion_reply(call, RT_EBUSY);
     if (call->space_count && !call->site->config->forces_namespaces)
         return admin_refuse(call, 405, "Broker doesn't allow forced deletion of namespaces");
     self->space.tenant = admin_param(call, "tenant");
-    spaces_check(call);
+    next_namespace_check(call);
 }
 
 static void delete_tenant(struct admin_call *call) {
     if (admin_query_is_true(call, "force", false) && !call->site->config->forces_tenants)
         return admin_refuse(call, 405, "Broker doesn't allow forced deletion of tenants");
-    admin_list_spaces(call, admin_param(call, "tenant"), spaces_listed);
+    admin_list_spaces(call, admin_param(call, "tenant"), on_namespaces_listed);
 }
 
 static const struct admin_route routes[] = {

@@ -12,7 +12,7 @@ struct adopt_call {
     bool has_partners;
 };
 
-static bool custody_adopt(struct admin_call *call, json_t *record) {
+static bool custody_record_adopt(struct admin_call *call, json_t *record) {
     struct rt_why why;
     const struct offload_storage *storage = call->site->topics->storage->offload;
     if (offload_custody_adopt(storage, record, admin_query_is_true(call, "force", false), &why)) {
@@ -28,7 +28,7 @@ static bool custody_adopt(struct admin_call *call, json_t *record) {
 
 // Finds out whether there are partner clusters. A cluster without a custody record gets an epoch,
 // too, because it may still find its original's claim.
-static void on_clusters(struct admin_call *call, rt_err err) {
+static void on_clusters_listed(struct admin_call *call, rt_err err) {
     if (err && err != RT_ENOTFOUND) return admin_finish(call, err);
     for (size_t i = 0; !err && i < call->steps.record.name_count; i++) {
         const struct rt_bytes name = call->steps.record.names[i];
@@ -37,15 +37,15 @@ static void on_clusters(struct admin_call *call, rt_err err) {
             !rt_bytes_equal(name, RT_BYTES_LITERAL("global"));
     }
     if (admin_path_set(call, OFFLOAD_CUSTODY_PATH))
-        admin_update_or_create(call, custody_adopt, admin_finish);
+        admin_update_or_create(call, custody_record_adopt, admin_finish);
 }
 
 static void adoption_store(struct admin_call *call) {
-    if (admin_path_set(call, "/admin/clusters")) admin_list(call, on_clusters);
+    if (admin_path_set(call, "/admin/clusters")) admin_list(call, on_clusters_listed);
 }
 
 // Stores the adoption if the time of the original cluster's claim is now known.
-static void on_source_asked(struct offload_custody_ask *ask, rt_err err) {
+static void on_original_claim_queried(struct offload_custody_ask *ask, rt_err err) {
     struct admin_call *call = &rt_container_of(ask, struct adopt_call, ask)->call;
     (void)err;  // a copy is always denied
     if (ask->knows_claim) return adoption_store(call);
@@ -68,7 +68,7 @@ static void source_query(struct admin_call *call, rt_err err) {
     if (err == RT_ENOTFOUND) return adoption_store(call);
     if (err) return admin_finish(call, err);
     *ask = (struct offload_custody_ask){.storage = call->site->topics->storage->offload,
-                                        .done = on_source_asked};
+                                        .done = on_original_claim_queried};
     if (backup_restored_decode(call->steps.record.data, call->arena, &restored, &why) ||
         backup_restored_place(&restored, login, call->arena, &place, &why) ||
         offload_custody_place_store(ask->storage, &place.settings, &ask->store, &why))
@@ -86,7 +86,7 @@ static void post_adopt(struct admin_call *call) {
     if (admin_path_set(call, BACKUP_RESTORED_PATH)) admin_read(call, source_query);
 }
 
-static bool custody_finish(struct admin_call *call, json_t *record) {
+static bool custody_record_finish(struct admin_call *call, json_t *record) {
     if (offload_custody_finish(call->site->topics->storage->offload, record)) return true;
     admin_refuse(call, 409, "This cluster has not been adopted: run 'geminga restore adopt' first");
     return false;
@@ -94,7 +94,7 @@ static bool custody_finish(struct admin_call *call, json_t *record) {
 
 static void post_finish(struct admin_call *call) {
     if (admin_path_set(call, OFFLOAD_CUSTODY_PATH))
-        admin_update_or_create(call, custody_finish, admin_finish);
+        admin_update_or_create(call, custody_record_finish, admin_finish);
 }
 
 static void on_progress_read(struct admin_call *call, rt_err err) {

@@ -63,7 +63,7 @@ static void walk_resume(struct region_visit *self) {
 
 // BACKLOGS
 
-static void probe_count(struct probe *probe) {
+static void probe_add_to_tally(struct probe *probe) {
     struct region_visit *visit = probe->visit;
     region_tally_loss(visit->tally, broker_name_namespace(&probe->topic->name), probe->loss);
     rt_list_remove(&probe->link);
@@ -72,8 +72,8 @@ static void probe_count(struct probe *probe) {
 }
 
 // Whether the message is to be replicated, but no replicator has sent it yet.
-static bool is_at_risk(const struct probe *probe, const struct managed_entry *entry,
-                       const struct broker_entry_facts *facts) {
+static bool awaits_first_replication(const struct probe *probe, const struct managed_entry *entry,
+                                     const struct broker_entry_facts *facts) {
     bool is_due = false;
     for (const struct broker_subscription *at = probe->topic->cursors; at; at = at->hh.next) {
         const char *cluster = at->cursor ? broker_replication_cluster(at) : NULL;
@@ -96,7 +96,7 @@ static struct probe *probe_of(struct managed_scan *scan) {
     return rt_container_of(scan, struct probe, scan);
 }
 
-static void on_entry(struct managed_scan *scan, const struct managed_entry *entry) {
+static void on_backlog_entry(struct managed_scan *scan, const struct managed_entry *entry) {
     struct probe *probe = probe_of(scan);
     struct broker_entry_facts facts;
     size_t *bytes_left = &probe->visit->bytes_left;
@@ -104,7 +104,7 @@ static void on_entry(struct managed_scan *scan, const struct managed_entry *entr
     probe->entries++;
     probe->bytes += entry->payload.size;
     if (broker_entry_facts(rt_slice_bytes(entry->payload), &facts) || facts.is_marker ||
-        !is_at_risk(probe, entry, &facts))
+        !awaits_first_replication(probe, entry, &facts))
         return;
     if (!probe->loss.messages) max_age_update(probe, facts.publish_ms);
     probe->messages += facts.messages;
@@ -113,7 +113,7 @@ static void on_entry(struct managed_scan *scan, const struct managed_entry *entr
 
 // Estimates the loss in the unread rest of the range. The loss is unknown if the sample had no lost
 // message.
-static void rest_estimate(struct probe *probe) {
+static void unread_loss_estimate(struct probe *probe) {
     struct region_loss *loss = &probe->loss;
     uint64_t unread = probe->tiered;
     if (probe->range.next <= probe->range.last) unread += probe->range.last - probe->range.next + 1;
@@ -140,23 +140,23 @@ static void probe_free(struct probe *probe) {
 }
 
 // After an error, the rest of the range is estimated like any other unread part.
-static void on_scanned(struct managed_scan *scan, rt_err err) {
+static void on_backlog_scanned(struct managed_scan *scan, rt_err err) {
     struct probe *probe = probe_of(scan);
     struct region_visit *visit = probe->visit;
     (void)err;
     if (!visit) return probe_free(probe);
     probe->range.next = scan->next;
-    rest_estimate(probe);
+    unread_loss_estimate(probe);
     if (range_advance(probe)) {
         if (probe->topic->state == BROKER_TOPIC_READY) return probe_read(probe);
         probe->loss.is_unknown = true;
     }
-    probe_count(probe);
+    probe_add_to_tally(probe);
     walk_resume(visit);
     probe_free(probe);
 }
 
-static void tiered_skip(struct probe *probe) {
+static void offloaded_entries_skip(struct probe *probe) {
     const struct managed_ledger *log = probe->topic->log;
     const uint64_t first = probe->scan.next;
     uint64_t next = managed_ledger_next_local(log, first);
@@ -175,7 +175,7 @@ static unsigned before_read(struct managed_scan *scan) {
     if (scan->next > probe->range.last || probe->entries >= SAMPLE_ENTRIES ||
         (probe->entries && !has_bytes))
         return 0;
-    tiered_skip(probe);
+    offloaded_entries_skip(probe);
     return has_bytes ? (unsigned)(SAMPLE_ENTRIES - probe->entries) : 1;
 }
 
@@ -184,15 +184,15 @@ static bool is_canceled(struct managed_scan *scan) {
 }
 
 static void probe_read(struct probe *probe) {
-    static const struct managed_scan_calls calls = {.on_entry = on_entry,
+    static const struct managed_scan_calls calls = {.on_entry = on_backlog_entry,
                                                     .is_canceled = is_canceled,
-                                                    .on_done = on_scanned,
+                                                    .on_done = on_backlog_scanned,
                                                     .before_read = before_read};
     managed_scan_start(&probe->scan, probe->topic->log, probe->range.next, probe->range.last,
                        &calls);
 }
 
-static uint64_t first_open(const struct broker_subscription *cursor) {
+static uint64_t first_unacked_ordinal(const struct broker_subscription *cursor) {
     return broker_acks_next_open(
         broker_subscription_acks(cursor),
         broker_ledger_list_first(managed_ledger_spans(cursor->topic->log)) + 1);
@@ -200,14 +200,14 @@ static uint64_t first_open(const struct broker_subscription *cursor) {
 
 // Returns the range before `end` in which this cursor has skipped messages that slower replicators
 // still have to send.
-static struct range left_out_of(const struct broker_subscription *cursor, uint64_t end) {
+static struct range left_out_range_of(const struct broker_subscription *cursor, uint64_t end) {
     uint64_t last =
         broker_ordinal_upto(managed_ledger_spans(cursor->topic->log),
                             replication_cursor_position(cursor->cursor, REPLICATION_LEFT_OUT));
     struct range range = {end, last < end ? last : end - 1};
     for (const struct broker_subscription *at = cursor->topic->cursors; at; at = at->hh.next) {
-        if (at->cursor && broker_replication_cluster(at) && first_open(at) < range.next)
-            range.next = first_open(at);
+        if (at->cursor && broker_replication_cluster(at) && first_unacked_ordinal(at) < range.next)
+            range.next = first_unacked_ordinal(at);
     }
     return range;
 }
@@ -216,12 +216,12 @@ static struct range left_out_of(const struct broker_subscription *cursor, uint64
 static void backlog_count(struct region_visit *self, const struct broker_subscription *cursor) {
     struct broker_topic *topic = cursor->topic;
     const struct rt_bytes space = broker_name_namespace(&topic->name);
-    struct range backlog = {first_open(cursor),
+    struct range backlog = {first_unacked_ordinal(cursor),
                             broker_ledger_list_last(managed_ledger_spans(topic->log))};
     int64_t compacted;
     struct probe plan = {.visit = self,
                          .topic = topic,
-                         .range = left_out_of(cursor, backlog.next),
+                         .range = left_out_range_of(cursor, backlog.next),
                          .later = backlog};
     bool has_entries = plan.range.next <= plan.range.last || range_advance(&plan);
     plan.loss.is_unknown =
@@ -306,9 +306,9 @@ static void topic_check(struct region_visit *self, const struct broker_topic *to
 
 // THE LOOPS
 
-static void on_arrived(struct rt_task *task);
+static void on_arrived_at_shard(struct rt_task *task);
 
-static void on_returned(struct rt_task *task) {
+static void on_visit_returned(struct rt_task *task) {
     struct region_visit *self = rt_container_of(task, struct region_visit, task);
     json_decref(self->replicates);
     self->done(self);
@@ -317,7 +317,7 @@ static void on_returned(struct rt_task *task) {
 static void shard_visit(struct region_visit *self, unsigned shard) {
     bool is_over = shard == self->site->shard_count;
     self->shard = shard;
-    rt_task_init(&self->task, is_over ? on_returned : on_arrived, "region.visit");
+    rt_task_init(&self->task, is_over ? on_visit_returned : on_arrived_at_shard, "region.visit");
     rt_post(self->site->shards[is_over ? 0 : shard].topics->loop, &self->task);
 }
 
@@ -353,13 +353,13 @@ static void timeout_fire(struct rt_timer *timer) {
     rt_list_each_safe (node, &self->probes) {
         struct probe *probe = rt_container_of(node, struct probe, link);
         probe->loss.is_unknown = true;
-        probe_count(probe);
+        probe_add_to_tally(probe);
     }
     walk_resume(self);
 }
 
 // The topics are still open here, because the admin API closes before they do.
-static void on_arrived(struct rt_task *task) {
+static void on_arrived_at_shard(struct rt_task *task) {
     struct region_visit *self = rt_container_of(task, struct region_visit, task);
     struct broker_topics *topics = self->topics = self->site->shards[self->shard].topics;
     self->is_late = false;

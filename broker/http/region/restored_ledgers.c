@@ -83,7 +83,7 @@ static void copy_end(struct copy_call *self, rt_err err) {
     object_store_close(self->place.store, &self->store_closed);
 }
 
-static void on_closed(struct ledger_op *op, rt_err err) {
+static void on_new_ledger_closed(struct ledger_op *op, rt_err err) {
     copy_end(rt_container_of(op, struct copy_call, close), err);
 }
 
@@ -113,7 +113,7 @@ static rt_err entry_rewrite(struct copy_call *self, struct rt_bytes *payload) {
 
 static void entries_append(struct copy_call *self);
 
-static void on_added(struct ledger_add *add, rt_err err) {
+static void on_entry_added(struct ledger_add *add, rt_err err) {
     struct copy_call *self = rt_container_of(add, struct copy_add, add)->copy;
     if (!self->err) self->err = err;
     if (--self->pending == 0) entries_append(self);
@@ -125,7 +125,7 @@ static rt_err entry_append(struct copy_call *self, struct rt_bytes payload) {
     struct copy_add *add = rt_arena_zero(&self->piece_arena, 1, sizeof(*add));
     struct rt_slice slice = rt_slice_copy(rt_loop_slabs(loop_of(self)), NULL, payload);
     add->copy = self;
-    err = ledger_append(self->open.ledger, &add->add, slice, on_added);
+    err = ledger_append(self->open.ledger, &add->add, slice, on_entry_added);
     rt_slice_drop(&slice);
     self->pending += !err;
     return err;
@@ -161,7 +161,7 @@ static rt_err piece_open(struct copy_call *self) {
                       self->get.offset);
 }
 
-static void on_piece(struct object_get *get, rt_err err) {
+static void on_piece_read(struct object_get *get, rt_err err) {
     struct copy_call *self = rt_container_of(get, struct copy_call, get);
     self->is_reading = false;
     self->read_bytes += (int64_t)get->data.size;
@@ -186,12 +186,12 @@ static rt_err disk_space_check(struct copy_call *self) {
                       (int)disk.bookie.size, (const char *)disk.bookie.data, disk.used_percent);
 }
 
-static void piece_next(struct rt_timer *timer) {
+static void next_piece_read(struct rt_timer *timer) {
     struct copy_call *self = rt_container_of(timer, struct copy_call, pause);
     const uint64_t rate = (uint64_t)self->call.site->config->backup.restore_bytes_per_s;
     if (self->err) return copy_end(self, self->err);
     if (self->reader.entry == self->entries)
-        return ledger_close(self->open.ledger, &self->close, on_closed);
+        return ledger_close(self->open.ledger, &self->close, on_new_ledger_closed);
     const rt_err err = disk_space_check(self);
     if (err == RT_EAGAIN) return rt_timer_after(timer, SPACE_POLL_MS * RT_NS_PER_MS);
     if (err) return copy_end(self, err);
@@ -205,22 +205,22 @@ static void piece_next(struct rt_timer *timer) {
                                                      self->piece.pack, &self->piece_arena),
                             .offset = self->piece.offset,
                             .size = self->piece.size,
-                            .done = on_piece};
+                            .done = on_piece_read};
     self->is_reading = true;
     object_get(self->place.store, &self->get);
 }
 
 // THE NEW LEDGER
 
-static void on_created(struct ledger_open *open, rt_err err) {
+static void on_new_ledger_created(struct ledger_open *open, rt_err err) {
     struct copy_call *self = rt_container_of(open, struct copy_call, open);
-    if (!err) return piece_next(&self->pause);
+    if (!err) return next_piece_read(&self->pause);
     self->why = open->why;
     open->ledger = NULL;
     copy_end(self, err);
 }
 
-static struct proto_ledger_custom custom_of(const char *key, struct rt_bytes value) {
+static struct proto_ledger_custom ledger_custom_pair(const char *key, struct rt_bytes value) {
     return (struct proto_ledger_custom){rt_bytes_of(key), value};
 }
 
@@ -232,25 +232,25 @@ static void copy_create(struct copy_call *self, const char *kind) {
     struct ledger_recipe recipe = call->site->topics->options.recipe;
     struct managed_origin origin = {path, (int32_t)admin_restored_number(call, "version")};
     struct proto_ledger_custom custom[] = {
-        custom_of("application", RT_BYTES_LITERAL("pulsar")),
-        custom_of("component", RT_BYTES_LITERAL("managed-ledger")),
-        custom_of("pulsar/managed-ledger", broker_record_name(rt_bytes_of(path)))};
+        ledger_custom_pair("application", RT_BYTES_LITERAL("pulsar")),
+        ledger_custom_pair("component", RT_BYTES_LITERAL("managed-ledger")),
+        ledger_custom_pair("pulsar/managed-ledger", broker_record_name(rt_bytes_of(path)))};
     recipe.preference = backup_note_preference(self->note);
     recipe.isolation = *isolation ? isolation : NULL;
     if (self->is_compacted) {
         custom[1].value = RT_BYTES_LITERAL(BROKER_COMPACTED_COMPONENT);
-        custom[2] = custom_of(BROKER_COMPACTED_TOPIC_KEY, self->name.full);
+        custom[2] = ledger_custom_pair(BROKER_COMPACTED_TOPIC_KEY, self->name.full);
         recipe.digest = PROTO_DIGEST_CRC32;
         recipe.password = RT_BYTES(NULL, 0);
     } else if (strcmp(kind, "schema") == 0) {
         origin = (struct managed_origin){backup_schema_path(&self->name, call->arena),
                                          MANAGED_ORIGIN_NO_RECORD};
         custom[1].value = RT_BYTES_LITERAL("schema");
-        custom[2] =
-            custom_of("pulsar/schemaId", rt_bytes_of(origin.path + strlen(BACKUP_SCHEMAS_ROOT)));
+        custom[2] = ledger_custom_pair("pulsar/schemaId",
+                                       rt_bytes_of(origin.path + strlen(BACKUP_SCHEMAS_ROOT)));
     }
     managed_origin_create(call->site->topics->storage->context.ledgers, &self->open, recipe, custom,
-                          sizeof(custom) / sizeof(custom[0]), origin, on_created);
+                          sizeof(custom) / sizeof(custom[0]), origin, on_new_ledger_created);
 }
 
 // `ids` has for each ledger of the topic its former id and its new one.
@@ -285,7 +285,7 @@ static void post_ledger(struct admin_call *call) {
     if (backup_restored_place(&source, login, call->arena, &self->place, &self->why) ||
         object_store_open(loop_of(self), &self->place.settings, &self->place.store, &self->why))
         return admin_refuse(call, 412, "The broker cannot read the backup: %s", self->why.text);
-    rt_timer_init(&self->pause, loop_of(self), piece_next, "admin.restored_ledger");
+    rt_timer_init(&self->pause, loop_of(self), next_piece_read, "admin.restored_ledger");
     call->cancel = copy_cancel;
     copy_create(self, kind);
 }

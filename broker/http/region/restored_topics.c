@@ -103,7 +103,7 @@ static const char *property_read(struct admin_call *call, const char *key) {
 
 // Returns whether the record just read is a claim that this restore may take over. A claim made for
 // undeleting a topic is not.
-static bool has_read_claim(struct admin_call *call) {
+static bool record_is_replaceable_claim(struct admin_call *call) {
     struct broker_log_record record;
     return !broker_record_decode(call->steps.record.data, call->arena, &record) &&
            broker_record_is_claim(&record.info) &&
@@ -125,7 +125,7 @@ static void claim_reply(struct claim_call *self, const char *state, const char *
 
 // Waits until it is stored that the origins of the topic's messages are unknown, before it gets
 // entries. The backup does not say whose dead letters it holds.
-static void origins_await(struct broker_origins_wait *wait) {
+static void unknown_origins_await_stored(struct broker_origins_wait *wait) {
     struct claim_call *self = rt_container_of(wait, struct claim_call, origins_wait);
     struct admin_call *call = &self->call;
     const struct broker_auth *auth = broker_topics_auth(call->site->topics);
@@ -134,41 +134,41 @@ static void origins_await(struct broker_origins_wait *wait) {
         return claim_reply(self, "claimed", self->mark);
     if (rt_loop_now(call->site->topics->loop) >= self->origins_end_ns)
         return admin_refuse(call, 503, "The origins of the topic were not stored; see the log");
-    broker_origins_await(auth, wait, origins_await);
+    broker_origins_await(auth, wait, unknown_origins_await_stored);
 }
 
-static void on_cleared(struct admin_call *call, rt_err err) {
+static void on_old_cursors_deleted(struct admin_call *call, rt_err err) {
     struct claim_call *self = claim_of(call);
     if (err) return admin_refuse_err(call, err, NULL);
     self->origins_end_ns =
         rt_loop_now(call->site->topics->loop) + BROKER_ORIGINS_TIMEOUT_S * RT_NS_PER_S;
-    origins_await(&self->origins_wait);
+    unknown_origins_await_stored(&self->origins_wait);
 }
 
 // Deletes the cursors of an earlier attempt, which name that attempt's ledgers.
-static void on_cursors(struct admin_call *call, rt_err err) {
+static void on_old_cursors_listed(struct admin_call *call, rt_err err) {
     const struct meta_record_op *list = &call->steps.record;
     if (err) return admin_refuse_err(call, err, NULL);
-    if (!list->name_count) return on_cleared(call, RT_OK);
+    if (!list->name_count) return on_old_cursors_deleted(call, RT_OK);
     char **paths = (char **)rt_arena_zero(call->arena, list->name_count + 1, sizeof(*paths));
     for (size_t i = 0; i < list->name_count; i++)
         paths[i] = rt_arena_print(call->arena, "%s/%.*s", claim_of(call)->path,
                                   (int)list->names[i].size, (const char *)list->names[i].data);
-    admin_delete_all(call, paths, list->name_count, on_cleared);
+    admin_delete_all(call, paths, list->name_count, on_old_cursors_deleted);
 }
 
-static void on_claimed_again(struct meta_record_op *op, rt_err err) {
+static void on_claim_taken_over(struct meta_record_op *op, rt_err err) {
     struct claim_call *self = rt_container_of(op, struct claim_call, change);
     if (err) return admin_refuse_err(&self->call, err, NULL);
     op->made_zxid = self->call.steps.record.made_zxid;
-    admin_list(&self->call, on_cursors);
+    admin_list(&self->call, on_old_cursors_listed);
 }
 
-static void on_claimed(struct broker_steps *steps, rt_err err) {
+static void on_claim_created(struct broker_steps *steps, rt_err err) {
     struct claim_call *self = rt_container_of(steps, struct claim_call, call.steps);
     if (err == RT_EEXIST) return claim_reply(self, "exists", "");
     self->change.made_zxid = steps->record.made_zxid;
-    on_cleared(&self->call, err);
+    on_old_cursors_deleted(&self->call, err);
 }
 
 static bool is_dry_run(const struct claim_call *self) {
@@ -183,18 +183,18 @@ static void claim_store(struct claim_call *self, bool exists) {
     struct rt_buf record = {0};
     broker_record_encode(&claim, &(struct broker_record_codec){0}, &record);
     if (exists)
-        claim_change(self, META_RECORD_WRITE, rt_buf_bytes(&record), on_claimed_again);
+        claim_change(self, META_RECORD_WRITE, rt_buf_bytes(&record), on_claim_taken_over);
     else if (admin_path_set(&self->call, "%s", self->path))
-        broker_steps_create_topic(&self->call.steps, rt_buf_bytes(&record), on_claimed);
+        broker_steps_create_topic(&self->call.steps, rt_buf_bytes(&record), on_claim_created);
     rt_buf_fini(&record);
 }
 
-static uint32_t logs_wanted(const struct claim_call *self) {
+static uint32_t needed_log_count(const struct claim_call *self) {
     const int64_t count = admin_restored_number(&self->call, "logs");
     return count < 1 ? 1 : count > BROKER_PARTITIONS_MAX ? BROKER_PARTITIONS_MAX : (uint32_t)count;
 }
 
-static void on_tenant_capacity(void *owner, rt_err err, const char *why) {
+static void on_tenant_capacity_claimed(void *owner, rt_err err, const char *why) {
     struct claim_call *self = owner;
     if (err) return admin_refuse(&self->call, err == RT_EACCESS ? 412 : 503, "%s", why);
     claim_store(self, false);
@@ -202,24 +202,24 @@ static void on_tenant_capacity(void *owner, rt_err err, const char *why) {
 
 static void tenant_capacity_claim(struct claim_call *self) {
     struct rt_loop *loop = self->call.site->topics->loop;
-    if (is_dry_run(self) || !broker_tenant_limits_topics(loop, &self->name))
+    if (is_dry_run(self) || !broker_tenant_has_topic_limit(loop, &self->name))
         return claim_store(self, false);
-    broker_tenant_claim_topics(loop, self->name.tenant, logs_wanted(self),
-                               self->call.steps.is_stopping, self, on_tenant_capacity);
+    broker_tenant_claim_topics(loop, self->name.tenant, needed_log_count(self),
+                               self->call.steps.is_stopping, self, on_tenant_capacity_claimed);
 }
 
 static void on_topics_listed(struct admin_call *call, rt_err err) {
     struct claim_call *self = claim_of(call);
-    if (admin_topics_fit(call, err, logs_wanted(self), self->topics_max))
+    if (admin_topics_fit(call, err, needed_log_count(self), self->topics_max))
         tenant_capacity_claim(self);
 }
 
 // The first claim of a topic needs quota for all its partitions.
-static void on_log(struct broker_steps *steps, rt_err err) {
+static void on_log_record_read(struct broker_steps *steps, rt_err err) {
     struct claim_call *self = rt_container_of(steps, struct claim_call, call.steps);
     struct admin_call *call = &self->call;
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
-    if (!err && !has_read_claim(call)) {
+    if (!err && !record_is_replaceable_claim(call)) {
         const char *mark = property_read(call, BROKER_RESTORED_MARK);
         return claim_reply(self, strcmp(mark, self->mark) == 0 ? "present" : "exists", mark);
     }
@@ -233,10 +233,10 @@ static void log_read(struct claim_call *self, broker_step_fn *next) {
         broker_steps_read_current(&self->call.steps, next);
 }
 
-static void on_unpartitioned(struct admin_call *call, rt_err err) {
+static void on_unpartitioned_topic_checked(struct admin_call *call, rt_err err) {
     if (!err) return claim_reply(claim_of(call), "exists", "");
     if (err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
-    log_read(claim_of(call), on_log);
+    log_read(claim_of(call), on_log_record_read);
 }
 
 // A name belongs either to a partitioned topic, or to one without partitions.
@@ -244,10 +244,10 @@ static void on_partitions_read(struct admin_call *call, rt_err err) {
     struct claim_call *self = claim_of(call);
     const size_t suffix = self->name.local.size - broker_name_base_local(&self->name).size;
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
-    if (err && !suffix) return log_read(self, on_log);
+    if (err && !suffix) return log_read(self, on_log_record_read);
     if (err) {
         if (admin_path_set(call, "%.*s", (int)(strlen(self->path) - suffix), self->path))
-            admin_read(call, on_unpartitioned);
+            admin_read(call, on_unpartitioned_topic_checked);
         return;
     }
     const bool is_deleted = broker_partitions_read(call->steps.record.data).is_deleted;
@@ -259,10 +259,10 @@ static void on_partitions_read(struct admin_call *call, rt_err err) {
     json_decref(record);
     self->has_whole = suffix && !is_deleted && strcmp(mark, self->mark) == 0;
     if (!self->has_whole) return claim_reply(self, "exists", mark);
-    log_read(self, on_log);
+    log_read(self, on_log_record_read);
 }
 
-static void on_namespace(struct admin_call *call, rt_err err) {
+static void on_namespace_read(struct admin_call *call, rt_err err) {
     json_t *policies = admin_namespace_record(call, err);
     if (!policies) return;
     const size_t clusters = json_array_size(json_object_get(policies, "replication_clusters"));
@@ -283,29 +283,29 @@ static void post_claim(struct admin_call *call) {
     if (!*self->mark) return admin_refuse(call, 400, "`mark` is missing");
     if (self->name.partition >= (int32_t)broker_partitions_max(call->site->config->partitions_max))
         return admin_refuse(call, 412, "The topic has more partitions than are permitted");
-    if (admin_namespace_path_set(call)) admin_read(call, on_namespace);
+    if (admin_namespace_path_set(call)) admin_read(call, on_namespace_read);
 }
 
 // THE RECORDS OF A CLAIM
 
-static void record_end(struct admin_call *call, rt_err err) {
+static void record_result_reply(struct admin_call *call, rt_err err) {
     if (err == RT_EEXIST || err == RT_EAGAIN)
         return admin_refuse(call, 409, "Another request has created or changed the topic");
     if (err) return admin_refuse_err(call, err, NULL);
     admin_reply_json(call, json_object());
 }
 
-static void on_stored(struct broker_steps *steps, rt_err err) {
-    record_end(rt_container_of(steps, struct admin_call, steps), err);
+static void on_record_stored(struct broker_steps *steps, rt_err err) {
+    record_result_reply(rt_container_of(steps, struct admin_call, steps), err);
 }
 
-static void on_changed(struct meta_record_op *op, rt_err err) {
-    record_end(&rt_container_of(op, struct claim_call, change)->call, err);
+static void on_record_changed(struct meta_record_op *op, rt_err err) {
+    record_result_reply(&rt_container_of(op, struct claim_call, change)->call, err);
 }
 
 // Returns whether all of the backup's schemas are stored under the same versions. Entries refer to
 // schemas by version.
-static bool schema_covers(struct claim_call *self, struct rt_bytes stored) {
+static bool has_all_backup_schemas(struct claim_call *self, struct rt_bytes stored) {
     struct proto_schema_locator has = {0}, wanted = {0};
     struct rt_arena *arena = self->call.arena;
     if (proto_pb_decode(&proto_schema_locator_message, stored, arena, &has) ||
@@ -321,12 +321,13 @@ static bool schema_covers(struct claim_call *self, struct rt_bytes stored) {
 }
 
 static void on_schema_read(struct admin_call *call, rt_err err) {
-    if (err || schema_covers(claim_of(call), call->steps.record.data)) return record_end(call, err);
+    if (err || has_all_backup_schemas(claim_of(call), call->steps.record.data))
+        return record_result_reply(call, err);
     admin_refuse(call, 412, "This name has another schema. Delete it, or restore with --as");
 }
 
 static void on_schema_created(struct broker_steps *steps, rt_err err) {
-    if (err != RT_EEXIST) return on_stored(steps, err);
+    if (err != RT_EEXIST) return on_record_stored(steps, err);
     admin_read(rt_container_of(steps, struct admin_call, steps), on_schema_read);
 }
 
@@ -335,9 +336,9 @@ static void policies_edit(struct topic_policies_change *change, json_t *policies
     json_object_update(policies, json_object_get(self->call.body, "policies"));
 }
 
-static void on_policies(struct topic_policies_change *change, rt_err err) {
+static void on_policies_stored(struct topic_policies_change *change, rt_err err) {
     struct admin_call *call = &rt_container_of(change, struct claim_call, policies)->call;
-    if (!err) return record_end(call, err);
+    if (!err) return record_result_reply(call, err);
     admin_refuse(call, 503, "The policies of the topic were not stored: %s", change->why.text);
 }
 
@@ -347,7 +348,8 @@ static void policies_store(struct claim_call *self) {
         return admin_refuse(&self->call, 412,
                             "The topic has policies, which need geminga.brokerSecretFile or "
                             "brokerClientAuthenticationPlugin to be restored");
-    self->policies = (struct topic_policies_change){.edit = policies_edit, .done = on_policies};
+    self->policies =
+        (struct topic_policies_change){.edit = policies_edit, .done = on_policies_stored};
     topic_policies_set(policies, &self->name, &self->policies);
 }
 
@@ -363,7 +365,7 @@ static void child_create(struct claim_call *self, const char *kind) {
     const char *folder = rt_arena_text(call->arena, rt_buf_bytes(&parent));
     rt_buf_fini(&parent);
     if (admin_path_set(call, "%s/%s", folder, child))
-        broker_steps_create(&call->steps, self->data, on_stored);
+        broker_steps_create(&call->steps, self->data, on_record_stored);
 }
 
 static void on_claim_read(struct broker_steps *steps, rt_err err) {
@@ -372,12 +374,13 @@ static void on_claim_read(struct broker_steps *steps, rt_err err) {
     const char *kind = rt_json_text_of(call->body, "kind");
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
     if (err || steps->record.version != admin_restored_number(call, "version") ||
-        steps->record.made_zxid != admin_restored_number(call, "zxid") || !has_read_claim(call))
+        steps->record.made_zxid != admin_restored_number(call, "zxid") ||
+        !record_is_replaceable_claim(call))
         return admin_refuse(call, 409, "The topic was deleted, or another restore has taken it");
     if (strcmp(kind, "log") == 0) {
-        claim_change(self, META_RECORD_WRITE, self->data, on_changed);
+        claim_change(self, META_RECORD_WRITE, self->data, on_record_changed);
     } else if (strcmp(kind, "none") == 0) {
-        claim_change(self, META_RECORD_DELETE, self->data, on_changed);
+        claim_change(self, META_RECORD_DELETE, self->data, on_record_changed);
     } else if (strcmp(kind, "cursor") == 0 || strcmp(kind, "page") == 0) {
         child_create(self, kind);
     } else if (strcmp(kind, "policies") == 0) {
@@ -388,7 +391,7 @@ static void on_claim_read(struct broker_steps *steps, rt_err err) {
     } else if (strcmp(kind, "partitions") != 0) {
         admin_refuse(call, 400, "`kind` is unknown");
     } else if (admin_path_set(call, "%s", backup_partitioned_path(&self->name, call->arena))) {
-        broker_steps_create_topic(steps, self->data, on_stored);
+        broker_steps_create_topic(steps, self->data, on_record_stored);
     }
 }
 
@@ -412,8 +415,9 @@ struct offset_call {
     unsigned tries;
 };
 
-static void on_offered(struct broker_remote_call *remote, const struct broker_refusal *refusal,
-                       struct rt_bytes verdict) {
+static void on_offset_offer_answered(struct broker_remote_call *remote,
+                                     const struct broker_refusal *refusal,
+                                     struct rt_bytes verdict) {
     struct offset_call *self = rt_container_of(remote, struct offset_call, remote);
     (void)verdict;
     if (!refusal) return admin_reply_json(&self->call, json_object());
@@ -425,13 +429,13 @@ static void offset_offer(struct rt_timer *timer) {
     struct admin_call *call = &self->call;
     if (self->tries++ == OFFERS_MAX)
         return admin_refuse(call, 503, "The coordinator of the group does not answer");
-    self->remote = (struct broker_remote_call){.done = on_offered};
+    self->remote = (struct broker_remote_call){.done = on_offset_offer_answered};
     // Offers no offset if the mirror's name may stand for two groups. The mirror then gives its
     // offset to the group that asks.
     const char *mirror = rt_json_text_of(call->body, "mirror");
     if (broker_mirror_may_be_foreign(rt_bytes_of(mirror)) ||
-        !broker_mirror_offer(call->steps.service, &self->remote, &self->name, mirror, false,
-                             admin_restored_number(call, "offset")))
+        !broker_mirror_commit_if_absent(call->steps.service, &self->remote, &self->name, mirror,
+                                        false, admin_restored_number(call, "offset")))
         admin_reply_json(call, json_object());
 }
 

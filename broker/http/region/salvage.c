@@ -14,7 +14,7 @@
 
 // THE STORE
 
-static void text_put(json_t *policy, const char *member, const char *text) {
+static void text_set_if_given(json_t *policy, const char *member, const char *text) {
     if (text) field_text(policy, member, rt_bytes_of(text));
 }
 
@@ -30,11 +30,11 @@ static json_t *policy_of(struct admin_call *call, const char *url) {
         return NULL;
     }
     json_t *policy = json_object();
-    text_put(policy, "managedLedgerOffloadDriver", place.settings.driver);
-    text_put(policy, "managedLedgerOffloadBucket", place.settings.bucket);
-    text_put(policy, "managedLedgerOffloadRegion", place.settings.region);
-    text_put(policy, "managedLedgerOffloadServiceEndpoint", place.settings.endpoint);
-    text_put(policy, "fileSystemURI", place.settings.folder);
+    text_set_if_given(policy, "managedLedgerOffloadDriver", place.settings.driver);
+    text_set_if_given(policy, "managedLedgerOffloadBucket", place.settings.bucket);
+    text_set_if_given(policy, "managedLedgerOffloadRegion", place.settings.region);
+    text_set_if_given(policy, "managedLedgerOffloadServiceEndpoint", place.settings.endpoint);
+    text_set_if_given(policy, "fileSystemURI", place.settings.folder);
     return policy;
 }
 
@@ -90,7 +90,7 @@ static json_t *object_json(const struct offload_scan_object *object) {
     return out;
 }
 
-static void on_scanned(struct offload_scan *scan, rt_err err) {
+static void on_objects_scanned(struct offload_scan *scan, rt_err err) {
     struct admin_call *call = &rt_container_of(scan, struct objects_call, scan)->call;
     json_t *objects = json_array(), *out = json_pack("{s:o}", "objects", objects);
     for (size_t i = 0; i < scan->count; i++) {
@@ -112,7 +112,7 @@ static void get_objects(struct admin_call *call) {
     scan->settings = settings;
     scan->context = &call->site->topics->storage->context;
     scan->after = admin_query(call, "after");
-    scan->done = on_scanned;
+    scan->done = on_objects_scanned;
     offload_scan_start(scan);
 }
 
@@ -144,8 +144,8 @@ static void ledger_end(struct ledger_call *self, rt_err err) {
                  rt_err_text(err));
 }
 
-static void stamp_offset_record(struct ledger_call *self, const struct ledger_entry *entry,
-                                int64_t last) {
+static void offsets_take_from_stamp(struct ledger_call *self, const struct ledger_entry *entry,
+                                    int64_t last) {
     struct broker_entry_facts facts;
     struct broker_offset_stamp stamp;
     if (broker_entry_facts(rt_slice_bytes(entry->payload), &facts) ||
@@ -159,7 +159,7 @@ static void stamp_offset_record(struct ledger_call *self, const struct ledger_en
 
 // Takes the offsets from the ledger's outline, a finer index, so that a damaged entry does not lose
 // the whole ledger.
-static bool outline_offset_record(struct ledger_call *self, int64_t entry, int64_t last) {
+static bool offsets_take_from_index(struct ledger_call *self, int64_t entry, int64_t last) {
     struct managed_outline outline;
     if (!self->kind->outline || !self->kind->outline(self->open.source, entry, &outline) ||
         outline.offsets < 0)
@@ -172,26 +172,26 @@ static bool outline_offset_record(struct ledger_call *self, int64_t entry, int64
     return true;
 }
 
-static void on_entry(struct ledger_read *read, rt_err err) {
+static void on_first_or_last_entry_read(struct ledger_read *read, rt_err err) {
     struct ledger_call *self = rt_container_of(read, struct ledger_call, read);
     int64_t last = offload_source_metadata(self->open.source)->last_entry;
     bool is_last = read->first == last;
-    if (!err) stamp_offset_record(self, &read->entries[0], last);
-    if (err == RT_ECORRUPT && outline_offset_record(self, read->first, last)) err = RT_OK;
+    if (!err) offsets_take_from_stamp(self, &read->entries[0], last);
+    if (err == RT_ECORRUPT && offsets_take_from_index(self, read->first, last)) err = RT_OK;
     ledger_read_fini(read);
     if (err || is_last) return ledger_end(self, err);
     *read = (struct ledger_read){.first = last, .count_max = 1};
-    self->kind->read(self->open.source, read, on_entry);
+    self->kind->read(self->open.source, read, on_first_or_last_entry_read);
 }
 
-static void on_opened(struct managed_source_open *open, rt_err err) {
+static void on_offloaded_ledger_opened(struct managed_source_open *open, rt_err err) {
     struct ledger_call *self = rt_container_of(open, struct ledger_call, open);
     if (err) return ledger_end(self, err);
     const struct proto_ledger_metadata *metadata = offload_source_metadata(open->source);
     field_int(self->out, "entries", (uint64_t)metadata->last_entry + 1);
     field_int(self->out, "size", (uint64_t)metadata->length);
     self->read = (struct ledger_read){.first = 0, .count_max = 1};
-    self->kind->read(open->source, &self->read, on_entry);
+    self->kind->read(open->source, &self->read, on_first_or_last_entry_read);
 }
 
 static void ledger_cancel(struct admin_call *call) {
@@ -216,7 +216,7 @@ static void get_ledger(struct admin_call *call) {
                                               .name = "salvage",
                                               .checks_size = true,
                                               .offload = settings,
-                                              .done = on_opened};
+                                              .done = on_offloaded_ledger_opened};
     call->cancel = ledger_cancel;
     self->kind->open(&self->open);
 }

@@ -75,7 +75,7 @@ static void record_create(struct admin_call *call, const struct proto_pb_message
 // THE LOG. Its record is created empty. The ledgers are added once a subscription exists to retain
 // them. That write fails if a broker has loaded the topic meanwhile.
 
-static void on_filled(struct meta_record_op *op, rt_err err) {
+static void on_log_record_filled(struct meta_record_op *op, rt_err err) {
     struct topic_call *self = rt_container_of(op, struct topic_call, fill);
     if (err && err != RT_EAGAIN) return admin_refuse_err(&self->call, err, NULL);
     state_reply(&self->call, err ? "exists" : "restored");
@@ -87,7 +87,7 @@ static struct proto_ml_property property_of(const char *key, const char *value) 
 
 // Returns the next offset, after a wide gap. Clients may know offsets of lost messages beyond the
 // last ledger, so new messages must not reuse them.
-static const char *frontier_text(struct topic_call *self) {
+static const char *offset_frontier_text(struct topic_call *self) {
     const struct proto_ml_ledger *last = &self->ledgers[self->count - 1];
     const struct broker_offset_frontier frontier = {.position = {last->ledger, last->entries - 1},
                                                     .offset =
@@ -99,7 +99,7 @@ static const char *frontier_text(struct topic_call *self) {
     return kept;
 }
 
-static void partial_reply(struct topic_call *self) {
+static void partial_state_reply(struct topic_call *self) {
     struct broker_log_record record = self->built.record;
     struct rt_buf stored = {0};
     size_t earlier = self->directory.count, count = earlier + record.directory.count;
@@ -118,7 +118,7 @@ static void partial_reply(struct topic_call *self) {
 static void page_create(struct broker_steps *steps, rt_err err) {
     struct topic_call *self = rt_container_of(steps, struct topic_call, call.steps);
     if (err) return admin_refuse_err(&self->call, err, NULL);
-    if (self->created == self->built.count) return partial_reply(self);
+    if (self->created == self->built.count) return partial_state_reply(self);
     const struct broker_built_page *page = &self->built.pages[self->created++];
     struct rt_buf path = {0};
     broker_page_path(broker_record_name(rt_bytes_of(self->log_path)), page->kind, page->id, &path);
@@ -160,7 +160,8 @@ static void log_fill(struct broker_steps *steps, rt_err err) {
             property_of(BROKER_TXN_RESTORED_KEY, rt_arena_print(arena, "%" PRId64, last->ledger));
     }
     if (self->count && self->end_offset >= 0)
-        properties[info.property_count++] = property_of(BROKER_OFFSETS_MARK, frontier_text(self));
+        properties[info.property_count++] =
+            property_of(BROKER_OFFSETS_MARK, offset_frontier_text(self));
     if (self->is_log && !self->partitions)
         properties[info.property_count++] =
             property_of(BROKER_LOG_CONFIG_PREFIX "retention.ms", "-1");
@@ -168,7 +169,7 @@ static void log_fill(struct broker_steps *steps, rt_err err) {
     broker_record_encode(&(struct broker_log_record){.info = info, .directory = self->directory},
                          &(struct broker_record_codec){0}, &record);
     meta_record_write(self->call.site->topics->storage->context.records, &self->fill,
-                      rt_bytes_of(self->log_path), rt_buf_bytes(&record), 0, on_filled);
+                      rt_bytes_of(self->log_path), rt_buf_bytes(&record), 0, on_log_record_filled);
     rt_buf_fini(&record);
 }
 
@@ -194,7 +195,7 @@ static void log_create(struct topic_call *self) {
 
 static void ledger_ids_assign(struct topic_call *self);
 
-static void on_id(struct ledger_store_op *op, rt_err err) {
+static void on_ledger_id_allocated(struct ledger_store_op *op, rt_err err) {
     struct topic_call *self = rt_container_of(op, struct topic_call, id);
     if (err) return admin_refuse_err(&self->call, err, NULL);
     self->ledgers[self->numbered++].ledger = op->ledger;
@@ -205,7 +206,8 @@ static void ledger_ids_assign(struct topic_call *self) {
     if (self->numbered == self->count) return log_create(self);
     if (admin_is_closing(self->call.admin))
         return admin_refuse_err(&self->call, RT_ECANCELED, NULL);
-    ledger_store_next_id(self->call.site->topics->storage->context.store, &self->id, on_id);
+    ledger_store_next_id(self->call.site->topics->storage->context.store, &self->id,
+                         on_ledger_id_allocated);
 }
 
 static void topic_cancel(struct admin_call *call) {
@@ -214,28 +216,28 @@ static void topic_cancel(struct admin_call *call) {
     broker_kept_guard_cancel(&topic_call_of(call)->guard);
 }
 
-static bool borrowing_record(struct admin_call *call, json_t *record) {
+static bool custody_note_borrowing(struct admin_call *call, json_t *record) {
     offload_custody_record_borrowing(record, topic_call_of(call)->instance);
     return true;
 }
 
-static void on_borrowed(struct admin_call *call, rt_err err) {
+static void on_borrowing_stored(struct admin_call *call, rt_err err) {
     if (err) return admin_refuse_err(call, err, NULL);
     ledger_ids_assign(topic_call_of(call));
 }
 
 // Waits until it is stored that the origins of the topic's messages are unknown, before it gets
 // entries. The objects do not say whose dead letters they hold.
-static void origins_await(struct broker_origins_wait *wait) {
+static void unknown_origins_await_stored(struct broker_origins_wait *wait) {
     struct topic_call *self = rt_container_of(wait, struct topic_call, origins_wait);
     struct admin_call *call = &self->call;
     const struct broker_auth *auth = broker_topics_auth(call->site->topics);
     if (admin_is_closing(call->admin)) return admin_refuse_err(call, RT_ECANCELED, NULL);
     if (!auth || broker_unknown_origin_record(auth, &self->name, false)) {
         if (admin_path_set(call, OFFLOAD_CUSTODY_PATH))
-            admin_update_or_create(call, borrowing_record, on_borrowed);
+            admin_update_or_create(call, custody_note_borrowing, on_borrowing_stored);
     } else if (rt_loop_now(call->site->topics->loop) < self->origins_end_ns) {
-        broker_origins_await(auth, wait, origins_await);
+        broker_origins_await(auth, wait, unknown_origins_await_stored);
     } else {
         admin_refuse(call, 503, "The origins of the topic were not stored; see the broker's log");
     }
@@ -252,7 +254,7 @@ static bool log_is_marked(struct topic_call *self, const char *mark) {
     return false;
 }
 
-static void on_log(struct admin_call *call, rt_err err) {
+static void on_log_record_read(struct admin_call *call, rt_err err) {
     struct topic_call *self = topic_call_of(call);
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
     self->is_begun =
@@ -264,11 +266,12 @@ static void on_log(struct admin_call *call, rt_err err) {
     if (self->is_dry_run) return state_reply(call, "restored");
     self->origins_end_ns =
         rt_loop_now(call->site->topics->loop) + BROKER_ORIGINS_TIMEOUT_S * RT_NS_PER_S;
-    origins_await(&self->origins_wait);
+    unknown_origins_await_stored(&self->origins_wait);
 }
 
 static void log_read(struct admin_call *call) {
-    if (admin_path_set(call, "%s", topic_call_of(call)->log_path)) admin_read(call, on_log);
+    if (admin_path_set(call, "%s", topic_call_of(call)->log_path))
+        admin_read(call, on_log_record_read);
 }
 
 // THE PARTITIONED TOPIC. A name belongs either to a partitioned topic, or to one without
@@ -289,7 +292,7 @@ static void on_partitioned_created(struct broker_steps *steps, rt_err err) {
     log_read(call);
 }
 
-static void on_unpartitioned(struct admin_call *call, rt_err err) {
+static void on_unpartitioned_topic_checked(struct admin_call *call, rt_err err) {
     struct topic_call *self = topic_call_of(call);
     if (!err) return state_reply(call, "exists");
     if (err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
@@ -316,7 +319,7 @@ static void on_partitions_read(struct admin_call *call, rt_err err) {
     if (err) {
         size_t suffix = self->name.local.size - broker_name_base_local(&self->name).size;
         if (admin_path_set(call, "%.*s", (int)(strlen(self->log_path) - suffix), self->log_path))
-            admin_read(call, on_unpartitioned);
+            admin_read(call, on_unpartitioned_topic_checked);
         return;
     }
     const struct broker_partitions whole = broker_partitions_read(call->steps.record.data);
@@ -332,7 +335,7 @@ static void on_partitions_read(struct admin_call *call, rt_err err) {
 
 // A DELETED TOPIC with this name may use the same objects, and purging it would delete them.
 
-static void on_guard(struct broker_kept_guard *guard, bool spares) {
+static void on_kept_guard_verdict(struct broker_kept_guard *guard, bool spares) {
     struct admin_call *call = &rt_container_of(guard, struct topic_call, guard)->call;
     broker_kept_guard_fini(guard);
     if (admin_is_closing(call->admin)) return admin_refuse_err(call, RT_ECANCELED, NULL);
@@ -343,19 +346,19 @@ static void on_guard(struct broker_kept_guard *guard, bool spares) {
     if (partitioned_path_set(call)) admin_read(call, on_partitions_read);
 }
 
-static void on_guard_begun(struct broker_kept_guard *guard, bool spares) {
+static void on_kept_guard_ready(struct broker_kept_guard *guard, bool spares) {
     struct topic_call *self = rt_container_of(guard, struct topic_call, guard);
     if (spares || admin_is_closing(self->call.admin))
         return admin_refuse(&self->call, 503, "The deleted topics cannot be read now");
-    broker_kept_guard_check(guard, self->log_path, true, on_guard);
+    broker_kept_guard_check(guard, self->log_path, true, on_kept_guard_verdict);
 }
 
-static void on_namespace(struct admin_call *call, rt_err err) {
+static void on_namespace_read(struct admin_call *call, rt_err err) {
     err = admin_namespace_err(call, err);
     if (err) return admin_finish_namespace(call, err);
     call->cancel = topic_cancel;
     broker_kept_guard_begin(&topic_call_of(call)->guard,
-                            call->site->topics->storage->context.records, on_guard_begun);
+                            call->site->topics->storage->context.records, on_kept_guard_ready);
 }
 
 // THE REQUEST
@@ -406,7 +409,7 @@ static bool ledgers_parse(struct topic_call *self, const struct offload_settings
     return self->end_offset < INT64_C(1) << 60;
 }
 
-static const char *objection_of(struct topic_call *self) {
+static const char *request_refusal_reason(struct topic_call *self) {
     const struct broker_name *name = &self->name;
     uint32_t most = broker_partitions_max(self->call.site->config->partitions_max);
     if (!name->is_persistent || broker_topic_is_internal(name) ||
@@ -429,7 +432,7 @@ static void put_topic(struct admin_call *call) {
     self->partitions = number_or(call->body, "partitions", 0);
     self->is_log = json_is_true(json_object_get(call->body, "hasOffsets"));
     self->is_dry_run = admin_query_is_true(call, "dryRun", false);
-    const char *objection = objection_of(self);
+    const char *objection = request_refusal_reason(self);
     if (objection) return admin_refuse(call, 412, "%s", objection);
     const json_t *ledgers = json_object_get(call->body, "ledgers");
     self->is_partial = json_is_true(json_object_get(call->body, "isPartial"));
@@ -438,11 +441,11 @@ static void put_topic(struct admin_call *call) {
         return admin_refuse(call, 400, "`earlier` is not the answer to the part before");
     if (!ledgers_parse(self, settings, ledgers))
         return admin_refuse(call, 400, "Each of `ledgers` needs its key, entries and size");
-    broker_name_managed(&self->name, &path);
+    broker_name_to_managed_ledger(&self->name, &path);
     self->log_path =
         rt_arena_print(call->arena, "/managed-ledgers/%.*s", (int)path.size, (char *)path.data);
     rt_buf_fini(&path);
-    if (admin_namespace_path_set(call)) admin_read(call, on_namespace);
+    if (admin_namespace_path_set(call)) admin_read(call, on_namespace_read);
 }
 
 static const struct admin_route routes[] = {

@@ -129,7 +129,8 @@ static void status_print(const json_t *status, uint64_t age_s, struct rt_buf *ou
 void admin_region_metrics_print(struct admin_call *call, struct rt_buf *out) {
     struct broker_admin *admin = call->admin;
     struct broker_owners *owners = admin->site->owners;
-    if (admin->is_closing || !owners || !broker_peers_lead(broker_owners_peers(owners))) return;
+    if (admin->is_closing || !owners || !broker_peers_is_self_leader(broker_owners_peers(owners)))
+        return;
     status_refresh(admin);
     const struct admin_region *self = admin->region;
     if (json_array_size(json_object_get(self->status, "namespaces")))
@@ -143,7 +144,7 @@ struct status_call {
     struct region_survey_request request;
 };
 
-static void on_status(struct region_survey_request *request, json_t *status, rt_err err) {
+static void on_survey_done(struct region_survey_request *request, json_t *status, rt_err err) {
     struct admin_call *call = &rt_container_of(request, struct status_call, request)->call;
     if (err) return admin_refuse_err(call, err, NULL);
     if (!call->admin->is_closing) status_cache(call->admin, status);
@@ -161,7 +162,7 @@ static void get_status(struct admin_call *call) {
         .site = call->site,
         .authorization = rt_http_header(call->http, "Authorization"),
         .principal = rt_http_header(call->http, "X-Original-Principal"),
-        .done = on_status};
+        .done = on_survey_done};
     call->cancel = status_cancel;
     region_survey_start(&self->request);
 }
@@ -171,28 +172,29 @@ struct share_call {
     struct region_visit visit;
 };
 
-static void on_visited(struct region_visit *visit) {
+static void on_loaded_topics_tallied(struct region_visit *visit) {
     admin_reply_json(&rt_container_of(visit, struct share_call, visit)->call, visit->tally);
 }
 
-static void get_share(struct admin_call *call) {
+static void get_broker_tally(struct admin_call *call) {
     struct region_visit *visit = &rt_container_of(call, struct share_call, call)->visit;
-    *visit = (struct region_visit){.site = call->site, .tally = json_object(), .done = on_visited};
+    *visit = (struct region_visit){
+        .site = call->site, .tally = json_object(), .done = on_loaded_topics_tallied};
     region_visit_start(visit);
 }
 
-static void get_pair(struct admin_call *call) {
+static void get_standby_pair_status(struct admin_call *call) {
     struct broker_admin_guest *pair = call->admin->pair;
     if (pair) return pair->report(pair, admin_take_request(call));
     admin_reply_json(call, json_pack("{s:s}", "role", "unpaired"));
 }
 
 static const struct admin_route routes[] = {
-    {"GET", "/admin/v2/region/pair", ADMIN_SUPERUSER, get_pair,
+    {"GET", "/admin/v2/region/pair", ADMIN_SUPERUSER, get_standby_pair_status,
      .help = "Get the role of this cluster, and how far its standby is behind"},
     {"GET", "/admin/v2/region/status", ADMIN_SUPERUSER, get_status, sizeof(struct status_call),
      "Get what the loss of this region would cost, and what is not protected"},
-    {"GET", REGION_SHARE_PATH, ADMIN_SUPERUSER, get_share, sizeof(struct share_call),
+    {"GET", REGION_SHARE_PATH, ADMIN_SUPERUSER, get_broker_tally, sizeof(struct share_call),
      "Get this broker's share of the status of the region, for another broker"},
 };
 const struct admin_table admin_region_status = ADMIN_TABLE(routes);

@@ -10,15 +10,15 @@ static struct region_stored *stored_of(struct meta_record_op *op) {
     return rt_container_of(op, struct region_stored, op);
 }
 
-static void stored_end(struct region_stored *self) {
+static void stored_topic_end(struct region_stored *self) {
     rt_arena_fini(&self->arena);
     self->done(self);
 }
 
-static void stored_fail(struct region_stored *self) {
+static void stored_topic_fail(struct region_stored *self) {
     region_tally_loss(self->tally, broker_name_namespace(&self->name),
                       (struct region_loss){.is_unknown = true});
-    stored_end(self);
+    stored_topic_end(self);
 }
 
 static rt_err cursor_decode(struct region_stored *self, struct proto_ml_cursor *cursor) {
@@ -48,8 +48,8 @@ static int64_t number_of(const struct proto_ml_cursor *cursor, const char *name,
 
 // Estimates the loss from the cursor's record. A cursor with its own ledger may be ahead of its
 // record.
-static struct region_loss loss_of(const struct region_stored *self,
-                                  const struct proto_ml_cursor *cursor) {
+static struct region_loss cursor_loss_estimate(const struct region_stored *self,
+                                               const struct proto_ml_cursor *cursor) {
     uint64_t now_ms = rt_machine_wall_ns(rt_loop_machine(self->context->loop)) / RT_NS_PER_MS;
     struct region_loss loss = {
         .is_unknown = self->last_entries < 0 ||
@@ -86,7 +86,7 @@ static bool is_replicator(struct rt_bytes name) {
 }
 
 static void replicator_record(struct region_stored *self, const struct proto_ml_cursor *cursor) {
-    const struct region_loss loss = loss_of(self, cursor);
+    const struct region_loss loss = cursor_loss_estimate(self, cursor);
     const struct proto_ml_position left_out = {
         number_of(cursor, REPLICATION_LEFT_OUT ".ledger", -1),
         number_of(cursor, REPLICATION_LEFT_OUT ".entry", -1)};
@@ -99,13 +99,13 @@ static void replicator_record(struct region_stored *self, const struct proto_ml_
         self->left_out = left_out;
 }
 
-static void cursor_next(struct region_stored *self);
+static void next_cursor_read(struct region_stored *self);
 
-static void on_cursor(struct meta_record_op *op, rt_err err) {
+static void on_cursor_record_read(struct meta_record_op *op, rt_err err) {
     struct region_stored *self = stored_of(op);
     struct proto_ml_cursor cursor = {0};
-    if (err == RT_ENOTFOUND) return cursor_next(self);
-    if (err || cursor_decode(self, &cursor)) return stored_fail(self);
+    if (err == RT_ENOTFOUND) return next_cursor_read(self);
+    if (err || cursor_decode(self, &cursor)) return stored_topic_fail(self);
     if (is_replicator(self->cursor)) {
         replicator_record(self, &cursor);
     } else if (!is_replicated(self->cursor, &cursor)) {
@@ -115,12 +115,12 @@ static void on_cursor(struct meta_record_op *op, rt_err err) {
                                        (const char *)self->cursor.data, (int)self->name.full.size,
                                        (const char *)self->name.full.data)));
     }
-    cursor_next(self);
+    next_cursor_read(self);
 }
 
 // Adds the topic's result to the tally. A missing replicator is reported only if the topic has
 // ledgers. An empty topic gets its replicators before its first message.
-static void cursors_end(struct region_stored *self) {
+static void topic_add_to_tally(struct region_stored *self) {
     const struct rt_bytes space = broker_name_namespace(&self->name);
     self->loss.is_unknown |=
         self->has_replicator && broker_position_compare(self->left_out, self->slowest) > 0;
@@ -130,10 +130,10 @@ static void cursors_end(struct region_stored *self) {
                              "no broker has reported this topic; any use of it loads it");
     if (!self->has_replicator && (self->info.ledger_count || self->directory.count))
         gap_add(self, BROKER_GAP_TOPIC, self->name.full);
-    stored_end(self);
+    stored_topic_end(self);
 }
 
-static void cursor_next(struct region_stored *self) {
+static void next_cursor_read(struct region_stored *self) {
     while (self->cursor_count && !self->is_canceled) {
         const struct rt_bytes encoded = self->cursors[--self->cursor_count];
         struct rt_buf name = {0};
@@ -147,65 +147,65 @@ static void cursor_next(struct region_stored *self) {
         const char *path = rt_arena_print(&self->arena, "%s/%.*s", self->path, (int)encoded.size,
                                           (const char *)encoded.data);
         return meta_record_read(self->context->records, &self->op, rt_bytes_of(path), &self->arena,
-                                NULL, on_cursor);
+                                NULL, on_cursor_record_read);
     }
-    if (self->is_canceled) return stored_fail(self);
-    cursors_end(self);
+    if (self->is_canceled) return stored_topic_fail(self);
+    topic_add_to_tally(self);
 }
 
-static void on_cursors(struct meta_record_op *op, rt_err err) {
+static void on_cursors_listed(struct meta_record_op *op, rt_err err) {
     struct region_stored *self = stored_of(op);
-    if (err) return err == RT_ENOTFOUND ? stored_end(self) : stored_fail(self);
+    if (err) return err == RT_ENOTFOUND ? stored_topic_end(self) : stored_topic_fail(self);
     self->cursors = op->names;
     self->cursor_count = op->name_count;
-    cursor_next(self);
+    next_cursor_read(self);
 }
 
 static void cursors_list(struct region_stored *self) {
-    if (self->is_canceled) return stored_fail(self);
+    if (self->is_canceled) return stored_topic_fail(self);
     meta_record_list(self->context->records, &self->op, rt_bytes_of(self->path), &self->arena, NULL,
-                     on_cursors);
+                     on_cursors_listed);
 }
 
 // THE LOG. After a topic was closed, the end of its last ledger may be stored only in that ledger's
 // metadata.
 
-static void on_ledger(struct ledger_store_op *op, rt_err err) {
+static void on_last_ledger_read(struct ledger_store_op *op, rt_err err) {
     struct region_stored *self = rt_container_of(op, struct region_stored, ledger);
     bool is_closed = !err && op->metadata->state == PROTO_LEDGER_CLOSED;
     self->last_entries = is_closed ? op->metadata->last_entry + 1 : -1;
     cursors_list(self);
 }
 
-static void on_topic(struct meta_record_op *op, rt_err err) {
+static void on_topic_record_read(struct meta_record_op *op, rt_err err) {
     struct region_stored *self = stored_of(op);
     struct proto_ml_info *info = &self->info;
     struct broker_log_record record;
-    if (err == RT_ENOTFOUND) return stored_end(self);
+    if (err == RT_ENOTFOUND) return stored_topic_end(self);
     if (err || self->is_canceled || broker_record_decode(op->data, &self->arena, &record))
-        return stored_fail(self);
+        return stored_topic_fail(self);
     *info = record.info;
     self->directory = record.directory;
     for (size_t i = 0; i < info->property_count; i++) {
         if (rt_bytes_equal(info->properties[i].key, RT_BYTES_LITERAL(BROKER_SHADOW_SOURCE)))
-            return stored_end(self);
+            return stored_topic_end(self);
     }
     if (!info->ledger_count) return cursors_list(self);
     const struct proto_ml_ledger *last = &info->ledgers[info->ledger_count - 1];
     self->last_entries = last->entries;
     if (last->entries > 0) return cursors_list(self);
     ledger_store_read(self->context->store, &self->ledger, last->ledger, &self->arena, NULL,
-                      on_ledger);
+                      on_last_ledger_read);
 }
 
 void region_stored_start(struct region_stored *stored) {
     struct rt_buf path = {0};
     rt_buf_print(&path, "/managed-ledgers/");
-    broker_name_managed(&stored->name, &path);
+    broker_name_to_managed_ledger(&stored->name, &path);
     stored->path = rt_arena_text(&stored->arena, rt_buf_bytes(&path));
     rt_buf_fini(&path);
     meta_record_read(stored->context->records, &stored->op, rt_bytes_of(stored->path),
-                     &stored->arena, NULL, on_topic);
+                     &stored->arena, NULL, on_topic_record_read);
 }
 
 void region_stored_cancel(struct region_stored *stored) {

@@ -68,7 +68,7 @@ static void query_end(struct region_survey *self, rt_err err) {
 }
 
 // Ends what is under way.
-static void timer_fire(struct rt_timer *timer) {
+static void on_timeout(struct rt_timer *timer) {
     struct region_survey *self = rt_container_of(timer, struct region_survey, timer);
     meta_record_cancel(&self->op);
     for (size_t i = 0; i < self->request_count; i++) {
@@ -82,15 +82,15 @@ static void timer_fire(struct rt_timer *timer) {
 void region_survey_cancel(struct region_survey_request *request) {
     if (!request->survey) return;
     request->survey->is_canceled = true;
-    timer_fire(&request->survey->timer);
+    on_timeout(&request->survey->timer);
 }
 
 static struct region_survey *survey_of(struct meta_record_op *op) {
     return rt_container_of(op, struct region_survey, op);
 }
 
-static void record_request(struct region_survey *self, bool lists, const char *path,
-                           meta_record_done_fn *done) {
+static void record_read_or_list(struct region_survey *self, bool lists, const char *path,
+                                meta_record_done_fn *done) {
     rt_timer_after(&self->timer, self->is_canceled ? 0 : STEP_MS * RT_NS_PER_MS);
     (lists ? meta_record_list : meta_record_read)(self->context->records, &self->op,
                                                   rt_bytes_of(path), &self->scratch, NULL, done);
@@ -107,13 +107,13 @@ static bool end_if_failed(struct region_survey *self, rt_err err) {
 
 // THE TOPICS of a namespace
 
-static void namespace_next(struct region_survey *self);
+static void next_namespace_survey(struct region_survey *self);
 
-static void worker_done(struct region_survey *self) {
+static void worker_count_down(struct region_survey *self) {
     if (--self->pending) return;
     rt_free(self->loaded.keys);
     region_tally_describe(self->tally, self->space, self->description);
-    namespace_next(self);
+    next_namespace_survey(self);
 }
 
 static bool stored_name_parse(const struct region_survey *self, struct rt_bytes encoded,
@@ -124,14 +124,14 @@ static bool stored_name_parse(const struct region_survey *self, struct rt_bytes 
            region_counts_topic(name);
 }
 
-static void worker_next(struct region_stored *stored) {
+static void worker_start_next_topic(struct region_stored *stored) {
     struct worker *worker = rt_container_of(stored, struct worker, stored);
     struct region_survey *self = worker->survey;
     bool is_late = self->is_canceled || rt_loop_now(self->context->loop) >= self->until_ns;
     worker->is_busy = false;
     while (self->topic_count) {
         *stored = (struct region_stored){
-            .context = self->context, .tally = self->tally, .done = worker_next};
+            .context = self->context, .tally = self->tally, .done = worker_start_next_topic};
         if (!stored_name_parse(self, self->topics[--self->topic_count], &worker->full,
                                &stored->name) ||
             region_loaded_has(&self->loaded, stored->name.full))
@@ -142,10 +142,10 @@ static void worker_next(struct region_stored *stored) {
                           (struct region_loss){.is_unknown = true});
     }
     rt_buf_fini(&worker->full);
-    worker_done(self);
+    worker_count_down(self);
 }
 
-static void on_topics(struct meta_record_op *op, rt_err err) {
+static void on_topics_listed(struct meta_record_op *op, rt_err err) {
     struct region_survey *self = survey_of(op);
     struct rt_buf full = {0};
     struct broker_name name;
@@ -163,20 +163,20 @@ static void on_topics(struct meta_record_op *op, rt_err err) {
     self->pending = WORKERS + 1;
     for (struct worker *worker = self->workers; worker < self->workers + WORKERS; worker++) {
         *worker = (struct worker){.survey = self};
-        worker_next(&worker->stored);
+        worker_start_next_topic(&worker->stored);
     }
-    worker_done(self);
+    worker_count_down(self);
 }
 
 static void topics_list(struct region_survey *self) {
-    record_request(self, true,
-                   rt_arena_print(&self->scratch, "/managed-ledgers/%s/persistent", self->space),
-                   on_topics);
+    record_read_or_list(
+        self, true, rt_arena_print(&self->scratch, "/managed-ledgers/%s/persistent", self->space),
+        on_topics_listed);
 }
 
 // NAMESPACES
 
-static void on_children(struct meta_record_op *op, rt_err err) {
+static void on_children_listed(struct meta_record_op *op, rt_err err) {
     struct region_survey *self = survey_of(op);
     if (end_if_failed(self, err)) return;
     for (size_t i = 0; i < op->name_count; i++) {
@@ -186,16 +186,16 @@ static void on_children(struct meta_record_op *op, rt_err err) {
         if (strcmp(name, "pulsar") != 0)
             json_array_append_new(self->left, rt_json_text(rt_bytes_of(name)));
     }
-    namespace_next(self);
+    next_namespace_survey(self);
 }
 
 static void children_list(struct region_survey *self) {
-    record_request(self, true, rt_arena_print(&self->scratch, POLICIES "%s", self->space),
-                   on_children);
+    record_read_or_list(self, true, rt_arena_print(&self->scratch, POLICIES "%s", self->space),
+                        on_children_listed);
 }
 
 // An empty record is the cluster level in the name of a v1 namespace, so its children are listed.
-static void on_policies(struct meta_record_op *op, rt_err err) {
+static void on_namespace_policies_read(struct meta_record_op *op, rt_err err) {
     struct region_survey *self = survey_of(op);
     if (end_if_failed(self, err)) return;
     if (!op->data.size) return children_list(self);
@@ -205,7 +205,7 @@ static void on_policies(struct meta_record_op *op, rt_err err) {
     topics_list(self);
 }
 
-static void namespace_next(struct region_survey *self) {
+static void next_namespace_survey(struct region_survey *self) {
     size_t count = json_array_size(self->left);
     if (!count) return query_end(self, self->is_canceled ? RT_ECANCELED : RT_OK);
     rt_arena_clear(&self->scratch);
@@ -213,13 +213,13 @@ static void namespace_next(struct region_survey *self) {
                                          json_string_value(json_array_get(self->left, count - 1)));
     json_array_remove(self->left, count - 1);
     if (!strchr(self->space, '/')) return children_list(self);
-    record_request(self, false, rt_arena_print(&self->scratch, POLICIES "%s", self->space),
-                   on_policies);
+    record_read_or_list(self, false, rt_arena_print(&self->scratch, POLICIES "%s", self->space),
+                        on_namespace_policies_read);
 }
 
 // THE CLUSTER
 
-static void on_backup(struct meta_record_op *op, rt_err err) {
+static void on_backup_status_read(struct meta_record_op *op, rt_err err) {
     struct region_survey *self = survey_of(op);
     json_t *record = NULL;
     if (end_if_failed(self, err)) return;
@@ -234,18 +234,18 @@ static void on_backup(struct meta_record_op *op, rt_err err) {
     json_object_set_new(self->status, "gaps", region_tally_gaps(self->tally, ""));
     self->until_ns = rt_loop_now(self->context->loop) + TOPICS_MS * RT_NS_PER_MS;
     self->space = "";
-    record_request(self, true, "/admin/policies", on_children);
+    record_read_or_list(self, true, "/admin/policies", on_children_listed);
 }
 
-static void broker_done(struct region_survey *self) {
+static void broker_count_down(struct region_survey *self) {
     if (--self->pending) return;
     region_tally_merge(self->tally, self->visit.tally);
     json_decref(self->visit.tally);
-    record_request(self, false, BACKUP_STATUS_PATH, on_backup);
+    record_read_or_list(self, false, BACKUP_STATUS_PATH, on_backup_status_read);
 }
 
-static void on_visited(struct region_visit *visit) {
-    broker_done(rt_container_of(visit, struct region_survey, visit));
+static void on_own_topics_tallied(struct region_visit *visit) {
+    broker_count_down(rt_container_of(visit, struct region_survey, visit));
 }
 
 static void silent_broker_add(struct region_survey *self, const char *id) {
@@ -253,7 +253,7 @@ static void silent_broker_add(struct region_survey *self, const char *id) {
                           rt_json_text(rt_bytes_of(id)));
 }
 
-static void on_answer(struct broker_peer_request *request) {
+static void on_broker_tally_reply(struct broker_peer_request *request) {
     struct query *query = rt_container_of(request, struct query, request);
     struct region_survey *self = query->survey;
     json_t *share = NULL;
@@ -264,7 +264,7 @@ static void on_answer(struct broker_peer_request *request) {
     else
         silent_broker_add(self, query->id);
     json_decref(share);
-    broker_done(self);
+    broker_count_down(self);
 }
 
 static void broker_query(struct region_survey *self, const struct broker_peer *peer) {
@@ -276,7 +276,7 @@ static void broker_query(struct region_survey *self, const struct broker_peer *p
     *query = (struct query){.survey = self,
                             .id = rt_arena_optional_text(&self->arena, peer->id),
                             .is_open = true,
-                            .request = {.done = on_answer,
+                            .request = {.done = on_broker_tally_reply,
                                         .method = "GET",
                                         .url = broker_peer_url(client, &urls),
                                         .path = REGION_SHARE_PATH,
@@ -296,11 +296,12 @@ static void brokers_query(struct region_survey *self) {
         if (!broker_peer_is_self(peer) && !peer->is_former) broker_query(self, peer);
     }
     rt_timer_after(&self->timer, BROKERS_MS * RT_NS_PER_MS);
-    self->visit = (struct region_visit){.site = site, .tally = json_object(), .done = on_visited};
+    self->visit =
+        (struct region_visit){.site = site, .tally = json_object(), .done = on_own_topics_tallied};
     region_visit_start(&self->visit);
 }
 
-static void on_clusters(struct meta_record_op *op, rt_err err) {
+static void on_clusters_listed(struct meta_record_op *op, rt_err err) {
     struct region_survey *self = survey_of(op);
     bool has_peer = false;
     if (end_if_failed(self, err)) return;
@@ -322,6 +323,6 @@ void region_survey_start(struct region_survey_request *request) {
     self->status = json_pack("{s:o, s:s?, s:[], s:[]}", "cluster",
                              rt_json_text(rt_bytes_of(request->site->cluster)), "copy",
                              *copy ? copy : NULL, "silentBrokers", "namespaces");
-    rt_timer_init(&self->timer, self->context->loop, timer_fire, "region.survey");
-    record_request(self, true, "/admin/clusters", on_clusters);
+    rt_timer_init(&self->timer, self->context->loop, on_timeout, "region.survey");
+    record_read_or_list(self, true, "/admin/clusters", on_clusters_listed);
 }

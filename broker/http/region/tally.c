@@ -48,7 +48,7 @@ static void example_add(json_t *object, const char *key, json_t *text) {
 
 // ADDING
 
-static void age_raise(json_t *own, uint64_t age_ms) {
+static void max_age_update(json_t *own, uint64_t age_ms) {
     if (age_ms > number_of(own, "ageMs")) field_int(own, "ageMs", age_ms);
 }
 
@@ -58,7 +58,7 @@ void region_tally_loss(json_t *tally, struct rt_bytes space, struct region_loss 
     number_add(own, "messages", loss.messages);
     number_add(own, "estimates", loss.is_estimate);
     number_add(own, "unknown", loss.is_unknown);
-    age_raise(own, loss.age_ms);
+    max_age_update(own, loss.age_ms);
 }
 
 void region_tally_gap(json_t *tally, const struct broker_gap *gap) {
@@ -78,14 +78,14 @@ void region_tally_trouble(json_t *tally, struct rt_bytes space, const char *topi
     rt_buf_fini(&text);
 }
 
-static int64_t key_of(struct rt_bytes topic) {
+static int64_t topic_name_hash(struct rt_bytes topic) {
     return (int64_t)(rt_siphash(0, 0, topic) >> 1);
 }
 
 void region_tally_loaded(json_t *tally, struct rt_bytes space, struct rt_bytes topic) {
     json_t *list =
         member_ensure(namespace_ensure(tally, space), RT_BYTES_LITERAL("loaded"), json_array);
-    json_array_append_new(list, json_integer(key_of(topic)));
+    json_array_append_new(list, json_integer(topic_name_hash(topic)));
 }
 
 static void examples_merge(json_t *own, const json_t *other, const char *key) {
@@ -98,7 +98,7 @@ static void namespace_merge(json_t *own, const json_t *other) {
     static const char *const sums[] = {"replicated", "messages", "estimates", "unknown"};
     for (size_t i = 0; i < sizeof(sums) / sizeof(sums[0]); i++)
         number_add(own, sums[i], number_of(other, sums[i]));
-    age_raise(own, number_of(other, "ageMs"));
+    max_age_update(own, number_of(other, "ageMs"));
     examples_merge(own, other, "heldUp");
     json_array_extend(member_ensure(own, RT_BYTES_LITERAL("loaded"), json_array),
                       json_object_get(other, "loaded"));
@@ -137,7 +137,7 @@ struct region_loaded region_tally_list_loaded(const json_t *tally, const char *s
 }
 
 bool region_loaded_has(const struct region_loaded *loaded, struct rt_bytes topic) {
-    int64_t key = key_of(topic);
+    int64_t key = topic_name_hash(topic);
     return bsearch(&key, loaded->keys, loaded->count, sizeof(key), key_compare) != NULL;
 }
 

@@ -141,7 +141,7 @@ static struct search_bound log_end(const struct broker_ledger_list *spans) {
     return (struct search_bound){.position = {last->ledger, (int64_t)last->entries}};
 }
 
-static void range_end_by(struct search_call *self, struct search_bound end) {
+static void range_end_limit(struct search_call *self, struct search_bound end) {
     struct search_query *query = &self->step.query;
     if (search_bound_compare(end, query->to) < 0) query->to = end;
     self->end = query->to;
@@ -151,7 +151,7 @@ static void log_range_find(struct search_call *self);
 
 // Handles the result of a search by time. If it has skipped unreadable entries, it may have stopped
 // too early. That is acceptable for the range's start, but not for its end.
-static void on_time(struct broker_search *search) {
+static void on_time_search_done(struct broker_search *search) {
     struct search_call *self = rt_container_of(search, struct search_call, by_time);
     if (self->topic.topic->state != BROKER_TOPIC_READY)
         return search_fail(self, "the topic is being closed");
@@ -161,7 +161,7 @@ static void on_time(struct broker_search *search) {
     } else {
         self->seeks_until = false;
         if (!search->err && !search->damaged)
-            range_end_by(self, bound_after(self, search->ordinal - 1));
+            range_end_limit(self, bound_after(self, search->ordinal - 1));
     }
     log_range_find(self);
 }
@@ -171,16 +171,16 @@ static void log_range_find(struct search_call *self) {
     if (self->seeks_since || self->seeks_until) {
         uint64_t time_ms = self->seeks_since ? query->since_ms - CLOCK_MARGIN_MS
                                              : query->until_ms + CLOCK_MARGIN_MS;
-        return broker_search_time(self->topic.topic, &self->by_time, time_ms, on_time);
+        return broker_search_time(self->topic.topic, &self->by_time, time_ms, on_time_search_done);
     }
-    range_end_by(self, log_end(spans_of(self)));
+    range_end_limit(self, log_end(spans_of(self)));
     if (self->is_from_latest) query->from = query->to;
     self->step.walk.low = broker_ordinal_upto(spans_of(self), position_before_range(query)) + 1;
     self->step.walk.high = broker_ordinal_upto(spans_of(self), position_before(query->to)) + 1;
     search_step_start(&self->step);
 }
 
-static void on_offset(struct broker_offset_query *query, rt_err err) {
+static void on_offset_found(struct broker_offset_query *query, rt_err err) {
     struct search_call *self = rt_container_of(query, struct search_call, by_offset);
     if (err) return search_fail(self, rt_err_text(err));
     self->step.query.from = search_bound_behind(query->answer.position);
@@ -192,13 +192,13 @@ static void offset_find(struct search_call *self) {
     self->by_offset = (struct broker_offset_query){.query = {BROKER_OFFSET_TO_POSITION,
                                                              (int64_t)self->step.query.offset_min,
                                                              .reads_uncommitted = true},
-                                                   .done = on_offset};
+                                                   .done = on_offset_found};
     broker_offsets_query(self->topic.topic, &self->by_offset);
 }
 
 static void compacted_range_find(struct search_call *self);
 
-static void on_probe(struct managed_read *read, rt_err err) {
+static void on_compacted_probe_read(struct managed_read *read, rt_err err) {
     struct search_call *self = rt_container_of(read, struct search_call, probe);
     const struct search_query *query = &self->step.query;
     if (err) return search_fail(self, rt_err_text(err));
@@ -227,7 +227,8 @@ static void compacted_range_find(struct search_call *self) {
     }
     uint64_t middle = self->probe_low + (self->probe_high - self->probe_low) / 2;
     self->probe = (struct managed_read){.first = middle, .count_max = 1};
-    broker_compacted_read_at(walk->compacted, &self->probe, (int64_t)middle, on_probe);
+    broker_compacted_read_at(walk->compacted, &self->probe, (int64_t)middle,
+                             on_compacted_probe_read);
 }
 
 // Only the messages that the log no longer has are taken from the compacted ledger.
@@ -238,13 +239,13 @@ static void compacted_search(struct search_call *self) {
     if (compacted) {
         self->step.walk.compacted = broker_compacted_hold(compacted);
         self->probe_high = self->is_from_latest ? 0 : (uint64_t)compacted->count;
-        range_end_by(self, search_bound_behind(compacted->last));
+        range_end_limit(self, search_bound_behind(compacted->last));
     }
-    if (spans_of(self)->count || !compacted) range_end_by(self, bound_after(self, 0));
+    if (spans_of(self)->count || !compacted) range_end_limit(self, bound_after(self, 0));
     compacted_range_find(self);
 }
 
-static void each_search(struct topic_call *call) {
+static void each_topic_search(struct topic_call *call) {
     struct search_call *self = rt_container_of(call, struct search_call, topic);
     struct search_query *query = &self->step.query;
     struct rt_why why = {0};
@@ -315,7 +316,7 @@ static void get_search(struct admin_call *call) {
     self->seeks_offset = !from && admin_query(call, "offset");
     self->seeks_since = !from && query->since_ms > CLOCK_MARGIN_MS;
     self->seeks_until = !admin_query(call, "to") && query->until_ms != UINT64_MAX;
-    topic_run(call, TOPIC_ONE | TOPIC_CURRENT, each_search, messages_decode);
+    topic_run(call, TOPIC_ONE | TOPIC_CURRENT, each_topic_search, messages_decode);
 }
 
 static const struct admin_route routes[] = {

@@ -10,8 +10,8 @@
 enum { MESSAGE_WORK = 128, TURN_WORK = 256 << 10, STEP_WORK = 16 << 20 };
 enum { STEP_MS = 500, FOUND_BYTES_MAX = 512 << 10, BATCH_COUNT_MAX = 1 << 16 };
 
-static void unchecked_record(struct search_step *self, struct proto_ml_position position,
-                             uint64_t count, const char *why) {
+static void unchecked_messages_note(struct search_step *self, struct proto_ml_position position,
+                                    uint64_t count, const char *why) {
     if (!self->unjudged) {
         self->unjudged_at = position;
         self->unjudged_why = why;
@@ -40,7 +40,7 @@ static void entry_finish(struct search_step *self, const struct managed_entry *e
 }
 
 // Returns how many offsets lie between the entry's start and the query's first offset.
-static uint64_t offsets_below(const struct search_step *self) {
+static uint64_t offsets_before_query_start(const struct search_step *self) {
     struct broker_offset_stamp stamp;
     if (!broker_offset_stamp_read(&self->facts.parts, &stamp)) return 0;
     uint64_t first = (uint64_t)stamp.offset;
@@ -54,13 +54,13 @@ static void entry_open(struct search_step *self, const struct managed_entry *ent
     struct rt_bytes bytes = rt_slice_bytes(entry->payload);
     self->work += MESSAGE_WORK;
     if (broker_entry_facts(bytes, &self->facts))
-        return unchecked_record(self, entry->position, 1, "it is damaged");
-    uint64_t below = offsets_below(self);
+        return unchecked_messages_note(self, entry->position, 1, "it is damaged");
+    uint64_t below = offsets_before_query_start(self);
     if (self->facts.is_marker || (below && below >= self->facts.messages)) return;
     self->reached_ms = self->facts.publish_ms;
     if (self->reached_ms < query->since_ms || self->reached_ms >= query->until_ms) return;
     if (broker_entry_messages_read(&self->messages, bytes))
-        return unchecked_record(self, entry->position, 1, "it is damaged");
+        return unchecked_messages_note(self, entry->position, 1, "it is damaged");
     if (messages->is_chunk && !messages->is_last_chunk) return;
     self->work += messages->compression ? messages->plain_size : messages->parts.payload.size;
     // Charges a whole turn for an unreadable batch, because the attempt may have decompressed much
@@ -82,7 +82,7 @@ static void entry_open(struct search_step *self, const struct managed_entry *ent
 
 static void on_chunks_read(struct search_walk *walk, const char *failure);
 
-static void join_begin(struct search_step *self) {
+static void chunk_join_begin(struct search_step *self) {
     const struct search_walk *walk = &self->walk;
     uint64_t first = broker_ledger_list_first(managed_ledger_spans(walk->topic->log)) + 1;
     search_walk_fini(&self->chunk_walk);
@@ -97,7 +97,7 @@ static void join_begin(struct search_step *self) {
 }
 
 // Continues joining the chunks with the next older entry. `entry` is NULL if there is none.
-static void join_continue(struct search_step *self, const struct managed_entry *entry) {
+static void chunk_join_continue(struct search_step *self, const struct managed_entry *entry) {
     if (entry) {
         search_chunks_offer(&self->chunks, rt_slice_bytes(entry->payload));
         search_walk_pop(&self->chunk_walk);
@@ -137,7 +137,7 @@ static void payload_match(struct search_step *self, const struct managed_entry *
     bool hides_metadata = self->messages.form == BROKER_ENTRY_OPAQUE;
     found.fault = payload_read(self, id.index, &found.payload);
     if (found.fault && (query->text.size || (hides_metadata && (query->key.size || query->filter))))
-        return unchecked_record(self, id.position, 1, found.fault);
+        return unchecked_messages_note(self, id.position, 1, found.fault);
     if (!search_payload_matches(query, found.payload)) return;
     found.transaction = transaction_outcome(self, entry);
     self->work += self->messages.parts.metadata.size;
@@ -158,10 +158,10 @@ static void message_match(struct search_step *self, const struct managed_entry *
         verdict = search_metadata_judge(&self->query, message, self->facts.producer, &self->work);
     if (verdict == SEARCH_MATCHES && messages->is_chunk && messages->form == BROKER_ENTRY_SINGLE &&
         !messages->is_encrypted && !self->chunks.is_done)
-        return join_begin(self);
+        return chunk_join_begin(self);
     if (verdict == SEARCH_MATCHES) payload_match(self, entry, id);
     if (verdict == SEARCH_TOO_COSTLY)
-        unchecked_record(self, id.position, 1, "the filter takes too long for it");
+        unchecked_messages_note(self, id.position, 1, "the filter takes too long for it");
     self->searched_messages += !message->is_removed;
     range_narrow(self, id, (struct search_bound){id.position, id.index + 1});
     if (self->query.is_backward)
@@ -230,7 +230,7 @@ static void search_continue(struct rt_task *task) {
         if (may_grow && lacks_memory(self)) return step_end(self, "the broker is short of memory");
         if (!entry && search_walk_left(walk)) return search_walk_read(walk);
         if (self->is_joining)
-            join_continue(self, entry);
+            chunk_join_continue(self, entry);
         else if (entry)
             entry_continue(self, entry);
         buffers_charge(self);
@@ -254,7 +254,7 @@ static void on_entries_read(struct search_walk *walk, const char *failure) {
         const struct broker_ledger_list *spans = managed_ledger_spans(walk->topic->log);
         struct search_bound first = {.position = broker_position_of(spans, walk->lost_first)};
         uint64_t last = walk->lost_first + walk->lost_count - 1;
-        unchecked_record(self, first.position, walk->lost_count, "it is lost or damaged");
+        unchecked_messages_note(self, first.position, walk->lost_count, "it is lost or damaged");
         range_narrow(self, first, search_bound_behind(broker_position_of(spans, last)));
     }
     read_complete(self, walk, failure);

@@ -45,7 +45,7 @@ static void entries_accept(struct search_walk *walk) {
 }
 
 // Skips the entries from the start of the read up to `last`, which are trimmed, lost or damaged.
-static void absent_skip(struct search_walk *walk, uint64_t last) {
+static void absent_entries_skip(struct search_walk *walk, uint64_t last) {
     uint64_t first = walk->read.first, end = last < walk->high ? last + 1 : walk->high;
     uint64_t trimmed = broker_ledger_list_first(managed_ledger_spans(walk->topic->log));
     if (first <= trimmed) {
@@ -61,7 +61,7 @@ static void absent_skip(struct search_walk *walk, uint64_t last) {
     }
 }
 
-static void on_read(struct managed_read *read, rt_err err) {
+static void on_entries_read(struct managed_read *read, rt_err err) {
     struct search_walk *walk = rt_container_of(read, struct search_walk, read);
     const char *failure = NULL;
     if (walk->topic->state != BROKER_TOPIC_READY)
@@ -69,11 +69,11 @@ static void on_read(struct managed_read *read, rt_err err) {
     else if (!err)
         entries_accept(walk);
     else if (err == RT_ENOTFOUND && !walk->compacted && read->gone >= read->first)
-        absent_skip(walk, read->gone);
+        absent_entries_skip(walk, read->gone);
     else if (err == RT_ECORRUPT && walk->window > 1)
         walk->window = 1;
     else if (err == RT_ECORRUPT && !walk->compacted)
-        absent_skip(walk, read->first);
+        absent_entries_skip(walk, read->first);
     else
         failure = read->withheld ? managed_absence_text(read->withheld) : rt_err_text(err);
     walk->done(walk, failure);
@@ -81,7 +81,7 @@ static void on_read(struct managed_read *read, rt_err err) {
 
 // Returns how many entries to read. A backward read stays in one ledger, so that it does not fail
 // because an older one is unavailable.
-static uint64_t read_count(const struct search_walk *walk) {
+static uint64_t next_read_entry_count(const struct search_walk *walk) {
     uint64_t left = search_walk_left(walk), count = left < walk->window ? left : walk->window;
     if (!walk->is_backward || walk->compacted) return count;
     int64_t last = broker_position_of(managed_ledger_spans(walk->topic->log), walk->high - 1).entry;
@@ -91,15 +91,16 @@ static uint64_t read_count(const struct search_walk *walk) {
 void search_walk_read(struct search_walk *walk) {
     assert(search_walk_left(walk) && !walk->unseen);
     if (!walk->window) walk->window = WINDOW_FIRST;
-    uint64_t count = read_count(walk), first = walk->is_backward ? walk->high - count : walk->low;
+    uint64_t count = next_read_entry_count(walk),
+             first = walk->is_backward ? walk->high - count : walk->low;
     managed_read_fini(&walk->read);
     walk->read_bytes = walk->lost_count = 0;
     walk->read = (struct managed_read){
         .first = first, .count_max = (unsigned)count, .size_max = READ_BYTES_MAX};
     if (walk->compacted)
-        broker_compacted_read_at(walk->compacted, &walk->read, (int64_t)first, on_read);
+        broker_compacted_read_at(walk->compacted, &walk->read, (int64_t)first, on_entries_read);
     else
-        managed_ledger_read(walk->topic->log, &walk->read, on_read);
+        managed_ledger_read(walk->topic->log, &walk->read, on_entries_read);
 }
 
 void search_walk_fini(struct search_walk *walk) {

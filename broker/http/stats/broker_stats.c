@@ -48,7 +48,7 @@ static struct totals *totals_of(struct admin_call *call) {
     return &rt_container_of(call, struct totals_call, call)->totals;
 }
 
-static void totals_here(struct admin_call *call) {
+static void loop_totals_add(struct admin_call *call) {
     const struct broker_topic *topic = call->site->topics->items;
     for (; topic; topic = topic->hh.next) totals_add(totals_of(call), topic);
 }
@@ -75,7 +75,7 @@ static void metrics_reply(struct admin_call *call) {
 }
 
 static void get_metrics(struct admin_call *call) {
-    admin_visit_all(call, totals_here, metrics_reply);
+    admin_visit_all(call, loop_totals_add, metrics_reply);
 }
 
 static void load_reply(struct admin_call *call) {
@@ -100,7 +100,7 @@ static void load_reply(struct admin_call *call) {
 }
 
 static void get_load(struct admin_call *call) {
-    admin_visit_all(call, totals_here, load_reply);
+    admin_visit_all(call, loop_totals_add, load_reply);
 }
 
 // STATISTICS OF SINGLE TOPICS
@@ -137,7 +137,7 @@ static int row_compare(const void *a, const void *b) {
 
 // Topics are nested in three levels: namespace, bundle, domain. Returns how many of them a topic
 // shares with the one before it.
-static int levels_shared(const struct listing *self) {
+static int shared_nesting_depth(const struct listing *self) {
     const struct row *row = &self->rows[self->at], *before = row - 1;
     if (self->at == 0 || !rt_bytes_equal(row->space, before->space)) return 0;
     if (row->bundle.low != before->bundle.low) return 1;
@@ -151,7 +151,7 @@ static void key_print(struct rt_buf *out, struct rt_bytes text) {
     json_decref(key);
 }
 
-static void levels_print(struct listing *self, int shared) {
+static void nesting_print(struct listing *self, int shared) {
     const struct row *row = &self->rows[self->at];
     struct rt_buf *out = &self->piece;
     for (int level = 3; self->at && level > shared; level--) rt_buf_print(out, "}");
@@ -173,7 +173,7 @@ static void row_print(struct listing *self) {
                                                 .broker = admin_broker_id(self->call.admin)};
     const struct broker_topic *topic = broker_topic_find(self->call.site->topics, row->full);
     bool is_there = topic && topic->state == BROKER_TOPIC_READY && topic->log;
-    levels_print(self, levels_shared(self));
+    nesting_print(self, shared_nesting_depth(self));
     key_print(&self->piece, row->full);
     stats_print(is_there ? topic_stats_build(topic, &options) : stats_new(&self->arena),
                 &self->piece);
@@ -192,7 +192,7 @@ static void listing_end(struct listing *self) {
         rt_http_reply_abort(request);
 }
 
-static void piece_send(struct admin_call *call) {
+static void reply_chunk_send(struct admin_call *call) {
     struct listing *self = listing_of(call);
     if (self->at == self->count) {
         rt_buf_print(&self->piece, self->count ? "}}}}" : "}");
@@ -210,7 +210,7 @@ static void rows_print(struct admin_call *call) {
         if (shard != call->shard) return admin_visit(call, shard, rows_print);
         row_print(self);
     }
-    admin_visit(call, 0, piece_send);
+    admin_visit(call, 0, reply_chunk_send);
 }
 
 static void listing_run(struct rt_task *task) {
@@ -237,11 +237,11 @@ static void listing_reply(struct listing *self) {
     rt_defer(rt_http_loop(request), &self->task);
 }
 
-static void bundles_next(struct listing *self);
+static void next_namespace_bundles_read(struct listing *self);
 
 // Sets the bundles of all rows of a namespace. If the namespace was deleted meanwhile, it counts as
 // one bundle.
-static void bundles_known(struct admin_call *call, rt_err err) {
+static void on_bundles_read(struct admin_call *call, rt_err err) {
     struct listing *self = listing_of(call);
     struct rt_bytes space = self->rows[self->known].space;
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
@@ -251,12 +251,12 @@ static void bundles_known(struct admin_call *call, rt_err err) {
         row->bundle = (struct broker_range){0, UINT32_MAX};
         if (!err) broker_bundle_of(call->body, broker_bundle_hash(row->full), &row->bundle);
     }
-    bundles_next(self);
+    next_namespace_bundles_read(self);
 }
 
-static void bundles_next(struct listing *self) {
+static void next_namespace_bundles_read(struct listing *self) {
     if (self->known == self->count) return listing_reply(self);
-    admin_bundles_read_of(&self->call, self->rows[self->known].space, bundles_known);
+    admin_bundles_read_of(&self->call, self->rows[self->known].space, on_bundles_read);
 }
 
 static void rows_add(struct admin_call *call) {
@@ -278,18 +278,18 @@ static void rows_add(struct admin_call *call) {
     }
 }
 
-static void rows_known(struct admin_call *call) {
+static void on_rows_collected(struct admin_call *call) {
     struct listing *self = listing_of(call);
     if (self->count) qsort(self->rows, self->count, sizeof(*self->rows), row_compare);
-    bundles_next(self);
+    next_namespace_bundles_read(self);
 }
 
 static void get_topics(struct admin_call *call) {
-    admin_visit_all(call, rows_add, rows_known);
+    admin_visit_all(call, rows_add, on_rows_collected);
 }
 
 // Statistics of a Java VM. Empty lists keep tools working that ask for them.
-static void get_beans(struct admin_call *call) {
+static void get_mbeans(struct admin_call *call) {
     admin_reply_json(call, json_array());
 }
 
@@ -305,7 +305,7 @@ static const struct admin_route routes[] = {
      .help = "Get the metrics of the broker as JSON"},
     {"GET", B "/load-report", ADMIN_SUPERUSER, get_load, .call_size = sizeof(struct totals_call),
      .help = "Get the load report of the broker"},
-    {"GET", B "/mbeans", ADMIN_SUPERUSER, get_beans,
+    {"GET", B "/mbeans", ADMIN_SUPERUSER, get_mbeans,
      .help = "Get the JMX beans; this broker has none"},
     {"GET", B "/allocator-stats/:name", ADMIN_SUPERUSER, get_allocator,
      .help = "Get the statistics of a memory allocator; this broker has none"},

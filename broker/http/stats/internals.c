@@ -101,7 +101,7 @@ static uint64_t ranges_print(const struct broker_ledger_list *spans, const struc
     return count;
 }
 
-static json_t *numbers_json(const struct managed_cursor *cursor) {
+static json_t *cursor_properties_json(const struct managed_cursor *cursor) {
     size_t count = 0;
     const struct proto_ml_number *numbers =
         cursor ? managed_cursor_position_properties(cursor, &count) : NULL;
@@ -140,7 +140,7 @@ static json_t *cursor_json(const struct broker_subscription *subscription, struc
     field_bool(out, "subscriptionHavePendingRead", subscription->is_reading);
     field_bool(out, "subscriptionHavePendingReplayRead",
                subscription->is_reading && subscription->reads == BROKER_READS_AGAIN);
-    json_object_set_new(out, "properties", numbers_json(subscription->cursor));
+    json_object_set_new(out, "properties", cursor_properties_json(subscription->cursor));
     rt_buf_fini(&ranges);
     return out;
 }
@@ -185,7 +185,7 @@ static json_t *position_json(struct proto_ml_position position) {
 }
 
 // Adds the stored position of each cursor of a table.
-static void marks_add(json_t *cursors, const struct broker_subscription *item) {
+static void cursor_positions_add(json_t *cursors, const struct broker_subscription *item) {
     for (; item; item = item->hh.next) {
         const struct broker_ledger_list *spans = managed_ledger_spans(item->topic->log);
         struct managed_cursor_stats stats;
@@ -214,8 +214,8 @@ json_t *topic_info_json(const struct broker_topic *topic) {
     pages_add(out, topic->log);
     if (info->has_terminated)
         json_object_set_new(out, "terminatedPosition", position_json(info->terminated));
-    marks_add(cursors, topic->subscriptions);
-    marks_add(cursors, topic->cursors);
+    cursor_positions_add(cursors, topic->subscriptions);
+    cursor_positions_add(cursors, topic->cursors);
     json_object_set_new(out, "cursors", cursors);
     return out;
 }

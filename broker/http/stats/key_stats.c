@@ -23,8 +23,8 @@ static void slot_add(struct stats_value *list, const struct broker_draining_slot
 }
 
 // Returns the index of the holder's first slot. The slots are sorted by the addresses of holders.
-static size_t first_of(const struct broker_member *holder, const struct broker_draining_slot *slots,
-                       size_t count) {
+static size_t first_slot_index_of(const struct broker_member *holder,
+                                  const struct broker_draining_slot *slots, size_t count) {
     size_t low = 0, high = count;
     while (low < high) {
         size_t middle = low + (high - low) / 2;
@@ -37,9 +37,9 @@ static size_t first_of(const struct broker_member *holder, const struct broker_d
 }
 
 // Adds the draining slots of a consumer.
-static void draining_add(struct stats_value *out, const struct broker_member *member,
-                         const struct broker_draining_slot *slots, size_t count) {
-    const size_t first = first_of(member, slots, count);
+static void draining_hashes_add(struct stats_value *out, const struct broker_member *member,
+                                const struct broker_draining_slot *slots, size_t count) {
+    const size_t first = first_slot_index_of(member, slots, count);
     size_t end = first;
     uint64_t unacked = 0;
     for (; end < count && slots[end].holder == member; end++) unacked += slots[end].unacked;
@@ -57,14 +57,14 @@ void key_stats_add(struct stats_value *out, const struct stats_value *consumers,
     uint64_t cleared = 0, unacked = 0;
     struct stats_value *one = consumers->first;
     if (subscription->type != BROKER_SUB_KEY_SHARED) return;
-    size_t count = broker_key_stats_draining(keys, &slots);
+    size_t count = broker_key_stats_draining_slots(keys, &slots);
     for (size_t j = 0; j < count; j++) unacked += slots[j].unacked;
     rt_list_each (node, &subscription->consumers) {
         const struct broker_member *member =
             &rt_container_of(node, struct broker_consumer, link)->member;
         cleared += member->drained;
         if (!one) continue;
-        draining_add(one, member, slots, count);
+        draining_hashes_add(one, member, slots, count);
         ranges_add(one, keys, member);
         one = one->next;
     }

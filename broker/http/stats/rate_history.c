@@ -33,7 +33,7 @@ json_t *rate_history_json(const struct trend_sample *samples, size_t count,
     return list;
 }
 
-static void samples_lack_mark(struct broker_topic *topic, void *context) {
+static void missing_samples_note(struct broker_topic *topic, void *context) {
     (void)topic;
     history_of(context)->lacks_samples = true;
 }
@@ -45,7 +45,7 @@ static void loop_samples_add(struct admin_call *call) {
     struct broker_topics *topics = call->site->topics;
     if (broker_trends_read(topics, self->scope, self->name, self->samples, self->count)) return;
     if (self->scope == TREND_OF_TOPIC)
-        broker_topics_visit_partitions(topics, self->name, samples_lack_mark, call);
+        broker_topics_visit_partitions(topics, self->name, missing_samples_note, call);
     else
         self->lacks_samples = true;
 }
@@ -73,16 +73,16 @@ static void history_begin(struct admin_call *call, enum trend_scope scope, struc
     admin_visit_all(call, loop_samples_add, history_reply);
 }
 
-static void get_of_broker(struct admin_call *call) {
+static void get_broker_history(struct admin_call *call) {
     history_begin(call, TREND_OF_LOOP, RT_BYTES_LITERAL(""));
 }
 
-static void get_of_namespace(struct admin_call *call) {
+static void get_namespace_history(struct admin_call *call) {
     const char *name = admin_namespace(call);
     history_begin(call, TREND_OF_NAMESPACE, rt_bytes_of(name));
 }
 
-static void get_of_topic(struct admin_call *call) {
+static void get_topic_history(struct admin_call *call) {
     struct broker_name name;
     if (!admin_topic_require(call, &name)) return;
     if (name.partition >= 0)
@@ -91,13 +91,13 @@ static void get_of_topic(struct admin_call *call) {
 }
 
 static const struct admin_route routes[] = {
-    {"GET", "/admin/v2/broker-stats/rate-history", ADMIN_MONITOR, get_of_broker,
+    {"GET", "/admin/v2/broker-stats/rate-history", ADMIN_MONITOR, get_broker_history,
      sizeof(struct history_call), "Get the last hour of rates and backlog of a broker"},
     {"GET", "/admin/v2/namespaces/:tenant/:namespace/rateHistory", ADMIN_GET_TOPICS,
-     get_of_namespace, sizeof(struct history_call),
+     get_namespace_history, sizeof(struct history_call),
      "Get the last hour of rates and backlog of a namespace on a broker"},
     {"GET", "/admin/v2/:domain/:tenant/:namespace/:topic/rateHistory", ADMIN_GET_STATS,
-     get_of_topic, sizeof(struct history_call),
+     get_topic_history, sizeof(struct history_call),
      "Get the last hour of rates and backlog of a topic on a broker"},
 };
 const struct admin_table admin_rate_history = ADMIN_TABLE(routes);

@@ -8,7 +8,7 @@
 
 // Returns the source cluster of a replicator, whose name is pulsar.repl.<source>--><this cluster>
 // or, for old ones, pulsar.repl.<source>.
-static struct rt_bytes source_of(const struct broker_producer *producer) {
+static struct rt_bytes source_cluster_of(const struct broker_producer *producer) {
     static const char prefix[] = REPLICATION_CURSOR_PREFIX, arrow[] = "-->";
     struct rt_bytes name = producer->name;
     if (!producer->is_replicator || !rt_bytes_starts_with(name, rt_bytes_of(prefix)))
@@ -23,7 +23,7 @@ const struct broker_producer *replication_inbound(const struct broker_topic *top
     rt_list_each (node, &topic->producers) {
         const struct broker_producer *producer =
             rt_container_of(node, struct broker_producer, link);
-        if (rt_bytes_equal(source_of(producer), rt_bytes_of(cluster))) return producer;
+        if (rt_bytes_equal(source_cluster_of(producer), rt_bytes_of(cluster))) return producer;
     }
     return NULL;
 }
@@ -77,7 +77,7 @@ json_t *replication_stats_json(const struct broker_topic *topic, struct rt_arena
     rt_list_each (node, &topic->producers) {  // clusters that only send to this one
         const struct broker_producer *producer =
             rt_container_of(node, struct broker_producer, link);
-        struct rt_bytes source = source_of(producer);
+        struct rt_bytes source = source_cluster_of(producer);
         const char *cluster = rt_arena_text(arena, source);
         if (!source.size || json_object_get(all, cluster)) continue;
         json_t *out = json_object();

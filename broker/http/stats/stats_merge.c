@@ -51,7 +51,7 @@ static void index_add(struct stats_sum *sum, struct slot added) {
 }
 
 // Returns the name of a producer or consumer, or NULL. It identifies one client across partitions.
-static const struct rt_bytes *party_name(const struct stats_value *item) {
+static const struct rt_bytes *producer_or_consumer_name(const struct stats_value *item) {
     if (item->kind != STATS_OBJECT) return NULL;
     stats_each (member, item) {
         if (member->kind == STATS_TEXT &&
@@ -65,8 +65,8 @@ static void item_index(struct stats_sum *sum, const struct stats_value *parent,
                        struct stats_value *item) {
     if (item->key)
         index_add(sum, (struct slot){parent, rt_bytes_of(item->key), item});
-    else if (party_name(item))
-        index_add(sum, (struct slot){parent, *party_name(item), item});
+    else if (producer_or_consumer_name(item))
+        index_add(sum, (struct slot){parent, *producer_or_consumer_name(item), item});
 }
 
 static struct stats_value *item_find(struct stats_sum *sum, struct stats_value *parent,
@@ -88,7 +88,7 @@ static bool ends_with_any_case(const char *text, const char *end) {
 }
 
 // For timestamps, limits and ids the sum has no meaning, so the greatest value is kept.
-static uint8_t rule_of(const char *key) {
+static uint8_t merge_rule_of(const char *key) {
     if (ends_with_any_case(key, "timestamp") || strstr(key, "Limit") ||
         ends_with_any_case(key, "Id") || ends_with_any_case(key, "Permits") ||
         strcmp(key, "oldestBacklogMessageAgeSeconds") == 0)
@@ -112,7 +112,7 @@ static void number_add(struct stats_value *into, const struct stats_value *from)
         return;
     }
     const int64_t x = into->integer, y = from->integer;
-    if (into->rule == RULE_UNKNOWN) into->rule = rule_of(into->key);
+    if (into->rule == RULE_UNKNOWN) into->rule = merge_rule_of(into->key);
     if (into->rule == RULE_GREATEST)
         into->integer = x > y ? x : y;
     else if (into->rule == RULE_EARLIEST)  // 0: not known
@@ -155,7 +155,7 @@ static void list_merge(struct stats_sum *sum, struct stats_value *into,
                        const struct stats_value *from) {
     if (!from->first || from->first->kind != STATS_OBJECT) return;
     stats_each (item, from) {
-        const struct rt_bytes *name = party_name(item);
+        const struct rt_bytes *name = producer_or_consumer_name(item);
         struct stats_value *same = name ? item_find(sum, into, *name) : NULL;
         if (same)
             object_merge(sum, same, item);
@@ -213,14 +213,14 @@ static void average_set(struct stats_value *object) {
 }
 
 // Skips offsetJumps: offsets are per partition.
-static bool is_of_topic(void *context, const char *key) {
+static bool applies_to_whole_topic(void *context, const char *key) {
     (void)context;
     return strcmp(key, "offsetJumps") != 0;
 }
 
 struct stats_value *stats_sum_finish(struct stats_sum *sum) {
     const struct stats_value *publishers = stats_find(sum->root, "publishers");
-    stats_filter(sum->root, is_of_topic, NULL);
+    stats_filter(sum->root, applies_to_whole_topic, NULL);
     average_set(sum->root);
     if (!publishers || publishers->kind != STATS_ARRAY) return sum->root;
     stats_each (publisher, publishers) {

@@ -41,12 +41,12 @@ struct stats_value *stats_add_named(struct stats_value *object, const char *name
     return object->last;
 }
 
-static int64_t limited(uint64_t count) {
+static int64_t clamp_to_int64(uint64_t count) {
     return count > INT64_MAX ? INT64_MAX : (int64_t)count;
 }
 
 void stats_count(struct stats_value *parent, const char *key, uint64_t value) {
-    stats_integer(parent, key, limited(value));
+    stats_integer(parent, key, clamp_to_int64(value));
 }
 
 void stats_integer(struct stats_value *parent, const char *key, int64_t value) {
@@ -115,7 +115,7 @@ void stats_count_set(struct stats_value *object, const char *key, uint64_t value
     struct stats_value *member = stats_find(object, key);
     if (!member) return stats_count(object, key, value);
     member->kind = STATS_INTEGER;
-    member->integer = limited(value);
+    member->integer = clamp_to_int64(value);
 }
 
 void stats_join(struct stats_value *object, const struct stats_value *other) {

@@ -19,13 +19,15 @@ static struct topic_stats_options options_of(struct admin_call *call) {
 }
 
 // Returns `answer`, after removing from its `member` the subscriptions that the client may not see.
-static json_t *hidden_remove(const struct topic_call *self, json_t *answer, const char *member) {
+static json_t *hidden_subscriptions_remove(const struct topic_call *self, json_t *answer,
+                                           const char *member) {
     admin_subscriptions_filter(&self->call, &self->topic->name, json_object_get(answer, member));
     return answer;
 }
 
 static json_t *internals_of(const struct topic_call *self) {
-    return hidden_remove(self, topic_internals_json(self->topic, self->call.arena), "cursors");
+    return hidden_subscriptions_remove(self, topic_internals_json(self->topic, self->call.arena),
+                                       "cursors");
 }
 
 // SIZE. The answer's size is estimated first, because statistics are built in one turn, and clients
@@ -33,7 +35,7 @@ static json_t *internals_of(const struct topic_call *self) {
 
 enum { PARTY_VALUES = 20, SUBSCRIPTION_VALUES = 40, BYTES_PER_VALUE = 32 };
 
-static size_t party_value_count(const struct broker_party *party, struct rt_bytes name) {
+static size_t client_stats_value_count(const struct broker_party *party, struct rt_bytes name) {
     struct rt_reader r = rt_reader_over(rt_buf_bytes(&party->metadata));
     struct proto_pulsar_property pair;
     size_t values = PARTY_VALUES + (name.size + party->metadata.size) / BYTES_PER_VALUE;
@@ -54,7 +56,7 @@ static size_t subscription_value_count(const struct broker_subscription *subscri
         const struct broker_consumer *consumer =
             rt_container_of(node, struct broker_consumer, link);
         if (values <= RT_JSON_VALUES_MAX)
-            values += party_value_count(&consumer->party, consumer->name);
+            values += client_stats_value_count(&consumer->party, consumer->name);
     }
     return values;
 }
@@ -66,7 +68,7 @@ static bool stats_are_too_large(const struct broker_topic *topic,
         const struct broker_producer *producer =
             rt_container_of(node, struct broker_producer, link);
         if (!options->without_publishers && values <= RT_JSON_VALUES_MAX)
-            values += party_value_count(&producer->party, producer->name);
+            values += client_stats_value_count(&producer->party, producer->name);
     }
     for (const struct broker_subscription *item = topic->subscriptions;
          item && values <= RT_JSON_VALUES_MAX; item = item->hh.next)
@@ -95,9 +97,9 @@ static struct stats_call *stats_of(struct topic_call *self) {
     return rt_container_of(self, struct stats_call, topic);
 }
 
-static void ages_next(struct stats_call *own);
+static void next_backlog_age_find(struct stats_call *own);
 
-static void ages_end(struct stats_call *own) {
+static void backlog_ages_finish(struct stats_call *own) {
     uint64_t now_ms = broker_stats_now_ms(own->topic.topic->topics), earliest = own->earliest_ms;
     if (earliest) {
         stats_text(own->stats, "oldestBacklogMessageSubscriptionName", rt_bytes_of(own->oldest));
@@ -109,7 +111,7 @@ static void ages_end(struct stats_call *own) {
 }
 
 // Sets the age of `subscription`, and goes on to the next one. 0: not known.
-static void age_record(struct stats_call *own, uint64_t time_ms) {
+static void backlog_age_record(struct stats_call *own, uint64_t time_ms) {
     if (time_ms) stats_count_set(own->subscription, "earliestMsgPublishTimeInBacklog", time_ms);
     if (time_ms && (!own->earliest_ms || time_ms <= own->earliest_ms)) {
         own->earliest_ms = time_ms;
@@ -118,13 +120,13 @@ static void age_record(struct stats_call *own, uint64_t time_ms) {
     own->subscription = own->subscription->next;
 }
 
-static void on_age(struct broker_search *search) {
+static void on_oldest_message_read(struct broker_search *search) {
     struct stats_call *own = rt_container_of(search, struct stats_call, search);
-    age_record(own, search->time_ms);
-    ages_next(own);
+    backlog_age_record(own, search->time_ms);
+    next_backlog_age_find(own);
 }
 
-static void ages_next(struct stats_call *own) {
+static void next_backlog_age_find(struct stats_call *own) {
     struct broker_topic *topic = own->topic.topic;
     uint64_t last = broker_ledger_list_last(managed_ledger_spans(topic->log));
     const bool is_precise = admin_query_is_true(&own->topic.call, "getPreciseBacklog", false);
@@ -135,10 +137,11 @@ static void ages_next(struct stats_call *own) {
             subscription && subscription->cursor ? broker_subscription_acks(subscription) : NULL;
         uint64_t ordinal = acks ? broker_acks_next_open(acks, acks->done + 1) : last + 1;
         if (ordinal <= last && (is_precise || !managed_ledger_reads_tiered(topic->log, ordinal)))
-            return broker_search_entry(topic, &own->search, ordinal, on_age);
-        age_record(own, ordinal <= last ? managed_ledger_time_estimate(topic->log, ordinal) : 0);
+            return broker_search_entry(topic, &own->search, ordinal, on_oldest_message_read);
+        backlog_age_record(own,
+                           ordinal <= last ? managed_ledger_time_estimate(topic->log, ordinal) : 0);
     }
-    ages_end(own);
+    backlog_ages_finish(own);
 }
 
 static void stats_query_read(struct admin_call *call) {
@@ -168,7 +171,7 @@ static void stats_gather(struct topic_call *self, topic_step *done) {
     if (!self->topic->name.is_persistent || !own->wants_ages) return done(self);
     own->done = done;
     own->subscription = subscriptions->first;
-    ages_next(own);
+    next_backlog_age_find(own);
 }
 
 static void stats_reply(struct topic_call *self) {
@@ -178,13 +181,13 @@ static void stats_reply(struct topic_call *self) {
     rt_buf_fini(&text);
 }
 
-static void each_stats(struct topic_call *self) {
+static void each_topic_get_stats(struct topic_call *self) {
     stats_gather(self, topic_next);
 }
 
 static void get_stats(struct admin_call *call) {
     stats_query_read(call);
-    topic_run(call, TOPIC_ITSELF | TOPIC_NON_PERSISTENT, each_stats, stats_reply);
+    topic_run(call, TOPIC_ITSELF | TOPIC_NON_PERSISTENT, each_topic_get_stats, stats_reply);
 }
 
 static void internals_result_set(struct topic_call *self, json_t *internals) {
@@ -192,7 +195,7 @@ static void internals_result_set(struct topic_call *self, json_t *internals) {
     topic_next(self);
 }
 
-static void each_internals(struct topic_call *self) {
+static void each_topic_get_internals(struct topic_call *self) {
     json_t *internals = internals_of(self);
     if (self->topic->name.is_persistent && admin_query_is_true(&self->call, "metadata", false))
         return topic_ledgers_read(self, internals, internals_result_set);
@@ -200,21 +203,22 @@ static void each_internals(struct topic_call *self) {
 }
 
 static void get_internals(struct admin_call *call) {
-    topic_run(call, TOPIC_ITSELF | TOPIC_NON_PERSISTENT, each_internals, topic_reply_result);
+    topic_run(call, TOPIC_ITSELF | TOPIC_NON_PERSISTENT, each_topic_get_internals,
+              topic_reply_result);
 }
 
-static void each_info(struct topic_call *self) {
-    self->call.result = hidden_remove(self, topic_info_json(self->topic), "cursors");
+static void each_topic_get_info(struct topic_call *self) {
+    self->call.result = hidden_subscriptions_remove(self, topic_info_json(self->topic), "cursors");
     topic_next(self);
 }
 
 static void get_info(struct admin_call *call) {
-    topic_run(call, TOPIC_ITSELF, each_info, topic_reply_result);
+    topic_run(call, TOPIC_ITSELF, each_topic_get_info, topic_reply_result);
 }
 
 // PARTITIONED TOPICS: the record, the sum over all partitions, and each partition
 
-static void part_add(struct topic_call *self, const struct stats_value *part) {
+static void partition_stats_add(struct topic_call *self, const struct stats_value *part) {
     const struct stats_call *own = stats_of(self);
     struct rt_arena *arena = self->call.arena;
     struct rt_buf text = {0};
@@ -226,12 +230,12 @@ static void part_add(struct topic_call *self, const struct stats_value *part) {
     rt_buf_fini(&text);
 }
 
-static void part_collect(struct topic_call *self, struct topic_call *branch) {
-    if (stats_of(branch)->stats) return part_add(self, stats_of(branch)->stats);
+static void partition_stats_collect(struct topic_call *self, struct topic_call *branch) {
+    if (stats_of(branch)->stats) return partition_stats_add(self, stats_of(branch)->stats);
     if (!json_is_object(branch->call.result)) return;
     struct stats_value *forwarded = stats_new(branch->call.arena);
     stats_import_members(forwarded, branch->call.result);
-    part_add(self, forwarded);
+    partition_stats_add(self, forwarded);
 }
 
 static void partitions_reply(struct topic_call *self) {
@@ -245,7 +249,7 @@ static void partitions_reply(struct topic_call *self) {
     stats_reply(self);
 }
 
-static void each_partition_internals(struct topic_call *self) {
+static void each_partition_get_internals(struct topic_call *self) {
     topic_next_with(self, internals_of(self));
 }
 
@@ -277,13 +281,13 @@ static void stats_begin(struct admin_call *call, rt_err err) {
     stats_query_read(call);
     own->sum = stats_sum_new(call->arena, rt_random_u64(rt_loop_random(call->site->topics->loop)));
     own->parts = stats_new(call->arena);
-    own->topic.collect = part_collect;
-    partitions_begin(call, err, each_stats, partitions_reply);
+    own->topic.collect = partition_stats_collect;
+    partitions_begin(call, err, each_topic_get_stats, partitions_reply);
 }
 
 static void internals_begin(struct admin_call *call, rt_err err) {
     topic_call_of(call)->merge = internals_merge;
-    partitions_begin(call, err, each_partition_internals, topic_reply_result);
+    partitions_begin(call, err, each_partition_get_internals, topic_reply_result);
 }
 
 static void get_partitioned_stats(struct admin_call *call) {

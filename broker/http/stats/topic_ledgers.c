@@ -21,7 +21,7 @@ struct reading {
     struct meta_record_op mark;
 };
 
-static void ledger_next(struct reading *self);
+static void next_ledger_read(struct reading *self);
 
 static struct broker_storage *storage_of(const struct reading *self) {
     return self->call->topic->topics->storage;
@@ -102,17 +102,17 @@ static void reading_end(struct reading *self) {
     self->done(self->call, self->internals);
 }
 
-static void on_mark(struct meta_record_op *op, rt_err err) {
+static void on_underreplication_checked(struct meta_record_op *op, rt_err err) {
     struct reading *self = rt_container_of(op, struct reading, mark);
     if (!err) field_bool(self->ledger, "underReplicated", true);
-    ledger_next(self);
+    next_ledger_read(self);
 }
 
-static void on_metadata(struct ledger_store_op *op, rt_err err) {
+static void on_ledger_metadata_read(struct ledger_store_op *op, rt_err err) {
     struct reading *self = rt_container_of(op, struct reading, op);
     char path[PROTO_UNDERREPLICATED_PATH_SIZE];
     struct rt_buf text = {0};
-    if (err) return ledger_next(self);
+    if (err) return next_ledger_read(self);
     metadata_print(op->metadata, &text);
     field_text(self->ledger, "metadata", rt_buf_bytes(&text));
     json_object_set_new(self->ledger, "ensembles", ensembles_json(op->metadata));
@@ -121,17 +121,17 @@ static void on_metadata(struct ledger_store_op *op, rt_err err) {
     rt_buf_clear(&text);
     rt_buf_print(&text, "%s%s", broker_config_ledgers(self->call->call.site->config), path);
     meta_record_read(storage_of(self)->access.records, &self->mark, rt_buf_bytes(&text),
-                     &self->arena, NULL, on_mark);
+                     &self->arena, NULL, on_underreplication_checked);
     rt_buf_fini(&text);
 }
 
-static void ledger_next(struct reading *self) {
+static void next_ledger_read(struct reading *self) {
     rt_arena_clear(&self->arena);
     self->ledger = json_array_get(json_object_get(self->internals, "ledgers"), self->at++);
     if (!self->ledger || self->is_late) return reading_end(self);
     ledger_store_read(storage_of(self)->access.store, &self->op,
                       json_integer_value(json_object_get(self->ledger, "ledgerId")), &self->arena,
-                      NULL, on_metadata);
+                      NULL, on_ledger_metadata_read);
 }
 
 static void on_timeout(struct rt_timer *timer) {
@@ -150,5 +150,5 @@ void topic_ledgers_read(struct topic_call *call, json_t *internals,
     self->internals = internals;
     rt_timer_init(&self->timeout, call->topic->loop, on_timeout, "admin.topic_ledgers");
     rt_timer_after(&self->timeout, TIMEOUT_MS * RT_NS_PER_MS);
-    ledger_next(self);
+    next_ledger_read(self);
 }

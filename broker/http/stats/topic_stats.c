@@ -38,25 +38,25 @@ static double ratio(double a, double b) {
     return b > 0 ? a / b : 0;
 }
 
-static void rates_in(const struct view *view, struct stats_value *out,
-                     const struct broker_traffic *in) {
+static void inbound_rates_add(const struct view *view, struct stats_value *out,
+                              const struct broker_traffic *in) {
     double messages = rate_of(view, in, &in->messages), bytes = rate_of(view, in, &in->bytes);
     stats_real(out, "msgRateIn", messages);
     stats_real(out, "msgThroughputIn", bytes);
     stats_real(out, "averageMsgSize", ratio(bytes, messages));
 }
 
-static void rates_out(const struct view *view, struct stats_value *out,
-                      const struct broker_traffic *traffic) {
+static void outbound_rates_add(const struct view *view, struct stats_value *out,
+                               const struct broker_traffic *traffic) {
     stats_real(out, "msgRateOut", rate_of(view, traffic, &traffic->messages));
     stats_real(out, "msgThroughputOut", rate_of(view, traffic, &traffic->bytes));
     stats_count(out, "bytesOutCounter", traffic->bytes.count);
     stats_count(out, "msgOutCounter", traffic->messages.count);
 }
 
-static void rates_shared(const struct view *view, struct stats_value *out,
-                         const struct broker_traffic *traffic) {
-    rates_out(view, out, traffic);
+static void consumption_rates_add(const struct view *view, struct stats_value *out,
+                                  const struct broker_traffic *traffic) {
+    outbound_rates_add(view, out, traffic);
     stats_real(out, "msgRateRedeliver", rate_of(view, traffic, &traffic->redelivered));
     stats_real(out, "messageAckRate", rate_of(view, traffic, &traffic->acked));
     stats_real(out, "chunkedMessageRate", rate_of(view, traffic, &traffic->chunks));
@@ -74,8 +74,8 @@ static void properties_add(struct stats_value *out, const char *key, json_t *pro
     json_decref(properties);
 }
 
-static void party(const struct view *view, struct stats_value *out,
-                  const struct broker_party *party, uint64_t began_ms) {
+static void client_details_add(const struct view *view, struct stats_value *out,
+                               const struct broker_party *party, uint64_t began_ms) {
     json_t *metadata = NULL;
     struct rt_reader r = rt_reader_over(rt_buf_bytes(&party->metadata));
     struct proto_pulsar_property pair;
@@ -92,23 +92,23 @@ static const char *const access_names[] = {[BROKER_ACCESS_SHARED] = "Shared",
                                            [BROKER_ACCESS_EXCLUSIVE_WITH_FENCING] =
                                                "ExclusiveWithFencing"};
 
-static void publisher(const struct view *view, struct stats_value *out,
-                      const struct broker_producer *producer) {
+static void publisher_stats_add(const struct view *view, struct stats_value *out,
+                                const struct broker_producer *producer) {
     stats_text(out, "accessMode", rt_bytes_of(access_names[producer->access]));
-    rates_in(view, out, broker_passed(producer->in));
+    inbound_rates_add(view, out, broker_passed(producer->in));
     stats_real(out, "chunkedMessageRate", BROKER_RATE(producer->in, chunks, view->now_ns));
     stats_count(out, "producerId", producer->party.id);
     stats_bool(out, "supportsPartialProducer", false);
     stats_text(out, "producerName", producer->name);
-    party(view, out, &producer->party, producer->began_ms);
+    client_details_add(view, out, &producer->party, producer->began_ms);
 }
 
-static void consumer_stats(const struct view *view, struct stats_value *out,
-                           const struct broker_consumer *consumer) {
+static void consumer_stats_add(const struct view *view, struct stats_value *out,
+                               const struct broker_consumer *consumer) {
     const struct broker_traffic *traffic = broker_passed(consumer->out);
     uint64_t entries = traffic->entries ? traffic->entries : 1;
     const struct broker_times *times = &consumer->times;
-    rates_shared(view, out, traffic);
+    consumption_rates_add(view, out, traffic);
     stats_text(out, "consumerName", consumer->name);
     stats_integer(out, "availablePermits", consumer->permits);
     bool is_alone = consumer->subscription->consumer_count == 1;
@@ -121,7 +121,7 @@ static void consumer_stats(const struct view *view, struct stats_value *out,
     stats_count(out, "lastConsumedFlowTimestamp", times->flow);
     stats_count(out, "firstMessagesSentTimestamp", times->first_sent);
     stats_count(out, "firstConsumedFlowTimestamp", times->first_flow);
-    party(view, out, &consumer->party, times->began);
+    client_details_add(view, out, &consumer->party, times->began);
 }
 
 // SUBSCRIPTIONS
@@ -138,7 +138,7 @@ static size_t position_size(struct proto_ml_position position) {
 
 // Returns the number of acknowledged ranges. Adds their size in the cursor's record, as Pulsar's
 // MessageRanges, to `bytes`.
-static size_t holes_of(const struct broker_subscription *subscription, uint64_t *bytes) {
+static size_t acked_range_count(const struct broker_subscription *subscription, uint64_t *bytes) {
     const struct broker_ledger_list *spans = managed_ledger_spans(subscription->topic->log);
     const struct broker_acks *acks = broker_subscription_acks(subscription);
     uint64_t last = broker_ledger_list_last(spans);
@@ -167,7 +167,7 @@ static void backlog(struct view *view, struct stats_value *out,
                     const struct broker_subscription *subscription) {
     uint64_t entries = broker_subscription_backlog(subscription);
     uint64_t delayed = topic_stats_delayed(subscription), bytes = 0;
-    uint64_t holes = holes_of(subscription, &bytes);
+    uint64_t holes = acked_range_count(subscription, &bytes);
     stats_count(out, "msgBacklog", entries);
     const enum broker_audience audience = broker_audience_of(subscription);
     if (broker_audience_leases(audience) || audience == BROKER_AUDIENCE_MQTT_GROUP ||
@@ -192,7 +192,7 @@ static void backlog(struct view *view, struct stats_value *out,
     view->hole_bytes += bytes;
 }
 
-static void subscription_times(struct stats_value *out, const struct broker_times *times) {
+static void subscription_times_add(struct stats_value *out, const struct broker_times *times) {
     stats_count(out, "lastExpireTimestamp", times->expired);
     stats_count(out, "lastConsumedFlowTimestamp", times->flow);
     stats_count(out, "lastConsumedTimestamp", times->sent);
@@ -211,8 +211,8 @@ static bool is_replicated(const struct managed_cursor *cursor) {
     return false;
 }
 
-static void kind(const struct view *view, struct stats_value *out,
-                 const struct broker_subscription *subscription) {
+static void subscription_attributes_add(const struct view *view, struct stats_value *out,
+                                        const struct broker_subscription *subscription) {
     const struct managed_cursor *cursor = subscription->cursor;
     bool was_used = subscription->times.flow || subscription->consumer_count;
     const char *type = broker_subscription_type_name(subscription->type);
@@ -233,7 +233,7 @@ static void kind(const struct view *view, struct stats_value *out,
                           ? "rocketmqOffset"
                           : "kafkaOffset",
                       broker_mirror_state(subscription).offset);
-    if (queue_holds_letters(subscription)) stats_bool(out, "holdsDeadLetters", true);
+    if (queue_holds_dead_letters(subscription)) stats_bool(out, "holdsDeadLetters", true);
     stats_bool(out, "durable", cursor != NULL);
     stats_bool(out, "isDurable", cursor != NULL);
     stats_bool(out, "replicated", is_replicated(cursor));
@@ -244,8 +244,8 @@ static void kind(const struct view *view, struct stats_value *out,
                    rt_bytes_of(subscription->keys.is_sticky ? "STICKY" : "AUTO_SPLIT"));
 }
 
-static void queue_stats(struct stats_value *out, const struct broker_topic *topic,
-                        const struct broker_subscription *subscription) {
+static void queue_stats_add(struct stats_value *out, const struct broker_topic *topic,
+                            const struct broker_subscription *subscription) {
 #define STAT_MEMBER(name, owner, type, member, ...) member,
     static const char *const members[] = {BROKER_STATS(STAT_MEMBER)};
     struct broker_feature_stats stats;
@@ -255,8 +255,8 @@ static void queue_stats(struct stats_value *out, const struct broker_topic *topi
     }
 }
 
-static void priority_backlog(struct stats_value *out,
-                             const struct broker_subscription *subscription) {
+static void priority_backlog_add(struct stats_value *out,
+                                 const struct broker_subscription *subscription) {
     struct broker_priority_backlog backlog;
     char name[16];
     if (!broker_priorities_backlog(subscription, &backlog)) return;
@@ -268,22 +268,22 @@ static void priority_backlog(struct stats_value *out,
     if (backlog.unknown) stats_count(levels, "unknown", backlog.unknown);
 }
 
-static void subscription_stats(struct view *view, struct stats_value *out,
-                               const struct broker_subscription *subscription) {
+static void subscription_stats_add(struct view *view, struct stats_value *out,
+                                   const struct broker_subscription *subscription) {
     const struct broker_traffic *traffic = broker_passed(subscription->out);
-    rates_shared(view, out, traffic);
+    consumption_rates_add(view, out, traffic);
     backlog(view, out, subscription);
     stats_real(out, "msgRateExpired", rate_of(view, traffic, &traffic->expired));
     stats_count(out, "totalMsgExpired", traffic->expired.count);
     stats_count(out, "msgExpired", traffic->expired.count);
-    subscription_times(out, &subscription->times);
-    kind(view, out, subscription);
+    subscription_times_add(out, &subscription->times);
+    subscription_attributes_add(view, out, subscription);
     struct stats_value *consumers = stats_add(out, "consumers", STATS_ARRAY);
     rt_list_each (node, &subscription->consumers) {
         const struct broker_consumer *consumer =
             rt_container_of(node, struct broker_consumer, link);
         if (!view->options->without_consumers)
-            consumer_stats(view, stats_add(consumers, NULL, STATS_OBJECT), consumer);
+            consumer_stats_add(view, stats_add(consumers, NULL, STATS_OBJECT), consumer);
     }
     key_stats_add(out, consumers, subscription);
     stats_add(out, "consumersAfterMarkDeletePosition", STATS_OBJECT);
@@ -296,8 +296,8 @@ static void subscription_stats(struct view *view, struct stats_value *out,
     stats_count(out, "filterAcceptedMsgCount", 0);
     stats_count(out, "filterRejectedMsgCount", 0);
     stats_count(out, "filterRescheduledMsgCount", 0);
-    queue_stats(out, subscription->topic, subscription);
-    priority_backlog(out, subscription);
+    queue_stats_add(out, subscription->topic, subscription);
+    priority_backlog_add(out, subscription);
 }
 
 // THE TOPIC
@@ -316,7 +316,7 @@ uint64_t topic_stats_offloaded(const struct broker_topic *topic) {
 }
 
 // Adds the entry that the topic's readers are waiting for, if any.
-static void awaited_entry(struct stats_value *out, const struct broker_topic *topic) {
+static void awaited_entry_add(struct stats_value *out, const struct broker_topic *topic) {
     const struct managed_absence *absence = managed_ledger_absence(topic->log);
     if (!absence) return;
     const struct proto_ml_position at =
@@ -327,7 +327,7 @@ static void awaited_entry(struct stats_value *out, const struct broker_topic *to
 }
 
 // Adds the retention that follows from Kafka's configs and defaults, since no policy shows it.
-static void kafka_retention(struct stats_value *out, const struct broker_topic *topic) {
+static void kafka_retention_add(struct stats_value *out, const struct broker_topic *topic) {
     if (!broker_topic_is_read_by_offset(topic)) return;
     const struct broker_retention retention = broker_topic_retention(topic);
     stats_integer(out, "kafkaRetentionLimitMs", retention.ms);
@@ -335,14 +335,14 @@ static void kafka_retention(struct stats_value *out, const struct broker_topic *
     stats_bool(out, "kafkaCompacts", broker_topic_log_configs(topic).compacts);
 }
 
-static void storage(struct stats_value *out, const struct broker_topic *topic) {
+static void storage_stats_add(struct stats_value *out, const struct broker_topic *topic) {
     const struct broker_compaction_stats last = broker_compaction_stats(topic);
     stats_count(out, "storageSize", managed_ledger_bytes_behind(topic->log, 0));
     stats_count(out, "backlogSize", broker_stats_topic_backlog_bytes(topic));
     stats_count(out, "offloadedStorageSize", topic_stats_offloaded(topic));
     if (managed_ledger_is_terminated(topic->log)) stats_bool(out, "terminated", true);
-    awaited_entry(out, topic);
-    kafka_retention(out, topic);
+    awaited_entry_add(out, topic);
+    kafka_retention_add(out, topic);
     const struct broker_offload *offload = broker_offload_of(topic);
     stats_count(out, "lastOffloadLedgerId", offload ? (uint64_t)offload->last_ledger : 0);
     stats_count(out, "lastOffloadSuccessTimeStamp", offload ? (uint64_t)offload->success_ms : 0);
@@ -358,14 +358,14 @@ static void storage(struct stats_value *out, const struct broker_topic *topic) {
     stats_count(compaction, "lastCompactionDurationTimeInMills", last.duration_ms);
 }
 
-static void counters(const struct view *view, struct stats_value *out,
-                     const struct broker_topic *topic) {
+static void topic_counters_add(const struct view *view, struct stats_value *out,
+                               const struct broker_topic *topic) {
     bool is_system = broker_name_is_system(&topic->name);
     struct broker_txn_stats txns;
     uint64_t waiting = 0;
     broker_txn_topic_stats(topic, &txns);
-    rates_in(view, out, broker_passed(topic->in));
-    rates_out(view, out, broker_passed(topic->out));
+    inbound_rates_add(view, out, broker_passed(topic->in));
+    outbound_rates_add(view, out, broker_passed(topic->out));
     stats_count(out, "bytesInCounter", broker_passed(topic->in)->bytes.count);
     stats_count(out, "msgInCounter", broker_passed(topic->in)->messages.count);
     stats_count(out, "systemTopicBytesInCounter",
@@ -386,21 +386,22 @@ static void counters(const struct view *view, struct stats_value *out,
     stats_count(out, "waitingPublishers", waiting);
 }
 
-static void parties(struct view *view, struct stats_value *out, const struct broker_topic *topic) {
+static void publishers_subscriptions_add(struct view *view, struct stats_value *out,
+                                         const struct broker_topic *topic) {
     struct stats_value *publishers = stats_add(out, "publishers", STATS_ARRAY);
     struct stats_value *subscriptions = stats_add(out, "subscriptions", STATS_OBJECT);
     rt_list_each (node, &topic->producers) {
         const struct broker_producer *producer =
             rt_container_of(node, struct broker_producer, link);
         if (!view->options->without_publishers && !producer->is_replicator)
-            publisher(view, stats_add(publishers, NULL, STATS_OBJECT), producer);
+            publisher_stats_add(view, stats_add(publishers, NULL, STATS_OBJECT), producer);
     }
     const struct broker_subscription *item = topic->subscriptions;
     for (; item; item = item->hh.next) {
         const struct rt_bytes name = rt_bytes_of(item->name);
         if (rt_utf8_valid_size(name) == name.size)
-            subscription_stats(view, stats_add_named(subscriptions, item->name, STATS_OBJECT),
-                               item);
+            subscription_stats_add(view, stats_add_named(subscriptions, item->name, STATS_OBJECT),
+                                   item);
     }
 }
 
@@ -408,8 +409,8 @@ struct stats_value *topic_stats_build(const struct broker_topic *topic,
                                       const struct topic_stats_options *options) {
     struct view view = {.options = options, .now_ns = rt_loop_now(topic->loop)};
     struct stats_value *out = stats_new(options->arena);
-    counters(&view, out, topic);
-    if (topic->log) storage(out, topic);
+    topic_counters_add(&view, out, topic);
+    if (topic->log) storage_stats_add(out, topic);
     stats_import(out, "offsetJumps", admin_offset_jumps_json(topic));
     stats_text(out, "deduplicationStatus",
                rt_bytes_of(topic->settings.deduplicates ? "Enabled" : "Disabled"));
@@ -420,11 +421,11 @@ struct stats_value *topic_stats_build(const struct broker_topic *topic,
     stats_text(out, "ownerBroker", rt_bytes_of(options->broker));
     stats_count(out, "topicCreationTimeStamp", topic->began_ms);
     stats_count(out, "lastPublishTimeStamp", topic->published_ms);
-    parties(&view, out, topic);
+    publishers_subscriptions_add(&view, out, topic);
     stats_import(out, "replication", replication_stats_json(topic, options->arena));
     stats_add(out, "bucketDelayedIndexStats", STATS_OBJECT);
     stats_count(out, "delayedMessageIndexSizeInBytes", broker_delaying_bytes(topic));
-    queue_stats(out, topic, NULL);
+    queue_stats_add(out, topic, NULL);
     stats_count(out, "nonContiguousDeletedMessagesRanges", view.holes);
     stats_count(out, "nonContiguousDeletedMessagesRangesSerializedSize", view.hole_bytes);
     return out;

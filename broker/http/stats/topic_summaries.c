@@ -129,7 +129,7 @@ static int summary_compare(const void *a, const void *b) {
     return strcmp(x->name, y->name);
 }
 
-static void rows_cut(struct summaries *self) {
+static void rows_sort_and_truncate(struct summaries *self) {
     if (self->count) qsort(self->rows, self->count, sizeof(*self->rows), summary_compare);
     while (self->count > self->limit) summary_free(&self->rows[--self->count]);
     self->is_cut = true;
@@ -144,7 +144,7 @@ static bool is_after_page(const struct summaries *self, const char *name) {
 
 // Keeps the blocked subscription with the largest backlog. One that only lacks a consumer ranks
 // below all others, since that may be intended.
-static void blocked_keep_worse(struct blocked *kept, const struct broker_subscription *item) {
+static void worst_blocked_update(struct blocked *kept, const struct broker_subscription *item) {
     enum broker_block reason = broker_stall_reason(item);
     if (reason == BROKER_GOES_ON) return;
     uint64_t backlog = admin_lag_of(item).messages;
@@ -152,12 +152,13 @@ static void blocked_keep_worse(struct blocked *kept, const struct broker_subscri
     bool has_fault = kept->subscription && kept->reason != BROKER_BLOCK_NO_CONSUMERS;
     if (is_fault == has_fault ? backlog <= kept->backlog : has_fault) return;
     rt_free(kept->subscription);
-    *kept = (struct blocked){rt_strdup(item->name), reason, backlog, queue_holds_letters(item)};
+    *kept =
+        (struct blocked){rt_strdup(item->name), reason, backlog, queue_holds_dead_letters(item)};
 }
 
 // LOOKING AT TOPICS
 
-static bool is_chosen(const struct summaries *self, const struct broker_topic *topic) {
+static bool is_topic_selected(const struct summaries *self, const struct broker_topic *topic) {
     if (topic->state != BROKER_TOPIC_READY || !topic->log) return false;
     if (!self->has_system && broker_topic_is_internal(&topic->name)) return false;
     struct rt_bytes whole = broker_trend_name(&topic->name);
@@ -173,7 +174,8 @@ static bool is_visible(const struct summaries *self, const struct broker_topic *
     return admin_sees_subscription(&self->call, &topic->name, rt_bytes_of(subscription));
 }
 
-static bool counts_for_row(const struct summaries *self, const struct broker_subscription *item) {
+static bool subscription_counts_for_row(const struct summaries *self,
+                                        const struct broker_subscription *item) {
     const enum broker_audience audience = broker_audience_of(item);
     if (self->only_letters) return item == self->holder;
     return item->cursor && is_visible(self, item->topic, item->name) &&
@@ -188,7 +190,7 @@ static bool dead_letters_find(struct summaries *self, const struct broker_topic 
     self->holder = NULL;
     for (const struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
         if (!at->cursor || !is_visible(self, topic, at->name)) continue;
-        if (queue_holds_letters(at)) {
+        if (queue_holds_dead_letters(at)) {
             self->holder = at;
             return true;
         }
@@ -201,7 +203,7 @@ static bool dead_letters_find(struct summaries *self, const struct broker_topic 
 
 // Adds a group's row. Blocked and merely lagging groups have separate limits, so that lagging
 // groups cannot crowd out blocked ones.
-static void group_offer(struct summaries *self, json_t *row) {
+static void group_row_add_within_limit(struct summaries *self, json_t *row) {
     if (row && self->group_counts[json_object_get(row, "reason") != NULL]++ < self->limit)
         json_array_append(self->groups, row);
     json_decref(row);
@@ -209,10 +211,10 @@ static void group_offer(struct summaries *self, json_t *row) {
 
 static void groups_add(struct summaries *self, const struct broker_topic *topic) {
     for (const struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next)
-        if (is_visible(self, topic, at->name)) group_offer(self, admin_lag_json(at));
+        if (is_visible(self, topic, at->name)) group_row_add_within_limit(self, admin_lag_json(at));
     for (const struct broker_uncommitted *at = NULL; (at = broker_uncommitted_next(topic, at));)
         if (is_visible(self, topic, at->subscription))
-            group_offer(self, admin_uncommitted_json(topic, at));
+            group_row_add_within_limit(self, admin_uncommitted_json(topic, at));
 }
 
 static void values_fill(const struct summaries *self, const struct broker_topic *topic,
@@ -229,7 +231,7 @@ static void values_fill(const struct summaries *self, const struct broker_topic 
         if (!is_visible(self, topic, item->name)) continue;
         values[COLUMN_SUBSCRIPTIONS]++;
         values[COLUMN_CONSUMERS] += item->consumer_count;
-        if (counts_for_row(self, item))
+        if (subscription_counts_for_row(self, item))
             values[COLUMN_BACKLOG] += (double)admin_lag_of(item).messages;
     }
 }
@@ -249,11 +251,11 @@ static void row_add_topic(const struct summaries *self, struct summary *row,
     row->messages_in += broker_passed(topic->in)->messages.count;
     row->messages_out += broker_passed(topic->out)->messages.count;
     for (const struct broker_subscription *item = topic->subscriptions; item; item = item->hh.next)
-        if (counts_for_row(self, item)) blocked_keep_worse(&row->blocked, item);
+        if (subscription_counts_for_row(self, item)) worst_blocked_update(&row->blocked, item);
 }
 
 // Takes ownership of the row's texts.
-static void row_offer(struct summaries *self, struct summary *row) {
+static void row_add_if_matching(struct summaries *self, struct summary *row) {
     self->blocked += row->blocked.subscription != NULL;
     if (self->only_blocked && !row->blocked.subscription) return summary_free(row);
     self->matched++;
@@ -261,7 +263,7 @@ static void row_offer(struct summaries *self, struct summary *row) {
     self->totals.messages_in += row->messages_in;
     self->totals.messages_out += row->messages_out;
     row->values[COLUMN_NAME] = self->column == COLUMN_NAME ? 0 : row->values[self->column];
-    if (self->count == 2 * self->limit) rows_cut(self);
+    if (self->count == 2 * self->limit) rows_sort_and_truncate(self);
     self->rows[self->count++] = *row;
 }
 
@@ -289,7 +291,7 @@ static void replicators_add(struct summaries *self, const struct broker_topic *t
 }
 
 static void topic_summarize(struct summaries *self, struct broker_topic *topic) {
-    if (!is_chosen(self, topic)) return;
+    if (!is_topic_selected(self, topic)) return;
     self->topics++;
     replicators_add(self, topic);
     const char *found = strcasestr(topic->full, self->search);
@@ -309,7 +311,7 @@ static void topic_summarize(struct summaries *self, struct broker_topic *topic) 
     if (self->has_details && !is_after_page(self, row.name))
         row.details = admin_topic_details(&self->call, topic);
     row_add_topic(self, &row, topic);
-    row_offer(self, &row);
+    row_add_if_matching(self, &row);
 }
 
 // A point is the average of several steps.
@@ -392,11 +394,11 @@ static void merged_rows_offer(struct rt_task *task) {
     for (unsigned i = 0; i < SLICE && self->merged; i++) {
         struct merged *merged = self->merged;
         HASH_DEL(self->merged, merged);
-        row_offer(self, &merged->row);
+        row_add_if_matching(self, &merged->row);
         rt_free(merged);
     }
     if (self->merged) return rt_defer(topics->loop, task);
-    rows_cut(self);
+    rows_sort_and_truncate(self);
     if (!self->has_history) return summaries_reply(&self->call);
     size_t steps = broker_trends_length(topics);
     self->steps_per_point = steps ? (steps + HISTORY_POINTS - 1) / HISTORY_POINTS : 1;
@@ -495,7 +497,7 @@ static void summaries_begin(struct admin_call *call) {
     shard_begin(call);
 }
 
-static void get_of_namespace(struct admin_call *call) {
+static void get_namespace_summaries(struct admin_call *call) {
     struct summaries *self = summaries_of(call);
     self->tenant = rt_bytes_of(admin_param(call, "tenant"));
     self->space = rt_bytes_of(admin_param(call, "namespace"));
@@ -507,12 +509,12 @@ static const struct admin_route routes[] = {
      .call_size = sizeof(struct summaries),
      .help = "Search and sort the topics of a broker, with traffic, backlog and what blocks them"},
     {"GET", "/admin/v2/namespaces/:tenant/:namespace/topicSummaries", ADMIN_GET_TOPICS,
-     get_of_namespace, sizeof(struct summaries),
+     get_namespace_summaries, sizeof(struct summaries),
      "Search and sort the topics of a namespace on a broker"},
     {"POST", "/admin/v2/broker-stats/topic-summaries", ADMIN_MONITOR, summaries_begin,
      sizeof(struct summaries), "Get the summaries of named topics on a broker"},
     {"POST", "/admin/v2/namespaces/:tenant/:namespace/topicSummaries", ADMIN_GET_TOPICS,
-     get_of_namespace, sizeof(struct summaries),
+     get_namespace_summaries, sizeof(struct summaries),
      "Get the summaries of named topics of a namespace on a broker"},
 };
 const struct admin_table admin_topic_summaries = ADMIN_TABLE(routes);

@@ -41,7 +41,7 @@ static bool reason_is(const json_t *reason, enum broker_block block) {
     return name && strcmp(name, broker_block_name(block)) == 0;
 }
 
-static const char *plural(uint64_t count) {
+static const char *plural_suffix(uint64_t count) {
     return count == 1 ? "" : "s";
 }
 
@@ -63,8 +63,8 @@ static bool is_about_consumers(const struct broker_blocked_reason *why) {
            why->block == BROKER_BLOCK_OTHER_MIRROR;
 }
 
-static enum broker_block group_block(const struct broker_subscription *subscription,
-                                     const struct admin_lag *lag) {
+static enum broker_block group_block_reason(const struct broker_subscription *subscription,
+                                            const struct admin_lag *lag) {
     bool is_unread =
         lag->audience == BROKER_AUDIENCE_AMQP_QUEUE && !broker_audience_unacked(subscription);
     if (lag->is_empty || is_unread) return BROKER_BLOCK_NO_CONSUMERS;
@@ -86,7 +86,7 @@ static void lag_reason_add(json_t *reasons, struct rt_bytes name, const struct a
     else
         rt_buf_print(&text, "' has not %s ", commits ? "committed" : "acknowledged");
     rt_buf_print(&text, "%s%" PRIu64 " %s%s", lag->has_offset ? "" : doubt, lag->messages, unit,
-                 plural(lag->messages));
+                 plural_suffix(lag->messages));
     if (lag->has_offset) rt_buf_print(&text, " from offset %" PRId64 " on", lag->offset);
     if (lag->age_s) rt_buf_print(&text, "; the oldest has waited for %" PRIu64 " s", lag->age_s);
     if (lag->stalled_s)
@@ -100,7 +100,7 @@ static void group_reason_add(json_t *reasons, const struct broker_subscription *
     const struct admin_lag lag = admin_lag_of(subscription);
     struct rt_buf name = {0};
     broker_audience_name(subscription, &name);
-    lag_reason_add(reasons, rt_buf_bytes(&name), &lag, group_block(subscription, &lag));
+    lag_reason_add(reasons, rt_buf_bytes(&name), &lag, group_block_reason(subscription, &lag));
     rt_buf_fini(&name);
 }
 
@@ -161,7 +161,7 @@ static void worker_reason_add(json_t *reasons, const json_t *consumer) {
                  "Consumer '%s' at %s:%" PRIu64 " has not acknowledged %" PRIu64
                  " message%s%s; it has settled none for %" PRIu64 " s",
                  rt_json_text_of(consumer, "consumer_tag"), rt_json_text_of(channel, "peer_host"),
-                 rt_json_count_of(channel, "peer_port"), unacked, plural(unacked),
+                 rt_json_count_of(channel, "peer_port"), unacked, plural_suffix(unacked),
                  is_full ? ", which is its prefetch" : "",
                  rt_json_count_of(consumer, "unacknowledged_seconds"));
     json_t *reason = reason_add(
@@ -204,7 +204,7 @@ static void queue_explain(struct why_blocked_call *self, const json_t *queue) {
     }
     if (ready && !rt_json_count_of(queue, "consumers")) {
         rt_buf_print(&text, "AMQP queue '%s' has no consumer for %" PRIu64 " message%s", self->name,
-                     ready, plural(ready));
+                     ready, plural_suffix(ready));
         (void)reason_add(reasons, BROKER_BLOCK_NO_CONSUMERS, &text, ready);
     }
     size_t before = json_array_size(reasons);
@@ -214,7 +214,7 @@ static void queue_explain(struct why_blocked_call *self, const json_t *queue) {
     if (unacked && json_array_size(reasons) == before) {
         rt_buf_print(&text,
                      "Clients of AMQP queue '%s' have not acknowledged %" PRIu64 " message%s",
-                     self->name, unacked, plural(unacked));
+                     self->name, unacked, plural_suffix(unacked));
         (void)reason_add(reasons, BROKER_BLOCK_NOT_ACKED, &text, unacked);
     }
     if (!json_array_size(reasons))
@@ -274,8 +274,8 @@ static const struct why_listener kafka = {"kafka", "GET/group", "group", group_e
 // ASKING A LISTENER, with the rights of the caller. Without its answer the reasons stay as they
 // are.
 
-static void on_answer(struct broker_operator_call *query, enum broker_manage_error error,
-                      const char *why, json_t *answer) {
+static void on_listener_answered(struct broker_operator_call *query, enum broker_manage_error error,
+                                 const char *why, json_t *answer) {
     struct why_blocked_call *self = rt_container_of(query, struct why_blocked_call, query);
     (void)why;
     self->topic.call.cancel = NULL;
@@ -288,7 +288,7 @@ static void on_answer(struct broker_operator_call *query, enum broker_manage_err
 
 static void on_canceled(struct rt_task *task) {
     struct why_blocked_call *self = rt_container_of(task, struct why_blocked_call, canceled);
-    on_answer(&self->query, BROKER_MANAGE_UNAVAILABLE, "", NULL);
+    on_listener_answered(&self->query, BROKER_MANAGE_UNAVAILABLE, "", NULL);
 }
 
 static void query_cancel(struct admin_call *call) {
@@ -312,10 +312,10 @@ static void listener_query(struct why_blocked_call *self) {
         .arguments = self->arguments,
         .authorization = rt_http_header(call->http, "Authorization"),
         .principal = &self->principal,
-        .done = on_answer};
+        .done = on_listener_answered};
     call->cancel = query_cancel;
     if (!broker_operator_call_start(&self->query, call->site->service, self->listener->name))
-        on_answer(&self->query, BROKER_MANAGE_UNSUPPORTED, "", NULL);
+        on_listener_answered(&self->query, BROKER_MANAGE_UNSUPPORTED, "", NULL);
 }
 
 // ALL PARTITIONS
@@ -362,7 +362,7 @@ static const struct broker_subscription *subscription_find(struct topic_call *to
     return found;
 }
 
-static void each_reasons(struct topic_call *topic) {
+static void each_topic_find_reasons(struct topic_call *topic) {
     struct why_blocked_call *self = self_of(topic);
     const struct broker_subscription *subscription = subscription_find(topic);
     // A Kafka group has a subscription only on the partitions for which it has committed.
@@ -383,7 +383,7 @@ static void each_reasons(struct topic_call *topic) {
     topic_next_with(topic, reasons_of(subscription));
 }
 
-static void listener_collect(struct topic_call *topic, struct topic_call *branch) {
+static void listener_copy_from_branch(struct topic_call *topic, struct topic_call *branch) {
     if (!self_of(branch)->listener) return;
     self_of(topic)->listener = self_of(branch)->listener;
     self_of(topic)->name = rt_arena_optional_text(topic->call.arena, self_of(branch)->name);
@@ -403,7 +403,7 @@ static void reasons_reply(struct topic_call *topic) {
 
 void admin_why_blocked(struct admin_call *call) {
     topic_call_of(call)->merge = reasons_merge;
-    topic_call_of(call)->collect = listener_collect;
+    topic_call_of(call)->collect = listener_copy_from_branch;
     topic_call_of(call)->peer_query = "consumers=false";  // this broker asks once for all
-    topic_run(call, TOPIC_EVERY, each_reasons, reasons_reply);
+    topic_run(call, TOPIC_EVERY, each_topic_find_reasons, reasons_reply);
 }

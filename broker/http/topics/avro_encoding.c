@@ -9,7 +9,7 @@
 static rt_err value_write(const struct broker_avro_type *type, const json_t *value,
                           struct rt_buf *out, struct rt_why *why);
 
-static rt_err refuse(const struct broker_avro_type *type, struct rt_why *why) {
+static rt_err type_mismatch_error(const struct broker_avro_type *type, struct rt_why *why) {
     return rt_why_set(why, RT_EINVAL, "a value is no %.*s", (int)type->name.size,
                       (const char *)type->name.data);
 }
@@ -58,7 +58,7 @@ static rt_err bytes_write(const struct broker_avro_type *type, const json_t *val
     if (fits && type->kind == BROKER_AVRO_BYTES) long_write((int64_t)bytes.size, out);
     if (fits) rt_buf_append(out, rt_buf_bytes(&bytes));
     rt_buf_fini(&bytes);
-    return fits ? RT_OK : refuse(type, why);
+    return fits ? RT_OK : type_mismatch_error(type, why);
 }
 
 static void text_write(const char *text, size_t size, struct rt_buf *out) {
@@ -73,7 +73,8 @@ static rt_err items_write(const struct broker_avro_type *type, const json_t *val
     json_t *item;
     size_t i = 0, count = is_map ? json_object_size(value) : json_array_size(value);
     rt_err err = RT_OK;
-    if (is_map ? !json_is_object(value) : !json_is_array(value)) return refuse(type, why);
+    if (is_map ? !json_is_object(value) : !json_is_array(value))
+        return type_mismatch_error(type, why);
     if (count) long_write((int64_t)count, out);
     json_object_foreach((json_t *)(uintptr_t)value, key, item) {
         text_write(key, strlen(key), out);
@@ -97,7 +98,7 @@ static rt_err union_write(const struct broker_avro_type *type, const json_t *val
         const json_t *inner = json_is_null(value) ? value : json_object_get(value, name);
         return value_write(type->types[i], inner, out, why);
     }
-    return refuse(type, why);
+    return type_mismatch_error(type, why);
 }
 
 static rt_err enum_write(const struct broker_avro_type *type, const json_t *value,
@@ -109,12 +110,12 @@ static rt_err enum_write(const struct broker_avro_type *type, const json_t *valu
         long_write((int64_t)i, out);
         return RT_OK;
     }
-    return refuse(type, why);
+    return type_mismatch_error(type, why);
 }
 
 static rt_err record_write(const struct broker_avro_type *type, const json_t *value,
                            struct rt_buf *out, struct rt_why *why) {
-    if (!json_is_object(value)) return refuse(type, why);
+    if (!json_is_object(value)) return type_mismatch_error(type, why);
     for (size_t i = 0; i < type->count; i++) {
         struct rt_bytes name = type->fields[i].name;
         const json_t *item = json_object_getn(value, (const char *)name.data, name.size);
@@ -131,7 +132,7 @@ static rt_err int_write(const struct broker_avro_type *type, const json_t *value
                         struct rt_buf *out, struct rt_why *why) {
     int64_t number = json_integer_value(value);
     bool fits = type->kind == BROKER_AVRO_LONG || (number >= INT32_MIN && number <= INT32_MAX);
-    if (!json_is_integer(value) || !fits) return refuse(type, why);
+    if (!json_is_integer(value) || !fits) return type_mismatch_error(type, why);
     long_write(number, out);
     return RT_OK;
 }
@@ -140,20 +141,20 @@ static rt_err value_write(const struct broker_avro_type *type, const json_t *val
                           struct rt_buf *out, struct rt_why *why) {
     uint8_t is_true = json_is_true(value);
     switch (type->kind) {
-    case BROKER_AVRO_NULL: return json_is_null(value) ? RT_OK : refuse(type, why);
+    case BROKER_AVRO_NULL: return json_is_null(value) ? RT_OK : type_mismatch_error(type, why);
     case BROKER_AVRO_BOOLEAN:
-        if (!json_is_boolean(value)) return refuse(type, why);
+        if (!json_is_boolean(value)) return type_mismatch_error(type, why);
         rt_buf_append(out, RT_BYTES(&is_true, 1));
         return RT_OK;
     case BROKER_AVRO_INT:
     case BROKER_AVRO_LONG: return int_write(type, value, out, why);
     case BROKER_AVRO_FLOAT:
     case BROKER_AVRO_DOUBLE:
-        if (!json_is_number(value)) return refuse(type, why);
+        if (!json_is_number(value)) return type_mismatch_error(type, why);
         real_write(type, json_number_value(value), out);
         return RT_OK;
     case BROKER_AVRO_STRING:
-        if (!json_is_string(value)) return refuse(type, why);
+        if (!json_is_string(value)) return type_mismatch_error(type, why);
         text_write(json_string_value(value), json_string_length(value), out);
         return RT_OK;
     case BROKER_AVRO_BYTES:
@@ -164,7 +165,7 @@ static rt_err value_write(const struct broker_avro_type *type, const json_t *val
     case BROKER_AVRO_ENUM: return enum_write(type, value, out, why);
     case BROKER_AVRO_RECORD: return record_write(type, value, out, why);
     }
-    return refuse(type, why);
+    return type_mismatch_error(type, why);
 }
 
 rt_err admin_encode_avro(struct rt_bytes definition, const json_t *value, struct rt_buf *out,

@@ -42,13 +42,13 @@ struct backlog_call {
     struct proto_ml_position first, last;
 };
 
-static struct backlog_call *own_of(struct topic_call *self) {
+static struct backlog_call *backlog_call_of(struct topic_call *self) {
     return rt_container_of(self, struct backlog_call, topic);
 }
 
 // READING
 
-static struct backlog_call *own_of_scan(struct managed_scan *scan) {
+static struct backlog_call *backlog_call_of_scan(struct managed_scan *scan) {
     return rt_container_of(scan, struct backlog_call, scan);
 }
 
@@ -57,8 +57,8 @@ static struct broker_subscription *subscription_of(struct backlog_call *own) {
     return broker_topic_subscription(own->topic.topic, admin_subscription(&own->topic.call));
 }
 
-static bool is_deleted(struct managed_scan *scan) {
-    return !subscription_of(own_of_scan(scan));
+static bool is_subscription_deleted(struct managed_scan *scan) {
+    return !subscription_of(backlog_call_of_scan(scan));
 }
 
 static void read_error_refuse(struct backlog_call *own, rt_err err) {
@@ -71,17 +71,17 @@ static void read_error_refuse(struct backlog_call *own, rt_err err) {
 
 // Aborts a skip after a cursor reset, since it would also drop the uncounted messages before the
 // read.
-static bool reset_check(struct backlog_call *own) {
+static bool abort_if_cursor_was_reset(struct backlog_call *own) {
     own->is_aborted |=
         own->wanted && broker_subscription_acks(subscription_of(own))->done < own->done;
     return !own->is_aborted;
 }
 
 // Visits the entries that are still unacknowledged.
-static void on_entries(struct managed_scan *scan, const struct managed_read *read) {
-    struct backlog_call *own = own_of_scan(scan);
+static void on_entries_read(struct managed_scan *scan, const struct managed_read *read) {
+    struct backlog_call *own = backlog_call_of_scan(scan);
     struct broker_subscription *subscription = subscription_of(own);
-    bool goes_on = reset_check(own);
+    bool goes_on = abort_if_cursor_was_reset(own);
     for (unsigned i = 0; goes_on && i < read->count; i++) {
         if (broker_acks_has(broker_subscription_acks(subscription), read->first + i)) continue;
         goes_on = own->visit(own, subscription, &read->entries[i]);
@@ -94,14 +94,14 @@ static void on_entries(struct managed_scan *scan, const struct managed_read *rea
 }
 
 static bool on_gap(struct managed_scan *scan, struct managed_gap gap) {
-    struct backlog_call *own = own_of_scan(scan);
-    if (!reset_check(own)) managed_scan_pause(scan);
+    struct backlog_call *own = backlog_call_of_scan(scan);
+    if (!abort_if_cursor_was_reset(own)) managed_scan_pause(scan);
     return gap.cause == RT_ENOTFOUND &&
            managed_ledger_has_dropped(own->topic.topic->log, gap.first);
 }
 
 static unsigned before_read(struct managed_scan *scan) {
-    struct backlog_call *own = own_of_scan(scan);
+    struct backlog_call *own = backlog_call_of_scan(scan);
     const struct broker_subscription *subscription = subscription_of(own);
     const struct broker_config *config = own->topic.call.site->config;
     const struct broker_topic *topic = own->topic.topic;
@@ -116,8 +116,8 @@ static unsigned before_read(struct managed_scan *scan) {
     return left < most ? (unsigned)left : most;
 }
 
-static void on_scanned(struct managed_scan *scan, rt_err err) {
-    struct backlog_call *own = own_of_scan(scan);
+static void on_backlog_scanned(struct managed_scan *scan, rt_err err) {
+    struct backlog_call *own = backlog_call_of_scan(scan);
     struct broker_subscription *subscription = topic_subscription(&own->topic);
     if (!subscription) return;
     if (err) return read_error_refuse(own, err);
@@ -126,9 +126,9 @@ static void on_scanned(struct managed_scan *scan, rt_err err) {
 
 static void backlog_scan(struct backlog_call *own, uint64_t first) {
     static const struct managed_scan_calls calls = {.on_gap = on_gap,
-                                                    .is_canceled = is_deleted,
-                                                    .on_done = on_scanned,
-                                                    .on_entries = on_entries,
+                                                    .is_canceled = is_subscription_deleted,
+                                                    .on_done = on_backlog_scanned,
+                                                    .on_entries = on_entries_read,
                                                     .before_read = before_read,
                                                     .size_max = READ_SIZE};
     if (!own->begun_ns) own->begun_ns = rt_loop_now(own->topic.topic->loop);
@@ -177,8 +177,8 @@ static bool analysis_visit(struct backlog_call *own, struct broker_subscription 
 }
 
 // Starts at the position in the body or, without one, at the first unacknowledged message.
-static void each_analyze(struct topic_call *self) {
-    struct backlog_call *own = own_of(self);
+static void each_topic_analyze_backlog(struct topic_call *self) {
+    struct backlog_call *own = backlog_call_of(self);
     const struct broker_ledger_list *spans = managed_ledger_spans(self->topic->log);
     struct proto_ml_position from;
     if (!topic_subscription(self)) return;
@@ -192,16 +192,17 @@ static void each_analyze(struct topic_call *self) {
     backlog_scan(own, first);
 }
 
-static void analyze(struct admin_call *call) {
-    if (admin_body_parse(call)) topic_run(call, TOPIC_ONE, each_analyze, topic_reply_result);
+static void backlog_analyze(struct admin_call *call) {
+    if (admin_body_parse(call))
+        topic_run(call, TOPIC_ONE, each_topic_analyze_backlog, topic_reply_result);
 }
 
 // COUNTING MESSAGES, on all partitions within one limit
 
 // Returns the number of unacknowledged messages in an entry. Markers and aborted messages do not
 // count, and a chunked message counts at its first chunk.
-static uint32_t waiting_in(struct broker_subscription *subscription,
-                           const struct managed_entry *entry) {
+static uint32_t unacked_messages_in_entry(struct broker_subscription *subscription,
+                                          const struct managed_entry *entry) {
     struct broker_entry_facts facts;
     struct broker_chunk chunk;
     if (broker_entry_facts(rt_slice_bytes(entry->payload), &facts)) return 1;
@@ -215,7 +216,7 @@ static uint32_t waiting_in(struct broker_subscription *subscription,
 
 static bool count_visit(struct backlog_call *own, struct broker_subscription *subscription,
                         const struct managed_entry *entry) {
-    own->messages += waiting_in(subscription, entry);
+    own->messages += unacked_messages_in_entry(subscription, entry);
     return true;
 }
 
@@ -227,12 +228,13 @@ static void count_finish(struct backlog_call *own, struct broker_subscription *s
 }
 
 static void count_merge(struct topic_call *self, json_t *answer) {
-    own_of(self)->messages += (uint64_t)json_integer_value(json_object_get(answer, "messages"));
-    own_of(self)->is_incomplete |= !json_is_true(json_object_get(answer, "complete"));
+    backlog_call_of(self)->messages +=
+        (uint64_t)json_integer_value(json_object_get(answer, "messages"));
+    backlog_call_of(self)->is_incomplete |= !json_is_true(json_object_get(answer, "complete"));
 }
 
 static void count_reply(struct topic_call *self) {
-    const struct backlog_call *own = own_of(self);
+    const struct backlog_call *own = backlog_call_of(self);
     json_t *out = json_object();
     field_int(out, "messages", own->messages);
     field_bool(out, "complete", !own->is_incomplete);
@@ -249,25 +251,26 @@ static bool reads_compacted_first(const struct broker_subscription *subscription
            (broker_compaction_stats(topic).ledger >= 0 || broker_compaction_lacks_ledger(topic));
 }
 
-static void each_from_front(struct topic_call *self) {
+static void each_topic_scan_from_start(struct topic_call *self) {
     struct broker_subscription *subscription = topic_subscription(self);
-    if (!subscription || (own_of(self)->wanted && !topic_may_move(self, subscription))) return;
+    if (!subscription || (backlog_call_of(self)->wanted && !topic_may_move(self, subscription)))
+        return;
     const bool lacks_front = reads_compacted_first(subscription);
-    if (lacks_front && own_of(self)->wanted)
+    if (lacks_front && backlog_call_of(self)->wanted)
         return topic_refuse(self, 412,
                             "The next messages of this subscription are in the compacted ledger, "
                             "where they cannot be skipped by number. Reset it, or skip all");
-    own_of(self)->is_incomplete |= lacks_front;
-    backlog_scan(own_of(self),
+    backlog_call_of(self)->is_incomplete |= lacks_front;
+    backlog_scan(backlog_call_of(self),
                  broker_ledger_list_first(managed_ledger_spans(self->topic->log)) + 1);
 }
 
 static void get_count(struct admin_call *call) {
-    struct backlog_call *own = own_of(topic_call_of(call));
+    struct backlog_call *own = backlog_call_of(topic_call_of(call));
     own->visit = count_visit;
     own->finish = count_finish;
     own->topic.merge = count_merge;
-    topic_run(call, TOPIC_EVERY | TOPIC_IN_TURN, each_from_front, count_reply);
+    topic_run(call, TOPIC_EVERY | TOPIC_IN_TURN, each_topic_scan_from_start, count_reply);
 }
 
 // SKIPPING MESSAGES. Pulsar's `skip` counts entries.
@@ -301,7 +304,7 @@ static bool batch_skip(struct broker_subscription *subscription, const struct ma
 static bool skip_visit(struct backlog_call *own, struct broker_subscription *subscription,
                        const struct managed_entry *entry) {
     const uint64_t left = own->wanted - own->messages;
-    const uint32_t waiting = waiting_in(subscription, entry);
+    const uint32_t waiting = unacked_messages_in_entry(subscription, entry);
     if (waiting <= left) {
         own->passed = entry->ordinal;
         own->messages += waiting;
@@ -321,21 +324,21 @@ static void skip_finish(struct backlog_call *own, struct broker_subscription *su
 }
 
 static void post_skip(struct admin_call *call) {
-    struct backlog_call *own = own_of(topic_call_of(call));
+    struct backlog_call *own = backlog_call_of(topic_call_of(call));
     if (!broker_queue_number_parse(rt_bytes_of(admin_param(call, "count")), &own->wanted) ||
         !own->wanted)
         return admin_refuse(call, 400, "The number of messages must be a whole number from 1 on");
     own->visit = skip_visit;
     own->finish = skip_finish;
-    topic_run(call, TOPIC_ONE, each_from_front, count_reply);
+    topic_run(call, TOPIC_ONE, each_topic_scan_from_start, count_reply);
 }
 
 #define BACKLOG_CALL sizeof(struct backlog_call)
 static const struct admin_route routes[] = {
-    {"POST", TOPIC_PATH "/subscription/:subscription/analyzeBacklog", ADMIN_CONSUME, analyze,
-     BACKLOG_CALL,
+    {"POST", TOPIC_PATH "/subscription/:subscription/analyzeBacklog", ADMIN_CONSUME,
+     backlog_analyze, BACKLOG_CALL,
      "Count the unacknowledged entries and messages of a subscription by reading them"},
-    {"GET", TOPIC_PATH "/subscription/:subscription/analyzeBacklog", ADMIN_CONSUME, analyze,
+    {"GET", TOPIC_PATH "/subscription/:subscription/analyzeBacklog", ADMIN_CONSUME, backlog_analyze,
      BACKLOG_CALL, "The same as POST, for older clients"},
     {"GET", TOPIC_PATH "/subscription/:subscription/countMessages", ADMIN_CONSUME, get_count,
      BACKLOG_CALL, "Count the messages that wait for a subscription, on all partitions"},

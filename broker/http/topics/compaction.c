@@ -5,7 +5,7 @@
 #include "broker/http/call/fields.h"
 #include "broker/http/topics/topic_call.h"
 
-static void each_compact(struct topic_call *self) {
+static void each_topic_compact(struct topic_call *self) {
     if (broker_name_is_own_log(&self->name)) return topic_refuse(self, 405, BROKER_OWN_LOG_REFUSAL);
     rt_err err = broker_compaction_start(self->topic);
     if (err == RT_EBUSY) return topic_refuse(self, 409, "Compaction already in progress");
@@ -14,10 +14,10 @@ static void each_compact(struct topic_call *self) {
 }
 
 static void put_compaction(struct admin_call *call) {
-    topic_run(call, TOPIC_EVERY, each_compact, NULL);
+    topic_run(call, TOPIC_EVERY, each_topic_compact, NULL);
 }
 
-static void each_status(struct topic_call *self) {
+static void each_topic_get_status(struct topic_call *self) {
     static const char *const names[] = {[BROKER_COMPACTION_NOT_RUN] = "NOT_RUN",
                                         [BROKER_COMPACTION_RUNNING] = "RUNNING",
                                         [BROKER_COMPACTION_SUCCESS] = "SUCCESS",
@@ -30,7 +30,7 @@ static void each_status(struct topic_call *self) {
 }
 
 static void get_compaction(struct admin_call *call) {
-    topic_run(call, TOPIC_ONE, each_status, topic_reply_result);
+    topic_run(call, TOPIC_ONE, each_topic_get_status, topic_reply_result);
 }
 
 static const struct admin_route routes[] = {

@@ -11,7 +11,7 @@ struct unloading {
     struct admin_call *call;
 };
 
-static void on_closed(struct txn_eviction *eviction) {
+static void on_coordinator_closed(struct txn_eviction *eviction) {
     admin_reply_empty(rt_container_of(eviction, struct unloading, eviction)->call);
 }
 
@@ -23,11 +23,11 @@ static void coordinator_close(struct admin_call *call) {
     unloading->call = call;
     unloading->eviction.space = RT_BYTES_LITERAL(TXN_ASSIGNMENT_SPACE);
     unloading->eviction.range = (struct broker_range){hash, hash + 1};
-    unloading->eviction.done = on_closed;
+    unloading->eviction.done = on_coordinator_closed;
     txn_coordinators_evict(coordinators, &unloading->eviction);
 }
 
-static void on_here(struct admin_call *call) {
+static void on_owner_is_this_broker(struct admin_call *call) {
     const struct broker_name *name = &topic_call_of(call)->name;
     admin_visit(call, broker_topic_shard(name, call->site->shard_count), coordinator_close);
 }
@@ -37,7 +37,8 @@ bool coordinator_unload(struct topic_call *self) {
     if (self->name.partition < 0) return false;
     txn_assigned_topic((uint64_t)self->name.partition, &assigned);
     if (!rt_bytes_equal(self->name.full, assigned.name.full)) return false;
-    self->search = (struct admin_search){.ask = {.only_looks = true}, .here = on_here};
+    self->search =
+        (struct admin_search){.ask = {.only_looks = true}, .here = on_owner_is_this_broker};
     broker_ask_set_topic(&self->search.ask, &self->name);
     admin_search(&self->call, &self->search);
     return true;

@@ -27,7 +27,7 @@ struct letters_call {
     uint64_t began_ms;  // wall clock: later letters are not part of this operation
 };
 
-static struct letters_call *own_of(struct topic_call *self) {
+static struct letters_call *letters_call_of(struct topic_call *self) {
     return rt_container_of(self, struct letters_call, topic);
 }
 
@@ -43,7 +43,7 @@ static void location_merge(struct topic_call *self, json_t *answer) {
 }
 
 // Works without the subscription too, because dead letters outlive it.
-static void each_locate(struct topic_call *self) {
+static void each_topic_locate_letters(struct topic_call *self) {
     struct rt_bytes given = admin_subscription(&self->call);
     const struct broker_subscription *subscription = broker_topic_subscription(self->topic, given);
     struct rt_buf name = {0};
@@ -52,7 +52,7 @@ static void each_locate(struct topic_call *self) {
     const char *objection = queue_dead_letters_name(self->topic, subscription, given, &name);
     json_t *location = json_object();
     field_text(location, "topic", rt_buf_bytes(&name));
-    field_text(location, "subscription", queue_dead_letters_holder(self->topic));
+    field_text(location, "subscription", queue_dead_letters_subscription_name(self->topic));
     if (objection) field_text(location, "settingIgnoredBecause", rt_bytes_of(objection));
     if (!subscription) field_bool(location, "subscriptionMissing", true);
     rt_buf_fini(&name);
@@ -66,7 +66,7 @@ static void location_reply(struct topic_call *self) {
 
 static void get_location(struct admin_call *call) {
     topic_call_of(call)->merge = location_merge;
-    topic_run(call, TOPIC_EVERY, each_locate, location_reply);
+    topic_run(call, TOPIC_EVERY, each_topic_locate_letters, location_reply);
 }
 
 // THE QUERY. Each function returns false after refusing the call.
@@ -120,7 +120,7 @@ static void result_add(struct topic_call *self, uint64_t sent, bool is_complete)
     if (!is_complete) field_bool(self->call.result, "complete", false);
 }
 
-static void on_done(struct broker_letters_call *letters, rt_err err) {
+static void on_letters_walk_done(struct broker_letters_call *letters, rt_err err) {
     struct topic_call *self = &rt_container_of(letters, struct letters_call, letters)->topic;
     if (err) {
         int status = err == RT_ENOTFOUND ? 404 : err == RT_EIO ? 500 : 503;
@@ -137,16 +137,16 @@ static void on_done(struct broker_letters_call *letters, rt_err err) {
 
 static void result_begin(struct topic_call *self) {
     if (self->call.result) return;
-    self->call.result = own_of(self)->letters.found
+    self->call.result = letters_call_of(self)->letters.found
                             ? json_pack("{s:[], s:b}", "letters", "complete", true)
                             : json_pack("{s:i, s:b}", "sent", 0, "complete", true);
 }
 
-static void each_walk(struct topic_call *self) {
-    struct broker_letters_call *letters = &own_of(self)->letters;
+static void each_topic_walk_letters(struct topic_call *self) {
+    struct broker_letters_call *letters = &letters_call_of(self)->letters;
     result_begin(self);
     letters->topic = self->topic;
-    letters->done = on_done;
+    letters->done = on_letters_walk_done;
     broker_letters_start(letters);
 }
 
@@ -192,7 +192,8 @@ static bool letter_list(struct letters_call *own, json_t *letter) {
     return true;
 }
 
-static bool on_found(struct broker_letters_call *letters, const struct broker_letter *letter) {
+static bool on_letter_found(struct broker_letters_call *letters,
+                            const struct broker_letter *letter) {
     struct letters_call *own = rt_container_of(letters, struct letters_call, letters);
     struct admin_call *call = &own->topic.call;
     if (!letters->origin.size && letter->origin.size &&
@@ -222,7 +223,7 @@ static void list_merge(struct topic_call *self, json_t *answer) {
     bool is_complete = json_is_true(json_object_get(answer, "complete"));
     result_begin(self);
     for (size_t i = 0; i < json_array_size(letters); i++)
-        is_complete &= letter_list(own_of(self), json_array_get(letters, i));
+        is_complete &= letter_list(letters_call_of(self), json_array_get(letters, i));
     if (!is_complete) field_bool(self->call.result, "complete", false);
 }
 
@@ -232,19 +233,19 @@ static void list_reply(struct topic_call *self) {
 }
 
 static void get_letters(struct admin_call *call) {
-    struct letters_call *own = own_of(topic_call_of(call));
-    own->letters.found = on_found;
+    struct letters_call *own = letters_call_of(topic_call_of(call));
+    own->letters.found = on_letter_found;
     own->topic.merge = list_merge;
     if (!query_read(own) || !admin_rules_are_known(call, own->letters.origin)) return;
     if (own->letters.origin.size && admin_is_denied(call, BROKER_CONSUME, own->letters.origin))
         return admin_refuse(call, 401, "A rule denies the topic that these dead letters came from");
-    topic_run(call, TOPIC_EVERY | TOPIC_IN_TURN, each_walk, list_reply);
+    topic_run(call, TOPIC_EVERY | TOPIC_IN_TURN, each_topic_walk_letters, list_reply);
 }
 
 // SENDING BACK. The mover writes with the broker's rights, so the client's right to write to the
 // original topic is checked first.
 
-static void sent_merge(struct topic_call *self, json_t *answer) {
+static void sent_counts_merge(struct topic_call *self, json_t *answer) {
     result_begin(self);
     result_add(self, (uint64_t)json_integer_value(json_object_get(answer, "sent")),
                json_is_true(json_object_get(answer, "complete")));
@@ -252,9 +253,9 @@ static void sent_merge(struct topic_call *self, json_t *answer) {
 
 // Replies with `before`, the start time. A client passes it when it repeats the call, to exclude
 // dead letters that have failed again since.
-static void sent_reply(struct topic_call *self) {
+static void sent_count_reply(struct topic_call *self) {
     result_begin(self);
-    field_int(self->call.result, "before", own_of(self)->began_ms);
+    field_int(self->call.result, "before", letters_call_of(self)->began_ms);
     topic_reply_result(self);
 }
 
@@ -262,22 +263,24 @@ static void on_origin_read(struct admin_call *call, rt_err err) {
     if (err == RT_ENOTFOUND &&
         !broker_partitions_are_current(broker_service_records(call->site->service)))
         err = RT_ETIMEDOUT;
-    if (topic_partitions_parse(call, err, &own_of(topic_call_of(call))->letters.partitions))
-        topic_run(call, TOPIC_EVERY | TOPIC_IN_TURN, each_walk, sent_reply);
+    if (topic_partitions_parse(call, err,
+                               &letters_call_of(topic_call_of(call))->letters.partitions))
+        topic_run(call, TOPIC_EVERY | TOPIC_IN_TURN, each_topic_walk_letters, sent_count_reply);
 }
 
 static void origin_read(struct admin_call *call) {
-    const struct broker_name *origin = &own_of(topic_call_of(call))->origin;
+    const struct broker_name *origin = &letters_call_of(topic_call_of(call))->origin;
     struct rt_buf path = {0};
     if (origin->partition >= 0)
-        return topic_run(call, TOPIC_EVERY | TOPIC_IN_TURN, each_walk, sent_reply);
+        return topic_run(call, TOPIC_EVERY | TOPIC_IN_TURN, each_topic_walk_letters,
+                         sent_count_reply);
     broker_partitions_path(origin, &path);
     const char *text = rt_arena_text(call->arena, rt_buf_bytes(&path));
     rt_buf_fini(&path);
     if (admin_path_set(call, "%s", text)) admin_read(call, on_origin_read);
 }
 
-static void on_permitted(struct admin_call *call, rt_err err) {
+static void on_send_back_permit_decided(struct admin_call *call, rt_err err) {
     if (err == RT_EACCESS)
         return admin_refuse(call, 401,
                             "Sending dead letters back needs the permissions to produce to their "
@@ -287,18 +290,19 @@ static void on_permitted(struct admin_call *call, rt_err err) {
 }
 
 static void post_send_back(struct admin_call *call) {
-    struct letters_call *own = own_of(topic_call_of(call));
+    struct letters_call *own = letters_call_of(topic_call_of(call));
     if (!topic_name_parse(&own->topic) || !query_read(own)) return;
     const char *objection =
         queue_target_refusal_reason(&own->topic.name, own->letters.origin, false);
     if (objection) return admin_refuse(call, 412, "The origin is not permitted: %s", objection);
-    own->topic.merge = sent_merge;
+    own->topic.merge = sent_counts_merge;
     own->began_ms = own->letters.before_ms;
     if (!own->began_ms) own->began_ms = broker_stats_now_ms(call->site->topics) + 1;
-    if (admin_is_superuser(call)) return on_permitted(call, RT_OK);
+    if (admin_is_superuser(call)) return on_send_back_permit_decided(call, RT_OK);
     own->access = (struct broker_access_request){
         .action = BROKER_PRODUCE, .topic = &own->origin, .subscription = own->letters.subscription};
-    admin_permit(call, own->origin.tenant, own->origin.space, &own->access, on_permitted);
+    admin_permit(call, own->origin.tenant, own->origin.space, &own->access,
+                 on_send_back_permit_decided);
 }
 
 #define SUBSCRIPTION_PATH TOPIC_PATH "/subscription/:subscription"

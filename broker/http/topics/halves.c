@@ -23,7 +23,7 @@ static void refuse_closing(struct topic_call *self) {
     topic_refuse(self, 503, "The topic was closed during the request: try again");
 }
 
-static void staging_run(struct admin_call *call, topic_step *each) {
+static void staging_topic_run(struct admin_call *call, topic_step *each) {
     struct topic_call *self = topic_call_of(call);
     if (!topic_name_parse(self)) return;
     if (!broker_name_is_staging(&self->name))
@@ -50,14 +50,14 @@ static json_t *view_json(struct topic_call *self, struct rt_bytes id,
 
 // LISTING
 
-static void on_found(struct broker_halves_listing *listing, struct rt_bytes id,
-                     const struct broker_half_view *view) {
+static void on_half_message_found(struct broker_halves_listing *listing, struct rt_bytes id,
+                                  const struct broker_half_view *view) {
     struct topic_call *self = &rt_container_of(listing, struct halves_call, listing)->topic;
     json_array_append_new(json_object_get(self->call.result, "messages"),
                           view_json(self, id, view));
 }
 
-static void on_listed(struct broker_halves_listing *listing, rt_err err) {
+static void on_half_messages_listed(struct broker_halves_listing *listing, rt_err err) {
     struct topic_call *self = &rt_container_of(listing, struct halves_call, listing)->topic;
     if (err == RT_EAGAIN) return refuse_closing(self);
     if (err) return topic_refuse(self, 503, "Failed to read the messages: %s", rt_err_text(err));
@@ -65,7 +65,7 @@ static void on_listed(struct broker_halves_listing *listing, rt_err err) {
     topic_next(self);
 }
 
-static void each_list(struct topic_call *self) {
+static void each_topic_list_halves(struct topic_call *self) {
     struct broker_halves *halves = broker_halves_of(self->topic);
     if (!halves) return refuse_closing(self);
     const struct broker_halves_summary summary = broker_halves_summary(halves);
@@ -95,37 +95,37 @@ static void get_halves(struct admin_call *call) {
     struct broker_halves_listing *listing = &halves_call_of(topic_call_of(call))->listing;
     const char *after = admin_query(call, "after"), *limit = admin_query(call, "limit");
     uint64_t count = PAGE_DEFAULT;
-    *listing =
-        (struct broker_halves_listing){.after = {-1, -1}, .found = on_found, .done = on_listed};
+    *listing = (struct broker_halves_listing){
+        .after = {-1, -1}, .found = on_half_message_found, .done = on_half_messages_listed};
     if (after && !position_parse(after, &listing->after))
         return admin_refuse(call, 412, "after is the value of `next` of the page before");
     if (limit &&
         (!broker_queue_number_parse(rt_bytes_of(limit), &count) || !count || count > PAGE_MAX))
         return admin_refuse(call, 412, "limit is a number from 1 to %d", PAGE_MAX);
     listing->count_max = (unsigned)count;
-    staging_run(call, each_list);
+    staging_topic_run(call, each_topic_list_halves);
 }
 
 // ONE ID
 
-static void refuse_unknown(struct topic_call *self) {
+static void unknown_id_refuse(struct topic_call *self) {
     topic_refuse(self, 404,
                  "No half message has this id, or its outcome is older than queue.half.remember");
 }
 
-static void each_state(struct topic_call *self) {
+static void each_topic_get_half_state(struct topic_call *self) {
     struct broker_halves *halves = broker_halves_of(self->topic);
     if (!halves) return refuse_closing(self);
     struct rt_bytes id = halves_call_of(self)->verdict.id;
     const struct broker_half_view view = broker_halves_view(halves, id);
-    if (view.state == HALF_UNKNOWN) return refuse_unknown(self);
+    if (view.state == HALF_UNKNOWN) return unknown_id_refuse(self);
     self->call.result = view_json(self, id, &view);
     topic_next(self);
 }
 
-static void on_decided(struct broker_half_verdict *verdict, rt_err err) {
+static void on_verdict_stored(struct broker_half_verdict *verdict, rt_err err) {
     struct topic_call *self = &rt_container_of(verdict, struct halves_call, verdict)->topic;
-    if (err == RT_ENOTFOUND) return refuse_unknown(self);
+    if (err == RT_ENOTFOUND) return unknown_id_refuse(self);
     if (err == RT_EEXIST)
         return topic_refuse(self, 409, "The first verdict counts: the message is %s",
                             verdict->commits ? "rolled back" : "committed");
@@ -139,28 +139,28 @@ static void on_decided(struct broker_half_verdict *verdict, rt_err err) {
     topic_next(self);
 }
 
-static void each_decide(struct topic_call *self) {
+static void each_topic_store_verdict(struct topic_call *self) {
     struct broker_halves *halves = broker_halves_of(self->topic);
     if (!halves) return refuse_closing(self);
     broker_halves_decide(halves, &halves_call_of(self)->verdict);
 }
 
-static void id_run(struct admin_call *call, bool commits, topic_step *each) {
+static void half_message_call_run(struct admin_call *call, bool commits, topic_step *each) {
     halves_call_of(topic_call_of(call))->verdict = (struct broker_half_verdict){
-        .id = admin_param_text(call, "id"), .commits = commits, .done = on_decided};
-    staging_run(call, each);
+        .id = admin_param_text(call, "id"), .commits = commits, .done = on_verdict_stored};
+    staging_topic_run(call, each);
 }
 
 static void get_half(struct admin_call *call) {
-    id_run(call, false, each_state);
+    half_message_call_run(call, false, each_topic_get_half_state);
 }
 
 static void post_commit(struct admin_call *call) {
-    id_run(call, true, each_decide);
+    half_message_call_run(call, true, each_topic_store_verdict);
 }
 
 static void post_rollback(struct admin_call *call) {
-    id_run(call, false, each_decide);
+    half_message_call_run(call, false, each_topic_store_verdict);
 }
 
 #define HALVES_CALL sizeof(struct halves_call)

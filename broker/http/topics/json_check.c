@@ -16,7 +16,8 @@ struct check {
     bool is_missing;
 };
 
-static bool fits(struct check *self, const struct broker_avro_type *type, const json_t *value);
+static bool value_fits_type(struct check *self, const struct broker_avro_type *type,
+                            const json_t *value);
 
 static bool record_fits(struct check *self, const struct broker_avro_type *type,
                         const json_t *value) {
@@ -26,7 +27,7 @@ static bool record_fits(struct check *self, const struct broker_avro_type *type,
         const json_t *item =
             json_object_getn(value, (const char *)field->name.data, field->name.size);
         self->field = RT_BYTES(NULL, 0);
-        if (fits(self, field->type, item ? item : json_null())) continue;
+        if (value_fits_type(self, field->type, item ? item : json_null())) continue;
         if (!item && field->default_value && self->steps_left) continue;
         if (self->field.size) return false;
         self->field = field->name;
@@ -42,10 +43,10 @@ static bool items_fit(struct check *self, const struct broker_avro_type *type,
     json_t *item;
     size_t i = 0;
     json_object_foreach((json_t *)(uintptr_t)value, key, item) {
-        if (!fits(self, type->types[0], item)) return false;
+        if (!value_fits_type(self, type->types[0], item)) return false;
     }
     json_array_foreach(value, i, item) {
-        if (!fits(self, type->types[0], item)) return false;
+        if (!value_fits_type(self, type->types[0], item)) return false;
     }
     return true;
 }
@@ -60,7 +61,7 @@ static bool is_symbol(struct check *self, const struct broker_avro_type *type,
 }
 
 // Returns whether the value is NaN or an infinity as a string, since JSON has no number for these.
-static bool is_real_word(const json_t *value) {
+static bool is_nan_or_infinity_text(const json_t *value) {
     const char *text = json_string_value(value);
     return text && (strcmp(text, "NaN") == 0 || strcmp(text + (*text == '-'), "Infinity") == 0);
 }
@@ -77,7 +78,8 @@ static bool is_free_form(const struct broker_avro_type *type) {
     return java || json_object_get(type->json, "logicalType");
 }
 
-static bool fits(struct check *self, const struct broker_avro_type *type, const json_t *value) {
+static bool value_fits_type(struct check *self, const struct broker_avro_type *type,
+                            const json_t *value) {
     const json_int_t number = json_integer_value(value);
     if (!self->steps_left) return false;
     self->steps_left--;
@@ -89,7 +91,7 @@ static bool fits(struct check *self, const struct broker_avro_type *type, const 
         return json_is_integer(value) && number >= INT32_MIN && number <= INT32_MAX;
     case BROKER_AVRO_LONG: return json_is_integer(value);
     case BROKER_AVRO_FLOAT:
-    case BROKER_AVRO_DOUBLE: return json_is_number(value) || is_real_word(value);
+    case BROKER_AVRO_DOUBLE: return json_is_number(value) || is_nan_or_infinity_text(value);
     case BROKER_AVRO_BYTES:
     case BROKER_AVRO_FIXED:
     case BROKER_AVRO_STRING: return json_is_string(value);
@@ -99,7 +101,7 @@ static bool fits(struct check *self, const struct broker_avro_type *type, const 
     case BROKER_AVRO_RECORD: return record_fits(self, type, value);
     case BROKER_AVRO_UNION:
         for (size_t i = 0; i < type->count; i++) {
-            if (fits(self, type->types[i], value)) return true;
+            if (value_fits_type(self, type->types[i], value)) return true;
         }
     }
     return false;
@@ -119,7 +121,8 @@ rt_err admin_check_json(struct rt_bytes definition, const json_t *value, size_t 
     struct rt_why ignored = {{0}};
     struct check self = {.steps_left = BROKER_AVRO_STEPS_MAX / 10 + STEPS_PER_BYTE * size};
     const bool is_avro = !broker_avro_parse(definition, &schema, &ignored);
-    const rt_err err = is_avro && !fits(&self, schema.root, value) ? refuse(&self, why) : RT_OK;
+    const rt_err err =
+        is_avro && !value_fits_type(&self, schema.root, value) ? refuse(&self, why) : RT_OK;
     broker_avro_fini(&schema);
     return err;
 }

@@ -33,7 +33,7 @@ static void location_reply(struct admin_call *call, const struct broker_location
     admin_reply_json(call, value);
 }
 
-static void on_owner(struct broker_owner_query *query, rt_err err) {
+static void on_owner_found(struct broker_owner_query *query, rt_err err) {
     struct admin_call *call = &rt_container_of(query, struct lookup_call, query)->call;
     if (err) return admin_refuse_err(call, query->cause, NULL);
     location_reply(call, &query->location);
@@ -48,7 +48,7 @@ static void on_namespace_read(struct admin_call *call, rt_err err) {
     self->query = (struct broker_owner_query){.network = rt_bytes_of(listener_of(call)),
                                               .is_authoritative =
                                                   admin_query_is_true(call, "authoritative", false),
-                                              .done = on_owner};
+                                              .done = on_owner_found};
     if (!broker_resolve_is_here(service, &self->name))
         return broker_resolve_owner(service, &self->name, &self->query);
     const struct broker_location here = broker_resolve_here(service, &self->query, call->arena);

@@ -12,14 +12,14 @@ struct manage_call {
     admin_managed *next;
 };
 
-static struct manage_call *own_of(struct broker_manage_request *request) {
+static struct manage_call *manage_call_of(struct broker_manage_request *request) {
     return rt_container_of(request, struct manage_call, request);
 }
 
 // Works on a copy of the request, because answering the call frees its arena, and the original with
 // it.
-static void on_done(struct broker_manage_request *request) {
-    struct manage_call copy = *own_of(request);
+static void on_manage_request_done(struct broker_manage_request *request) {
+    struct manage_call copy = *manage_call_of(request);
     copy.next(copy.call, &copy.request.result);
     broker_manage_fini(&copy.request);
 }
@@ -40,7 +40,7 @@ struct broker_manage_request *admin_manage_namespace(struct admin_call *call,
         .action = action,
         .tenant = has_space ? admin_param(call, "tenant") : "",
         .space = has_space ? admin_param(call, "namespace") : "",
-        .done = on_done,
+        .done = on_manage_request_done,
         .is_permitted = true,
         // Vouches for a call that an access rule has allowed, since its requests to partition
         // owners may need more rights than the rule gives.
@@ -63,7 +63,7 @@ struct broker_manage_request *admin_manage_topic(struct admin_call *call,
 
 bool admin_manage_body_parse(struct broker_manage_request *request) {
     struct broker_manage_request copy = *request;
-    struct admin_call *call = own_of(request)->call;
+    struct admin_call *call = manage_call_of(request)->call;
     assert(!request->value);
     bool is_valid = broker_manage_check_names(&copy);
     if (!is_valid) admin_manage_has_failed(call, &copy.result);
@@ -72,10 +72,10 @@ bool admin_manage_body_parse(struct broker_manage_request *request) {
 }
 
 void admin_manage_run(struct broker_manage_request *request, admin_managed *next) {
-    struct admin_call *call = own_of(request)->call;
+    struct admin_call *call = manage_call_of(request)->call;
     struct broker_principal principal;
     assert(call->shard == 0);
-    own_of(request)->next = next;
+    manage_call_of(request)->next = next;
     broker_principal_init(&principal, call->site->service, NULL);
     broker_principal_assume(&principal, call->role, call->proxy);
     broker_principal_set_role_lists(&principal, call->lists);

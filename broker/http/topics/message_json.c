@@ -24,8 +24,8 @@ void admin_message_format_set(struct admin_message_format *format,
 // KEY AND PAYLOAD
 
 // Appends one half of an INLINE pair: its size, which is -1 without `text`, and its bytes.
-static rt_err half_encode(const struct broker_schema *schema, const struct rt_bytes *text,
-                          struct rt_buf *payload, struct rt_why *why) {
+static rt_err key_or_value_encode(const struct broker_schema *schema, const struct rt_bytes *text,
+                                  struct rt_buf *payload, struct rt_why *why) {
     struct rt_buf half = {0};
     struct rt_writer w = rt_writer_into(payload);
     rt_err err = text ? admin_encode(schema->type, schema->definition, *text, &half, why) : RT_OK;
@@ -79,8 +79,8 @@ static rt_err payload_encode(const struct admin_message_format *format, const js
         return admin_encode(format->value.type, format->value.definition, value, payload, why);
     if (message->key_is_base64)
         return rt_why_set(why, RT_EINVAL, "An INLINE pair with keyIsBase64 needs payloadIsBase64");
-    err = half_encode(&format->key, message->has_key ? &message->key : NULL, payload, why);
-    return err ? err : half_encode(&format->value, &value, payload, why);
+    err = key_or_value_encode(&format->key, message->has_key ? &message->key : NULL, payload, why);
+    return err ? err : key_or_value_encode(&format->value, &value, payload, why);
 }
 
 // METADATA

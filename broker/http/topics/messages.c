@@ -36,7 +36,7 @@ struct message_call {
     bool is_peek;  // The subscription may still keep records that DeleteRecords has hidden.
 };
 
-static struct message_call *own_of(struct topic_call *self) {
+static struct message_call *message_call_of(struct topic_call *self) {
     return rt_container_of(self, struct message_call, topic);
 }
 
@@ -61,15 +61,15 @@ static void header_add(struct headers *to, const char *name, struct rt_bytes val
         rt_http_reply_header(to->request, "X-Pulsar-OMITTED", name);
 }
 
-static void header_int(struct headers *to, const char *name, uint64_t value) {
+static void integer_header_add(struct headers *to, const char *name, uint64_t value) {
     rt_http_reply_header(to->request, name, rt_arena_print(to->arena, "%" PRIu64, value));
 }
 
-static void header_time(struct headers *to, const char *name, uint64_t ms) {
+static void time_header_add(struct headers *to, const char *name, uint64_t ms) {
     rt_http_reply_header(to->request, name, field_time(to->arena, ms));
 }
 
-static void header_base64(struct headers *to, const char *name, struct rt_bytes value) {
+static void base64_header_add(struct headers *to, const char *name, struct rt_bytes value) {
     struct rt_buf text = {0};
     rt_base64_encode(value, false, &text);
     header_add(to, name, rt_buf_bytes(&text));
@@ -78,12 +78,12 @@ static void header_base64(struct headers *to, const char *name, struct rt_bytes 
 
 // Sets the key's header. A header holds only printable ASCII and loses spaces at its ends, so other
 // keys are sent in Base64.
-static void header_key(struct headers *to, const struct proto_pulsar_metadata *metadata) {
+static void key_header_add(struct headers *to, const struct proto_pulsar_metadata *metadata) {
     const struct rt_bytes key = metadata->partition_key;
     bool is_padded = key.size && (key.data[0] == ' ' || key.data[key.size - 1] == ' ');
     bool is_base64 = metadata->partition_key_b64_encoded;
     if (!is_base64 && (is_padded || !is_printable(key))) {
-        header_base64(to, "X-Pulsar-partition-key", key);
+        base64_header_add(to, "X-Pulsar-partition-key", key);
         is_base64 = true;
     } else {
         header_add(to, "X-Pulsar-partition-key", key);
@@ -135,7 +135,7 @@ static void properties_add(struct headers *to, const struct proto_pulsar_metadat
         rt_http_reply_header(to->request, "X-Pulsar-PROPERTY",
                              rt_arena_text(to->arena, rt_buf_bytes(&all)));
     }
-    if (omitted) header_int(to, "X-Pulsar-PROPERTIES-OMITTED", omitted);
+    if (omitted) integer_header_add(to, "X-Pulsar-PROPERTIES-OMITTED", omitted);
     rt_buf_fini(&all);
     rt_buf_fini(&pair);
 }
@@ -144,35 +144,37 @@ static void texts_add(struct headers *to, const struct proto_pulsar_metadata *me
     header_add(to, "X-Pulsar-producer-name", metadata->producer_name);
     if (metadata->has_replicated_from)
         header_add(to, "X-Pulsar-replicated-from", metadata->replicated_from);
-    if (metadata->has_partition_key) header_key(to, metadata);
+    if (metadata->has_partition_key) key_header_add(to, metadata);
     if (metadata->has_uuid) header_add(to, "X-Pulsar-uuid", metadata->uuid);
     if (metadata->has_encryption_algo)
         header_add(to, "X-Pulsar-encryption-algo", metadata->encryption_algo);
     if (metadata->has_schema_version)
-        header_base64(to, "X-Pulsar-Base64-schema-version", metadata->schema_version);
+        base64_header_add(to, "X-Pulsar-Base64-schema-version", metadata->schema_version);
     if (metadata->has_ordering_key)
-        header_base64(to, "X-Pulsar-Base64-ordering-key", metadata->ordering_key);
+        base64_header_add(to, "X-Pulsar-Base64-ordering-key", metadata->ordering_key);
     if (metadata->has_encryption_param)
-        header_base64(to, "X-Pulsar-Base64-encryption-param", metadata->encryption_param);
+        base64_header_add(to, "X-Pulsar-Base64-encryption-param", metadata->encryption_param);
     if (metadata->has_compression)
         rt_http_reply_header(to->request, "X-Pulsar-compression",
                              proto_pulsar_compression_names[metadata->compression].name);
 }
 
 static void numbers_add(struct headers *to, const struct proto_pulsar_metadata *metadata) {
-    header_int(to, "X-Pulsar-sequence-id", metadata->sequence_id);
+    integer_header_add(to, "X-Pulsar-sequence-id", metadata->sequence_id);
     if (metadata->has_highest_sequence_id &&
         metadata->highest_sequence_id != PROTO_METADATA_UNNUMBERED)
-        header_int(to, "X-Pulsar-highest-sequence-id", metadata->highest_sequence_id);
+        integer_header_add(to, "X-Pulsar-highest-sequence-id", metadata->highest_sequence_id);
     if (metadata->has_uncompressed_size)
-        header_int(to, "X-Pulsar-uncompressed-size", metadata->uncompressed_size);
+        integer_header_add(to, "X-Pulsar-uncompressed-size", metadata->uncompressed_size);
     if (metadata->has_marker_type)
-        header_int(to, "X-Pulsar-marker-type", (uint64_t)metadata->marker_type);
+        integer_header_add(to, "X-Pulsar-marker-type", (uint64_t)metadata->marker_type);
     if (metadata->has_num_chunks_from_msg) {
-        header_int(to, "X-Pulsar-num-chunks-from-msg", (uint64_t)metadata->num_chunks_from_msg);
-        header_int(to, "X-Pulsar-PROPERTY-TOTAL-CHUNKS", (uint64_t)metadata->num_chunks_from_msg);
-        header_int(to, "X-Pulsar-PROPERTY-CHUNK-ID", (uint64_t)metadata->chunk_id);
-        header_int(to, "X-Pulsar-chunk-id", (uint64_t)metadata->chunk_id);
+        integer_header_add(to, "X-Pulsar-num-chunks-from-msg",
+                           (uint64_t)metadata->num_chunks_from_msg);
+        integer_header_add(to, "X-Pulsar-PROPERTY-TOTAL-CHUNKS",
+                           (uint64_t)metadata->num_chunks_from_msg);
+        integer_header_add(to, "X-Pulsar-PROPERTY-CHUNK-ID", (uint64_t)metadata->chunk_id);
+        integer_header_add(to, "X-Pulsar-chunk-id", (uint64_t)metadata->chunk_id);
     }
     if (metadata->has_null_value)
         rt_http_reply_header(to->request, "X-Pulsar-null-value",
@@ -182,10 +184,10 @@ static void numbers_add(struct headers *to, const struct proto_pulsar_metadata *
 }
 
 static void times_add(struct headers *to, const struct proto_pulsar_metadata *metadata) {
-    header_time(to, "X-Pulsar-publish-time", metadata->publish_time);
-    if (metadata->has_event_time) header_time(to, "X-Pulsar-event-time", metadata->event_time);
+    time_header_add(to, "X-Pulsar-publish-time", metadata->publish_time);
+    if (metadata->has_event_time) time_header_add(to, "X-Pulsar-event-time", metadata->event_time);
     if (metadata->has_deliver_at_time)
-        header_time(to, "X-Pulsar-deliver-at-time", (uint64_t)metadata->deliver_at_time);
+        time_header_add(to, "X-Pulsar-deliver-at-time", (uint64_t)metadata->deliver_at_time);
 }
 
 // Sets the headers about transactions, by which clients hide messages of open and aborted ones.
@@ -197,8 +199,8 @@ static void txn_headers_add(struct headers *to, struct broker_topic *topic,
     bool is_aborted = false;
     bool is_open = entry->ordinal > broker_topic_last_readable(topic);
     if (metadata->has_txnid_least_bits && metadata->has_txnid_most_bits) {
-        header_int(to, "X-Pulsar-txnid-least-bits", id.least);
-        header_int(to, "X-Pulsar-txnid-most-bits", id.most);
+        integer_header_add(to, "X-Pulsar-txnid-least-bits", id.least);
+        integer_header_add(to, "X-Pulsar-txnid-most-bits", id.most);
         (void)broker_txn_is_on_topic(topic, &id, &first, &is_aborted);
         if (managed_ledger_is_shadow(topic->log) && !metadata->has_marker_type) {
             const enum broker_dispatch_decision decision =
@@ -256,8 +258,9 @@ static void entry_reply(struct topic_call *self, const struct managed_entry *ent
                                         entry->position.entry);
         rt_http_reply_header(to.request, "X-Pulsar-Message-ID", id);
         if (metadata.has_num_messages_in_batch) {
-            header_int(&to, "X-Pulsar-num-batch-message", (uint64_t)metadata.num_messages_in_batch);
-            header_int(&to, "X-Pulsar-batch-size", parts.payload.size);
+            integer_header_add(&to, "X-Pulsar-num-batch-message",
+                               (uint64_t)metadata.num_messages_in_batch);
+            integer_header_add(&to, "X-Pulsar-batch-size", parts.payload.size);
         }
         properties_add(&to, &metadata);
         times_add(&to, &metadata);
@@ -274,7 +277,7 @@ static void entry_reply(struct topic_call *self, const struct managed_entry *ent
 static bool is_deleted(struct topic_call *self, const struct managed_entry *entry,
                        struct broker_entry_facts facts) {
     const struct broker_subscription *subscription =
-        own_of(self)->is_peek
+        message_call_of(self)->is_peek
             ? broker_topic_subscription(self->topic, admin_subscription(&self->call))
             : NULL;
     facts.is_chunk = false;
@@ -282,7 +285,7 @@ static bool is_deleted(struct topic_call *self, const struct managed_entry *entr
            broker_offsets_count_deleted(self->topic, subscription, entry, &facts) == facts.messages;
 }
 
-static void stored_reply(struct topic_call *self, const struct managed_entry *stored) {
+static void stored_entry_reply(struct topic_call *self, const struct managed_entry *stored) {
     struct managed_entry entry = *stored;
     struct broker_entry_facts facts;
     if (broker_entry_facts(rt_slice_bytes(stored->payload), &facts))
@@ -293,9 +296,9 @@ static void stored_reply(struct topic_call *self, const struct managed_entry *st
     rt_slice_drop(&entry.payload);
 }
 
-static void on_read(struct managed_lookup *lookup, const struct managed_answer *answer) {
+static void on_entry_read(struct managed_lookup *lookup, const struct managed_answer *answer) {
     struct topic_call *self = &rt_container_of(lookup, struct message_call, lookup)->topic;
-    if (answer->entry) return stored_reply(self, answer->entry);
+    if (answer->entry) return stored_entry_reply(self, answer->entry);
     if (answer->err == RT_ENOTFOUND) return topic_refuse(self, 404, "Message not found");
     topic_refuse(self, 500, "Failed to read the message: %s",
                  answer->withheld ? managed_absence_text(answer->withheld)
@@ -303,7 +306,7 @@ static void on_read(struct managed_lookup *lookup, const struct managed_answer *
 }
 
 static void entry_read(struct topic_call *self, uint64_t ordinal) {
-    managed_lookup_start(&own_of(self)->lookup, self->topic->log, ordinal, on_read);
+    managed_lookup_start(&message_call_of(self)->lookup, self->topic->log, ordinal, on_entry_read);
 }
 
 // CHOOSING THE MESSAGE
@@ -311,43 +314,44 @@ static void entry_read(struct topic_call *self, uint64_t ordinal) {
 static bool number_read(struct admin_call *call, const char *name, unsigned index) {
     const char *text = admin_param(call, name);
     char *end;
-    own_of(topic_call_of(call))->numbers[index] = strtoll(text, &end, 10);
+    message_call_of(topic_call_of(call))->numbers[index] = strtoll(text, &end, 10);
     if (*text && !*end) return true;
     admin_refuse(call, 400, "%s is not a number", text);
     return false;
 }
 
-static void peek(struct topic_call *self, const struct broker_subscription *subscription) {
-    int64_t n = own_of(self)->numbers[0];
-    own_of(self)->is_peek = true;
+static void message_peek(struct topic_call *self, const struct broker_subscription *subscription) {
+    int64_t n = message_call_of(self)->numbers[0];
+    message_call_of(self)->is_peek = true;
     if (n < 1 || (uint64_t)n > broker_subscription_backlog(subscription))
         return topic_refuse(self, 404, "Message not found");
     uint64_t last = broker_ledger_list_last(managed_ledger_spans(self->topic->log));
     entry_read(self, broker_search_open(broker_subscription_acks(subscription), last, (uint64_t)n));
 }
 
-static void on_subscribed(struct broker_wait *wait, rt_err err) {
+static void on_subscription_created(struct broker_wait *wait, rt_err err) {
     struct topic_call *self = rt_container_of(wait, struct topic_call, wait);
     if (err) return topic_refuse(self, 500, "Failed to create the subscription: %s", wait->why);
-    peek(self, wait->subscription);
+    message_peek(self, wait->subscription);
 }
 
 // Creates the subscription at the first message if it does not exist, as Pulsar does.
-static void each_peek(struct topic_call *self) {
+static void each_topic_peek(struct topic_call *self) {
     static const struct proto_ml_position earliest = {-1, -1};
     struct rt_bytes name = admin_subscription(&self->call);
     const struct broker_subscription *subscription = broker_topic_subscription(self->topic, name);
-    if (subscription) return peek(self, subscription);
+    if (subscription) return message_peek(self, subscription);
     uint64_t done = broker_ordinal_upto(managed_ledger_spans(self->topic->log), earliest);
-    self->wait = (struct broker_wait){.done = on_subscribed};
+    self->wait = (struct broker_wait){.done = on_subscription_created};
     broker_topic_subscribe(self->topic, name, done, &self->wait);
 }
 
 static void get_peek(struct admin_call *call) {
-    if (number_read(call, "count", 0)) topic_run(call, TOPIC_ONE | TOPIC_CURRENT, each_peek, NULL);
+    if (number_read(call, "count", 0))
+        topic_run(call, TOPIC_ONE | TOPIC_CURRENT, each_topic_peek, NULL);
 }
 
-static void on_piece_found(struct broker_piece_search *search, rt_err err) {
+static void on_batch_piece_found(struct broker_piece_search *search, rt_err err) {
     struct topic_call *self = &rt_container_of(search, struct message_call, piece)->topic;
     if (err == RT_ENOTFOUND || search->result == BROKER_PIECE_ABSENT)
         return topic_refuse(self, 404, "Message id not found");
@@ -356,8 +360,8 @@ static void on_piece_found(struct broker_piece_search *search, rt_err err) {
 }
 
 // If the producer's batch was split when stored, the query's batchIndex selects the piece.
-static void each_entry(struct topic_call *self) {
-    const int64_t *numbers = own_of(self)->numbers;
+static void each_topic_get_message_by_id(struct topic_call *self) {
+    const int64_t *numbers = message_call_of(self)->numbers;
     uint64_t ordinal = broker_ordinal_of(managed_ledger_spans(self->topic->log),
                                          (struct proto_ml_position){numbers[0], numbers[1]});
     const char *text = admin_query(&self->call, "batchIndex");
@@ -367,16 +371,16 @@ static void each_entry(struct topic_call *self) {
         return topic_refuse(self, 400, "batchIndex is not the index of a message");
     if (!ordinal) return topic_refuse(self, 404, "Message id not found");
     if (index <= 0) return entry_read(self, ordinal);
-    broker_piece_search(self->topic, &own_of(self)->piece, ordinal, (uint32_t)index,
-                        on_piece_found);
+    broker_piece_search(self->topic, &message_call_of(self)->piece, ordinal, (uint32_t)index,
+                        on_batch_piece_found);
 }
 
 static void get_entry(struct admin_call *call) {
     if (number_read(call, "ledger", 0) && number_read(call, "entry", 1))
-        topic_run(call, TOPIC_ONE | TOPIC_CURRENT, each_entry, NULL);
+        topic_run(call, TOPIC_ONE | TOPIC_CURRENT, each_topic_get_message_by_id, NULL);
 }
 
-static void each_examine(struct topic_call *self) {
+static void each_topic_examine_message(struct topic_call *self) {
     const struct broker_ledger_list *spans = managed_ledger_spans(self->topic->log);
     uint64_t first = broker_ledger_list_first(spans) + 1, last = broker_ledger_list_last(spans);
     const char *from = admin_query(&self->call, "initialPosition");
@@ -394,12 +398,12 @@ static void each_examine(struct topic_call *self) {
 
 static void get_examine(struct admin_call *call) {
     if (admin_is_number(call, "messagePosition"))
-        topic_run(call, TOPIC_ONE | TOPIC_CURRENT, each_examine, NULL);
+        topic_run(call, TOPIC_ONE | TOPIC_CURRENT, each_topic_examine_message, NULL);
 }
 
 // MESSAGE IDS
 
-static void on_time(struct broker_search *search) {
+static void on_time_search_done(struct broker_search *search) {
     struct topic_call *self = &rt_container_of(search, struct message_call, search)->topic;
     const struct broker_ledger_list *spans = managed_ledger_spans(self->topic->log);
     if (search->err)
@@ -411,29 +415,30 @@ static void on_time(struct broker_search *search) {
     topic_next(self);
 }
 
-static void each_time(struct topic_call *self) {
-    struct message_call *own = own_of(self);
+static void each_topic_find_id_by_time(struct topic_call *self) {
+    struct message_call *own = message_call_of(self);
     uint64_t time_ms = own->numbers[0] > 0 ? (uint64_t)own->numbers[0] : 0;
-    broker_search_time(self->topic, &own->search, time_ms, on_time);
+    broker_search_time(self->topic, &own->search, time_ms, on_time_search_done);
 }
 
 static void get_id_of_time(struct admin_call *call) {
     if (number_read(call, "timestamp", 0))
-        topic_run(call, TOPIC_ONE | TOPIC_CURRENT, each_time, topic_reply_result);
+        topic_run(call, TOPIC_ONE | TOPIC_CURRENT, each_topic_find_id_by_time, topic_reply_result);
 }
 
-static void last_read(struct topic_call *self, uint64_t last);
+static void last_entry_read(struct topic_call *self, uint64_t last);
 
 // Readers get no markers, and no messages of aborted transactions.
-static bool is_hidden(const struct broker_topic *topic, const struct broker_entry_facts *facts) {
+static bool is_hidden_from_readers(const struct broker_topic *topic,
+                                   const struct broker_entry_facts *facts) {
     struct proto_ml_position first;
     bool is_aborted = false;
     if (facts->has_txn) (void)broker_txn_is_on_topic(topic, &facts->txn, &first, &is_aborted);
     return facts->is_marker || is_aborted;
 }
 
-static void on_last(struct managed_backward_read *read, const struct managed_entry *entry,
-                    rt_err err) {
+static void on_last_entry_read(struct managed_backward_read *read,
+                               const struct managed_entry *entry, rt_err err) {
     struct topic_call *self = &rt_container_of(read, struct message_call, backward)->topic;
     struct broker_entry_facts facts;
     if (err) return topic_refuse(self, 500, "Failed to read the last message");
@@ -447,34 +452,34 @@ static void on_last(struct managed_backward_read *read, const struct managed_ent
         return topic_refuse(self, 503,
                             "The outcome of a transaction is not known yet; repeat the request");
     }
-    if (decision == BROKER_DISPATCH_SKIP || (!err && is_hidden(self->topic, &facts)))
-        return last_read(self, read->ordinal - 1);
+    if (decision == BROKER_DISPATCH_SKIP || (!err && is_hidden_from_readers(self->topic, &facts)))
+        return last_entry_read(self, read->ordinal - 1);
     // If this entry is deleted, all earlier records are too.
-    if (!err && is_deleted(self, entry, facts)) return last_read(self, 0);
+    if (!err && is_deleted(self, entry, facts)) return last_entry_read(self, 0);
     self->call.result = topic_id_json(self, entry->position);
     if (!err && facts.is_batch) field_int(self->call.result, "batchIndex", facts.messages - 1);
     managed_backward_read_fini(read);
     topic_next(self);
 }
 
-static void last_read(struct topic_call *self, uint64_t last) {
-    struct managed_backward_read *read = &own_of(self)->backward;
+static void last_entry_read(struct topic_call *self, uint64_t last) {
+    struct managed_backward_read *read = &message_call_of(self)->backward;
     if (last > broker_ledger_list_first(managed_ledger_spans(self->topic->log)))
-        return managed_backward_read(self->topic->log, read, last, on_last);
+        return managed_backward_read(self->topic->log, read, last, on_last_entry_read);
     managed_backward_read_fini(read);
     self->call.result = topic_id_json(self, (struct proto_ml_position){-1, -1});
     topic_next(self);
 }
 
-static void each_last(struct topic_call *self) {
-    last_read(self, broker_topic_last_readable(self->topic));
+static void each_topic_get_last_id(struct topic_call *self) {
+    last_entry_read(self, broker_topic_last_readable(self->topic));
 }
 
-static void get_last(struct admin_call *call) {
-    topic_run(call, TOPIC_ONE | TOPIC_CURRENT, each_last, topic_reply_result);
+static void get_last_message_id(struct admin_call *call) {
+    topic_run(call, TOPIC_ONE | TOPIC_CURRENT, each_topic_get_last_id, topic_reply_result);
 }
 
-static void each_size(struct topic_call *self) {
+static void each_topic_get_backlog_size(struct topic_call *self) {
     struct managed_ledger *log = self->topic->log;
     struct proto_ml_position position;
     if (!topic_id_read(self->call.body, &position))
@@ -487,7 +492,8 @@ static void each_size(struct topic_call *self) {
 }
 
 static void put_backlog_size(struct admin_call *call) {
-    if (admin_body_parse(call)) topic_run(call, TOPIC_ONE, each_size, topic_reply_result);
+    if (admin_body_parse(call))
+        topic_run(call, TOPIC_ONE, each_topic_get_backlog_size, topic_reply_result);
 }
 
 #define MESSAGE_CALL sizeof(struct message_call)
@@ -500,7 +506,7 @@ static const struct admin_route routes[] = {
      "Get the nth message from the earliest or latest one"},
     {"GET", TOPIC_PATH "/messageid/:timestamp", ADMIN_PEEK_MESSAGES, get_id_of_time, MESSAGE_CALL,
      "Get the id of the first message at or after a time"},
-    {"GET", TOPIC_PATH "/lastMessageId", ADMIN_PEEK_MESSAGES, get_last, MESSAGE_CALL,
+    {"GET", TOPIC_PATH "/lastMessageId", ADMIN_PEEK_MESSAGES, get_last_message_id, MESSAGE_CALL,
      "Get the id of the last message"},
     {"PUT", TOPIC_PATH "/backlogSize", ADMIN_GET_BACKLOG_SIZE, put_backlog_size, MESSAGE_CALL,
      "Get the size in bytes of all messages after a message id"},

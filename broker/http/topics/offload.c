@@ -4,14 +4,15 @@
 
 // STARTING
 
-static bool is_valid(const struct broker_topic *topic, struct proto_ml_position position) {
+static bool has_ledger_of_position(const struct broker_topic *topic,
+                                   struct proto_ml_position position) {
     return broker_ledger_list_find(managed_ledger_spans(topic->log), position.ledger) != NULL;
 }
 
-static void each_start(struct topic_call *self) {
+static void each_topic_start_offload(struct topic_call *self) {
     struct proto_ml_position until;
     bool is_read = topic_id_read(self->call.body, &until);
-    if (!is_read || !is_valid(self->topic, until))
+    if (!is_read || !has_ledger_of_position(self->topic, until))
         return topic_refuse(self, 412,
                             "Invalid position for offload: the topic has no such ledger");
     // With a single ledger there is nothing to offload, and the topic may have no offload state.
@@ -35,12 +36,12 @@ static void each_start(struct topic_call *self) {
 static void put_offload(struct admin_call *call) {
     if (!admin_body_parse(call)) return;
     if (!call->body) return admin_refuse(call, 400, "The body must be a message id");
-    topic_run(call, TOPIC_ONE, each_start, NULL);
+    topic_run(call, TOPIC_ONE, each_topic_start_offload, NULL);
 }
 
 // STATUS of the last offload that an operator has started
 
-static void each_status(struct topic_call *self) {
+static void each_topic_get_status(struct topic_call *self) {
     static const char *const names[] = {[BROKER_OFFLOAD_NOT_RUN] = "NOT_RUN",
                                         [BROKER_OFFLOAD_RUNNING] = "RUNNING",
                                         [BROKER_OFFLOAD_SUCCESS] = "SUCCESS",
@@ -56,7 +57,7 @@ static void each_status(struct topic_call *self) {
 }
 
 static void get_offload(struct admin_call *call) {
-    topic_run(call, TOPIC_ONE, each_status, topic_reply_result);
+    topic_run(call, TOPIC_ONE, each_topic_get_status, topic_reply_result);
 }
 
 static const struct admin_route routes[] = {

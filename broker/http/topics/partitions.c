@@ -14,7 +14,7 @@ struct partitions_call {
 };
 
 // As in Pulsar, a namespace's ban on new topics takes effect only when the first producer connects.
-static void on_resolved(struct broker_partitions_query *query, rt_err err) {
+static void on_partition_count_resolved(struct broker_partitions_query *query, rt_err err) {
     struct admin_call *call = &rt_container_of(query, struct partitions_call, query)->call;
     if (err == RT_ENOTFOUND && !call->site->topics->spaces.creation.is_allowed)
         return admin_refuse(call, 404, "%s", query->why);
@@ -33,7 +33,7 @@ static void description_reply(struct admin_call *call, const struct broker_manag
     if (result->error != BROKER_MANAGE_NOT_FOUND ||
         !admin_query_is_true(call, "checkAllowAutoCreation", false))
         return admin_manage_reply(call, result);
-    *query = (struct broker_partitions_query){.creates = true, .done = on_resolved};
+    *query = (struct broker_partitions_query){.creates = true, .done = on_partition_count_resolved};
     if (admin_topic_require(call, &name))
         broker_resolve_partitions(call->site->service, &name, query);
 }
@@ -123,7 +123,7 @@ static void delete_shared_partitions(struct admin_call *call) {
         admin_read(call, on_options_read);
 }
 
-static void post_missed(struct admin_call *call) {
+static void post_missing_partitions(struct admin_call *call) {
     struct broker_manage_request *request = admin_manage_topic(call, BROKER_MANAGE_CREATE_MISSING);
     if (request) admin_manage_run(request, admin_manage_reply);
 }
@@ -141,7 +141,7 @@ static const struct admin_route routes[] = {
      "For another cluster with this configuration store: prepare the partitions that it adds"},
     {"DELETE", TOPIC_PATH "/sharedPartitions", ADMIN_SUPERUSER, delete_shared_partitions, 0,
      "For another cluster with this configuration store: delete the partitions of a deleted topic"},
-    {"POST", TOPIC_PATH "/createMissedPartitions", ADMIN_CREATE_TOPIC, post_missed, 0,
+    {"POST", TOPIC_PATH "/createMissedPartitions", ADMIN_CREATE_TOPIC, post_missing_partitions, 0,
      "Create the missing partitions of a topic"},
 };
 const struct admin_table admin_partitions = ADMIN_TABLE(routes);

@@ -23,7 +23,7 @@ struct position_call {
     struct broker_piece_search piece;
 };
 
-static struct position_call *own_of(struct topic_call *self) {
+static struct position_call *position_call_of(struct topic_call *self) {
     return rt_container_of(self, struct position_call, topic);
 }
 
@@ -31,14 +31,14 @@ static struct position_call *own_of(struct topic_call *self) {
 static bool number_read(struct admin_call *call, const char *name) {
     const char *text = admin_param(call, name);
     char *end;
-    own_of(topic_call_of(call))->number = strtoull(text, &end, 10);
+    position_call_of(topic_call_of(call))->number = strtoull(text, &end, 10);
     if (*text >= '0' && *text <= '9' && !*end) return true;
     admin_refuse(call, 400, "%s is not a number", text);
     return false;
 }
 
 static bool position_read(struct admin_call *call) {
-    struct position_call *own = own_of(topic_call_of(call));
+    struct position_call *own = position_call_of(topic_call_of(call));
     if (!admin_body_parse(call)) return false;
     own->is_after = json_is_true(json_object_get(call->body, "isExcluded")) ||
                     json_is_true(json_object_get(call->body, "excluded"));
@@ -52,7 +52,7 @@ static bool position_read(struct admin_call *call) {
 // Returns the last acknowledged ordinal for a subscription that starts at the position or, with
 // is_after, after it.
 static uint64_t ordinal_of(struct topic_call *self, bool is_after) {
-    const struct position_call *own = own_of(self);
+    const struct position_call *own = position_call_of(self);
     const struct broker_ledger_list *spans = managed_ledger_spans(self->topic->log);
     uint64_t ordinal = broker_ordinal_of(spans, own->position);
     if (!ordinal) return broker_ordinal_upto(spans, own->position);
@@ -77,7 +77,7 @@ struct storing {
     struct cursor_flush flushes[];
 };
 
-static void storing_end(struct storing *self) {
+static void cursor_flushes_end(struct storing *self) {
     struct topic_call *call = self->call;
     rt_err err = self->err;
     rt_timer_cancel(&self->timeout);
@@ -90,17 +90,17 @@ static void storing_end(struct storing *self) {
     topic_next(call);
 }
 
-static void on_flushed(struct managed_op *op, rt_err err) {
+static void on_cursor_flushed(struct managed_op *op, rt_err err) {
     struct cursor_flush *flush = rt_container_of(op, struct cursor_flush, op);
     struct storing *self = flush->storing;
     flush->is_done = true;
     if (err) self->err = err;
-    if (--self->left == 0) storing_end(self);
+    if (--self->left == 0) cursor_flushes_end(self);
 }
 
 // Cancels the flushes after a timeout. A cursor whose bookies fail retries for ever, and a stopping
 // broker waits for this call before it closes its topics.
-static void timeout_expire(struct rt_timer *timer) {
+static void on_flush_timeout(struct rt_timer *timer) {
     struct storing *self = rt_container_of(timer, struct storing, timeout);
     for (size_t i = 0; i < self->count; i++) {
         if (self->flushes[i].is_done || !managed_cursor_flush_cancel(&self->flushes[i].op))
@@ -108,7 +108,7 @@ static void timeout_expire(struct rt_timer *timer) {
         self->err = RT_ETIMEDOUT;
         self->left--;
     }
-    if (!self->left) storing_end(self);
+    if (!self->left) cursor_flushes_end(self);
 }
 
 void topic_next_when_stored(struct topic_call *self, const struct broker_subscription *only) {
@@ -117,16 +117,16 @@ void topic_next_when_stored(struct topic_call *self, const struct broker_subscri
     struct storing *storing =
         rt_alloc_zero(1, sizeof(*storing) + count * sizeof(storing->flushes[0]));
     storing->call = self;
-    rt_timer_init(&storing->timeout, self->topic->loop, timeout_expire, "admin.cursors_stored");
+    rt_timer_init(&storing->timeout, self->topic->loop, on_flush_timeout, "admin.cursors_stored");
     rt_timer_after(&storing->timeout, STORED_MS * RT_NS_PER_MS);
     for (; item; item = only ? NULL : item->hh.next) {
         if (!item->cursor) continue;
         struct cursor_flush *flush = &storing->flushes[storing->count++];
         flush->storing = storing;
         storing->left++;
-        broker_txn_cursor_flush(item, &flush->op, on_flushed);
+        broker_txn_cursor_flush(item, &flush->op, on_cursor_flushed);
     }
-    if (!storing->left) storing_end(storing);
+    if (!storing->left) cursor_flushes_end(storing);
 }
 
 // RESETTING. Consumers are disconnected first and reconnect.
@@ -138,7 +138,7 @@ static void cursor_reset(struct topic_call *self, uint64_t done) {
     // With readCompacted the subscription may begin before the log. A reset to a time has no
     // position.
     if (subscription->place) {
-        const struct position_call *own = own_of(self);
+        const struct position_call *own = position_call_of(self);
         bool is_after = own->is_after && own->position.entry < INT64_MAX;
         broker_subscription_begin_at(subscription, is_after ? broker_position_next(own->position)
                                                             : own->position);
@@ -169,7 +169,7 @@ static void refuse_read_error(struct topic_call *self, rt_err err) {
     topic_refuse(self, 500, "Failed to read the messages: %s", rt_err_text(err));
 }
 
-static void on_time(struct broker_search *search) {
+static void on_reset_time_found(struct broker_search *search) {
     struct topic_call *self = &rt_container_of(search, struct position_call, search)->topic;
     if (!search->err) return cursor_reset(self, search->ordinal - 1);
     struct broker_subscription *subscription = topic_cursor(self);
@@ -178,13 +178,14 @@ static void on_time(struct broker_search *search) {
     refuse_read_error(self, search->err);
 }
 
-static void each_reset_time(struct topic_call *self) {
-    struct position_call *own = own_of(self);
-    if (cursor_fence(self)) broker_search_time(self->topic, &own->search, own->number, on_time);
+static void each_topic_reset_to_time(struct topic_call *self) {
+    struct position_call *own = position_call_of(self);
+    if (cursor_fence(self))
+        broker_search_time(self->topic, &own->search, own->number, on_reset_time_found);
 }
 
 // Resets into the middle of a batch. The entry was read to find out the size of the batch.
-static void on_batch(struct managed_lookup *lookup, const struct managed_answer *answer) {
+static void on_batch_read(struct managed_lookup *lookup, const struct managed_answer *answer) {
     struct position_call *own = rt_container_of(lookup, struct position_call, lookup);
     struct topic_call *self = &own->topic;
     struct broker_subscription *subscription = topic_cursor(self);
@@ -206,11 +207,11 @@ static void on_batch(struct managed_lookup *lookup, const struct managed_answer 
 }
 
 static void batch_read(struct position_call *own, uint64_t ordinal) {
-    managed_lookup_start(&own->lookup, own->topic.topic->log, ordinal, on_batch);
+    managed_lookup_start(&own->lookup, own->topic.topic->log, ordinal, on_batch_read);
 }
 
 // The id may refer to a batch that was split into pieces when stored.
-static void on_piece_found(struct broker_piece_search *search, rt_err err) {
+static void on_batch_piece_found(struct broker_piece_search *search, rt_err err) {
     struct position_call *own = rt_container_of(search, struct position_call, piece);
     struct topic_call *self = &own->topic;
     struct broker_subscription *subscription = topic_cursor(self);
@@ -224,60 +225,62 @@ static void on_piece_found(struct broker_piece_search *search, rt_err err) {
     cursor_reset(self, own->is_after ? search->ordinal : search->ordinal - 1);
 }
 
-static void each_reset(struct topic_call *self) {
-    struct position_call *own = own_of(self);
+static void each_topic_reset_to_position(struct topic_call *self) {
+    struct position_call *own = position_call_of(self);
     uint64_t ordinal = broker_ordinal_of(managed_ledger_spans(self->topic->log), own->position);
     if (!cursor_fence(self)) return;
     if (!ordinal || own->batch < 0) return cursor_reset(self, ordinal_of(self, own->is_after));
-    if (!own->batch || own->batch > UINT32_MAX || !broker_topic_splits(self->topic))
+    if (!own->batch || own->batch > UINT32_MAX || !broker_topic_splits_batches(self->topic))
         return batch_read(own, ordinal);
-    broker_piece_search(self->topic, &own->piece, ordinal, (uint32_t)own->batch, on_piece_found);
+    broker_piece_search(self->topic, &own->piece, ordinal, (uint32_t)own->batch,
+                        on_batch_piece_found);
 }
 
 static void post_reset_time(struct admin_call *call) {
-    if (number_read(call, "timestamp")) topic_run(call, TOPIC_EVERY, each_reset_time, NULL);
+    if (number_read(call, "timestamp"))
+        topic_run(call, TOPIC_EVERY, each_topic_reset_to_time, NULL);
 }
 
 static void post_reset(struct admin_call *call) {
-    if (position_read(call)) topic_run(call, TOPIC_ONE, each_reset, NULL);
+    if (position_read(call)) topic_run(call, TOPIC_ONE, each_topic_reset_to_position, NULL);
 }
 
 // SKIPPING. Consumers stay connected.
 
-static void skip(struct broker_subscription *subscription, uint64_t ordinal) {
+static void subscription_skip_upto(struct broker_subscription *subscription, uint64_t ordinal) {
     const uint64_t before = broker_subscription_acks(subscription)->done;
     broker_subscription_skip(subscription, ordinal);
     broker_taken_add(subscription, before);
 }
 
-static void each_skip_all(struct topic_call *self) {
+static void each_topic_skip_all(struct topic_call *self) {
     struct broker_subscription *subscription = topic_cursor(self);
     if (!subscription || !topic_may_move(self, subscription)) return;
-    skip(subscription, UINT64_MAX);
+    subscription_skip_upto(subscription, UINT64_MAX);
     topic_next_when_stored(self, subscription);
 }
 
-static void each_skip(struct topic_call *self) {
+static void each_topic_skip(struct topic_call *self) {
     struct broker_subscription *subscription = topic_cursor(self);
     if (!subscription || !topic_may_move(self, subscription)) return;
     uint64_t last = broker_ledger_list_last(managed_ledger_spans(self->topic->log));
     const struct broker_acks *acks = broker_subscription_acks(subscription);
-    uint64_t ordinal = broker_search_open(acks, last, own_of(self)->number);
-    if (ordinal) skip(subscription, ordinal);
+    uint64_t ordinal = broker_search_open(acks, last, position_call_of(self)->number);
+    if (ordinal) subscription_skip_upto(subscription, ordinal);
     topic_next_when_stored(self, subscription);
 }
 
 static void post_skip_all(struct admin_call *call) {
-    topic_run(call, TOPIC_EVERY, each_skip_all, NULL);
+    topic_run(call, TOPIC_EVERY, each_topic_skip_all, NULL);
 }
 
 static void post_skip(struct admin_call *call) {
-    if (number_read(call, "count")) topic_run(call, TOPIC_ONE, each_skip, NULL);
+    if (number_read(call, "count")) topic_run(call, TOPIC_ONE, each_topic_skip, NULL);
 }
 
 // EXPIRING messages older than a number of seconds, or up to a position
 
-static void on_expiry(struct broker_search *search) {
+static void on_expiry_position_found(struct broker_search *search) {
     struct topic_call *self = &rt_container_of(search, struct position_call, search)->topic;
     if (search->err) return refuse_read_error(self, search->err);
     struct broker_subscription *subscription = topic_cursor(self);
@@ -294,7 +297,8 @@ static void caught_up_refuse(struct topic_call *self, const char *subscription) 
 }
 
 // Returns a subscription without backlog, or NULL if all have one.
-static const struct broker_subscription *caught_up_find(const struct broker_topic *topic) {
+static const struct broker_subscription *caught_up_subscription_find(
+    const struct broker_topic *topic) {
     const struct broker_subscription *item = topic->subscriptions;
     while (item && (item->is_system || broker_subscription_backlog(item))) item = item->hh.next;
     return item;
@@ -310,10 +314,11 @@ static void subscriptions_expire(struct broker_topic *topic, const struct broker
 }
 
 // As in Pulsar, the call fails if a subscription has no backlog, but the others are still expired.
-static void on_expiry_of_all(struct broker_search *search) {
+static void on_expire_all_position_found(struct broker_search *search) {
     struct topic_call *self = &rt_container_of(search, struct position_call, search)->topic;
     if (search->err) return refuse_read_error(self, search->err);
-    const struct broker_subscription *idle = self->partitions ? NULL : caught_up_find(self->topic);
+    const struct broker_subscription *idle =
+        self->partitions ? NULL : caught_up_subscription_find(self->topic);
     subscriptions_expire(self->topic, search);
     if (admin_is_superuser(&self->call))
         broker_topic_expire(self->topic, search->from, search->ordinal);
@@ -322,42 +327,45 @@ static void on_expiry_of_all(struct broker_search *search) {
 }
 
 static uint64_t threshold_ms(struct topic_call *self) {
-    uint64_t now_ms = broker_stats_now_ms(self->call.site->topics), age_s = own_of(self)->number;
+    uint64_t now_ms = broker_stats_now_ms(self->call.site->topics),
+             age_s = position_call_of(self)->number;
     return age_s < now_ms / 1000 ? now_ms - age_s * 1000 : 0;
 }
 
-static void each_expire(struct topic_call *self) {
+static void each_topic_expire(struct topic_call *self) {
     const struct broker_subscription *subscription = topic_cursor(self);
     if (!subscription) return;
     if (!self->partitions && !broker_subscription_backlog(subscription))
         return caught_up_refuse(self, subscription->name);
-    broker_search_older(self->topic, &own_of(self)->search,
+    broker_search_older(self->topic, &position_call_of(self)->search,
                         broker_subscription_acks(subscription)->done, threshold_ms(self), 0,
-                        on_expiry);
+                        on_expiry_position_found);
 }
 
-static void each_expire_all(struct topic_call *self) {
-    broker_search_older(self->topic, &own_of(self)->search, broker_topic_slowest(self->topic),
-                        threshold_ms(self), 0, on_expiry_of_all);
+static void each_topic_expire_all(struct topic_call *self) {
+    broker_search_older(self->topic, &position_call_of(self)->search,
+                        broker_topic_slowest(self->topic), threshold_ms(self), 0,
+                        on_expire_all_position_found);
 }
 
-static void each_expire_upto(struct topic_call *self) {
+static void each_topic_expire_upto(struct topic_call *self) {
     struct broker_subscription *subscription = topic_cursor(self);
     if (!subscription || !topic_may_move(self, subscription)) return;
-    broker_subscription_expire(subscription, 0, ordinal_of(self, !own_of(self)->is_after));
+    broker_subscription_expire(subscription, 0,
+                               ordinal_of(self, !position_call_of(self)->is_after));
     topic_next_when_stored(self, subscription);
 }
 
 static void post_expire(struct admin_call *call) {
-    if (number_read(call, "seconds")) topic_run(call, TOPIC_EVERY, each_expire, NULL);
+    if (number_read(call, "seconds")) topic_run(call, TOPIC_EVERY, each_topic_expire, NULL);
 }
 
 static void post_expire_all(struct admin_call *call) {
-    if (number_read(call, "seconds")) topic_run(call, TOPIC_EVERY, each_expire_all, NULL);
+    if (number_read(call, "seconds")) topic_run(call, TOPIC_EVERY, each_topic_expire_all, NULL);
 }
 
 static void post_expire_upto(struct admin_call *call) {
-    if (position_read(call)) topic_run(call, TOPIC_ONE, each_expire_upto, NULL);
+    if (position_read(call)) topic_run(call, TOPIC_ONE, each_topic_expire_upto, NULL);
 }
 
 #define SUBSCRIPTION_PATH TOPIC_PATH "/subscription/:subscription"

@@ -72,7 +72,7 @@ static void target_fail(struct publishing *own, const char *why) {
         message_fail(each, why);
 }
 
-static void reply(struct publishing *own) {
+static void publish_results_reply(struct publishing *own) {
     json_t *results = json_array();
     for (size_t i = 0; i < own->count; i++) json_array_append(results, own->messages[i].answer);
     admin_reply_json(&own->call, json_pack("{s:o, s:I}", "messagePublishResults", results,
@@ -83,7 +83,7 @@ static void reply(struct publishing *own) {
 static void pause_fire(struct rt_timer *timer) {
     struct publishing *own = rt_container_of(timer, struct publishing, pause);
     uint64_t step_ns = THROTTLE_STEP_MS * RT_NS_PER_MS;
-    if (!own->pause_ns || admin_is_closing(own->call.admin)) return reply(own);
+    if (!own->pause_ns || admin_is_closing(own->call.admin)) return publish_results_reply(own);
     if (step_ns > own->pause_ns) step_ns = own->pause_ns;
     own->pause_ns -= step_ns;
     rt_timer_after(timer, step_ns);
@@ -184,8 +184,8 @@ static void message_publish(struct publishing_message *message) {
     rt_slice_drop(&entry);
 }
 
-static void on_opened(struct broker_writer_owner *owner,
-                      const struct broker_handle_result *result) {
+static void on_writer_opened(struct broker_writer_owner *owner,
+                             const struct broker_handle_result *result) {
     struct publishing *own = rt_container_of(owner, struct publishing, owner);
     if (result->status) target_fail(own, result->why);
     for (struct publishing_message *each = own->targets[own->at].messages; each && !result->status;
@@ -226,7 +226,8 @@ static void partition_begin(struct publishing *own) {
         .pending_bytes_max = SIZE_MAX,
         .timeout_ms = RT_NO_TIMEOUT,
         .is_direct = true};
-    own->owner = (struct broker_writer_owner){.opened = on_opened, .throttled = on_throttled};
+    own->owner =
+        (struct broker_writer_owner){.opened = on_writer_opened, .throttled = on_throttled};
     own->writer = broker_writer_open(service, &user, &options, &own->owner);
 }
 
@@ -246,7 +247,7 @@ static void messages_distribute(struct publishing *own) {
 
 // THE SCHEMA
 
-static void search_begin(struct publishing *own);
+static void owner_search_begin(struct publishing *own);
 
 // The service may release a request after the call has ended, so it is not in the call's arena.
 struct schema_request {
@@ -276,13 +277,14 @@ static void load_refuse(struct publishing *own, rt_err err, const char *why) {
                  "Failed to load the topic: %s", why);
 }
 
-static void schema_failed(struct schema_request *self, const struct broker_refusal *refusal) {
+static void schema_failure_handle(struct schema_request *self,
+                                  const struct broker_refusal *refusal) {
     struct publishing *own = self->own;
     if (self->service.cause)
         return admin_schema_refuse(&own->call, self->service.cause, refusal->why);
     if (refusal->reason == BROKER_REASON_NO_METADATA)
         return admin_refuse_err(&own->call, RT_ETIMEDOUT, NULL);
-    if (own->searches < SEARCHES_MAX) return search_begin(own);
+    if (own->searches < SEARCHES_MAX) return owner_search_begin(own);
     load_refuse(own, RT_ELOCKED, refusal->why);
 }
 
@@ -295,7 +297,7 @@ static void publishing_begin(struct publishing *own, const struct broker_schema 
 
 static void on_schema_read(struct service_request *request, const struct broker_refusal *refusal) {
     struct schema_request *self = schema_request_of(request);
-    if (refusal) return schema_failed(self, refusal);
+    if (refusal) return schema_failure_handle(self, refusal);
     publishing_begin(self->own, self->service.stored);
 }
 
@@ -311,7 +313,7 @@ static void on_schema_stored(struct service_request *request,
                              const struct broker_refusal *refusal) {
     struct schema_request *self = schema_request_of(request);
     struct publishing *own = self->own;
-    if (refusal) return schema_failed(self, refusal);
+    if (refusal) return schema_failure_handle(self, refusal);
     broker_schema_version_read(self->service.version, &own->schema.version);
     if (own->schema.type != PROTO_PULSAR_SCHEMA_KEY_VALUE)
         return publishing_begin(own, &own->schema);
@@ -333,7 +335,7 @@ static void on_latest_read(struct service_request *request, const struct broker_
     struct schema_request *self = schema_request_of(request);
     struct publishing *own = self->own;
     if (!refusal) return schema_store(own);
-    if (self->service.cause != RT_ENOTFOUND) return schema_failed(self, refusal);
+    if (self->service.cause != RT_ENOTFOUND) return schema_failure_handle(self, refusal);
     own->schema.version = -1;
     publishing_begin(own, &own->schema);
 }
@@ -347,7 +349,7 @@ static void schema_find(struct publishing *own) {
 
 // FINDING THE OWNERS, one after the other. This broker takes unowned partitions.
 
-static void search_continue(struct publishing *own);
+static void owner_search_continue(struct publishing *own);
 
 static void topic_missing_refuse(struct publishing *own) {
     admin_refuse(&own->call, 404, "Topic %.*s not found", (int)own->name.full.size,
@@ -356,28 +358,28 @@ static void topic_missing_refuse(struct publishing *own) {
 
 // Redirects if this broker owns no partition. Every broker redirects to the owner of the first one,
 // so that redirects cannot loop.
-static void search_end(struct publishing *own) {
+static void owner_search_end(struct publishing *own) {
     if (own->owned_count) return schema_find(own);
     if (own->targets[0].location.kind == BROKER_LOCATION_HERE) return topic_missing_refuse(own);
     admin_redirect_to(&own->call, &own->targets[0].location);
 }
 
-static void on_loaded(struct service_topic_load *load, rt_err err) {
+static void on_partition_loaded(struct service_topic_load *load, rt_err err) {
     struct publishing *own = rt_container_of(load, struct publishing, load);
-    if (err == RT_EAGAIN) return search_continue(own);
+    if (err == RT_EAGAIN) return owner_search_continue(own);
     if (err == RT_ECANCELED) return admin_refuse_err(&own->call, err, NULL);
     if (err && err != RT_ENOTFOUND) return load_refuse(own, err, load->why);
     if (!err) own->owned[own->owned_count++] = own->at;
     own->targets[own->at++].is_loaded = !err;
-    search_continue(own);
+    owner_search_continue(own);
 }
 
 static void partition_load(struct publishing *own) {
-    own->load.done = on_loaded;
+    own->load.done = on_partition_loaded;
     service_topic_load(own->call.site->service, &own->targets[own->at].name, &own->load);
 }
 
-static void on_owner(struct broker_owner_query *query, rt_err err) {
+static void on_partition_owner_found(struct broker_owner_query *query, rt_err err) {
     struct publishing *own = rt_container_of(query, struct publishing, location);
     const struct broker_location *found = &query->location;
     struct rt_arena *arena = own->call.arena;
@@ -388,26 +390,27 @@ static void on_owner(struct broker_owner_query *query, rt_err err) {
         .web_url = rt_arena_text(arena, rt_bytes_of(found->web_url)),
         .web_url_tls = rt_arena_text(arena, rt_bytes_of(found->web_url_tls)),
         .is_authoritative = found->is_authoritative};
-    search_continue(own);
+    owner_search_continue(own);
 }
 
-static void search_continue(struct publishing *own) {
+static void owner_search_continue(struct publishing *own) {
     struct broker_service *service = own->call.site->service;
-    if (own->at == own->target_count) return search_end(own);
+    if (own->at == own->target_count) return owner_search_end(own);
     struct publishing_target *target = &own->targets[own->at];
     const struct broker_name *name = &target->name;
     target->location.kind = BROKER_LOCATION_HERE;
     target->is_loaded = false;
     if (broker_resolve_is_everywhere(name) || broker_resolve_is_here(service, name))
         return partition_load(own);
-    own->location = (struct broker_owner_query){.is_authoritative = true, .done = on_owner};
+    own->location =
+        (struct broker_owner_query){.is_authoritative = true, .done = on_partition_owner_found};
     broker_resolve_owner(service, name, &own->location);
 }
 
-static void search_begin(struct publishing *own) {
+static void owner_search_begin(struct publishing *own) {
     own->searches++;
     own->at = own->owned_count = 0;
-    search_continue(own);
+    owner_search_continue(own);
 }
 
 // Builds the name of a partition, or of the topic itself if `partition` is -1. Returns false if the
@@ -428,7 +431,7 @@ static bool partition_parse(const char *text, int64_t *partition) {
 
 // Goes on if the topic is not found: the partition in the path may exist, or another broker may
 // have it as a non-persistent topic. Loading decides.
-static void on_partitions(struct broker_partitions_query *query, rt_err err) {
+static void on_partition_count_read(struct broker_partitions_query *query, rt_err err) {
     struct publishing *own = rt_container_of(query, struct publishing, partitions);
     struct admin_call *call = &own->call;
     const char *one = rt_http_param(call->http, "partition");
@@ -442,7 +445,7 @@ static void on_partitions(struct broker_partitions_query *query, rt_err err) {
         if (!partition_name_set(own, first + i, &own->targets[i].name))
             return admin_refuse(call, 412, "Topic name is not valid");
     }
-    search_begin(own);
+    owner_search_begin(own);
 }
 
 // THE REQUEST
@@ -506,7 +509,7 @@ static void post_messages(struct admin_call *call) {
     if (own->format.version < 0 && !admin_message_schema_parse(call, &own->schema)) return;
     if (!name_check(own)) return;
     answers_init(own);
-    own->partitions.done = on_partitions;
+    own->partitions.done = on_partition_count_read;
     broker_resolve_partitions(call->site->service, &own->name, &own->partitions);
 }
 

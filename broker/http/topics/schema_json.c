@@ -17,7 +17,7 @@ void admin_schema_refuse(struct admin_call *call, rt_err err, const char *why) {
 }
 
 // BYTES and NONE are the schema of topics whose messages are plain bytes.
-static bool is_plain(const char *type) {
+static bool is_plain_bytes_type(const char *type) {
     return type && (strcmp(type, "BYTES") == 0 || strcmp(type, "NONE") == 0);
 }
 
@@ -31,7 +31,7 @@ bool admin_schema_parse(struct admin_call *call, const json_t *given,
         rt_arena_zero(call->arena, json_object_size(properties) + 1, sizeof(*pairs));
     *schema = (struct broker_schema){0};
     if (type) schema->type = broker_schema_type_of(rt_bytes_of(type));
-    if (!schema->type && !is_plain(type)) {
+    if (!schema->type && !is_plain_bytes_type(type)) {
         admin_refuse(call, 422, "Unknown type of schema: %s", type ? type : "none given");
         return false;
     }
@@ -70,7 +70,7 @@ static bool member_schema_parse(struct admin_call *call, const char *member,
     return admin_schema_parse(call, info, schema);
 }
 
-static void half_write(struct rt_writer *w, struct rt_bytes definition) {
+static void key_or_value_schema_write(struct rt_writer *w, struct rt_bytes definition) {
     rt_write_be32(w, (uint32_t)definition.size);
     rt_write_bytes(w, definition);
 }
@@ -81,8 +81,8 @@ static void key_value_build(struct rt_arena *arena, const struct broker_schema *
     struct rt_buf both = {0};
     struct rt_writer w = rt_writer_into(&both);
     struct proto_ml_property *properties = rt_arena_zero(arena, 3, sizeof(*properties));
-    half_write(&w, key->definition);
-    half_write(&w, value->definition);
+    key_or_value_schema_write(&w, key->definition);
+    key_or_value_schema_write(&w, value->definition);
     properties[0].key = RT_BYTES_LITERAL("key.schema.type");
     properties[0].value = rt_bytes_of(broker_schema_type_name(key->type));
     properties[1].key = RT_BYTES_LITERAL("value.schema.type");

@@ -29,17 +29,17 @@ struct schema_call {
     int64_t version;  // from the request
 };
 
-static struct schema_call *own_of(struct admin_call *call) {
+static struct schema_call *schema_call_of(struct admin_call *call) {
     return rt_container_of(topic_call_of(call), struct schema_call, topic);
 }
-static struct schema_call *own_of_op(struct broker_schema_op *op) {
+static struct schema_call *schema_call_of_op(struct broker_schema_op *op) {
     return rt_container_of(op, struct schema_call, op);
 }
 
 // KEY_VALUE. Stored: two definitions, each after its size in 4 bytes. In requests and answers:
 // {"key": ..., "value": ...}.
 
-static void half_write(struct rt_writer *w, const json_t *half) {
+static void key_or_value_schema_write(struct rt_writer *w, const json_t *half) {
     struct rt_buf text = {0};
     if (json_is_object(half) || json_is_array(half)) rt_json_print(half, &text);
     if (json_is_string(half)) rt_buf_append(&text, rt_bytes_of(json_string_value(half)));
@@ -48,7 +48,7 @@ static void half_write(struct rt_writer *w, const json_t *half) {
     rt_buf_fini(&text);
 }
 
-static json_t *half_read(struct rt_reader *r) {
+static json_t *key_or_value_schema_read(struct rt_reader *r) {
     json_t *half = NULL;
     int32_t size = (int32_t)rt_read_be32(r);
     struct rt_bytes text = size > 0 ? rt_read_bytes(r, (size_t)size) : RT_BYTES("", 0);
@@ -60,7 +60,7 @@ static void definition_print(const struct broker_schema *schema, struct rt_buf *
     if (schema->type != PROTO_PULSAR_SCHEMA_KEY_VALUE)
         return rt_buf_append(out, schema->definition);
     struct rt_reader r = rt_reader_over(schema->definition);
-    json_t *key = half_read(&r), *value = half_read(&r);
+    json_t *key = key_or_value_schema_read(&r), *value = key_or_value_schema_read(&r);
     json_t *both = json_pack("{s:o, s:o}", "key", key, "value", value);
     rt_json_print(both, out);
     json_decref(both);
@@ -94,15 +94,15 @@ static json_t *schema_json(struct admin_call *call, const struct broker_schema *
 }
 
 static void on_schema_read(struct broker_schema_op *op, rt_err err) {
-    struct schema_call *own = own_of_op(op);
+    struct schema_call *own = schema_call_of_op(op);
     if (!schema_call_ok_or_refuse(own, err)) return;
     json_t *out = schema_json(&own->topic.call, &op->schemas[0]);
     broker_schema_op_fini(&own->op);
     admin_reply_json(&own->topic.call, out);
 }
 
-static void on_versions(struct broker_schema_op *op, rt_err err) {
-    struct schema_call *own = own_of_op(op);
+static void on_versions_read(struct broker_schema_op *op, rt_err err) {
+    struct schema_call *own = schema_call_of_op(op);
     json_t *all = json_array();
     if (err != RT_ENOTFOUND && !schema_call_ok_or_refuse(own, err)) return json_decref(all);
     for (size_t i = 0; !err && i < op->count; i++)
@@ -113,7 +113,7 @@ static void on_versions(struct broker_schema_op *op, rt_err err) {
 
 // Refuses the call with a text that starts with the status, as Pulsar's does: Java clients look for
 // it.
-static void refused_reply(struct schema_call *own, rt_err err) {
+static void schema_refusal_reply(struct schema_call *own, rt_err err) {
     struct admin_call *call = &own->topic.call;
     const char *why = rt_arena_text(call->arena, rt_bytes_of(own->op.why.text));
     int status = err == RT_EINVAL ? 422 : 409;
@@ -121,17 +121,17 @@ static void refused_reply(struct schema_call *own, rt_err err) {
     admin_refuse(call, status, "HTTP %d %s", status, why);
 }
 
-static void on_changed(struct broker_schema_op *op, rt_err err) {
-    struct schema_call *own = own_of_op(op);
-    if (err == RT_EINVAL || err == RT_EUNSUPPORTED) return refused_reply(own, err);
+static void on_schema_stored(struct broker_schema_op *op, rt_err err) {
+    struct schema_call *own = schema_call_of_op(op);
+    if (err == RT_EINVAL || err == RT_EUNSUPPORTED) return schema_refusal_reply(own, err);
     if (!schema_call_ok_or_refuse(own, err)) return;
     json_int_t version = op->schemas[0].version;
     broker_schema_op_fini(&own->op);
     admin_reply_json(&own->topic.call, json_pack("{s:{s:I}}", "version", "version", version));
 }
 
-static void on_found(struct broker_schema_op *op, rt_err err) {
-    struct schema_call *own = own_of_op(op);
+static void found_version_reply(struct broker_schema_op *op, rt_err err) {
+    struct schema_call *own = schema_call_of_op(op);
     if (!schema_call_ok_or_refuse(own, err)) return;
     json_int_t version = op->schemas[0].version;
     broker_schema_op_fini(&own->op);
@@ -139,8 +139,8 @@ static void on_found(struct broker_schema_op *op, rt_err err) {
 }
 
 // As in Pulsar, an incompatible schema is an error of the call, with the reason as its text.
-static void on_checked(struct broker_schema_op *op, rt_err err) {
-    struct schema_call *own = own_of_op(op);
+static void on_compatibility_checked(struct broker_schema_op *op, rt_err err) {
+    struct schema_call *own = schema_call_of_op(op);
     struct admin_call *call = &own->topic.call;
     const char *why = rt_arena_text(call->arena, rt_bytes_of(op->why.text));
     const char *strategy = broker_schema_strategies[op->rule.strategy];
@@ -169,7 +169,7 @@ static bool schema_call_begin(struct schema_call *own) {
 }
 
 static void on_locator_read(struct admin_call *call, rt_err err) {
-    struct schema_call *own = own_of(call);
+    struct schema_call *own = schema_call_of(call);
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
     own->locator = err ? RT_BYTES("", 0) : call->steps.record.data;
     own->run(own);
@@ -189,7 +189,7 @@ static void schema_call_run(struct schema_call *own, schema_step *run) {
 // the topic's own policies.
 
 static void on_overrides_read(struct admin_call *call, const struct broker_manage_result *result) {
-    struct schema_call *own = own_of(call);
+    struct schema_call *own = schema_call_of(call);
     if (admin_manage_has_failed(call, result)) return;
     if (result->value) broker_topic_policies_apply(result->value, &own->settings);
     own->ruled(own, broker_schema_rule_of(&own->settings, &own->topic.name));
@@ -217,11 +217,12 @@ static void schema_call_rule_find(struct schema_call *own,
 }
 
 static bool schema_read(struct admin_call *call) {
-    return admin_body_parse(call) && admin_schema_parse(call, call->body, &own_of(call)->schema);
+    return admin_body_parse(call) &&
+           admin_schema_parse(call, call->body, &schema_call_of(call)->schema);
 }
 
-static bool pair_read(struct admin_call *call) {
-    struct schema_call *own = own_of(call);
+static bool key_value_schema_parse(struct admin_call *call) {
+    struct schema_call *own = schema_call_of(call);
     json_t *both = NULL;
     struct rt_buf pair = {0};
     struct rt_writer w = rt_writer_into(&pair);
@@ -231,8 +232,8 @@ static bool pair_read(struct admin_call *call) {
         admin_refuse(call, 422, "A KEY_VALUE schema is {\"key\": ..., \"value\": ...}");
         return false;
     }
-    half_write(&w, json_object_get(both, "key"));
-    half_write(&w, json_object_get(both, "value"));
+    key_or_value_schema_write(&w, json_object_get(both, "key"));
+    key_or_value_schema_write(&w, json_object_get(both, "value"));
     json_decref(both);
     own->schema.definition = rt_arena_copy(call->arena, rt_buf_bytes(&pair));
     rt_buf_fini(&pair);
@@ -244,7 +245,7 @@ static void version_get(struct schema_call *own) {
 }
 
 static void get_schema(struct admin_call *call) {
-    struct schema_call *own = own_of(call);
+    struct schema_call *own = schema_call_of(call);
     const char *text = rt_http_param(call->http, "version");
     int64_t version = BROKER_SCHEMA_LATEST;
     for (const char *at = text; at && *at; at++) {
@@ -258,11 +259,11 @@ static void get_schema(struct admin_call *call) {
 }
 
 static void versions_list(struct schema_call *own) {
-    broker_schema_list(&own->registry, &own->op, own->id, on_versions);
+    broker_schema_list(&own->registry, &own->op, own->id, on_versions_read);
 }
 
 static void get_schemas(struct admin_call *call) {
-    schema_call_run(own_of(call), versions_list);
+    schema_call_run(schema_call_of(call), versions_list);
 }
 
 // WHERE THE VERSIONS ARE STORED
@@ -289,13 +290,13 @@ static void locator_reply(struct schema_call *own) {
 }
 
 static void get_metadata(struct admin_call *call) {
-    schema_call_run(own_of(call), locator_reply);
+    schema_call_run(schema_call_of(call), locator_reply);
 }
 
 // DELETING. Like Pulsar, this succeeds if there is no schema: scripts delete the topic first, which
 // deletes its schema, too.
 
-static void none_deleted_reply(struct admin_call *call, rt_err err) {
+static void nothing_deleted_reply(struct admin_call *call, rt_err err) {
     err = admin_namespace_err(call, err);
     if (err) return admin_refuse_err(call, err, "Namespace does not exist");
     admin_reply_json(call, json_pack("{s:i}", "version", -1));
@@ -303,28 +304,28 @@ static void none_deleted_reply(struct admin_call *call, rt_err err) {
 
 static void namespace_check(struct schema_call *own) {
     struct admin_call *call = &own->topic.call;
-    if (admin_namespace_path_set(call)) admin_read(call, none_deleted_reply);
+    if (admin_namespace_path_set(call)) admin_read(call, nothing_deleted_reply);
 }
 
-static void on_deleted(struct broker_schema_op *op, rt_err err) {
-    if (err != RT_ENOTFOUND) return on_found(op, err);
+static void on_schema_deleted(struct broker_schema_op *op, rt_err err) {
+    if (err != RT_ENOTFOUND) return found_version_reply(op, err);
     broker_schema_op_fini(op);
-    namespace_check(own_of_op(op));
+    namespace_check(schema_call_of_op(op));
 }
 
-static void on_erased(struct broker_schema_erasing *op, rt_err err) {
+static void on_schema_erased(struct broker_schema_erasing *op, rt_err err) {
     struct schema_call *own = rt_container_of(op, struct schema_call, erasing);
     if (err == RT_ENOTFOUND) return namespace_check(own);
     if (err) return admin_refuse_err(&own->topic.call, err, "Schema not found");
     admin_reply_json(&own->topic.call, json_pack("{s:i}", "version", -1));
 }
 
-static void all_erase(struct schema_call *own) {
-    broker_schema_erase(own->registry.context, &own->erasing, own->id, on_erased);
+static void all_versions_erase(struct schema_call *own) {
+    broker_schema_erase(own->registry.context, &own->erasing, own->id, on_schema_erased);
 }
 
-static void all_delete(struct schema_call *own) {
-    broker_schema_delete(&own->registry, &own->op, own->id, on_deleted);
+static void all_versions_delete(struct schema_call *own) {
+    broker_schema_delete(&own->registry, &own->op, own->id, on_schema_deleted);
 }
 
 // `force` does not read the schema's ledgers, which may be lost.
@@ -333,41 +334,45 @@ static void delete_schema(struct admin_call *call) {
     bool is_forced = admin_query_is_true(call, "force", false);
     if (admin_topic_parse(call, &name) && broker_name_is_staging(&name))
         return admin_refuse(call, 412, "Half messages have the schema of the topic they are for");
-    schema_call_run(own_of(call), is_forced ? all_erase : all_delete);
+    schema_call_run(schema_call_of(call), is_forced ? all_versions_erase : all_versions_delete);
 }
 
 // Clients of the admin API may add schemas even where producers may not.
-static void put_with_rule(struct schema_call *own, struct broker_schema_rule rule) {
+static void schema_put_with_rule(struct schema_call *own, struct broker_schema_rule rule) {
     rule.updates = true;
-    broker_schema_put(&own->registry, &own->op, own->id, &own->schema, rule, on_changed);
+    broker_schema_put(&own->registry, &own->op, own->id, &own->schema, rule, on_schema_stored);
 }
 
 static void schema_put(struct schema_call *own) {
-    schema_call_rule_find(own, put_with_rule);
+    schema_call_rule_find(own, schema_put_with_rule);
 }
 
 static void post_schema(struct admin_call *call) {
-    if (schema_read(call) && pair_read(call)) schema_call_run(own_of(call), schema_put);
+    if (schema_read(call) && key_value_schema_parse(call))
+        schema_call_run(schema_call_of(call), schema_put);
 }
 
-static void test_with_rule(struct schema_call *own, struct broker_schema_rule rule) {
-    broker_schema_test(&own->registry, &own->op, own->id, &own->schema, rule, on_checked);
+static void schema_test_with_rule(struct schema_call *own, struct broker_schema_rule rule) {
+    broker_schema_put_dry_run(&own->registry, &own->op, own->id, &own->schema, rule,
+                              on_compatibility_checked);
 }
 
 static void schema_test(struct schema_call *own) {
-    schema_call_rule_find(own, test_with_rule);
+    schema_call_rule_find(own, schema_test_with_rule);
 }
 
 static void post_compatibility(struct admin_call *call) {
-    if (schema_read(call) && pair_read(call)) schema_call_run(own_of(call), schema_test);
+    if (schema_read(call) && key_value_schema_parse(call))
+        schema_call_run(schema_call_of(call), schema_test);
 }
 
 static void version_find(struct schema_call *own) {
-    broker_schema_find(&own->registry, &own->op, own->id, &own->schema, on_found);
+    broker_schema_find(&own->registry, &own->op, own->id, &own->schema, found_version_reply);
 }
 
 static void post_version(struct admin_call *call) {
-    if (schema_read(call) && pair_read(call)) schema_call_run(own_of(call), version_find);
+    if (schema_read(call) && key_value_schema_parse(call))
+        schema_call_run(schema_call_of(call), version_find);
 }
 
 #define SCHEMA_PATH "/admin/v2/schemas/:tenant/:namespace/:topic"

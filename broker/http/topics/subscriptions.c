@@ -18,13 +18,13 @@ struct subscription_call {
     bool has_made, has_removed, has_missed;  // in some partition
 };
 
-static struct subscription_call *own_of(struct topic_call *self) {
+static struct subscription_call *subscription_call_of(struct topic_call *self) {
     return rt_container_of(self, struct subscription_call, topic);
 }
 
 // Records the change and replies, so that the settings of a replicated subscription are copied to
 // other clusters.
-static void change_record_reply(struct topic_call *self, bool is_explicit) {
+static void change_note_and_reply(struct topic_call *self, bool is_explicit) {
     struct admin_call *call = &self->call;
     const struct rt_bytes subscription = admin_subscription(call);
     struct broker_name topic;
@@ -34,12 +34,12 @@ static void change_record_reply(struct topic_call *self, bool is_explicit) {
 }
 
 static void change_reply(struct topic_call *self) {
-    change_record_reply(self, false);
+    change_note_and_reply(self, false);
 }
 
 // LISTING the subscriptions of all partitions
 
-static void each_list(struct topic_call *self) {
+static void each_topic_list_subscriptions(struct topic_call *self) {
     const struct broker_subscription *item = self->topic->subscriptions;
     json_t *names = json_array();
     for (; item; item = item->hh.next) {
@@ -70,7 +70,7 @@ static void names_reply(struct topic_call *self) {
 
 static void get_subscriptions(struct admin_call *call) {
     topic_call_of(call)->merge = names_merge;
-    topic_run(call, TOPIC_EVERY | TOPIC_NON_PERSISTENT, each_list, names_reply);
+    topic_run(call, TOPIC_EVERY | TOPIC_NON_PERSISTENT, each_topic_list_subscriptions, names_reply);
 }
 
 // CREATING
@@ -137,20 +137,21 @@ static void properties_set(struct topic_call *self, struct broker_subscription *
     if (admin_query_is_true(call, "replicated", false)) broker_subscription_replicate(subscription);
 }
 
-static void made_next(struct topic_call *self) {
+static void creation_report_and_continue(struct topic_call *self) {
     topic_next_with(self, NULL);
 }
 
-static void on_made(struct broker_wait *wait, rt_err err) {
+static void on_subscription_created(struct broker_wait *wait, rt_err err) {
     struct topic_call *self = rt_container_of(wait, struct topic_call, wait);
     if (err) return topic_refuse(self, 500, "Failed to create the subscription: %s", wait->why);
-    if (!wait->subscription || !wait->subscription->cursor) return made_next(self);
+    if (!wait->subscription || !wait->subscription->cursor)
+        return creation_report_and_continue(self);
     properties_set(self, wait->subscription);
-    topic_cursor_store(self, wait->subscription, made_next);
+    topic_cursor_store(self, wait->subscription, creation_report_and_continue);
 }
 
-static void each_create(struct topic_call *self) {
-    const struct subscription_call *own = own_of(self);
+static void each_topic_subscribe(struct topic_call *self) {
+    const struct subscription_call *own = subscription_call_of(self);
     const struct broker_ledger_list *spans = managed_ledger_spans(self->topic->log);
     struct rt_bytes name = admin_subscription(&self->call);
     struct broker_refusal refusal;
@@ -159,7 +160,7 @@ static void each_create(struct topic_call *self) {
         // Unlike the route that sets properties, this is not recorded as a user's change.
         const bool changes = admin_is_superuser(&self->call) && !broker_label_is_own(name);
         if (changes) properties_set(self, found);
-        return topic_cursor_store(self, found, changes ? made_next : topic_next);
+        return topic_cursor_store(self, found, changes ? creation_report_and_continue : topic_next);
     }
     if (found) return topic_next(self);
     // A broker that adds partitions copies the first partition's holds (internal cursors).
@@ -168,19 +169,19 @@ static void each_create(struct topic_call *self) {
         return topic_refuse(self, 409, "%s", refusal.why);
     uint64_t ordinal = broker_ordinal_of(spans, own->start);
     uint64_t done = ordinal ? ordinal - 1 : broker_ordinal_upto(spans, own->start);
-    self->wait = (struct broker_wait){.done = on_made};
+    self->wait = (struct broker_wait){.done = on_subscription_created};
     if (is_hold) return broker_topic_cursor_open(self->topic, name, done, &self->wait);
     broker_topic_subscribe(self->topic, name, done, &self->wait);
 }
 
-static void created_merge(struct topic_call *self, json_t *answer) {
+static void creation_result_merge(struct topic_call *self, json_t *answer) {
     (void)answer;
-    own_of(self)->has_made = true;
+    subscription_call_of(self)->has_made = true;
 }
 
 // The request succeeds if at least one partition did not have the subscription yet.
-static void created_reply(struct topic_call *self) {
-    if (own_of(self)->has_made)
+static void creation_reply(struct topic_call *self) {
+    if (subscription_call_of(self)->has_made)
         change_reply(self);
     else
         admin_refuse(&self->call, 409, "%s for topic", self->needless);
@@ -188,7 +189,7 @@ static void created_reply(struct topic_call *self) {
 
 static void put_subscription(struct admin_call *call) {
     struct topic_call *self = topic_call_of(call);
-    struct subscription_call *own = own_of(self);
+    struct subscription_call *own = subscription_call_of(self);
     own->start = (struct proto_ml_position){INT64_MAX, INT64_MAX};
     if (!properties_body_parse(call)) return;
     if (!settings_are_valid(call, json_object_get(call->body, "properties"))) return;
@@ -200,19 +201,19 @@ static void put_subscription(struct admin_call *call) {
     if (!broker_subscription_is_valid(admin_subscription(&self->call)))
         return admin_refuse(call, 412, "Subscription name is not valid");
     self->creates = true;  // only if the namespace allows it
-    self->merge = created_merge;
+    self->merge = creation_result_merge;
     self->needless = "Subscription already exists";
-    topic_run(call, TOPIC_EVERY, each_create, created_reply);
+    topic_run(call, TOPIC_EVERY, each_topic_subscribe, creation_reply);
 }
 
 // DELETING
 
 // Skips a partition without the subscription. An earlier attempt may have deleted it there before
 // another partition refused.
-static void each_remove(struct topic_call *self) {
+static void each_topic_unsubscribe(struct topic_call *self) {
     if (self->partitions && self->topic->state == BROKER_TOPIC_READY &&
         !broker_topic_subscription(self->topic, admin_subscription(&self->call))) {
-        own_of(self)->has_missed = true;
+        subscription_call_of(self)->has_missed = true;
         return topic_next(self);
     }
     struct broker_subscription *subscription = topic_subscription(self);
@@ -220,36 +221,37 @@ static void each_remove(struct topic_call *self) {
     if (subscription->consumer_count && !admin_query_is_true(&self->call, "force", false))
         return topic_refuse(self, 412, "Subscription has active connected consumers");
     broker_subscription_disconnect(subscription);
-    own_of(self)->has_removed = true;
+    subscription_call_of(self)->has_removed = true;
     topic_unsubscribe(self, subscription);
 }
 
-static void removed_merge(struct topic_call *self, json_t *answer) {
+static void removal_result_merge(struct topic_call *self, json_t *answer) {
     (void)answer;
-    own_of(self)->has_removed = true;
+    subscription_call_of(self)->has_removed = true;
 }
 
-static void removed_collect(struct topic_call *self, struct topic_call *branch) {
-    own_of(self)->has_removed |= own_of(branch)->has_removed;
-    own_of(self)->has_missed |= own_of(branch)->has_missed;
+static void removal_result_collect(struct topic_call *self, struct topic_call *branch) {
+    subscription_call_of(self)->has_removed |= subscription_call_of(branch)->has_removed;
+    subscription_call_of(self)->has_missed |= subscription_call_of(branch)->has_missed;
 }
 
-static void removed_reply(struct topic_call *self) {
+static void removal_reply(struct topic_call *self) {
     const struct rt_bytes name = admin_subscription(&self->call), topic = self->name.full;
-    if (own_of(self)->has_removed || !own_of(self)->has_missed) return change_reply(self);
+    if (subscription_call_of(self)->has_removed || !subscription_call_of(self)->has_missed)
+        return change_reply(self);
     admin_refuse(&self->call, 404, "Subscription %.*s not found for topic %.*s", (int)name.size,
                  (const char *)name.data, (int)topic.size, (const char *)topic.data);
 }
 
 static void delete_subscription(struct admin_call *call) {
-    topic_call_of(call)->merge = removed_merge;
-    topic_call_of(call)->collect = removed_collect;
-    topic_run(call, TOPIC_EVERY | TOPIC_NON_PERSISTENT, each_remove, removed_reply);
+    topic_call_of(call)->merge = removal_result_merge;
+    topic_call_of(call)->collect = removal_result_collect;
+    topic_run(call, TOPIC_EVERY | TOPIC_NON_PERSISTENT, each_topic_unsubscribe, removal_reply);
 }
 
 // PROPERTIES
 
-static void each_set_properties(struct topic_call *self) {
+static void each_topic_set_properties(struct topic_call *self) {
     struct broker_subscription *subscription = topic_subscription(self);
     size_t count;
     if (!subscription) return;
@@ -262,16 +264,16 @@ static void each_set_properties(struct topic_call *self) {
     topic_cursor_store(self, subscription, topic_next);
 }
 
-static void properties_changed(struct topic_call *self) {
-    change_record_reply(self, true);
+static void on_properties_changed(struct topic_call *self) {
+    change_note_and_reply(self, true);
 }
 
 static void put_properties(struct admin_call *call) {
     if (properties_body_parse(call) && settings_are_valid(call, call->body))
-        topic_run(call, TOPIC_EVERY, each_set_properties, properties_changed);
+        topic_run(call, TOPIC_EVERY, each_topic_set_properties, on_properties_changed);
 }
 
-static void each_get_properties(struct topic_call *self) {
+static void each_topic_get_properties(struct topic_call *self) {
     const struct broker_subscription *subscription = topic_subscription(self);
     size_t count = 0;
     if (!subscription) return;
@@ -296,7 +298,7 @@ static void properties_reply(struct topic_call *self) {
 
 static void get_properties(struct admin_call *call) {
     topic_call_of(call)->merge = properties_merge;
-    topic_run(call, TOPIC_EVERY, each_get_properties, properties_reply);
+    topic_run(call, TOPIC_EVERY, each_topic_get_properties, properties_reply);
 }
 
 // WHETHER A SUBSCRIPTION IS REPLICATED to the other clusters of its topic. Pulsar's brokers read
@@ -313,7 +315,7 @@ static bool is_replicated(const struct broker_subscription *subscription) {
            (subscription->topic->settings.replicates || !replication_is_group(subscription));
 }
 
-static void each_get_replicated(struct topic_call *self) {
+static void each_topic_get_replicated(struct topic_call *self) {
     const struct broker_subscription *subscription = topic_subscription(self);
     if (!subscription) return;
     topic_next_with(self, json_pack("{s:b}", self->topic->full, is_replicated(subscription)));
@@ -321,11 +323,11 @@ static void each_get_replicated(struct topic_call *self) {
 
 static void get_replicated(struct admin_call *call) {
     topic_call_of(call)->merge = properties_merge;
-    topic_run(call, TOPIC_EVERY, each_get_replicated, properties_reply);
+    topic_run(call, TOPIC_EVERY, each_topic_get_replicated, properties_reply);
 }
 
 // Keeps the cursor's other numeric properties.
-static void each_set_replicated(struct topic_call *self) {
+static void each_topic_set_replicated(struct topic_call *self) {
     struct broker_subscription *subscription = topic_subscription(self);
     size_t count = 0, kept = 0;
     if (!subscription) return;
@@ -354,7 +356,7 @@ static void set_replicated(struct admin_call *call) {
     if (!admin_body_parse(call)) return;
     if (!json_is_boolean(call->body))
         return admin_refuse(call, 400, "The body must be true or false");
-    topic_run(call, TOPIC_EVERY, each_set_replicated, change_reply);
+    topic_run(call, TOPIC_EVERY, each_topic_set_replicated, change_reply);
 }
 
 #define SUBSCRIPTION_PATH TOPIC_PATH "/subscription/:subscription"

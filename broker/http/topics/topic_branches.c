@@ -9,20 +9,20 @@ struct topic_branching {
     const char *reason;
 };
 
-static void on_answered(struct admin_call *call) {
+static void on_branch_answered(struct admin_call *call) {
     broker_branch_end(topic_call_of(call)->branch, call->answer.refuses);
 }
 
 static void branch_begin(struct broker_branch *branch) {
     const struct topic_call *self = branch->origin;
     struct topic_call *copy = branch->state;
-    admin_branch_begin(&copy->call, &self->call, &branch->arena, on_answered);
+    admin_branch_begin(&copy->call, &self->call, &branch->arena, on_branch_answered);
     copy->branch = branch;
     copy->at = branch->at;
     self->branching->begin(copy);
 }
 
-static void result_take(struct topic_call *self, struct topic_call *copy) {
+static void branch_result_merge(struct topic_call *self, struct topic_call *copy) {
     json_t *answer = copy->call.result;
     self->at = copy->at;
     self->next = copy->next;
@@ -30,18 +30,18 @@ static void result_take(struct topic_call *self, struct topic_call *copy) {
     if (self->collect) self->collect(self, copy);
 }
 
-static void branch_take(struct broker_branch *branch) {
+static void branch_collect_and_end(struct broker_branch *branch) {
     struct topic_call *self = branch->origin, *copy = branch->state;
     struct topic_branching *branching = self->branching;
     if (!branching->status && copy->call.answer.refuses) {
         branching->status = copy->call.answer.status;
         branching->reason = rt_arena_text(self->call.arena, copy->call.answer.body);
     }
-    if (!branching->status) result_take(self, copy);
+    if (!branching->status) branch_result_merge(self, copy);
     admin_branch_end(&copy->call);
 }
 
-static void on_done(void *origin) {
+static void on_all_branches_done(void *origin) {
     struct topic_call *self = origin;
     const struct topic_branching *branching = self->branching;
     if (!branching->status) return branching->last(&self->call);
@@ -54,8 +54,8 @@ void topic_branches_run(struct topic_call *self, topic_step *begin, admin_handle
                                               .end = self->partitions,
                                               .is_done = self->is_done,
                                               .begin = branch_begin,
-                                              .take = branch_take,
-                                              .done = on_done};
+                                              .take = branch_collect_and_end,
+                                              .done = on_all_branches_done};
     self->branching = rt_arena_alloc(self->call.arena, sizeof(*self->branching));
     *self->branching = (struct topic_branching){.begin = begin, .last = last};
     broker_branches_run(self->call.site->service, &plan, self->call.arena);

@@ -98,18 +98,18 @@ void topic_reply_result(struct topic_call *self) {
 static void partition_load(struct topic_call *self);
 
 // Continues in a later turn, since very many topics may be missing.
-static void on_skipped(struct rt_task *task) {
+static void on_topic_skipped(struct rt_task *task) {
     partition_load(topic_call_of(rt_container_of(task, struct admin_call, travel)));
 }
 
 static void topic_skip(struct topic_call *self) {
     if (self->branch) return topic_next(self);
     self->at++;
-    rt_task_init(&self->call.travel, on_skipped, "admin.topic_skip");
+    rt_task_init(&self->call.travel, on_topic_skipped, "admin.topic_skip");
     rt_defer(self->call.site->topics->loop, &self->call.travel);
 }
 
-static void on_closed(struct broker_ending *ending, rt_err err) {
+static void on_topic_closed_for_reload(struct broker_ending *ending, rt_err err) {
     (void)err;  // the topic is loaded again
     partition_load(rt_container_of(ending, struct topic_call, ending));
 }
@@ -120,13 +120,13 @@ static void on_namespace_read(struct admin_call *call, rt_err err) {
     admin_refuse(call, 412, "Topic does not exist and cannot be auto-created");
 }
 
-static void not_created_explain(struct admin_call *call) {
+static void failed_creation_explain(struct admin_call *call) {
     if (admin_namespace_path_set(call)) admin_read(call, on_namespace_read);
 }
 
-static void load_failed(struct topic_call *self, rt_err err) {
+static void load_failure_refuse(struct topic_call *self, rt_err err) {
     if (err == RT_ENOTFOUND && self->creates)
-        return admin_visit(&self->call, 0, not_created_explain);
+        return admin_visit(&self->call, 0, failed_creation_explain);
     int status = broker_manage_status(broker_manage_error_of_load(err));
     if (err == RT_ENOTFOUND)
         topic_refuse(self, status, "Topic %.*s not found", (int)self->name.full.size,
@@ -135,7 +135,7 @@ static void load_failed(struct topic_call *self, rt_err err) {
         topic_refuse(self, status, "Failed to load the topic: %s", self->wait.why);
 }
 
-static void on_confirmed(struct managed_op *op, rt_err err) {
+static void on_ownership_confirmed(struct managed_op *op, rt_err err) {
     struct topic_call *self = rt_container_of(op, struct topic_call, storing);
     if (err || self->topic->state != BROKER_TOPIC_READY)
         return topic_refuse(self, 503, "The topic may have moved to another broker: try again");
@@ -150,14 +150,14 @@ static void ownership_confirm(struct topic_call *self) {
     managed_ledger_stats(self->topic->log, &stats);
     if (stats.version == self->log_version) return self->each(self);
     self->storing = (struct managed_op){0};
-    managed_ledger_rewrite(self->topic->log, &self->storing, on_confirmed);
+    managed_ledger_rewrite(self->topic->log, &self->storing, on_ownership_confirmed);
 }
 
-static void on_loaded(struct broker_wait *wait, rt_err err) {
+static void on_topic_loaded(struct broker_wait *wait, rt_err err) {
     struct topic_call *self = rt_container_of(wait, struct topic_call, wait);
     if (err == RT_EAGAIN) return partition_load(self);  // it was being closed
     if (err == RT_ENOTFOUND && self->partitions) return topic_next(self);
-    if (err) return load_failed(self, err);
+    if (err) return load_failure_refuse(self, err);
     self->topic = wait->topic;
     broker_topic_hold(self->topic);
     if (self->scope & TOPIC_CURRENT) return ownership_confirm(self);
@@ -173,7 +173,7 @@ bool topic_partition_name(struct topic_call *self, struct broker_name *name) {
     return !broker_name_parse(rt_bytes_of(full), name);
 }
 
-static void all_done(struct admin_call *call) {
+static void on_all_partitions_done(struct admin_call *call) {
     struct topic_call *self = topic_call_of(call);
     if (self->last) return self->last(self);
     admin_reply_empty(call);
@@ -198,15 +198,15 @@ static void topic_load(struct admin_call *call) {
     bool is_ready = topic && topic->state == BROKER_TOPIC_READY;
     if (!is_ready && self->is_first) return admin_visit(call, 0, metadata_read);
     if (topic && topic->state == BROKER_TOPIC_CLOSING) {
-        self->ending.done = on_closed;
+        self->ending.done = on_topic_closed_for_reload;
         return broker_topic_end(topic, &self->ending, false);
     }
     // Non-persistent topics exist only while they are used.
     if (!topic && !self->next.is_persistent && !self->creates) {
         if (self->partitions) return topic_skip(self);
-        return load_failed(self, RT_ENOTFOUND);
+        return load_failure_refuse(self, RT_ENOTFOUND);
     }
-    self->wait = (struct broker_wait){.done = on_loaded, .deletes = self->deletes};
+    self->wait = (struct broker_wait){.done = on_topic_loaded, .deletes = self->deletes};
     broker_topic_get(topics, &self->next, &self->wait, self->creates);
 }
 
@@ -215,7 +215,7 @@ static void shard_enter(struct admin_call *call) {
     admin_visit(call, shard, topic_load);
 }
 
-static void on_log_version(struct admin_call *call, rt_err err) {
+static void on_log_version_read(struct admin_call *call, rt_err err) {
     struct topic_call *self = topic_call_of(call);
     self->log_version = err ? -1 : call->steps.record.version;
     if (!err || err == RT_ENOTFOUND) return shard_enter(call);
@@ -224,9 +224,9 @@ static void on_log_version(struct admin_call *call, rt_err err) {
 
 static void log_version_read(struct admin_call *call) {
     struct rt_buf name = {0};
-    broker_name_managed(&topic_call_of(call)->next, &name);
+    broker_name_to_managed_ledger(&topic_call_of(call)->next, &name);
     if (admin_path_set(call, "/managed-ledgers/%.*s", (int)name.size, (const char *)name.data))
-        admin_read(call, on_log_version);
+        admin_read(call, on_log_version_read);
     rt_buf_fini(&name);
 }
 
@@ -239,7 +239,7 @@ static void own_topic_enter(struct admin_call *call) {
 // partitions, a request is forwarded to the owner of each.
 
 // Converts the path suffix of a request for all partitions into the suffix for a single partition.
-static const char *suffix_of(const char *rest) {
+static const char *partition_path_suffix(const char *rest) {
     static const char *const pairs[][2] = {{"/partitioned-stats", "/stats"},
                                            {"/partitioned-internalStats", "/internalStats"},
                                            {"/terminate/partitions", "/terminate"}};
@@ -249,7 +249,8 @@ static const char *suffix_of(const char *rest) {
     return rest;
 }
 
-static bool is_needless(const struct topic_call *self, const struct broker_peer_request *peer) {
+static bool is_harmless_conflict(const struct topic_call *self,
+                                 const struct broker_peer_request *peer) {
     return self->needless && peer->status == 409 && peer->body.size &&
            memmem(peer->body.data, peer->body.size, self->needless, strlen(self->needless));
 }
@@ -258,7 +259,7 @@ static void on_forwarded(struct admin_forward *forward) {
     struct topic_call *self = rt_container_of(forward, struct topic_call, forward);
     json_t *answer = NULL;
     bool is_skipped =
-        broker_peer_lacks_subject(&forward->peer) || is_needless(self, &forward->peer);
+        broker_peer_lacks_subject(&forward->peer) || is_harmless_conflict(self, &forward->peer);
     if (!admin_forward_is_ok(forward) && !is_skipped) return admin_forward_refuse(forward);
     if (is_skipped) return topic_next(self);
     RT_IGNORE(
@@ -277,9 +278,9 @@ static void partition_forward(struct admin_call *call) {
     struct topic_call *self = topic_call_of(call);
     struct rt_bytes topic = admin_raw_param(call, "topic");
     const char *query = self->peer_query ? self->peer_query : rt_http_query_text(call->http);
-    const char *rest =
-        rt_arena_print(call->arena, "%s%s%s", suffix_of((const char *)topic.data + topic.size),
-                       query[0] ? "?" : "", query);
+    const char *rest = rt_arena_print(call->arena, "%s%s%s",
+                                      partition_path_suffix((const char *)topic.data + topic.size),
+                                      query[0] ? "?" : "", query);
     const char *target = partition_target(self, self->at, rest);
     self->forward.done = on_forwarded;
     self->forward.is_for_client = true;
@@ -299,16 +300,16 @@ static void on_owner_elsewhere(struct admin_call *call) {
 static void partition_load(struct topic_call *self) {
     while (self->is_done && self->at < self->partitions && self->is_done[self->at]) self->at++;
     if (self->at >= (self->partitions || self->names ? self->partitions : 1))
-        return admin_visit(&self->call, 0, all_done);
+        return admin_visit(&self->call, 0, on_all_partitions_done);
     if (!topic_partition_name(self, &self->next))
         return topic_refuse(self, 412, "Topic name is not valid");
-    if (!broker_owner_matters(&self->next)) return own_topic_enter(&self->call);
+    if (!broker_topic_needs_bundle_owner(&self->next)) return own_topic_enter(&self->call);
     self->search = (struct admin_search){.here = own_topic_enter, .elsewhere = on_owner_elsewhere};
     broker_ask_set_topic(&self->search.ask, &self->next);
     // This broker takes ownership of free bundles.
     self->search.ask.is_authoritative = self->names != NULL;
-    bool is_known = broker_owners_have(self->call.site->owners, self->call.site->topics->loop,
-                                       &self->search.ask);
+    bool is_known = broker_owners_own_topic(self->call.site->owners, self->call.site->topics->loop,
+                                            &self->search.ask);
     if (!is_known && self->is_first) return admin_visit(&self->call, 0, metadata_read);
     admin_search(&self->call, &self->search);
 }
@@ -329,7 +330,7 @@ void topic_next_with(struct topic_call *self, json_t *answer) {
     topic_next(self);
 }
 
-static void on_ended(struct broker_ending *ending, rt_err err) {
+static void on_topic_closed_or_deleted(struct broker_ending *ending, rt_err err) {
     struct topic_call *self = rt_container_of(ending, struct topic_call, ending);
     if (err == RT_EAGAIN) return partition_load(self);  // another operation has closed it
     if (err)
@@ -374,7 +375,7 @@ void topic_cursor_store(struct topic_call *self, const struct broker_subscriptio
 }
 
 void topic_end(struct topic_call *self, bool deletes) {
-    self->ending.done = on_ended;
+    self->ending.done = on_topic_closed_or_deleted;
     broker_topic_end(self->topic, &self->ending, deletes);
     topic_release(self);
 }
@@ -382,7 +383,7 @@ void topic_end(struct topic_call *self, bool deletes) {
 // STARTING
 
 static void branches_run(struct admin_call *call) {
-    topic_branches_run(topic_call_of(call), partition_load, all_done);
+    topic_branches_run(topic_call_of(call), partition_load, on_all_partitions_done);
 }
 
 void topic_run_partitions(struct topic_call *self, topic_step *each, topic_step *last) {
@@ -406,7 +407,7 @@ void topic_run_names(struct topic_call *self, const struct broker_name *names, u
 
 // MANY TOPICS IN PARALLEL
 
-static void on_many_ended(struct bulk_end *bulk) {
+static void on_bulk_close_done(struct bulk_end *bulk) {
     struct topic_call *self = rt_container_of(bulk, struct topic_call, bulk);
     if (bulk->err == RT_ECANCELED) return topic_refuse(self, 503, "The broker is stopping");
     if (bulk->err)
@@ -416,21 +417,21 @@ static void on_many_ended(struct bulk_end *bulk) {
     self->then(self);
 }
 
-static void end_many(struct topic_call *self, const struct broker_name *names, uint32_t count,
-                     bool deletes, topic_step *next) {
+static void topics_close_or_delete(struct topic_call *self, const struct broker_name *names,
+                                   uint32_t count, bool deletes, topic_step *next) {
     self->deletes = deletes;
     self->then = next;
     self->bulk = (struct bulk_end){.names = names,
                                    .count = count,
                                    .deletes = deletes,
                                    .takes_free = deletes,
-                                   .done = on_many_ended};
+                                   .done = on_bulk_close_done};
     bulk_end(self->call.site->service, self->call.arena, &self->bulk);
 }
 
 void topic_delete_many(struct topic_call *self, const struct broker_name *names, uint32_t count,
                        topic_step *next) {
-    end_many(self, names, count, true, next);
+    topics_close_or_delete(self, names, count, true, next);
 }
 
 void topic_unload_partitions(struct topic_call *self, topic_step *next) {
@@ -440,7 +441,7 @@ void topic_unload_partitions(struct topic_call *self, topic_step *next) {
         if (!topic_partition_name(self, &names[self->at]))
             return topic_refuse(self, 412, "Topic name is not valid");
     }
-    end_many(self, names, self->partitions, false, next);
+    topics_close_or_delete(self, names, self->partitions, false, next);
 }
 
 bool topic_partitions_parse(struct admin_call *call, rt_err err, uint32_t *partitions) {
@@ -460,7 +461,7 @@ bool topic_partitions_parse(struct admin_call *call, rt_err err, uint32_t *parti
     return true;
 }
 
-static void on_partitions(struct admin_call *call, rt_err err) {
+static void on_partition_count_read(struct admin_call *call, rt_err err) {
     struct topic_call *self = topic_call_of(call);
     if (!topic_partitions_parse(call, err, &self->partitions)) return;
     if (self->partitions && (self->scope & TOPIC_ONE))
@@ -477,7 +478,7 @@ void topic_run(struct admin_call *call, unsigned scope, topic_step *each, topic_
     self->last = last;
     self->is_first = !(scope & (TOPIC_ONE | TOPIC_EVERY));
     if (self->is_first) return topic_run_partitions(self, each, last);
-    if (topic_partitions_path_set(self)) admin_read(call, on_partitions);
+    if (topic_partitions_path_set(self)) admin_read(call, on_partition_count_read);
 }
 
 // MESSAGE IDS

@@ -28,7 +28,7 @@ static void get_policy(struct admin_call *call) {
 
 // Returns the new value. That of messageTTL is in the query, and
 // dispatcherPauseOnAckStatePersistent can only be switched on.
-static json_t *value_given(struct admin_call *call, const char *policy) {
+static json_t *requested_policy_value(struct admin_call *call, const char *policy) {
     const char *seconds = admin_query(call, "messageTTL");
     if (strcmp(policy, "messageTTL") == 0 && seconds) return json_string(seconds);
     if (strcmp(policy, "dispatcherPauseOnAckStatePersistent") == 0) return json_true();
@@ -45,7 +45,7 @@ static void set_policy(struct admin_call *call) {
     if (policy && !(policy->topic.methods & verb))
         return admin_refuse(call, 405, "This is not allowed here");
     if (!admin_manage_body_parse(request)) return;
-    request->value = value_given(call, request->policy);
+    request->value = requested_policy_value(call, request->policy);
     admin_manage_run(request, admin_manage_reply);
 }
 

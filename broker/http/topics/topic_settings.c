@@ -32,7 +32,7 @@ struct listing {
     struct worker workers[WORKERS];
 };
 
-static void worker_next(struct worker *worker);
+static void worker_read_next_topic(struct worker *worker);
 
 static void worker_fail(struct worker *worker, const char *why) {
     worker->listing->failure =
@@ -45,7 +45,7 @@ static void worker_fail(struct worker *worker, const char *why) {
 static void staging_target_add(json_t *row, const struct broker_name *name) {
     struct rt_buf full = {0};
     struct broker_name target;
-    if (broker_name_holds_delays(name)) broker_delays_target(name, &full);
+    if (broker_name_holds_delays(name)) broker_delays_target_name(name, &full);
     const bool has_target = full.size || broker_half_target(name, &full);
     const bool is_target = has_target && !broker_name_parse(rt_buf_bytes(&full), &target);
     json_object_set_new(
@@ -89,14 +89,14 @@ static void policies_show(json_t *row, json_t *record) {
     json_object_set(row, "policies", record);
 }
 
-static void on_policies(struct broker_manage_request *request) {
+static void on_topic_policies_read(struct broker_manage_request *request) {
     struct worker *worker = rt_container_of(request, struct worker, request);
     if (request->result.error)
         worker_fail(worker, request->result.why);
     else if (request->result.value)
         policies_show(worker->row, request->result.value);
     broker_manage_fini(request);
-    worker_next(worker);
+    worker_read_next_topic(worker);
 }
 
 static bool is_made_by_queue(const json_t *properties) {
@@ -104,39 +104,39 @@ static bool is_made_by_queue(const json_t *properties) {
            !json_string_length(json_object_get(properties, BROKER_QUEUE_ADOPTED_PROPERTY));
 }
 
-static void on_record(struct broker_record_watch *watch, rt_err err,
-                      const struct broker_topic_record *record) {
+static void on_topic_record_read(struct broker_record_watch *watch, rt_err err,
+                                 const struct broker_topic_record *record) {
     struct worker *worker = rt_container_of(watch, struct worker, watch);
     struct admin_call *call = worker->listing->call;
     struct broker_principal principal;
     broker_record_watch_end(watch);
     if (err && err != RT_ENOTFOUND) worker_fail(worker, rt_err_text(err));
-    if (err || is_made_by_queue(record->properties)) return worker_next(worker);
+    if (err || is_made_by_queue(record->properties)) return worker_read_next_topic(worker);
     json_t *row = worker->row = row_of(worker, record);
     if (json_object_setn_new(json_object_get(call->result, "topics"),
                              (const char *)worker->name->local.data, worker->name->local.size,
                              row)) {
         worker_fail(worker, "its name is not UTF-8");
-        return worker_next(worker);
+        return worker_read_next_topic(worker);
     }
     worker->request = (struct broker_manage_request){.action = BROKER_MANAGE_READ_POLICIES,
                                                      .topic = worker->name->full,
                                                      .is_vouched = true,
                                                      .is_permitted = true,
-                                                     .done = on_policies};
+                                                     .done = on_topic_policies_read};
     broker_principal_init(&principal, call->site->service, NULL);
     broker_principal_assume_broker(&principal);
     broker_manage_start(&worker->request, &principal);
     broker_principal_fini(&principal);
 }
 
-static void worker_next(struct worker *worker) {
+static void worker_read_next_topic(struct worker *worker) {
     struct listing *self = worker->listing;
     struct admin_call *call = self->call;
     if (admin_is_closing(call->admin)) self->failure = "The broker is stopping";
     if (!self->failure && self->begun < self->count) {
         worker->name = &self->names[self->begun++];
-        worker->watch = (struct broker_record_watch){.read = on_record};
+        worker->watch = (struct broker_record_watch){.read = on_topic_record_read};
         return broker_record_watch_start(&worker->watch, call->site->service, worker->name);
     }
     if (--self->busy_workers) return;
@@ -150,11 +150,11 @@ static void workers_start(struct listing *self) {
     self->busy_workers = WORKERS;
     for (size_t i = 0; i < WORKERS; i++) {
         self->workers[i].listing = self;
-        worker_next(&self->workers[i]);  // only the last one can answer here
+        worker_read_next_topic(&self->workers[i]);  // only the last one can answer here
     }
 }
 
-static void on_caught_up(struct topic_policies_ask *ask, rt_err err) {
+static void on_policies_caught_up(struct topic_policies_ask *ask, rt_err err) {
     struct listing *self = rt_container_of(ask, struct listing, policies);
     rt_buf_fini(&ask->record);
     if (!err) return workers_start(self);
@@ -166,7 +166,7 @@ static void policies_await(struct listing *self) {
     const struct broker_admin_site *site = self->call->site;
     if (!self->count || !site->topics->policies) return workers_start(self);
     self->policies = (struct topic_policies_ask){
-        .done = on_caught_up, .scope = TOPIC_POLICIES_LOCAL, .is_exact = true};
+        .done = on_policies_caught_up, .scope = TOPIC_POLICIES_LOCAL, .is_exact = true};
     topic_policies_get(site->topics->policies, site->service->loop, self->names, &self->policies);
 }
 

@@ -79,30 +79,30 @@ static void get_deletable(struct admin_call *call) {
 
 // UNLOADING
 
-static void each_unload(struct topic_call *self) {
+static void each_topic_unload(struct topic_call *self) {
     topic_end(self, false);
 }
 
-static void others_unload(struct topic_call *self) {
-    topic_run_partitions(self, each_unload, NULL);
+static void remaining_topics_unload(struct topic_call *self) {
+    topic_run_partitions(self, each_topic_unload, NULL);
 }
 
-static void on_unload_record(struct admin_call *call, rt_err err) {
+static void on_partitions_read_for_unload(struct admin_call *call, rt_err err) {
     struct topic_call *self = topic_call_of(call);
     struct broker_partitions whole = {0};
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
     if (!err) whole = broker_partitions_read(call->steps.record.data);
     if (whole.is_broken) return admin_refuse_err(call, RT_ECORRUPT, NULL);
     self->partitions = whole.count;
-    if (!whole.count) return others_unload(self);
-    topic_unload_partitions(self, others_unload);
+    if (!whole.count) return remaining_topics_unload(self);
+    topic_unload_partitions(self, remaining_topics_unload);
 }
 
 static void put_unload(struct admin_call *call) {
     struct topic_call *self = topic_call_of(call);
     if (!topic_name_parse(self) || coordinator_unload(self)) return;
     self->scope = TOPIC_NON_PERSISTENT;
-    if (topic_partitions_path_set(self)) admin_read(call, on_unload_record);
+    if (topic_partitions_path_set(self)) admin_read(call, on_partitions_read_for_unload);
 }
 
 // TERMINATING: nothing can be published any more, ever
@@ -112,7 +112,7 @@ struct terminate_call {
     struct managed_op op;
 };
 
-static void on_terminated(struct managed_op *op, rt_err err) {
+static void on_topic_terminated(struct managed_op *op, rt_err err) {
     struct topic_call *self = &rt_container_of(op, struct terminate_call, op)->topic;
     struct broker_topic *topic = self->topic;
     if (err) return topic_refuse(self, 500, "Failed to terminate the topic: %s", rt_err_text(err));
@@ -126,7 +126,7 @@ static void on_terminated(struct managed_op *op, rt_err err) {
     topic_next(self);
 }
 
-static void each_terminate(struct topic_call *self) {
+static void each_topic_terminate(struct topic_call *self) {
     struct terminate_call *own = rt_container_of(self, struct terminate_call, topic);
     if (broker_name_is_system(&self->topic->name))
         return topic_refuse(self, 405, "Termination of a system topic is not allowed");
@@ -138,10 +138,10 @@ static void each_terminate(struct topic_call *self) {
         return topic_refuse(self, 405, "A topic of delayed messages cannot be terminated");
     if (managed_ledger_is_shadow(self->topic->log))
         return topic_refuse(self, 405, "Terminate is not allowed on shadow topic.");
-    managed_ledger_terminate(self->topic->log, &own->op, on_terminated);
+    managed_ledger_terminate(self->topic->log, &own->op, on_topic_terminated);
 }
 
-static void end_merge(struct topic_call *self, json_t *answer) {
+static void last_message_ids_merge(struct topic_call *self, json_t *answer) {
     if (!self->call.result) self->call.result = json_object();
     json_object_set(self->call.result, rt_arena_print(self->call.arena, "%u", self->at), answer);
 }
@@ -152,24 +152,24 @@ static void result_reply(struct topic_call *self) {
 }
 
 static void post_terminate(struct admin_call *call) {
-    topic_run(call, TOPIC_ONE, each_terminate, result_reply);
+    topic_run(call, TOPIC_ONE, each_topic_terminate, result_reply);
 }
 
 static void post_terminate_all(struct admin_call *call) {
-    topic_call_of(call)->merge = end_merge;
-    topic_run(call, TOPIC_EVERY, each_terminate, result_reply);
+    topic_call_of(call)->merge = last_message_ids_merge;
+    topic_run(call, TOPIC_EVERY, each_topic_terminate, result_reply);
 }
 
 // REMOVING DATA: `trim` removes what neither subscriptions nor retention need, `truncate`
 // everything
 
-static void each_trim(struct topic_call *self) {
+static void each_topic_trim(struct topic_call *self) {
     broker_topic_trim(self->topic);
     topic_next(self);
 }
 
 static void post_trim(struct admin_call *call) {
-    topic_run(call, TOPIC_EVERY, each_trim, NULL);
+    topic_run(call, TOPIC_EVERY, each_topic_trim, NULL);
 }
 
 static void on_truncated(struct broker_ending *ending, rt_err err) {
@@ -180,7 +180,7 @@ static void on_truncated(struct broker_ending *ending, rt_err err) {
     topic_next(self);
 }
 
-static void each_truncate(struct topic_call *self) {
+static void each_topic_truncate(struct topic_call *self) {
     if (broker_name_is_machine_log(&self->name))
         return topic_refuse(self, 405, BROKER_OWN_LOG_REFUSAL);
     if (broker_scheduled_count(self->topic))
@@ -192,7 +192,7 @@ static void each_truncate(struct topic_call *self) {
 static void delete_data(struct admin_call *call) {
     struct topic_call *self = topic_call_of(call);
     if (topic_name_parse(self) && topic_may_be_emptied(self))
-        topic_run(call, TOPIC_EVERY, each_truncate, NULL);
+        topic_run(call, TOPIC_EVERY, each_topic_truncate, NULL);
 }
 
 #define TERMINATE_CALL sizeof(struct terminate_call)

@@ -17,7 +17,7 @@ static const char *credentials_problem(const struct admin_call *call) {
                                       false);
 }
 
-static void serve(struct admin_call *call, struct broker_websocket_target *target) {
+static void websocket_hand_over(struct admin_call *call, struct broker_websocket_target *target) {
     struct broker_websockets *sockets = call->admin->websockets;
     if (admin_is_closing(call->admin)) return admin_refuse(call, 503, "The broker is stopping");
     if (!sockets) return admin_refuse(call, 404, "The WebSocket service is not enabled");
@@ -44,7 +44,7 @@ static void serve_topic(struct admin_call *call, enum broker_websocket_kind kind
     target.topic = rt_arena_text(call->arena, topic.full);
     if (kind == BROKER_WEBSOCKET_CONSUMER)
         target.subscription = rt_arena_text(call->arena, admin_subscription(call));
-    serve(call, &target);
+    websocket_hand_over(call, &target);
 }
 
 static void serve_producer(struct admin_call *call) {
@@ -64,7 +64,7 @@ static void serve_topics(struct admin_call *call) {
     struct broker_websocket_target target = {
         .kind = BROKER_WEBSOCKET_CONSUMER,
         .subscription = rt_arena_text(call->arena, admin_param_text(call, "subscription"))};
-    serve(call, &target);
+    websocket_hand_over(call, &target);
 }
 
 static const struct admin_route routes[] = {

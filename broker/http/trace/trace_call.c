@@ -49,7 +49,7 @@ struct trace_call {
 static const char *const counters[] = {"scannedEntries", "indexedEntries", "opaqueEntries",
                                        "lostEntries", "omittedMessages"};
 
-static struct trace_call *own_of(struct topic_call *self) {
+static struct trace_call *trace_call_of(struct topic_call *self) {
     return rt_container_of(self, struct trace_call, topic);
 }
 
@@ -75,7 +75,8 @@ static void counter_add(struct trace_call *own, const char *name, uint64_t count
     field_int(result_of(own), name, counter_of(result_of(own), name) + count);
 }
 
-static void next_set(struct trace_call *own, uint32_t partition, struct proto_ml_position from) {
+static void resume_position_set(struct trace_call *own, uint32_t partition,
+                                struct proto_ml_position from) {
     field_text(result_of(own), "next",
                rt_bytes_of(rt_arena_print(own->topic.call.arena, "%u:%" PRId64 ":%" PRId64,
                                           partition, from.ledger, from.entry)));
@@ -97,7 +98,7 @@ static void note_add(json_t *message, const char *text) {
     json_array_append_new(json_object_get(message, "notes"), json_string(text));
 }
 
-static void shown_set(json_t *message, const char *member, struct rt_bytes text) {
+static void truncated_text_set(json_t *message, const char *member, struct rt_bytes text) {
     if (text.size > SHOWN_SIZE_MAX) text.size = SHOWN_SIZE_MAX;
     field_text(message, member, text);
 }
@@ -158,14 +159,14 @@ static void stored_message_add(struct trace_call *own, const struct managed_entr
     if (!broker_entry_facts(subject.entry, &facts)) {
         subject.facts = &facts;
         field_int(message, "publishTime", facts.publish_ms);
-        shown_set(message, "producer", facts.producer);
+        truncated_text_set(message, "producer", facts.producer);
         if (facts.is_batch) field_int(message, "batchSize", facts.messages);
         if (facts.is_chunk) note_add(message, "This is one chunk of a large message.");
     }
     if (messages && messages->form != BROKER_ENTRY_OPAQUE && (index >= 0 || messages->count == 1)) {
         const struct broker_entry_message *item = &messages->items[index < 0 ? 0 : index];
         field_int(message, "sequenceId", item->sequence);
-        if (item->has_key) shown_set(message, "key", item->key);
+        if (item->has_key) truncated_text_set(message, "key", item->key);
         half_state_add(own, message, item);
     }
     states_add(own, message, &subject);
@@ -180,7 +181,7 @@ static uint32_t partition_of(const struct trace_call *own) {
 
 // Returns whether the message is certainly the one with this id. If the entry was trimmed, only its
 // history can show that it was in this partition.
-static bool is_certain(const json_t *message) {
+static bool is_certain_match(const json_t *message) {
     return !json_is_true(json_object_get(message, "isTrimmed")) ||
            trace_history_has_start(json_object_get(message, "history"));
 }
@@ -198,11 +199,11 @@ static void next_partition_choose(struct trace_call *own) {
     const json_t *latest = json_array_get(messages, json_array_size(messages) - 1);
     bool is_over = json_object_get(result, "next") || json_object_get(result, "error");
     if (!own->key) {
-        is_over |= latest && is_certain(latest);
+        is_over |= latest && is_certain_match(latest);
     } else if (self->at < (uint32_t)own->from.partition) {
         self->at = (uint32_t)own->from.partition - 1;
     } else if (!is_over && self->at + 1 < self->partitions && has_used_budget(own)) {
-        next_set(own, self->at + 1, (struct proto_ml_position){0});
+        resume_position_set(own, self->at + 1, (struct proto_ml_position){0});
         is_over = true;
     }
     if (is_over) self->at = self->partitions;
@@ -214,7 +215,7 @@ static void partition_end(struct trace_call *own) {
 }
 
 static void answer_merge(struct topic_call *self, json_t *answer) {
-    struct trace_call *own = own_of(self);
+    struct trace_call *own = trace_call_of(self);
     json_t *result = result_of(own);
     if (json_array_extend(messages_of(own), json_object_get(answer, "messages")))
         field_text(result, "error", RT_BYTES_LITERAL("The answer of another broker is not valid"));
@@ -229,11 +230,11 @@ static void answer_merge(struct topic_call *self, json_t *answer) {
 
 // Keeps only the last match, since an id names one message; matches in other partitions were
 // guesses.
-static void guesses_remove(struct trace_call *own) {
+static void uncertain_matches_remove(struct trace_call *own) {
     json_t *messages = messages_of(own);
     size_t count = json_array_size(messages);
     json_t *message = json_incref(json_array_get(messages, count - 1));
-    if (count > 1 && !is_certain(message)) {
+    if (count > 1 && !is_certain_match(message)) {
         field_text(message, "topic", own->topic.name.full);
         field_position(message, "id", own->id.position);
         json_object_del(message, "history");
@@ -242,10 +243,10 @@ static void guesses_remove(struct trace_call *own) {
     if (message) json_array_append_new(messages, message);
 }
 
-static void reply(struct topic_call *self) {
-    struct trace_call *own = own_of(self);
+static void trace_reply(struct topic_call *self) {
+    struct trace_call *own = trace_call_of(self);
     json_t *result = result_of(own);
-    if (!own->key) guesses_remove(own);
+    if (!own->key) uncertain_matches_remove(own);
     field_bool(result, "complete",
                !json_object_get(result, "next") && !json_object_get(result, "error") &&
                    !counter_of(result, "opaqueEntries") && !counter_of(result, "lostEntries") &&
@@ -259,8 +260,8 @@ static json_t *found_message(struct trace_call *own, size_t index) {
     return json_array_get(messages_of(own), json_array_size(messages_of(own)) - own->found + index);
 }
 
-static void on_event(struct trace_history_search *search, size_t index,
-                     const struct trace_event *event) {
+static void on_history_event(struct trace_history_search *search, size_t index,
+                             const struct trace_event *event) {
     struct trace_call *own = rt_container_of(search, struct trace_call, history_search);
     if (!admin_sees_subscription(&own->topic.call, &own->topic.name,
                                  event->texts[TRACE_SUBSCRIPTION]))
@@ -269,7 +270,7 @@ static void on_event(struct trace_history_search *search, size_t index,
                       own->subscription);
 }
 
-static void on_history(struct trace_history_search *search) {
+static void on_history_search_done(struct trace_history_search *search) {
     struct trace_call *own = rt_container_of(search, struct trace_call, history_search);
     for (size_t i = 0; i < own->found; i++)
         trace_history_conclude(json_object_get(found_message(own, i), "history"), search->err,
@@ -290,14 +291,14 @@ static void history_read(struct trace_call *own) {
         .positions = own->positions,
         .count = own->found,
         .deadline_ns = rt_loop_now(topic->loop) + HISTORY_MS * RT_NS_PER_MS,
-        .found = on_event,
-        .done = on_history};
+        .found = on_history_event,
+        .done = on_history_search_done};
     trace_history_search_start(&own->history_search);
 }
 
 // BY KEY
 
-static bool on_hit(struct trace_key_search *search, const struct trace_hit *hit) {
+static bool on_key_match(struct trace_key_search *search, const struct trace_hit *hit) {
     struct trace_call *own = rt_container_of(search, struct trace_call, key_search);
     if (own->found == FOUND_MAX)
         counter_add(own, "omittedMessages", 1);
@@ -310,18 +311,18 @@ static bool on_hit(struct trace_key_search *search, const struct trace_hit *hit)
     return json_array_size(messages_of(own)) < own->limit;
 }
 
-static void on_searched(struct trace_key_search *search) {
+static void on_key_search_done(struct trace_key_search *search) {
     struct trace_call *own = rt_container_of(search, struct trace_call, key_search);
     counter_add(own, "scannedEntries", search->scanned);
     counter_add(own, "indexedEntries", search->indexed);
     counter_add(own, "opaqueEntries", search->opaque);
     counter_add(own, "lostEntries", search->lost);
     if (search->err) error_set(own, search->err);
-    if (!search->has_reached_end) next_set(own, partition_of(own), search->from);
+    if (!search->has_reached_end) resume_position_set(own, partition_of(own), search->from);
     history_read(own);
 }
 
-static void key_find(struct trace_call *own) {
+static void messages_find_by_key(struct trace_call *own) {
     uint32_t partition = partition_of(own), first = (uint32_t)own->from.partition;
     if (partition < first) return partition_end(own);
     own->key_search = (struct trace_key_search){
@@ -331,8 +332,8 @@ static void key_find(struct trace_call *own) {
         .since_ms = own->since_ms,
         .scan_max = own->scan_max - counter_of(result_of(own), "scannedEntries"),
         .deadline_ns = own->deadline_ns,
-        .found = on_hit,
-        .done = on_searched};
+        .found = on_key_match,
+        .done = on_key_search_done};
     trace_key_search_start(&own->key_search);
 }
 
@@ -362,17 +363,17 @@ static void entry_messages_add(struct trace_call *own, const struct managed_entr
     broker_entry_messages_fini(&messages);
 }
 
-static void id_find(struct trace_call *own);
+static void message_find_by_id(struct trace_call *own);
 
 // Goes on even if the entry cannot be read, because the cursors still know its state.
-static void on_entry(struct managed_lookup *lookup, const struct managed_answer *answer) {
+static void on_entry_read(struct managed_lookup *lookup, const struct managed_answer *answer) {
     struct trace_call *own = rt_container_of(lookup, struct trace_call, lookup);
     const rt_err err = answer->err;
     const struct broker_topic *topic = own->topic.topic;
     bool is_ready = topic->state == BROKER_TOPIC_READY;
     if (is_ready && !err) entry_messages_add(own, answer->entry);
     if (is_ready && err && !managed_ledger_kept_ordinal(topic->log, own->id.position))
-        return id_find(own);
+        return message_find_by_id(own);
     if (err || !is_ready) error_set(own, err);
     if (is_ready && err)
         states_add(own, message_add(own, own->id.position, own->id.index, false),
@@ -381,10 +382,10 @@ static void on_entry(struct managed_lookup *lookup, const struct managed_answer 
 }
 
 static void entry_read(struct trace_call *own, uint64_t ordinal) {
-    managed_lookup_start(&own->lookup, own->topic.topic->log, ordinal, on_entry);
+    managed_lookup_start(&own->lookup, own->topic.topic->log, ordinal, on_entry_read);
 }
 
-static void on_piece_found(struct broker_piece_search *search, rt_err err) {
+static void on_batch_piece_found(struct broker_piece_search *search, rt_err err) {
     struct trace_call *own = rt_container_of(search, struct trace_call, piece_search);
     const struct broker_topic *topic = own->topic.topic;
     if (err || topic->state != BROKER_TOPIC_READY) {
@@ -409,7 +410,7 @@ static bool may_have_dropped(const struct managed_ledger *log, struct proto_ml_p
     return managed_ledger_has_gap_from(log, broker_ordinal_upto(spans, position));
 }
 
-static void id_find(struct trace_call *own) {
+static void message_find_by_id(struct trace_call *own) {
     struct broker_topic *topic = own->topic.topic;
     const struct trace_id *id = &own->id;
     uint64_t ordinal = managed_ledger_kept_ordinal(topic->log, id->position);
@@ -417,7 +418,7 @@ static void id_find(struct trace_call *own) {
     // batch.
     if (ordinal && id->index > 0)
         return broker_piece_search(topic, &own->piece_search, ordinal, (uint32_t)id->index,
-                                   on_piece_found);
+                                   on_batch_piece_found);
     if (ordinal) return entry_read(own, ordinal);
     if (!may_have_dropped(topic->log, id->position) ||
         (id->partition >= 0 && topic->name.partition >= 0 &&
@@ -438,17 +439,17 @@ static void id_find(struct trace_call *own) {
 
 // THE REQUEST
 
-static void each_trace(struct topic_call *self) {
-    struct trace_call *own = own_of(self);
+static void each_topic_trace(struct topic_call *self) {
+    struct trace_call *own = trace_call_of(self);
     own->found = 0;
     if (own->key)
-        key_find(own);
+        messages_find_by_key(own);
     else
-        id_find(own);
+        message_find_by_id(own);
 }
 
 static void get_trace(struct admin_call *call) {
-    struct trace_call *own = own_of(topic_call_of(call));
+    struct trace_call *own = trace_call_of(topic_call_of(call));
     const char *id = admin_query(call, "id"), *from = admin_query(call, "from");
     own->key = admin_query(call, "key");
     own->subscription = admin_query(call, "subscription");
@@ -466,7 +467,7 @@ static void get_trace(struct admin_call *call) {
         !admin_query_number(call, "scan", 1, SCAN_DEFAULT, &own->scan_max))
         return;
     own->topic.merge = answer_merge;
-    topic_run(call, TOPIC_EVERY | TOPIC_CURRENT | TOPIC_IN_TURN, each_trace, reply);
+    topic_run(call, TOPIC_EVERY | TOPIC_CURRENT | TOPIC_IN_TURN, each_topic_trace, trace_reply);
 }
 
 static const struct admin_route routes[] = {

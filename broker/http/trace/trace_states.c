@@ -45,14 +45,14 @@ static bool state_set(struct view *view, const char *state, const char *format, 
 }
 
 // Sets the member `until`, and returns the time as a text.
-static const char *until_set(struct view *view, uint64_t ms) {
+static const char *until_field_set(struct view *view, uint64_t ms) {
     field_int(view->out, "until", ms);
     return field_time(&view->arena, ms);
 }
 
 // Applies the subscription's filter to the entry. The call has a budget for this, because each
 // subscription with a filter decodes the entry again.
-static enum broker_filters_fate fate_find(struct view *view) {
+static enum broker_filters_fate filter_outcome_find(struct view *view) {
     const struct trace_subject *subject = view->subject;
     if (!subject->facts || !view->subscription->is_filtered) return BROKER_FILTERS_MATCHES;
     if (*subject->opened_bytes >= OPENED_BYTES_MAX) {
@@ -74,7 +74,7 @@ static bool is_acknowledged(struct view *view) {
                    (index / 64 < left->word_count && left->words[index / 64] >> index % 64 & 1);
     if (broker_acks_has(view->acks, subject->ordinal) || !is_left)
         return state_set(view, "acknowledged", "acknowledged or removed%s",
-                         fate_find(view) == BROKER_FILTERS_REJECTED
+                         filter_outcome_find(view) == BROKER_FILTERS_REJECTED
                              ? "; it does not match the subscription's present filter"
                              : "");
     if (left && subject->index < 0 && subject->facts)
@@ -94,7 +94,7 @@ static bool is_acknowledged_in_transaction(struct view *view) {
 // Sets the state of a message that a filter excludes. Its entry may still be pending, since a
 // consumer gets only the matching part of a batch.
 static bool is_filtered(struct view *view) {
-    enum broker_filters_fate fate = fate_find(view);
+    enum broker_filters_fate fate = filter_outcome_find(view);
     if (fate == BROKER_FILTERS_REJECTED)
         return state_set(view, "filtered", "does not match the subscription's filter");
     return fate == BROKER_FILTERS_UNMATCHED &&
@@ -124,7 +124,7 @@ static bool is_pending(struct view *view) {
                      rt_arena_text(&view->arena, consumer->name), address);
 }
 
-static const char *transaction_set(struct view *view, struct broker_txn_id id) {
+static const char *transaction_field_set(struct view *view, struct broker_txn_id id) {
     const char *text = rt_arena_print(&view->arena, "%" PRIu64 ":%" PRIu64, id.most, id.least);
     field_text(view->out, "transaction", rt_bytes_of(text));
     return text;
@@ -143,7 +143,7 @@ static bool is_never_delivered(struct view *view) {
     if (facts->has_txn)
         (void)broker_txn_is_on_topic(view->subscription->topic, &facts->txn, &first, &is_aborted);
     return is_aborted && state_set(view, "aborted", "never delivered: transaction %s was aborted",
-                                   transaction_set(view, facts->txn));
+                                   transaction_field_set(view, facts->txn));
 }
 
 static bool is_behind_transaction(struct view *view) {
@@ -154,7 +154,7 @@ static bool is_behind_transaction(struct view *view) {
     if (!stats.open)
         return state_set(view, "behindTransaction", "held until transactions are recovered");
     return state_set(view, "behindTransaction", "held until transaction %s has ended",
-                     transaction_set(view, stats.oldest));
+                     transaction_field_set(view, stats.oldest));
 }
 
 static bool is_expired(struct view *view) {
@@ -173,7 +173,7 @@ static bool is_failed(struct view *view) {
         return state_set(view, "deadLettering", "waits for its copy in the dead-letter topic");
     return retry->due_ms &&
            state_set(view, "retryWaiting", "retried at %s, after %" PRIu32 " failure%s",
-                     until_set(view, retry->due_ms), retry->failures, plural);
+                     until_field_set(view, retry->due_ms), retry->failures, plural);
 }
 
 // Sets the state of a delayed message. Only some subscription types delay messages, and without
@@ -186,7 +186,7 @@ static bool is_delayed(struct view *view) {
         (subscription->consumer_count && !broker_subscription_is_shared(subscription)))
         return false;
     return state_set(view, "delayed", "delayed until %s%s",
-                     until_set(view, (uint64_t)facts->deliver_at_ms),
+                     until_field_set(view, (uint64_t)facts->deliver_at_ms),
                      subscription->consumer_count ? "" : ", for Shared and Key_Shared consumers");
 }
 
@@ -209,7 +209,7 @@ static uint64_t entries_ahead(const struct view *view, bool *is_estimate) {
     return ahead;
 }
 
-static const char *priority_set(struct view *view) {
+static const char *priority_field_set(struct view *view) {
     unsigned level = 0;
     if (!broker_priority_of(view->subscription->topic, view->subject->ordinal, &level)) return "";
     field_int(view->out, "priority", level);
@@ -227,7 +227,7 @@ static bool is_waiting(struct view *view) {
     broker_blocked_reason_print(&whys[0], &reason);
     state_set(view, "waiting", "waits behind %s%" PRIu64 " unacknowledged %s%s. %.*s",
               is_estimate ? "about " : "", ahead, ahead == 1 ? "entry" : "entries",
-              priority_set(view), (int)reason.size, (const char *)reason.data);
+              priority_field_set(view), (int)reason.size, (const char *)reason.data);
     rt_buf_fini(&reason);
     return true;
 }
@@ -260,7 +260,7 @@ static json_t *state_json(const struct broker_subscription *subscription,
                         .now_ms = broker_stats_now_ms(subscription->topic->topics),
                         .out = json_object()};
     field_text(view.out, "name", rt_bytes_of(subscription->name));
-    if (broker_retries_of(subscription, subject->ordinal, &view.retry)) {
+    if (broker_retries_get_status(subscription, subject->ordinal, &view.retry)) {
         field_int(view.out, "failures", view.retry.failures);
         field_bool(view.out, "isSuspect", view.retry.is_suspect);
         if (view.retry.cause) field_text(view.out, "lastFailure", rt_bytes_of(view.retry.cause));

@@ -53,7 +53,7 @@ static void watermarks_fill(struct topic_call *self, const struct broker_txn_wat
 
 // TOPICS
 
-static void each_buffer(struct topic_call *self) {
+static void each_topic_buffer_stats(struct topic_call *self) {
     struct broker_txn_stats stats;
     if (!is_enabled(self)) return;
     json_t *out = self->call.result = json_object();
@@ -73,11 +73,11 @@ static void each_buffer(struct topic_call *self) {
     topic_next(self);
 }
 
-static void get_buffer(struct admin_call *call) {
-    topic_run(call, TOPIC_ONE, each_buffer, topic_reply_result);
+static void get_buffer_stats(struct admin_call *call) {
+    topic_run(call, TOPIC_ONE, each_topic_buffer_stats, topic_reply_result);
 }
 
-static void each_in_buffer(struct topic_call *self) {
+static void each_topic_txn_in_buffer(struct topic_call *self) {
     const struct broker_txn_id id = id_of(self);
     struct proto_ml_position first;
     bool is_aborted;
@@ -89,13 +89,13 @@ static void each_in_buffer(struct topic_call *self) {
     topic_next(self);
 }
 
-static void get_in_buffer(struct admin_call *call) {
-    if (has_id(call)) topic_run(call, TOPIC_ONE, each_in_buffer, topic_reply_result);
+static void get_txn_in_buffer(struct admin_call *call) {
+    if (has_id(call)) topic_run(call, TOPIC_ONE, each_topic_txn_in_buffer, topic_reply_result);
 }
 
 // The snapshots of all topics of the namespace are in one topic. Its broker answers.
 
-static void each_snapshots(struct topic_call *self) {
+static void each_topic_snapshot_stats(struct topic_call *self) {
     if (!is_enabled(self)) return;
     self->call.result = json_object();
     field_text(self->call.result, "snapshotType", RT_BYTES_LITERAL("Single"));
@@ -113,14 +113,14 @@ static void on_log_record_read(struct admin_call *call, rt_err err) {
         (const char *)name.tenant.data, (int)name.space.size, (const char *)name.space.data);
     if (broker_name_parse(rt_bytes_of(text), &self->name))
         return admin_refuse(call, 412, "Topic name is not valid");
-    topic_run_partitions(self, each_snapshots, topic_reply_result);
+    topic_run_partitions(self, each_topic_snapshot_stats, topic_reply_result);
 }
 
-static void get_snapshots(struct admin_call *call) {
+static void get_snapshot_stats(struct admin_call *call) {
     struct topic_call *self = topic_call_of(call);
     struct rt_buf path = {0};
     if (!topic_name_parse(self)) return;
-    broker_name_managed(&self->name, &path);
+    broker_name_to_managed_ledger(&self->name, &path);
     if (admin_path_set(call, "/managed-ledgers/%.*s", (int)path.size, (const char *)path.data))
         admin_read(call, on_log_record_read);
     rt_buf_fini(&path);
@@ -137,7 +137,7 @@ static struct broker_subscription *subscription_of(struct topic_call *self) {
     return found;
 }
 
-static void each_acks(struct topic_call *self) {
+static void each_topic_pending_ack_stats(struct topic_call *self) {
     const struct broker_subscription *subscription = subscription_of(self);
     struct broker_ack_stats stats;
     if (!subscription) return;
@@ -150,11 +150,11 @@ static void each_acks(struct topic_call *self) {
     topic_next(self);
 }
 
-static void get_acks(struct admin_call *call) {
-    topic_run(call, TOPIC_ONE, each_acks, topic_reply_result);
+static void get_pending_ack_stats(struct admin_call *call) {
+    topic_run(call, TOPIC_ONE, each_topic_pending_ack_stats, topic_reply_result);
 }
 
-static void each_ack_log(struct topic_call *self) {
+static void each_topic_ack_log_stats(struct topic_call *self) {
     const struct broker_subscription *subscription = subscription_of(self);
     const struct managed_ledger *log = subscription ? broker_txn_ack_ledger(subscription) : NULL;
     if (!subscription) return;
@@ -165,11 +165,11 @@ static void each_ack_log(struct topic_call *self) {
     topic_next(self);
 }
 
-static void get_ack_log(struct admin_call *call) {
-    topic_run(call, TOPIC_ONE, each_ack_log, topic_reply_result);
+static void get_ack_log_stats(struct admin_call *call) {
+    topic_run(call, TOPIC_ONE, each_topic_ack_log_stats, topic_reply_result);
 }
 
-static void each_in_acks(struct topic_call *self) {
+static void each_topic_txn_in_pending_acks(struct topic_call *self) {
     const struct broker_txn_id id = id_of(self);  // a refused call has no parameters any more
     const struct broker_subscription *subscription = subscription_of(self);
     struct proto_ml_position upto;
@@ -180,8 +180,9 @@ static void each_in_acks(struct topic_call *self) {
     topic_next(self);
 }
 
-static void get_in_acks(struct admin_call *call) {
-    if (has_id(call)) topic_run(call, TOPIC_ONE, each_in_acks, topic_reply_result);
+static void get_txn_in_pending_acks(struct admin_call *call) {
+    if (has_id(call))
+        topic_run(call, TOPIC_ONE, each_topic_txn_in_pending_acks, topic_reply_result);
 }
 
 static const char *entry_state(const struct broker_subscription *subscription,
@@ -196,7 +197,7 @@ static const char *entry_state(const struct broker_subscription *subscription,
     return broker_txn_holds_entry(subscription, ordinal, index) ? "PendingAck" : "NotInPendingAck";
 }
 
-static void each_position(struct topic_call *self) {
+static void each_topic_position_state(struct topic_call *self) {
     const char *index = admin_query(&self->call, "batchIndex");
     struct proto_ml_position position = {(int64_t)number_of(self, "ledger"),
                                          (int64_t)number_of(self, "entry")};
@@ -209,10 +210,10 @@ static void each_position(struct topic_call *self) {
     topic_next(self);
 }
 
-static void get_position(struct admin_call *call) {
+static void get_position_state(struct admin_call *call) {
     if (admin_is_number(call, "ledger") && admin_is_number(call, "entry") &&
         admin_is_number(call, "batchIndex"))
-        topic_run(call, TOPIC_ONE, each_position, topic_reply_result);
+        topic_run(call, TOPIC_ONE, each_topic_position_state, topic_reply_result);
 }
 
 // ABORTING on one topic and its subscriptions, without the coordinator
@@ -247,7 +248,7 @@ static struct broker_txn_end *abort_new(struct abort_call *own) {
     return &part->end;
 }
 
-static void each_abort(struct topic_call *self) {
+static void each_topic_abort_txn(struct topic_call *self) {
     struct abort_call *own = rt_container_of(self, struct abort_call, topic);
     const struct broker_txn_id id = id_of(self);
     struct broker_topic *topic = self->topic;
@@ -268,27 +269,28 @@ static void each_abort(struct topic_call *self) {
 }
 
 static void post_abort(struct admin_call *call) {
-    if (has_id(call)) topic_run(call, TOPIC_ONE, each_abort, NULL);
+    if (has_id(call)) topic_run(call, TOPIC_ONE, each_topic_abort_txn, NULL);
 }
 
 static const struct admin_route routes[] = {
     {"POST", PATH "abortTransactionOnTopic" TOPIC "/:most/:least", ADMIN_SUPERUSER, post_abort,
      sizeof(struct abort_call),
      "Abort a transaction on a topic and its subscriptions, without its coordinator"},
-    {"GET", PATH "transactionBufferStats" TOPIC, ADMIN_GET_STATS, get_buffer, TOPIC_CALL,
+    {"GET", PATH "transactionBufferStats" TOPIC, ADMIN_GET_STATS, get_buffer_stats, TOPIC_CALL,
      "Get the open and aborted transactions of a topic, and up to where readers may read"},
-    {"GET", PATH "transactionBufferInternalStats" TOPIC, ADMIN_GET_STATS, get_snapshots, TOPIC_CALL,
-     "Get the ledgers of the snapshots of transactions on the topics of a namespace"},
-    {"GET", PATH "transactionInBufferStats" TOPIC "/:most/:least", ADMIN_GET_STATS, get_in_buffer,
-     TOPIC_CALL, "Get the state of a transaction on a topic"},
-    {"GET", PATH "pendingAckStats" TOPIC "/:subscription", ADMIN_GET_STATS, get_acks, TOPIC_CALL,
-     "Get the transactions with acknowledgements on a subscription"},
-    {"GET", PATH "pendingAckInternalStats" TOPIC "/:subscription", ADMIN_GET_STATS, get_ack_log,
-     TOPIC_CALL, "Get the ledgers of the log of acknowledgements within transactions"},
+    {"GET", PATH "transactionBufferInternalStats" TOPIC, ADMIN_GET_STATS, get_snapshot_stats,
+     TOPIC_CALL, "Get the ledgers of the snapshots of transactions on the topics of a namespace"},
+    {"GET", PATH "transactionInBufferStats" TOPIC "/:most/:least", ADMIN_GET_STATS,
+     get_txn_in_buffer, TOPIC_CALL, "Get the state of a transaction on a topic"},
+    {"GET", PATH "pendingAckStats" TOPIC "/:subscription", ADMIN_GET_STATS, get_pending_ack_stats,
+     TOPIC_CALL, "Get the transactions with acknowledgements on a subscription"},
+    {"GET", PATH "pendingAckInternalStats" TOPIC "/:subscription", ADMIN_GET_STATS,
+     get_ack_log_stats, TOPIC_CALL,
+     "Get the ledgers of the log of acknowledgements within transactions"},
     {"GET", PATH "transactionInPendingAckStats" TOPIC "/:subscription/:most/:least",
-     ADMIN_GET_STATS, get_in_acks, TOPIC_CALL,
+     ADMIN_GET_STATS, get_txn_in_pending_acks, TOPIC_CALL,
      "Get the acknowledgements of a transaction on a subscription"},
     {"GET", PATH "positionStatsInPendingAck" TOPIC "/:subscription/:ledger/:entry", ADMIN_GET_STATS,
-     get_position, TOPIC_CALL, "Get whether a transaction has acknowledged a message"},
+     get_position_state, TOPIC_CALL, "Get whether a transaction has acknowledged a message"},
 };
 const struct admin_table admin_topic_transactions = ADMIN_TABLE(routes);

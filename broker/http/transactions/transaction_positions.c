@@ -9,11 +9,11 @@ struct txn_position_request {
     const char *path;
 };
 
-static void query_next(struct txn_positions *self);
+static void next_query_send(struct txn_positions *self);
 
 // Abandons the remaining requests after a failure. An unresponsive broker may be why the
 // transaction hangs, and operators should not wait for a timeout on each of its topics.
-static void on_answer(struct admin_forward *forward) {
+static void on_position_query_answered(struct admin_forward *forward) {
     struct txn_positions *self = rt_container_of(forward, struct txn_positions, forward);
     json_t *answer = NULL;
     if (admin_forward_is_ok(forward) && !rt_json_parse(forward->peer.body, &answer, NULL))
@@ -22,15 +22,15 @@ static void on_answer(struct admin_forward *forward) {
         self->count = 0;
     json_decref(answer);
     self->at++;
-    query_next(self);
+    next_query_send(self);
 }
 
-static void query_next(struct txn_positions *self) {
+static void next_query_send(struct txn_positions *self) {
     const struct broker_admin *admin = self->call->admin;
     const struct broker_urls own = {.web = admin_web_url(admin),
                                     .web_tls = admin_web_tls_url(admin)};
     if (self->at >= self->count) return self->done(self);
-    self->forward = (struct admin_forward){.done = on_answer};
+    self->forward = (struct admin_forward){.done = on_position_query_answered};
     admin_forward(self->call, &self->forward, admin_forward_url(self->call, &own), "GET",
                   self->requests[self->at].path);
 }
@@ -67,5 +67,5 @@ void txn_positions_add(struct txn_positions *self, uint64_t most, uint64_t least
         json_object_foreach(subscriptions, subscription, into)
             query_add(self, topic, subscription, id, into);
     }
-    query_next(self);
+    next_query_send(self);
 }

@@ -45,7 +45,7 @@ static bool is_enabled(struct admin_call *call) {
 
 // ONE COORDINATOR. Its broker answers; others redirect to it.
 
-static void on_here(struct admin_call *call) {
+static void on_coordinator_is_local(struct admin_call *call) {
     struct txn_call *self = txn_call_of(call);
     admin_visit(call, broker_coordinator_shard(self->id, call->site->shard_count), self->run);
 }
@@ -54,8 +54,8 @@ static void coordinator_search(struct admin_call *call, uint64_t id, admin_handl
     struct txn_call *self = txn_call_of(call);
     self->id = id;
     txn_assigned_topic(id, &self->assigned);
-    self->search =
-        (struct admin_search){.ask = {.only_looks = true}, .here = on_here, .elsewhere = elsewhere};
+    self->search = (struct admin_search){
+        .ask = {.only_looks = true}, .here = on_coordinator_is_local, .elsewhere = elsewhere};
     broker_ask_set_topic(&self->search.ask, &self->assigned.name);
     admin_search(call, &self->search);
 }
@@ -108,7 +108,7 @@ static bool may_see(const struct admin_call *call, const char *owner) {
 }
 
 // Adds which topic or subscription has not confirmed the end of the transaction.
-static void waits_for_fill(json_t *out, const struct txn *txn) {
+static void awaited_participant_add(json_t *out, const struct txn *txn) {
     const struct txn_participant *participant;
     const char *trouble = txn_coordinator_last_error(txn, &participant);
     if (!trouble) return;
@@ -147,18 +147,18 @@ static json_t *txn_json(uint64_t most, const struct txn *txn) {
     }
     json_object_set_new(out, "producedPartitions", produced);
     json_object_set_new(out, "ackedPartitions", acked);
-    waits_for_fill(out, txn);
+    awaited_participant_add(out, txn);
     return out;
 }
 
-static void on_positions(struct txn_positions *positions) {
+static void on_positions_collected(struct txn_positions *positions) {
     admin_reply_json(positions->call, json_incref(positions->transaction));
 }
 
 static void positions_add(struct admin_call *call) {
     struct txn_call *self = txn_call_of(call);
     self->positions = (struct txn_positions){
-        .done = on_positions, .call = call, .transaction = self->call.result};
+        .done = on_positions_collected, .call = call, .transaction = self->call.result};
     txn_positions_add(&self->positions, self->id, self->least);
 }
 
@@ -166,14 +166,14 @@ static void metadata_refuse(struct admin_call *call) {
     admin_refuse(call, 404, "Transaction does not exist or has ended");
 }
 
-static void topic_permitted(struct admin_call *call, rt_err err) {
+static void next_topic_permission_check(struct admin_call *call, rt_err err) {
     struct txn_call *self = txn_call_of(call);
     if (err == RT_EACCESS || err == RT_ENOTFOUND) return metadata_refuse(call);
     if (err) return admin_refuse_err(call, err, NULL);
     if (!self->topic_count) return positions_add(call);
     const struct broker_name *topic = &self->topics[--self->topic_count];
     const struct broker_access_request request = {.action = BROKER_LOOKUP, .topic = topic};
-    admin_permit(call, topic->tenant, topic->space, &request, topic_permitted);
+    admin_permit(call, topic->tenant, topic->space, &request, next_topic_permission_check);
 }
 
 // Returns false if a name is invalid.
@@ -191,7 +191,7 @@ static bool topics_add(struct txn_call *self, json_t *participants) {
 
 // Shows another role's transaction only if the client may look up all its topics, and hides the
 // owner.
-static void non_owner_check(struct admin_call *call) {
+static void non_owner_access_check(struct admin_call *call) {
     struct txn_call *self = txn_call_of(call);
     json_t *produced = json_object_get(self->call.result, "producedPartitions");
     json_t *acked = json_object_get(self->call.result, "ackedPartitions");
@@ -199,7 +199,7 @@ static void non_owner_check(struct admin_call *call) {
     json_object_del(self->call.result, "owner");
     self->topics = rt_arena_zero(call->arena, count + 1, sizeof(*self->topics));
     if (!topics_add(self, produced) || !topics_add(self, acked)) return metadata_refuse(call);
-    topic_permitted(call, RT_OK);
+    next_topic_permission_check(call, RT_OK);
 }
 
 static void reply_metadata(struct admin_call *call) {
@@ -209,7 +209,7 @@ static void reply_metadata(struct admin_call *call) {
     const struct txn *txn = txn_table_find(&coordinator->table, self->least);
     if (!txn) return metadata_refuse(call);
     self->call.result = txn_json(self->id, txn);
-    admin_visit(call, 0, may_see(call, txn->owner) ? positions_add : non_owner_check);
+    admin_visit(call, 0, may_see(call, txn->owner) ? positions_add : non_owner_access_check);
 }
 
 static void transaction_run(struct admin_call *call, admin_handler *run) {
@@ -222,8 +222,8 @@ static void get_metadata(struct admin_call *call) {
     transaction_run(call, reply_metadata);
 }
 
-static void slow_add(struct admin_call *call, const struct txn_coordinator *coordinator,
-                     json_t *out) {
+static void slow_txns_add(struct admin_call *call, const struct txn_coordinator *coordinator,
+                          json_t *out) {
     const struct rt_loop *loop = call->site->topics->loop;
     uint64_t now_ms = rt_machine_wall_ns(rt_loop_machine(loop)) / RT_NS_PER_MS;
     uint64_t least_ms = number_of(admin_param(call, "milliseconds"));
@@ -235,11 +235,11 @@ static void slow_add(struct admin_call *call, const struct txn_coordinator *coor
     }
 }
 
-static void reply_slow(struct admin_call *call) {
+static void slow_txns_reply(struct admin_call *call) {
     const struct txn_coordinator *coordinator = coordinator_of(call);
     if (!coordinator) return refuse_missing(call);
     json_t *out = json_object();
-    slow_add(call, coordinator, out);
+    slow_txns_add(call, coordinator, out);
     admin_reply_json(call, out);
 }
 
@@ -277,7 +277,7 @@ static void on_aborted(struct txn_request *request, enum txn_result result) {
     refuse_missing(call);
 }
 
-static void abort_here(struct admin_call *call) {
+static void abort_on_this_broker(struct admin_call *call) {
     const struct txn_call *self = txn_call_of(call);
     struct aborting *aborting = RT_NEW(struct aborting);
     aborting->call = call;
@@ -289,7 +289,7 @@ static void abort_here(struct admin_call *call) {
 }
 
 static void post_abort(struct admin_call *call) {
-    transaction_run(call, abort_here);
+    transaction_run(call, abort_on_this_broker);
 }
 
 static void reply_internals(struct admin_call *call) {
@@ -307,11 +307,11 @@ static void get_internals(struct admin_call *call) {
 
 // ALL COORDINATORS, also those of other brokers
 
-static void each_next(struct admin_call *call);
+static void next_coordinator_visit(struct admin_call *call);
 
 // Merges only the transactions that the client may see, since the other broker has answered with
 // this broker's rights.
-static void slow_merge(struct txn_call *self, json_t *answer) {
+static void slow_txns_merge(struct txn_call *self, json_t *answer) {
     const char *id;
     json_t *item;
     json_object_foreach(answer, id, item) {
@@ -331,13 +331,13 @@ static void on_forwarded(struct admin_forward *forward) {
         if (json_object_get(answer, "state"))
             json_object_set(self->call.result, id, answer);
         else
-            slow_merge(self, answer);
+            slow_txns_merge(self, answer);
     }
     json_decref(answer);
-    each_next(&self->call);
+    next_coordinator_visit(&self->call);
 }
 
-static void each_elsewhere(struct admin_call *call) {
+static void remote_coordinator_query(struct admin_call *call) {
     struct txn_call *self = txn_call_of(call);
     const char *path = rt_arena_print(call->arena, "%s?coordinatorId=%llu",
                                       rt_http_path(call->http), (unsigned long long)self->id);
@@ -346,32 +346,32 @@ static void each_elsewhere(struct admin_call *call) {
                   path);
 }
 
-static void each_next(struct admin_call *call) {
+static void next_coordinator_visit(struct admin_call *call) {
     struct txn_call *self = txn_call_of(call);
     if (++self->id < self->count) return coordinator_search(call, self->id, self->elsewhere);
     admin_reply_json(call, json_incref(call->result));
 }
 
-static void each_stats(struct admin_call *call) {
+static void coordinator_stats_collect(struct admin_call *call) {
     const struct txn_coordinator *coordinator = coordinator_of(call);
     char id[24];
     snprintf(id, sizeof(id), "%llu", (unsigned long long)txn_call_of(call)->id);
     if (coordinator) json_object_set_new(call->result, id, stats_json(coordinator));
-    admin_visit(call, 0, each_next);
+    admin_visit(call, 0, next_coordinator_visit);
 }
 
-static void each_slow(struct admin_call *call) {
+static void coordinator_slow_txns_collect(struct admin_call *call) {
     const struct txn_coordinator *coordinator = coordinator_of(call);
-    if (coordinator) slow_add(call, coordinator, call->result);
-    admin_visit(call, 0, each_next);
+    if (coordinator) slow_txns_add(call, coordinator, call->result);
+    admin_visit(call, 0, next_coordinator_visit);
 }
 
-static void on_count_read(struct admin_call *call, rt_err err) {
+static void on_coordinator_count_read(struct admin_call *call, rt_err err) {
     struct txn_call *self = txn_call_of(call);
     if (err) return admin_refuse_err(call, err, "There are no transaction coordinators");
     self->count = broker_partitions_read(call->steps.record.data).count;
-    self->id = UINT64_MAX;  // each_next begins with 0
-    each_next(call);
+    self->id = UINT64_MAX;  // next_coordinator_visit begins with 0
+    next_coordinator_visit(call);
 }
 
 static void coordinators_visit(struct admin_call *call, json_t *result, admin_handler *run,
@@ -380,20 +380,24 @@ static void coordinators_visit(struct admin_call *call, json_t *result, admin_ha
     self->run = run;
     self->elsewhere = elsewhere;
     call->result = result;
-    if (admin_path_set(call, TXN_ASSIGNMENT_PATH)) admin_read(call, on_count_read);
+    if (admin_path_set(call, TXN_ASSIGNMENT_PATH)) admin_read(call, on_coordinator_count_read);
 }
 
 static void get_stats(struct admin_call *call) {
     if (admin_query(call, "coordinatorId"))
         return coordinator_run(call, "coordinatorId", reply_stats);
-    if (is_enabled(call)) coordinators_visit(call, json_object(), each_stats, each_elsewhere);
+    if (is_enabled(call))
+        coordinators_visit(call, json_object(), coordinator_stats_collect,
+                           remote_coordinator_query);
 }
 
-static void get_slow(struct admin_call *call) {
+static void get_slow_txns(struct admin_call *call) {
     if (!admin_is_number(call, "milliseconds")) return;
     if (admin_query(call, "coordinatorId"))
-        return coordinator_run(call, "coordinatorId", reply_slow);
-    if (is_enabled(call)) coordinators_visit(call, json_object(), each_slow, each_elsewhere);
+        return coordinator_run(call, "coordinatorId", slow_txns_reply);
+    if (is_enabled(call))
+        coordinators_visit(call, json_object(), coordinator_slow_txns_collect,
+                           remote_coordinator_query);
 }
 
 // THE LIST
@@ -406,24 +410,24 @@ static void owner_add(struct admin_call *call, const char *url) {
     json_array_append_new(self->call.result, item);
 }
 
-static void each_owner(struct admin_call *call) {
+static void local_owner_add(struct admin_call *call) {
     owner_add(call,
               call->site->service_url[0] ? call->site->service_url : call->site->service_tls_url);
-    admin_visit(call, 0, each_next);
+    admin_visit(call, 0, next_coordinator_visit);
 }
 
-static void each_other_owner(struct admin_call *call) {
+static void remote_owner_add(struct admin_call *call) {
     owner_add(call, txn_call_of(call)->search.ask.urls.service);
-    each_next(call);
+    next_coordinator_visit(call);
 }
 
 static void get_coordinators(struct admin_call *call) {
-    if (is_enabled(call)) coordinators_visit(call, json_array(), each_owner, each_other_owner);
+    if (is_enabled(call)) coordinators_visit(call, json_array(), local_owner_add, remote_owner_add);
 }
 
 // Raises the number of coordinators. It cannot be lowered, because existing transactions name their
 // coordinator.
-static bool count_set(struct admin_call *call, json_t *record) {
+static bool coordinator_count_set(struct admin_call *call, json_t *record) {
     json_int_t count = json_integer_value(call->body);
     if (count > json_integer_value(json_object_get(record, "partitions")) && count <= INT16_MAX)
         return json_object_set_new(record, "partitions", json_integer(count)) == 0;
@@ -432,10 +436,11 @@ static bool count_set(struct admin_call *call, json_t *record) {
     return false;
 }
 
-static void post_count(struct admin_call *call) {
+static void post_coordinator_count(struct admin_call *call) {
     if (!is_enabled(call) || !admin_body_parse(call)) return;
     if (!json_is_integer(call->body)) return admin_refuse(call, 400, "The body is not a number");
-    if (admin_path_set(call, TXN_ASSIGNMENT_PATH)) admin_update(call, count_set, admin_finish);
+    if (admin_path_set(call, TXN_ASSIGNMENT_PATH))
+        admin_update(call, coordinator_count_set, admin_finish);
 }
 
 #define T "/admin/v3/transactions/"
@@ -449,11 +454,11 @@ static const struct admin_route routes[] = {
      .help = "Get the ledgers of a transaction coordinator's log"},
     {"GET", T "transactionMetadata/:most/:least", ADMIN_KNOWN, get_metadata, SIZE,
      .help = "Get a transaction, and which topic or subscription keeps it from ending"},
-    {"GET", T "slowTransactions/:milliseconds", ADMIN_KNOWN, get_slow, SIZE,
+    {"GET", T "slowTransactions/:milliseconds", ADMIN_KNOWN, get_slow_txns, SIZE,
      .help = "List the transactions that have been open for longer than a time"},
     {"POST", T "abortTransaction/:most/:least", ADMIN_SUPERUSER, post_abort, SIZE,
      .help = "Abort a transaction"},
-    {"POST", T "transactionCoordinator/replicas", ADMIN_SUPERUSER, post_count, SIZE,
+    {"POST", T "transactionCoordinator/replicas", ADMIN_SUPERUSER, post_coordinator_count, SIZE,
      .help = "Increase the number of transaction coordinators"},
 };
 const struct admin_table admin_transactions = ADMIN_TABLE(routes);

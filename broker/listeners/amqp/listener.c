@@ -241,16 +241,16 @@ static rt_err listener_listen(struct broker_listener *listener, struct broker_ad
 
 // DRAINING AND STOPPING
 
-static void round_begin(struct state *state);
+static void next_module_stop_on_all_loops(struct state *state);
 
-static void on_step_reported(struct rt_task *task) {
+static void on_loop_reported_stopped(struct rt_task *task) {
     struct state *state = rt_container_of(task, struct loop_modules, task)->state;
-    if (--state->awaited == 0) round_begin(state);
+    if (--state->awaited == 0) next_module_stop_on_all_loops(state);
 }
 
-static void on_step_done(struct rt_task *task) {
+static void on_module_step_done(struct rt_task *task) {
     const struct state *state = rt_container_of(task, struct loop_modules, task)->state;
-    rt_task_init(task, on_step_reported, "amqp.stop");
+    rt_task_init(task, on_loop_reported_stopped, "amqp.stop");
     rt_post(state->servers->loop, task);
 }
 
@@ -259,13 +259,13 @@ static void module_stop_call(struct rt_task *task) {
     const struct module *module = &modules[loop->state->module];
     step_fn *step = loop->state->is_draining ? module->drain : module->stop;
     loop->server->is_stopping = !loop->state->is_draining;
-    if (!step || !loop->open_count) return on_step_done(task);
-    rt_task_init(task, on_step_done, "amqp.stop");
+    if (!step || !loop->open_count) return on_module_step_done(task);
+    rt_task_init(task, on_module_step_done, "amqp.stop");
     step(loop->server, task);
 }
 
 // Runs the step of the next module on all loops.
-static void round_begin(struct state *state) {
+static void next_module_stop_on_all_loops(struct state *state) {
     if (!state->module) return rt_defer(state->servers->loop, state->done);
     state->module--;
     state->awaited = state->count;
@@ -275,19 +275,19 @@ static void round_begin(struct state *state) {
     }
 }
 
-static void rounds_begin(struct state *state, bool is_draining, struct rt_task *done) {
+static void modules_drain_or_stop(struct state *state, bool is_draining, struct rt_task *done) {
     state->is_draining = is_draining;
     state->module = MODULES;
     state->done = done;
-    round_begin(state);
+    next_module_stop_on_all_loops(state);
 }
 
 static void listener_drain(struct broker_listener *listener, struct rt_task *drained) {
-    rounds_begin(listener->state, true, drained);
+    modules_drain_or_stop(listener->state, true, drained);
 }
 
 static void listener_close(struct broker_listener *listener, struct rt_task *closed) {
-    rounds_begin(listener->state, false, closed);
+    modules_drain_or_stop(listener->state, false, closed);
 }
 
 // CLOSING

@@ -30,7 +30,7 @@ struct waiting_request {
 
 #define FEED_OF(pointer, member) rt_container_of(pointer, struct feed, member)
 
-static void waiting_answer(struct feed *feed, const struct broker_handle_result *result) {
+static void waiting_calls_answer(struct feed *feed, const struct broker_handle_result *result) {
     for (struct rt_list *node; (node = rt_list_pop_front(&feed->waiting));) {
         struct waiting_request *request = rt_container_of(node, struct waiting_request, link);
         if (result->status == BROKER_HANDLE_NOT_AUTHORIZED)
@@ -45,7 +45,7 @@ static void waiting_answer(struct feed *feed, const struct broker_handle_result 
     }
 }
 
-static void on_arrived(struct broker_subscriber_owner *owner) {
+static void on_messages_arrived(struct broker_subscriber_owner *owner) {
     struct feed *feed = FEED_OF(owner, owner);
     struct broker_nng_server *server = feed->handle.server;
     for (const struct broker_message *message;
@@ -59,8 +59,8 @@ static void on_arrived(struct broker_subscriber_owner *owner) {
     }
 }
 
-static void on_ended(struct broker_subscriber_owner *owner,
-                     const struct broker_handle_result *result) {
+static void on_subscriber_ended(struct broker_subscriber_owner *owner,
+                                const struct broker_handle_result *result) {
     struct feed *feed = FEED_OF(owner, owner);
     struct broker_nng_server *server = feed->handle.server;
     if ((feed->is_open || feed->is_configured) && !server->is_stopping &&
@@ -69,11 +69,11 @@ static void on_ended(struct broker_subscriber_owner *owner,
     broker_nng_handle_close(&feed->handle, result);
 }
 
-static void on_opened(struct broker_subscriber_owner *owner,
-                      const struct broker_handle_result *result) {
-    if (result->status) return on_ended(owner, result);
+static void on_subscriber_opened(struct broker_subscriber_owner *owner,
+                                 const struct broker_handle_result *result) {
+    if (result->status) return on_subscriber_ended(owner, result);
     FEED_OF(owner, owner)->is_open = true;
-    waiting_answer(FEED_OF(owner, owner), result);
+    waiting_calls_answer(FEED_OF(owner, owner), result);
 }
 
 static bool feed_is_busy(struct broker_nng_handle *handle) {
@@ -85,7 +85,7 @@ static bool feed_is_busy(struct broker_nng_handle *handle) {
 static void feed_close(struct broker_nng_handle *handle,
                        const struct broker_handle_result *result) {
     struct feed *feed = FEED_OF(handle, handle);
-    waiting_answer(feed, result);
+    waiting_calls_answer(feed, result);
     broker_subscriber_close(feed->subscriber, &handle->closed);
     rt_free(feed->name);
 }
@@ -112,8 +112,9 @@ static struct feed *feed_find_or_open(struct broker_nng_server *server,
         .name = "nng-broadcast",
         .message_bytes_max = (size_t)server->service->config->expanded_max};
     rt_list_init(&feed->waiting);
-    feed->owner = (struct broker_subscriber_owner){
-        .opened = on_opened, .arrived = on_arrived, .ended = on_ended};
+    feed->owner = (struct broker_subscriber_owner){.opened = on_subscriber_opened,
+                                                   .arrived = on_messages_arrived,
+                                                   .ended = on_subscriber_ended};
     feed->subscriber =
         broker_subscriber_open(server->service, &anonymous->user, &options, &feed->owner);
     return feed;

@@ -43,7 +43,7 @@ bool broker_nng_call_has_peer(const struct broker_nng_call *call) {
     return rt_nng_can_reply(socket_of(call), &call->key.route);
 }
 
-static void kept_reply_send(const struct broker_nng_call *call) {
+static void cached_reply_send(const struct broker_nng_call *call) {
     rt_nng_reply(socket_of(call), &call->key.route, rt_bytes_of(call->reply),
                  RT_BYTES_LITERAL("\n"));
 }
@@ -63,7 +63,7 @@ struct broker_nng_call *broker_nng_call_begin(struct broker_nng_server *server,
                                  .size = (uint32_t)body.size,
                                  .route = *route};
     if (route->size) HASH_FIND(hh, server->calls, &key, sizeof(key), call);
-    if (call && call->reply) kept_reply_send(call);
+    if (call && call->reply) cached_reply_send(call);
     if (call && (call->reply || !is_reply_lost(call))) return NULL;
     if (call) {
         rt_list_remove(&call->link);
@@ -83,19 +83,19 @@ void broker_nng_call_abandon(struct broker_nng_call *call) {
     rt_free(call);
 }
 
-static struct broker_nng_call *oldest_answered(const struct broker_nng_server *server) {
+static struct broker_nng_call *oldest_answered_call(const struct broker_nng_server *server) {
     return rt_container_of(server->answered_calls.next, struct broker_nng_call, link);
 }
 
-static void oldest_forget(struct broker_nng_server *server) {
+static void oldest_answered_call_forget(struct broker_nng_server *server) {
     struct rt_list *node = rt_list_pop_front(&server->answered_calls);
     server->answered_count--;
     broker_nng_call_abandon(rt_container_of(node, struct broker_nng_call, link));
 }
 
 void broker_nng_calls_forget(struct broker_nng_server *server, uint64_t before_ns) {
-    while (server->answered_count && oldest_answered(server)->answered_ns < before_ns)
-        oldest_forget(server);
+    while (server->answered_count && oldest_answered_call(server)->answered_ns < before_ns)
+        oldest_answered_call_forget(server);
 }
 
 static void answered_call_cache(struct broker_nng_call *call) {
@@ -103,13 +103,13 @@ static void answered_call_cache(struct broker_nng_call *call) {
     call->is_answered = true;
     call->answered_ns = rt_loop_now(server->loop);
     rt_list_push_back(&server->answered_calls, &call->link);
-    if (++server->answered_count > ANSWERED_MAX) oldest_forget(server);
+    if (++server->answered_count > ANSWERED_MAX) oldest_answered_call_forget(server);
 }
 
 void broker_nng_call_confirm(struct broker_nng_call *call, const char *line) {
     if (broker_nng_call_is_push(call)) return broker_nng_call_abandon(call);
     call->reply = rt_strdup(line);
-    kept_reply_send(call);
+    cached_reply_send(call);
     answered_call_cache(call);
 }
 

@@ -72,8 +72,8 @@ static void calls_resume(struct broker_nng_key_wait *wait) {
 }
 
 // Each request is checked again, now with the keys that have arrived.
-static void on_checked(void *wait, rt_err err, const struct broker_identity *identity,
-                       const char *why) {
+static void on_token_keys_arrived(void *wait, rt_err err, const struct broker_identity *identity,
+                                  const char *why) {
     (void)err, (void)identity, (void)why;
     calls_resume(wait);
 }
@@ -93,7 +93,7 @@ static struct broker_nng_key_wait *wait_begin(struct broker_nng_server *server,
     wait->retry = retry;
     rt_list_init(&wait->requests);
     memcpy(wait->token, token.data, token.size);
-    wait->check = broker_login_check_start(logins, &login, wait, on_checked);
+    wait->check = broker_login_check_start(logins, &login, wait, on_token_keys_arrived);
     HASH_ADD_KEYPTR(hh, server->key_waits, wait->token, token.size, wait);
     server->key_wait_bytes += wait_size(wait);
     return wait;

@@ -71,7 +71,8 @@ static void on_message(struct rt_nng_socket *socket, const struct rt_nng_route *
     if (call) request_dispatch(server, call, body);
 }
 
-static struct rt_account *on_head(struct rt_nng_socket *socket, struct rt_bytes head) {
+static struct rt_account *account_of_request_head(struct rt_nng_socket *socket,
+                                                  struct rt_bytes head) {
     struct broker_nng_server *server = server_of(socket);
     const struct broker_nng_login *login = NULL;
     struct rt_why why;
@@ -81,7 +82,7 @@ static struct rt_account *on_head(struct rt_nng_socket *socket, struct rt_bytes 
     return login->account->memory;
 }
 
-static void connections_count(struct listener *self) {
+static void connection_gauge_update(struct listener *self) {
     struct broker_nng_server *server = &self->server;
     int64_t count = 0;
     for (unsigned i = 0; i < BROKER_NNG_SOCKETS; i++)
@@ -110,7 +111,7 @@ static void socket_reopen(struct broker_nng_server *server, enum rt_nng_protocol
     rt_arena_fini(&arena);
 }
 
-static void sockets_follow_broker(struct broker_nng_server *server) {
+static void sockets_follow_reachability(struct broker_nng_server *server) {
     bool is_aside = broker_reach_problem(server->service) != NULL;
     for (unsigned i = 0; i < BROKER_NNG_SOCKETS; i++) {
         if (is_aside && server->is_open[i]) rt_nng_close(&server->sockets[i]);
@@ -121,17 +122,17 @@ static void sockets_follow_broker(struct broker_nng_server *server) {
 
 // UPKEEP
 
-static void sweep_fire(struct rt_timer *timer) {
+static void on_sweep_timer(struct rt_timer *timer) {
     struct listener *self = rt_container_of(timer, struct listener, sweep_timer);
     struct broker_nng_server *server = &self->server;
     uint64_t now_ns = rt_loop_now(server->loop), kept_ns = REPLY_KEPT_S * RT_NS_PER_S;
-    sockets_follow_broker(server);
+    sockets_follow_reachability(server);
     if (self->sweep_count++ % FEED_RETRY_SWEEPS == 0) broker_nng_feeds_renew(server);
     broker_nng_handles_close_idle(server);
     broker_nng_key_waits_sweep(server);
     broker_nng_logins_forget(server);
     broker_nng_calls_forget(server, now_ns > kept_ns ? now_ns - kept_ns : 0);
-    connections_count(self);
+    connection_gauge_update(self);
     rt_timer_at_tick(timer, SWEEP_MS * RT_NS_PER_MS);
 }
 
@@ -164,7 +165,8 @@ static void url_announce(struct listener *self, enum rt_nng_protocol protocol, c
 // resends for ever.
 static rt_err socket_open(struct listener *self, enum rt_nng_protocol protocol,
                           struct broker_address *advertised, struct rt_why *why) {
-    static const struct rt_nng_events events = {on_message, on_socket_closed, on_head};
+    static const struct rt_nng_events events = {on_message, on_socket_closed,
+                                                account_of_request_head};
     struct broker_nng_server *server = &self->server;
     struct rt_nng_socket *socket = &server->sockets[protocol];
     char *urls = broker_nng_urls_of(server->service->config, server->settings, protocol);
@@ -207,7 +209,7 @@ static rt_err listener_open(struct broker_listener *listener, struct rt_why *why
     server->push_log_limit.burst = server->feed_log_limit.burst = LOG_LINES_A_SECOND;
     self->anonymous = broker_role_account_get(server->loop, NULL);
     rt_list_init(&server->answered_calls);
-    rt_timer_init(&self->sweep_timer, server->loop, sweep_fire, "nng sweep");
+    rt_timer_init(&self->sweep_timer, server->loop, on_sweep_timer, "nng sweep");
     listener->state = self;
     return RT_OK;
 }
@@ -232,7 +234,7 @@ static void stop_phase_end(struct listener *self) {
 }
 
 // Subscribers close while their topics still work, so that their last acknowledgements count.
-static void drain_fire(struct rt_timer *timer) {
+static void on_drain_timer(struct rt_timer *timer) {
     struct listener *self = rt_container_of(timer, struct listener, stop_timer);
     struct broker_nng_server *server = &self->server;
     bool has_time = rt_loop_now(server->loop) < self->drain_end_ns;
@@ -248,10 +250,10 @@ static void listener_drain(struct broker_listener *listener, struct rt_task *dra
         if (self->server.is_open[i]) rt_nng_pause(&self->server.sockets[i]);
     }
     self->drain_end_ns = rt_loop_now(self->server.loop) + DRAIN_MS * RT_NS_PER_MS;
-    stop_phase_begin(self, drain_fire, drained);
+    stop_phase_begin(self, on_drain_timer, drained);
 }
 
-static void close_fire(struct rt_timer *timer) {
+static void on_close_timer(struct rt_timer *timer) {
     struct listener *self = rt_container_of(timer, struct listener, stop_timer);
     bool is_waiting = self->server.handle_count > 0;
     for (unsigned i = 0; i < BROKER_NNG_SOCKETS; i++) is_waiting |= self->server.is_open[i];
@@ -260,7 +262,7 @@ static void close_fire(struct rt_timer *timer) {
 
 static void listener_close(struct broker_listener *listener, struct rt_task *closed) {
     struct listener *self = listener->state;
-    stop_phase_begin(self, close_fire, closed);
+    stop_phase_begin(self, on_close_timer, closed);
     for (unsigned i = 0; i < BROKER_NNG_SOCKETS; i++) {
         if (self->server.is_open[i]) rt_nng_close(&self->server.sockets[i]);
     }

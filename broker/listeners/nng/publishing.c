@@ -88,7 +88,8 @@ static void receipt_send(struct publish *publish, const struct broker_write_resu
     rt_buf_fini(&line);
 }
 
-static void on_written(struct broker_write *write, const struct broker_write_result *written) {
+static void on_message_written(struct broker_write *write,
+                               const struct broker_write_result *written) {
     struct publish *publish = rt_container_of(write, struct publish, write);
     if (written->result.status == BROKER_HANDLE_OK)
         receipt_send(publish, written);
@@ -108,7 +109,7 @@ static void publish_write(struct publish *publish, const struct broker_nng_reque
         message.deliver_at_ms =
             rt_machine_wall_ns(rt_loop_machine(server->loop)) / RT_NS_PER_MS + request->delay_ms;
     enum broker_handle_status status =
-        broker_writer_publish(producer->writer, &message, &publish->write, on_written);
+        broker_writer_publish(producer->writer, &message, &publish->write, on_message_written);
     if (status == BROKER_HANDLE_OK) return;
     broker_nng_call_refuse(publish->call, broker_nng_error_code(status), "%s",
                            broker_handle_status_text(status));
@@ -117,15 +118,16 @@ static void publish_write(struct publish *publish, const struct broker_nng_reque
 
 // PRODUCERS
 
-static void on_ended(struct broker_writer_owner *owner, const struct broker_handle_result *result) {
+static void on_writer_ended(struct broker_writer_owner *owner,
+                            const struct broker_handle_result *result) {
     broker_nng_handle_close(&PRODUCER_OF(owner, owner)->handle, result);
 }
 
-static void on_opened(struct broker_writer_owner *owner,
-                      const struct broker_handle_result *result) {
+static void on_writer_opened(struct broker_writer_owner *owner,
+                             const struct broker_handle_result *result) {
     struct producer *producer = PRODUCER_OF(owner, owner);
     struct broker_nng_request *request = &producer->handle.server->request;
-    if (result->status) return on_ended(owner, result);
+    if (result->status) return on_writer_ended(owner, result);
     producer->is_open = true;
     for (struct rt_list *node; (node = rt_list_pop_front(&producer->waiting));) {
         struct publish *publish = rt_container_of(node, struct publish, link);
@@ -168,7 +170,8 @@ static void producer_open(struct producer *producer, const struct broker_nng_log
         .pending_bytes_max = UINT32_MAX,
         .timeout_ms = BROKER_NNG_WAIT_MAX_MS};
     rt_list_init(&producer->waiting);
-    producer->owner = (struct broker_writer_owner){.opened = on_opened, .ended = on_ended};
+    producer->owner =
+        (struct broker_writer_owner){.opened = on_writer_opened, .ended = on_writer_ended};
     producer->writer =
         broker_writer_open(server->service, &login->user, &options, &producer->owner);
 }

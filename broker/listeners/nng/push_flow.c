@@ -2,13 +2,13 @@
 
 enum { QUARTERS = 4, FREE_PARTS = 4 };
 
-static size_t quarter_limit_of(const struct broker_nng_server *server) {
+static size_t quarter_of_pending_limit(const struct broker_nng_server *server) {
     return (size_t)server->settings->pending_bytes_max / QUARTERS;
 }
 
-static size_t role_quarter_limit_of(const struct broker_nng_server *server,
-                                    const struct broker_nng_account *account) {
-    return broker_nng_account_limit(account, (int64_t)quarter_limit_of(server));
+static size_t quarter_of_role_pending_limit(const struct broker_nng_server *server,
+                                            const struct broker_nng_account *account) {
+    return broker_nng_account_limit(account, (int64_t)quarter_of_pending_limit(server));
 }
 
 static size_t free_bytes_of(const struct broker_nng_push_share *share, size_t limit) {
@@ -17,24 +17,26 @@ static size_t free_bytes_of(const struct broker_nng_push_share *share, size_t li
 
 static size_t producer_limit(const struct broker_nng_server *server,
                              const struct broker_nng_account *account) {
-    size_t of_server = free_bytes_of(&server->pushes, quarter_limit_of(server));
-    size_t of_role = free_bytes_of(&account->pushes, role_quarter_limit_of(server, account));
+    size_t of_server = free_bytes_of(&server->pushes, quarter_of_pending_limit(server));
+    size_t of_role =
+        free_bytes_of(&account->pushes, quarter_of_role_pending_limit(server, account));
     return (of_server < of_role ? of_server : of_role) / FREE_PARTS;
 }
 
 // Returns the share that is full, or NULL. A full share has pending messages, whose results later
 // resume the waiting connections.
-static struct broker_nng_push_share *full_share_of(struct broker_nng_server *server,
-                                                   struct broker_nng_account *account,
-                                                   struct broker_nng_push_share *producer) {
+static struct broker_nng_push_share *full_share_find(struct broker_nng_server *server,
+                                                     struct broker_nng_account *account,
+                                                     struct broker_nng_push_share *producer) {
     if (producer->bytes) return producer->bytes > producer_limit(server, account) ? producer : NULL;
-    if (account->pushes.bytes > 2 * role_quarter_limit_of(server, account)) return &account->pushes;
-    return server->pushes.bytes > 2 * quarter_limit_of(server) ? &server->pushes : NULL;
+    if (account->pushes.bytes > 2 * quarter_of_role_pending_limit(server, account))
+        return &account->pushes;
+    return server->pushes.bytes > 2 * quarter_of_pending_limit(server) ? &server->pushes : NULL;
 }
 
 bool broker_nng_push_admit(struct broker_nng_server *server, struct broker_nng_account *account,
                            struct broker_nng_push_share *producer, size_t cost) {
-    struct broker_nng_push_share *full = full_share_of(server, account, producer);
+    struct broker_nng_push_share *full = full_share_find(server, account, producer);
     if (full) {
         uint32_t sender = rt_nng_hold(&server->sockets[RT_NNG_PULL]);
         rt_buf_append(&full->held, RT_BYTES(&sender, sizeof(sender)));

@@ -85,7 +85,8 @@ static struct broker_nng_lease *lease_find(struct broker_nng_server *server) {
     return lease;
 }
 
-static struct holder *holder_acquire(struct consumer *consumer, const struct rt_nng_route *route) {
+static struct holder *lease_holder_acquire(struct consumer *consumer,
+                                           const struct rt_nng_route *route) {
     struct holder *holder = NULL;
     assert(route->size > sizeof(uint32_t));
     size_t size = route->size - sizeof(uint32_t);
@@ -99,7 +100,7 @@ static struct holder *holder_acquire(struct consumer *consumer, const struct rt_
     return holder;
 }
 
-static void holder_drop(struct consumer *consumer, struct holder *holder) {
+static void lease_holder_drop(struct consumer *consumer, struct holder *holder) {
     if (--holder->lease_count) return;
     HASH_DEL(consumer->holders, holder);
     rt_free(holder);
@@ -108,7 +109,7 @@ static void holder_drop(struct consumer *consumer, struct holder *holder) {
 static void lease_end(struct broker_nng_lease *lease) {
     struct broker_nng_handle *handle = &lease->consumer->handle;
     HASH_DEL(handle->server->leases, lease);
-    holder_drop(lease->consumer, lease->holder);
+    lease_holder_drop(lease->consumer, lease->holder);
     handle->account->receives--;
     rt_list_remove(&lease->link);
     rt_timer_cancel(&lease->timer);
@@ -144,7 +145,7 @@ static void lease_begin(const struct waiter *waiter, const struct broker_message
     if (lease) lease_end(lease);
     lease = rt_alloc_zero(1, sizeof(*lease) + key->size);
     lease->consumer = consumer;
-    lease->holder = holder_acquire(consumer, broker_nng_call_route(waiter->call));
+    lease->holder = lease_holder_acquire(consumer, broker_nng_call_route(waiter->call));
     lease->id = *id;
     memcpy(lease->key, key->data, key->size);
     HASH_ADD_KEYPTR(hh, server->leases, lease->key, key->size, lease);
@@ -171,7 +172,8 @@ static void waiter_expire(struct rt_timer *timer) {
 }
 
 // The message stays in the subscription unless the client acknowledges the id in the error.
-static void oversize_report(struct broker_nng_call *call, const struct broker_message_id *id) {
+static void oversize_message_refuse(struct broker_nng_call *call,
+                                    const struct broker_message_id *id) {
     struct rt_buf text = {0};
     broker_nng_id_print(&text, id);
     broker_nng_call_refuse(call, "too-large",
@@ -185,14 +187,14 @@ static void waiter_serve(struct waiter *waiter, const struct broker_message *mes
     const struct broker_message_id id = message->id;
     bool acks_at_once = waiter->acks_at_once && !message->is_too_large;
     if (!acks_at_once) lease_begin(waiter, &id);
-    if (message->is_too_large) return oversize_report(waiter_remove(waiter), &id);
+    if (message->is_too_large) return oversize_message_refuse(waiter_remove(waiter), &id);
     broker_nng_call_deliver(waiter_remove(waiter), message);
     if (acks_at_once) broker_subscriber_ack(consumer->subscriber, &id, NULL);
 }
 
 static void waiters_serve(struct consumer *consumer);
 
-static void on_memory(struct rt_account_wait *room) {
+static void on_memory_available(struct rt_account_wait *room) {
     waiters_serve(CONSUMER_OF(room, room));
 }
 
@@ -214,7 +216,7 @@ static void waiters_serve(struct consumer *consumer) {
             continue;
         }
         if (lacks_memory(consumer, rt_flight_budget(loop, memory)))
-            return rt_account_await_memory(memory, loop, &consumer->room, on_memory);
+            return rt_account_await_memory(memory, loop, &consumer->room, on_memory_available);
         const struct broker_message *message = broker_subscriber_pop(consumer->subscriber);
         while (message && message->is_damaged)
             message = broker_subscriber_pop(consumer->subscriber);
@@ -227,20 +229,20 @@ static void waiters_serve(struct consumer *consumer) {
 
 // CONSUMERS
 
-static void on_ended(struct broker_subscriber_owner *owner,
-                     const struct broker_handle_result *result) {
+static void on_subscriber_ended(struct broker_subscriber_owner *owner,
+                                const struct broker_handle_result *result) {
     broker_nng_handle_close(&CONSUMER_OF(owner, owner)->handle, result);
 }
 
-static void on_arrived(struct broker_subscriber_owner *owner) {
+static void on_messages_arrived(struct broker_subscriber_owner *owner) {
     struct consumer *consumer = CONSUMER_OF(owner, owner);
     if (consumer->is_open) waiters_serve(consumer);
 }
 
-static void on_opened(struct broker_subscriber_owner *owner,
-                      const struct broker_handle_result *result) {
+static void on_subscriber_opened(struct broker_subscriber_owner *owner,
+                                 const struct broker_handle_result *result) {
     struct consumer *consumer = CONSUMER_OF(owner, owner);
-    if (result->status) return on_ended(owner, result);
+    if (result->status) return on_subscriber_ended(owner, result);
     consumer->is_open = true;
     rt_list_each (node, &consumer->waiters) {
         struct waiter *waiter = rt_container_of(node, struct waiter, link);
@@ -305,8 +307,9 @@ static void consumer_open(struct consumer *consumer, const struct broker_nng_log
     rt_list_init(&consumer->waiters);
     rt_list_init(&consumer->leases);
     lease_prefix_print(&consumer->lease_prefix, login, request);
-    consumer->owner = (struct broker_subscriber_owner){
-        .opened = on_opened, .arrived = on_arrived, .ended = on_ended};
+    consumer->owner = (struct broker_subscriber_owner){.opened = on_subscriber_opened,
+                                                       .arrived = on_messages_arrived,
+                                                       .ended = on_subscriber_ended};
     consumer->subscriber =
         broker_subscriber_open(server->service, &login->user, &options, &consumer->owner);
 }

@@ -111,7 +111,8 @@ static bool duration_read(struct rt_bytes text, uint64_t min_ms, uint64_t max_ms
     return *ms >= min_ms && *ms <= max_ms;
 }
 
-static bool choice_read(struct rt_bytes text, const char *no, const char *yes, bool *is_yes) {
+static bool boolean_choice_read(struct rt_bytes text, const char *no, const char *yes,
+                                bool *is_yes) {
     *is_yes = is_word(text, yes);
     return *is_yes || is_word(text, no);
 }
@@ -168,19 +169,19 @@ static bool option_set(struct broker_nng_request *request, enum option option,
     case KEY: key_set(request, value); return true;
     case EVENT_TIME: return number_read(value, &message->event_time_ms);
     case DELAY: return duration_read(value, 0, DELAY_MAX_MS, &request->delay_ms);
-    case IS_NULL: return choice_read(value, "false", "true", &message->is_null);
+    case IS_NULL: return boolean_choice_read(value, "false", "true", &message->is_null);
     case PRODUCER: request->producer = value; return value.size && broker_label_is_valid(value);
     case SEQUENCE:
         message->has_sequence_id = true;
         return number_read(value, &message->sequence_id);
     case WAIT: return duration_read(value, 0, BROKER_NNG_WAIT_MAX_MS, &request->wait_ms);
     case LEASE: return duration_read(value, LEASE_MIN_MS, LEASE_MAX_MS, &request->lease_ms);
-    case START: return choice_read(value, "earliest", "latest", &request->starts_at_latest);
+    case START: return boolean_choice_read(value, "earliest", "latest", &request->starts_at_latest);
     case TYPE:
         request->reads_compacted = is_word(value, "compacted");
         request->is_failover = request->reads_compacted || is_word(value, "failover");
         return request->is_failover || is_word(value, "shared");
-    case ACK: return choice_read(value, "manual", "auto", &request->acks_at_once);
+    case ACK: return boolean_choice_read(value, "manual", "auto", &request->acks_at_once);
     }
     return false;
 }
@@ -240,7 +241,7 @@ static rt_err option_parse(struct broker_nng_request *request, struct rt_bytes w
 
 // THE REQUEST
 
-static rt_err topic_complete(struct broker_nng_request *request, struct rt_why *why) {
+static rt_err topic_name_qualify(struct broker_nng_request *request, struct rt_why *why) {
     struct broker_name name;
     broker_name_complete(request->topic_as_given, &request->full_name);
     rt_buf_append(&request->full_name, RT_BYTES("", 1));
@@ -264,7 +265,7 @@ static rt_err operands_parse(struct broker_nng_request *request, struct rt_bytes
     }
     if (request->subscription.size && !broker_subscription_is_valid(request->subscription))
         return rt_why_set(why, RT_EINVAL, "the name of the subscription is invalid");
-    return topic_complete(request, why);
+    return topic_name_qualify(request, why);
 }
 
 static rt_err verb_parse(struct broker_nng_request *request, struct rt_bytes word,

@@ -42,13 +42,13 @@ static void login_fail(struct broker_conn *conn, rt_err err, const char *why) {
 
 // Whether the client is another broker. A broker that connects on behalf of a client hides that
 // client's address.
-static bool is_of_broker(struct rt_bytes client) {
+static bool client_is_broker(struct rt_bytes client) {
     return rt_bytes_equal(client, RT_BYTES_LITERAL(BROKER_LINK_CLIENT));
 }
 
-static void on_login(struct broker_principal *principal, rt_err err, const char *why) {
+static void on_login_checked(struct broker_principal *principal, rt_err err, const char *why) {
     struct broker_conn *conn = rt_container_of(principal, struct broker_conn, principal);
-    if (is_of_broker(rt_bytes_of(conn->client))) principal->lists.host = (struct rt_ip){0};
+    if (client_is_broker(rt_bytes_of(conn->client))) principal->lists.host = (struct rt_ip){0};
     if (err)
         login_fail(conn, err, why);
     else
@@ -66,10 +66,10 @@ void conn_access_authenticate(struct broker_conn *conn,
     login.original_method = connect->original_auth_method;
     login.original_data = connect->original_auth_data;
     login.claims_proxy = connect->has_proxy_version;
-    login.done = on_login;
+    login.done = on_login_checked;
     rt_err err = broker_principal_login(&conn->principal, &login, &why);
     if (err == RT_EAGAIN) return broker_conn_pause_update(conn);
-    on_login(&conn->principal, err, why.text);
+    on_login_checked(&conn->principal, err, why.text);
 }
 
 // Connections from brokers do not count against the limit. With authorization off, they are
@@ -113,7 +113,7 @@ static void role_lists_accept(struct broker_conn *conn,
         optional_text(conn, from->has_role_list, from->role_list),
         optional_text(conn, from->has_proxy_list, from->proxy_list),
         broker_host_of(
-            optional_text(conn, !from->has_proxy && !is_of_broker(from->client), from->peer))};
+            optional_text(conn, !from->has_proxy && !client_is_broker(from->client), from->peer))};
     broker_principal_set_role_lists(&conn->principal, lists);
     rt_arena_clear(&conn->arena);
 }
@@ -196,7 +196,7 @@ static void on_access_lost(struct broker_principal *principal, enum broker_acces
                   broker_expiry_reason(&principal->expiry));
 }
 
-static void on_renewal(struct broker_principal *principal, rt_err err, const char *why) {
+static void on_reauthenticated(struct broker_principal *principal, rt_err err, const char *why) {
     struct broker_conn *conn = rt_container_of(principal, struct broker_conn, principal);
     if (err)
         login_fail(conn, err, why);
@@ -211,9 +211,9 @@ rt_err on_auth_response(struct broker_conn *conn, struct proto_pulsar_command *c
     if (!conn->principal.is_renewing || broker_principal_is_logging_in(&conn->principal))
         return RT_OK;
     struct broker_login login = login_of(conn, data->auth_method_name, data->auth_data, name);
-    login.done = on_renewal;
+    login.done = on_reauthenticated;
     rt_err err = broker_principal_renew(&conn->principal, &login, &why);
-    if (err != RT_EAGAIN) on_renewal(&conn->principal, err, why.text);
+    if (err != RT_EAGAIN) on_reauthenticated(&conn->principal, err, why.text);
     return RT_OK;
 }
 

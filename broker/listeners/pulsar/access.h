@@ -41,15 +41,16 @@ enum conn_right {
     CONN_RIGHT_OWN_OBJECT,
     CONN_RIGHT_OWN_TRANSACTION,  // the coordinator compares the role with that of the transaction
     CONN_RIGHT_SUPERUSER,  // the handler checks it, since it has Pulsar's answer for a refusal
-    // Permissions on the topic or namespace that the command names. conn_access_defers checks
-    // these.
+    // Permissions on the topic or namespace that the command names. conn_access_defer_if_needed
+    // checks these.
     CONN_RIGHT_LOOKUP,
     CONN_RIGHT_PRODUCE,
     CONN_RIGHT_CONSUME
 };
 // Returns true if the command waits for a permission. `done` is then called once, unless the
 // connection closes before. `bytes` is the encoded command.
-bool conn_access_defers(struct broker_conn *conn, const struct proto_pulsar_command *command,
-                        enum conn_right right, struct rt_bytes bytes, conn_permitted_fn *done);
+bool conn_access_defer_if_needed(struct broker_conn *conn,
+                                 const struct proto_pulsar_command *command, enum conn_right right,
+                                 struct rt_bytes bytes, conn_permitted_fn *done);
 
 #endif

@@ -39,12 +39,12 @@ struct ack_request {
     struct proto_pulsar_ack_response response;
 };
 
-static void on_answered(struct service_request *request, const struct broker_refusal *refusal) {
+static void on_ack_answered(struct service_request *request, const struct broker_refusal *refusal) {
     const struct ack_request *self = rt_container_of(request, struct ack_request, request);
     send_response(self->conn, self->response, refusal);
 }
 
-static void on_released(struct service_request *request) {
+static void on_ack_request_released(struct service_request *request) {
     struct ack_request *self = rt_container_of(request, struct ack_request, request);
     struct broker_conn *conn = self->conn;
     rt_free(self);
@@ -54,7 +54,8 @@ static void on_released(struct service_request *request) {
 static struct ack_request *request_new(struct broker_conn *conn,
                                        const struct proto_pulsar_ack *ack) {
     struct ack_request *self = RT_NEW(struct ack_request);
-    *self = (struct ack_request){{on_answered, on_released}, conn, response_to(ack)};
+    *self =
+        (struct ack_request){{on_ack_answered, on_ack_request_released}, conn, response_to(ack)};
     broker_conn_hold(conn);
     return self;
 }
@@ -104,7 +105,7 @@ static void answer_when_stored(struct conn_consumer *consumer, const struct prot
     service_consumer_store_acks(consumer->attached, &self->request);
 }
 
-static void ack_plainly(struct conn_consumer *consumer, const struct proto_pulsar_ack *ack) {
+static void ack_without_txn(struct conn_consumer *consumer, const struct proto_pulsar_ack *ack) {
     rt_err err = RT_OK;
     for (size_t i = 0; i < ack->message_id_count; i++) {
         const struct broker_entry_id id = broker_pulsar_entry_id(&ack->message_id[i]);
@@ -131,7 +132,7 @@ rt_err on_ack(struct broker_conn *conn, struct proto_pulsar_command *command) {
     if (ack->has_txnid_least_bits && ack->has_txnid_most_bits)
         ack_in_txn(consumer, ack);
     else if (!adopt_compacted_ledger(consumer, ack))
-        ack_plainly(consumer, ack);
+        ack_without_txn(consumer, ack);
     return RT_OK;
 }
 

@@ -14,7 +14,7 @@ struct deferred {
     size_t index;   // of the topic that is being checked, if the command names several
 };
 
-static void deferred_free(struct conn_request *pending) {
+static void deferred_command_free(struct conn_request *pending) {
     struct deferred *deferred = rt_container_of(pending, struct deferred, pending);
     struct broker_conn *conn = deferred->conn;
     broker_permission_abandon(&deferred->permission);
@@ -61,8 +61,8 @@ struct need {
 
 // A topic or subscription joins a transaction only if the client may use it. The handler refuses a
 // command with too many of them.
-static bool join_access_of(const struct proto_pulsar_command *command, size_t index,
-                           struct need *need) {
+static bool txn_add_access_of(const struct proto_pulsar_command *command, size_t index,
+                              struct need *need) {
     if (command->type == PROTO_PULSAR_ADD_PARTITION_TO_TXN) {
         const struct proto_pulsar_add_partition_to_txn *add = &command->add_partition_to_txn;
         if (index >= add->partitions_count || add->partitions_count > CONN_TXN_JOIN_MAX)
@@ -78,7 +78,7 @@ static bool join_access_of(const struct proto_pulsar_command *command, size_t in
     return true;
 }
 
-static bool is_join(enum proto_pulsar_type type) {
+static bool is_add_to_txn_command(enum proto_pulsar_type type) {
     return type == PROTO_PULSAR_ADD_PARTITION_TO_TXN ||
            type == PROTO_PULSAR_ADD_SUBSCRIPTION_TO_TXN;
 }
@@ -86,7 +86,7 @@ static bool is_join(enum proto_pulsar_type type) {
 // Finds the topic or namespace that the command names. Returns false if it names none.
 static bool needed_access_of(const struct proto_pulsar_command *command, struct need *need) {
     *need = (struct need){0};
-    if (is_join(command->type)) return join_access_of(command, 0, need);
+    if (is_add_to_txn_command(command->type)) return txn_add_access_of(command, 0, need);
     switch ((int)command->type) {
     case PROTO_PULSAR_LOOKUP: need->topic = command->lookup.topic; return true;
     case PROTO_PULSAR_PARTITIONED_METADATA: need->topic = command->partitions.topic; return true;
@@ -126,7 +126,7 @@ static bool action_of(enum conn_right right, enum broker_action *action) {
 
 // CHECKING
 
-static void on_permission(struct broker_permission *permission, rt_err err);
+static void on_permission_checked(struct broker_permission *permission, rt_err err);
 
 // Returns false if the name of the topic is invalid.
 static bool check_start(struct deferred *deferred, const struct need *need) {
@@ -139,49 +139,53 @@ static bool check_start(struct deferred *deferred, const struct need *need) {
     if (!need->space.size) access.topic = &name;
     if (!err)
         broker_permission_check(&deferred->permission, &deferred->conn->principal, &access,
-                                on_permission);
+                                on_permission_checked);
     rt_buf_fini(&full);
     return !err;
 }
 
-static void on_permission(struct broker_permission *permission, rt_err err) {
+static void on_permission_checked(struct broker_permission *permission, rt_err err) {
     struct deferred *deferred = rt_container_of(permission, struct deferred, permission);
     struct broker_conn *conn = deferred->conn;
     struct proto_pulsar_command command;
     struct need next;
     rt_arena_clear(&conn->arena);
     if (proto_pulsar_command_decode(rt_buf_bytes(&deferred->command), &conn->arena, &command))
-        return deferred_free(&deferred->pending);
-    if (!err && is_join(command.type) && join_access_of(&command, ++deferred->index, &next)) {
+        return deferred_command_free(&deferred->pending);
+    if (!err && is_add_to_txn_command(command.type) &&
+        txn_add_access_of(&command, ++deferred->index, &next)) {
         if (check_start(deferred, &next)) return;
         err = RT_EACCESS;
     }
     const struct broker_refusal refusal = refusal_of(deferred, err);
     rt_list_remove(&deferred->pending.link);  // the handler reads from `command` until it returns
     deferred->done(conn, &command, err ? &refusal : NULL);
-    deferred_free(&deferred->pending);
+    deferred_command_free(&deferred->pending);
 }
 
 // Closing a producer or consumer also drops the waiting command that would create it.
-static void drop_deferred(struct broker_conn *conn, enum proto_pulsar_type type, uint64_t part) {
+static void drop_deferred_commands(struct broker_conn *conn, enum proto_pulsar_type type,
+                                   uint64_t part) {
     rt_list_each_safe (node, &conn->requests) {
         struct conn_request *pending = rt_container_of(node, struct conn_request, link);
-        if (pending->end != deferred_free) continue;
+        if (pending->end != deferred_command_free) continue;
         const struct deferred *deferred = rt_container_of(pending, struct deferred, pending);
-        if (deferred->type == type && deferred->part == part) deferred_free(pending);
+        if (deferred->type == type && deferred->part == part) deferred_command_free(pending);
     }
 }
 
-bool conn_access_defers(struct broker_conn *conn, const struct proto_pulsar_command *command,
-                        enum conn_right right, struct rt_bytes bytes, conn_permitted_fn *done) {
+bool conn_access_defer_if_needed(struct broker_conn *conn,
+                                 const struct proto_pulsar_command *command, enum conn_right right,
+                                 struct rt_bytes bytes, conn_permitted_fn *done) {
     enum broker_action action;
     struct need need;
     if (command->type == PROTO_PULSAR_CLOSE_PRODUCER)
-        drop_deferred(conn, PROTO_PULSAR_PRODUCER, command->close_producer.producer_id);
+        drop_deferred_commands(conn, PROTO_PULSAR_PRODUCER, command->close_producer.producer_id);
     if (command->type == PROTO_PULSAR_CLOSE_CONSUMER)
-        drop_deferred(conn, PROTO_PULSAR_SUBSCRIBE, command->close_consumer.consumer_id);
+        drop_deferred_commands(conn, PROTO_PULSAR_SUBSCRIBE, command->close_consumer.consumer_id);
     if (command->type == PROTO_PULSAR_SCALABLE_TOPIC_CLOSE)
-        drop_deferred(conn, PROTO_PULSAR_SCALABLE_TOPIC_LOOKUP, command->scalable_request.id);
+        drop_deferred_commands(conn, PROTO_PULSAR_SCALABLE_TOPIC_LOOKUP,
+                               command->scalable_request.id);
     if (!action_of(right, &action) || !needed_access_of(command, &need)) return false;
     if (broker_principal_is_superuser(&conn->principal)) return false;
     struct deferred *deferred = RT_NEW(struct deferred);
@@ -189,7 +193,7 @@ bool conn_access_defers(struct broker_conn *conn, const struct proto_pulsar_comm
         .done = done, .conn = conn, .type = command->type, .action = action, .part = need.part};
     if (check_start(deferred, &need)) {
         rt_buf_append(&deferred->command, bytes);
-        broker_conn_request_add(conn, &deferred->pending, deferred_free);
+        broker_conn_request_add(conn, &deferred->pending, deferred_command_free);
         return true;
     }
     // The name is invalid. A handler reports that itself, but coordinators do not look at names, so
@@ -197,6 +201,6 @@ bool conn_access_defers(struct broker_conn *conn, const struct proto_pulsar_comm
     const struct broker_refusal refusal = refusal_of(deferred, RT_EACCESS);
     struct proto_pulsar_command refused = *command;
     rt_free(deferred);
-    if (is_join(command->type)) done(conn, &refused, &refusal);
-    return is_join(command->type);
+    if (is_add_to_txn_command(command->type)) done(conn, &refused, &refusal);
+    return is_add_to_txn_command(command->type);
 }

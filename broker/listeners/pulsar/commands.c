@@ -153,7 +153,7 @@ static const struct {
     [PROTO_PULSAR_CLOSE_CONSUMER] = {CONN_RIGHT_OWN_OBJECT, on_close_consumer, NULL},
     [PROTO_PULSAR_UNSUBSCRIBE] = {CONN_RIGHT_OWN_OBJECT, on_unsubscribe, NULL},
     [PROTO_PULSAR_SEEK] = {CONN_RIGHT_OWN_OBJECT, on_seek, NULL},
-    [PROTO_PULSAR_GET_LAST_MESSAGE_ID] = {CONN_RIGHT_OWN_OBJECT, on_last_id, NULL},
+    [PROTO_PULSAR_GET_LAST_MESSAGE_ID] = {CONN_RIGHT_OWN_OBJECT, on_get_last_message_id, NULL},
     [PROTO_PULSAR_CONSUMER_STATS] = {CONN_RIGHT_OWN_OBJECT, on_consumer_stats, NULL},
     [PROTO_PULSAR_SCALABLE_TOPIC_LOOKUP] = {CONN_RIGHT_LOOKUP, on_layout_lookup,
                                             conn_layout_refuse},
@@ -203,8 +203,9 @@ static void refuse_command(struct broker_conn *conn, rt_err err) {
 }
 
 // Continues with a command that has waited for its permission.
-static void on_permitted(struct broker_conn *conn, struct proto_pulsar_command *command,
-                         const struct broker_refusal *refusal) {
+static void on_command_permission_checked(struct broker_conn *conn,
+                                          struct proto_pulsar_command *command,
+                                          const struct broker_refusal *refusal) {
     uint64_t request = refusal ? request_id_of(command) : 0;
     if (!refusal) {
         rt_err err = handlers[command->type].run(conn, command);
@@ -236,8 +237,8 @@ static rt_err command_dispatch(struct broker_conn *conn, const struct rt_frame *
     if (is_first != (conn->state == CONN_NEW)) return RT_EPROTO;
     if (command.type == PROTO_PULSAR_SEND) return on_send(conn, &command.send, frame, parts.entry);
     if (!handlers[command.type].run) return RT_EUNSUPPORTED;
-    if (conn_access_defers(conn, &command, handlers[command.type].right, parts.command,
-                           on_permitted))
+    if (conn_access_defer_if_needed(conn, &command, handlers[command.type].right, parts.command,
+                                    on_command_permission_checked))
         return RT_OK;
     return handlers[command.type].run(conn, &command);
 }
@@ -261,14 +262,14 @@ static void on_drained(struct rt_conn *stream) {
     conn_fetches_resume(conn);
 }
 
-static void on_dismissed(struct broker_connection *admission) {
+static void on_conn_dismissed(struct broker_connection *admission) {
     rt_conn_finish(&rt_container_of(admission, struct broker_conn, admission)->stream);
 }
 
 // Called when the client's address is known. Counts the connection against the limits.
-static void on_peer(struct rt_conn *stream) {
+static void on_peer_address_known(struct rt_conn *stream) {
     struct broker_conn *conn = rt_container_of(stream, struct broker_conn, stream);
-    conn->admission.dismissed = on_dismissed;
+    conn->admission.dismissed = on_conn_dismissed;
     enum broker_connection_verdict verdict = broker_connection_admit(
         &conn->admission, conn->server->listener, conn->server->loop, rt_conn_peer(stream));
     assert(verdict != BROKER_CONNECTION_PENDING);  // the only server is on the first loop
@@ -282,7 +283,7 @@ static const struct rt_conn_events events = {.name = "pulsar",
                                              .on_frame = on_frame,
                                              .on_closed = on_closed,
                                              .on_drained = on_drained,
-                                             .on_peer = on_peer};
+                                             .on_peer = on_peer_address_known};
 
 void broker_conn_accept(struct broker_server *server, struct rt_incoming *incoming,
                         const char *network) {
@@ -293,5 +294,6 @@ void broker_conn_accept(struct broker_server *server, struct rt_incoming *incomi
     broker_conn_keep_alive(conn);
     rt_conn_accept(&conn->stream, server->loop, incoming, &events, &server->streams);
     if (!server->is_shard) rt_conn_await_login(&conn->stream);
-    if (!server->is_shard && !rt_conn_awaits_peer(&conn->stream)) on_peer(&conn->stream);
+    if (!server->is_shard && !rt_conn_awaits_peer(&conn->stream))
+        on_peer_address_known(&conn->stream);
 }

@@ -83,7 +83,7 @@ rt_err on_redeliver(struct broker_conn *conn, struct proto_pulsar_command *comma
 // consumer_requests.c
 rt_err on_unsubscribe(struct broker_conn *conn, struct proto_pulsar_command *command);
 rt_err on_seek(struct broker_conn *conn, struct proto_pulsar_command *command);
-rt_err on_last_id(struct broker_conn *conn, struct proto_pulsar_command *command);
+rt_err on_get_last_message_id(struct broker_conn *conn, struct proto_pulsar_command *command);
 rt_err on_consumer_stats(struct broker_conn *conn, struct proto_pulsar_command *command);
 
 #endif

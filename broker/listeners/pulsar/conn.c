@@ -162,7 +162,7 @@ void broker_conn_throttle(struct broker_conn *conn, uint64_t wait_ns) {
 
 // THE ACCOUNT
 
-static void load_leave(struct broker_conn *conn) {
+static void account_load_remove_conn(struct broker_conn *conn) {
     struct conn_load *load = conn->load;
     if (!load) return;
     load->pending -= conn->pending;
@@ -173,10 +173,10 @@ static void load_leave(struct broker_conn *conn) {
     rt_free(load);
 }
 
-static void load_join(struct broker_conn *conn) {
+static void account_load_add_conn(struct broker_conn *conn) {
     struct rt_account *account = broker_principal_account(&conn->principal);
     struct conn_load *load = NULL;
-    load_leave(conn);
+    account_load_remove_conn(conn);
     HASH_FIND_PTR(conn->server->loads, &account, load);
     if (!load) {
         load = RT_NEW(struct conn_load);
@@ -191,7 +191,7 @@ static void load_join(struct broker_conn *conn) {
 
 // Tells the gateway the client's account, since the gateway owns the socket and its receive
 // buffers.
-static void gateway_notify(struct broker_conn *conn) {
+static void gateway_send_account_name(struct broker_conn *conn) {
     if (!conn->server->is_shard || conn->state == CONN_OVER) return;
     broker_forwarded_account_encode(rt_bytes_of(rt_account_name(conn->load->account)), &conn->out);
     rt_conn_send(&conn->stream, rt_buf_bytes(&conn->out));
@@ -199,20 +199,20 @@ static void gateway_notify(struct broker_conn *conn) {
 
 static void on_account_changed(struct broker_principal *principal) {
     struct broker_conn *conn = rt_container_of(principal, struct broker_conn, principal);
-    load_join(conn);
-    gateway_notify(conn);
+    account_load_add_conn(conn);
+    gateway_send_account_name(conn);
 }
 
 void broker_conn_logged_in(struct broker_conn *conn, bool is_first) {
     conn->principal.account_changed = on_account_changed;
     broker_principal_charge_stream(&conn->principal, &conn->stream);
-    load_join(conn);
-    if (is_first) gateway_notify(conn);
+    account_load_add_conn(conn);
+    if (is_first) gateway_send_account_name(conn);
 }
 
 // CREATION AND END
 
-void broker_server_maybe_closed(struct broker_server *server) {
+void broker_server_free_if_closed(struct broker_server *server) {
     if (!server->closed || server->conn_count || server->listening) return;
     rt_defer(server->loop, server->closed);
     send_latency_fini(&server->latency);
@@ -248,7 +248,7 @@ void broker_conn_drop(struct broker_conn *conn) {
     if (--conn->holds && conn->is_paused) broker_conn_pause_update(conn);
     if (conn->holds) return;
     assert(conn->state == CONN_OVER && !conn->producers && !conn->consumers);
-    load_leave(conn);
+    account_load_remove_conn(conn);
     broker_principal_fini(&conn->principal);
     rt_free(conn->certificate);
     rt_free(conn->network);
@@ -256,5 +256,5 @@ void broker_conn_drop(struct broker_conn *conn) {
     rt_buf_fini(&conn->out);
     rt_free(conn);
     server->conn_count--;
-    broker_server_maybe_closed(server);
+    broker_server_free_if_closed(server);
 }

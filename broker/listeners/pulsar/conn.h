@@ -152,7 +152,7 @@ void broker_conn_pause_update(struct broker_conn *conn);
 // Stops reading the client for `wait_ns`.
 void broker_conn_throttle(struct broker_conn *conn, uint64_t wait_ns);
 // Frees a server that is closing once nothing uses it any more.
-void broker_server_maybe_closed(struct broker_server *server);
+void broker_server_free_if_closed(struct broker_server *server);
 
 // keep_alive.c
 enum { CONN_PAUSED_PING_MS = 2000 };  // interval of PINGs while the connection is not read

@@ -46,7 +46,7 @@ void conn_consumers_confirm_alive(struct broker_conn *conn) {
 // Returns the consumer to serve once the output has room again. Consumers take turns with one read
 // of entries each. A consumer interrupted by the full output continues first; otherwise the next
 // one follows.
-static struct conn_consumer *next_served(struct broker_conn *conn) {
+static struct conn_consumer *next_consumer_to_serve(struct broker_conn *conn) {
     uint64_t id = conn->has_waiting ? conn->waits_first : conn->last_served;
     struct conn_consumer *consumer = consumer_find_any(conn, id);
     if (consumer && !conn->has_waiting) consumer = consumer->hh.next;
@@ -57,7 +57,7 @@ static struct conn_consumer *next_served(struct broker_conn *conn) {
 // Resumes the consumers in turn. The first one may fill the connection's output again, and would
 // otherwise keep the others waiting until it has all its messages.
 void conn_consumers_resume(struct broker_conn *conn) {
-    struct conn_consumer *first = next_served(conn), *consumer = first;
+    struct conn_consumer *first = next_consumer_to_serve(conn), *consumer = first;
     for (; consumer; consumer = consumer->hh.next) service_consumer_resume(consumer->attached);
     for (consumer = conn->consumers; consumer != first; consumer = consumer->hh.next)
         service_consumer_resume(consumer->attached);
@@ -101,7 +101,7 @@ static void on_deliver(void *context, const struct service_delivery *delivery) {
     rt_slice_drop(&rest);
 }
 
-static bool is_full(void *context, bool has_entries) {
+static bool is_output_full(void *context, bool has_entries) {
     const struct conn_consumer *consumer = context;
     struct broker_conn *conn = consumer->conn;
     if (!rt_conn_is_full(&conn->stream)) return false;
@@ -114,7 +114,7 @@ static bool is_full(void *context, bool has_entries) {
 
 // THE OTHER EVENTS
 
-static void on_ready(void *context) {
+static void on_consumer_ready(void *context) {
     struct conn_consumer *consumer = context;
     consumer->partition = service_consumer_partition(consumer->attached);
     broker_conn_success(consumer->conn, consumer->request);
@@ -142,7 +142,7 @@ void conn_subscribe_refused(struct broker_conn *conn, uint64_t id) {
         close_send(conn, id, (struct service_destination){0});
 }
 
-static void on_refused(void *context, const struct broker_refusal *refusal) {
+static void on_subscribe_refused(void *context, const struct broker_refusal *refusal) {
     struct conn_consumer *consumer = context;
     struct broker_conn *conn = consumer->conn;
     const uint64_t id = consumer->id;
@@ -151,7 +151,7 @@ static void on_refused(void *context, const struct broker_refusal *refusal) {
     conn_subscribe_refused(conn, id);
 }
 
-static void on_activated(void *context, bool is_active) {
+static void on_active_consumer_change(void *context, bool is_active) {
     const struct conn_consumer *consumer = context;
     struct proto_pulsar_command command = {.type = PROTO_PULSAR_ACTIVE_CONSUMER_CHANGE,
                                            .active_change = {.consumer_id = consumer->id,
@@ -169,7 +169,7 @@ static bool fails_on_end_of_topic(const struct broker_conn *conn) {
            rt_bytes_starts_with(client, RT_BYTES_LITERAL("Pulsar-Go"));
 }
 
-static void on_ended(void *context) {
+static void on_end_of_topic(void *context) {
     const struct conn_consumer *consumer = context;
     if (fails_on_end_of_topic(consumer->conn)) return;
     struct proto_pulsar_command command = {.type = PROTO_PULSAR_REACHED_END_OF_TOPIC,
@@ -178,7 +178,7 @@ static void on_ended(void *context) {
 }
 
 // Without an address the client looks the topic up.
-static void on_closed(void *context, const struct service_closure *closure) {
+static void on_consumer_closed(void *context, const struct service_closure *closure) {
     struct conn_consumer *consumer = context;
     const struct service_destination owner = conn_announce_destination(
         consumer->conn, closure, PROTO_PULSAR_MIGRATED_CONSUMER, consumer->id);
@@ -187,38 +187,39 @@ static void on_closed(void *context, const struct service_closure *closure) {
     consumer_remove(consumer, false);
 }
 
-static void on_probed(void *context) {
+static void on_liveness_probe_requested(void *context) {
     broker_conn_probe(((struct conn_consumer *)context)->conn);
 }
 
-static void on_loaded(void *context) {
+static void on_topic_loaded(void *context) {
     struct conn_consumer *consumer = context;
     if (consumer->is_loading) broker_conn_count_loads(consumer->conn, -1);
     consumer->is_loading = false;
 }
 
-static void on_released(void *context) {
+static void on_consumer_released(void *context) {
     struct broker_conn *conn = ((struct conn_consumer *)context)->conn;
-    on_loaded(context);
+    on_topic_loaded(context);
     rt_free(context);
     broker_conn_drop(conn);
 }
 
-static const struct service_consumer_events events = {.ready = on_ready,
-                                                      .refused = on_refused,
-                                                      .closed = on_closed,
+static const struct service_consumer_events events = {.ready = on_consumer_ready,
+                                                      .refused = on_subscribe_refused,
+                                                      .closed = on_consumer_closed,
                                                       .deliver = on_deliver,
-                                                      .released = on_released,
-                                                      .is_full = is_full,
-                                                      .activated = on_activated,
-                                                      .ended = on_ended,
-                                                      .loaded = on_loaded,
-                                                      .probed = on_probed};
+                                                      .released = on_consumer_released,
+                                                      .is_full = is_output_full,
+                                                      .activated = on_active_consumer_change,
+                                                      .ended = on_end_of_topic,
+                                                      .loaded = on_topic_loaded,
+                                                      .probed = on_liveness_probe_requested};
 
 // COMMANDS
 
-static void convert_keys(struct broker_conn *conn, const struct proto_pulsar_key_shared *keys,
-                         struct service_consumer_options *options) {
+static void key_shared_options_convert(struct broker_conn *conn,
+                                       const struct proto_pulsar_key_shared *keys,
+                                       struct service_consumer_options *options) {
     struct broker_slot_range *ranges =
         rt_arena_zero(&conn->arena, keys->hash_ranges_count + 1, sizeof(*ranges));
     for (size_t i = 0; i < keys->hash_ranges_count; i++)
@@ -271,7 +272,8 @@ static void consumer_create(struct broker_conn *conn,
     options.attachment.schema = request->has_schema ? &request->schema : NULL;
     options.attachment.properties = request->metadata;
     options.attachment.property_count = request->metadata_count;
-    if (request->has_key_shared_meta) convert_keys(conn, &request->key_shared_meta, &options);
+    if (request->has_key_shared_meta)
+        key_shared_options_convert(conn, &request->key_shared_meta, &options);
     *consumer = (struct conn_consumer){.id = request->consumer_id,
                                        .conn = conn,
                                        .request = request->request_id,

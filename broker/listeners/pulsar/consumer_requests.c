@@ -22,7 +22,7 @@ static struct consumer_request *request_of(struct service_request *request) {
     return rt_container_of(request, struct consumer_request, last.request);
 }
 
-static void on_released(struct service_request *request) {
+static void on_request_released(struct service_request *request) {
     struct consumer_request *self = request_of(request);
     struct broker_conn *conn = self->conn;
     if (rt_timer_is_armed(&self->delay)) return;
@@ -31,13 +31,14 @@ static void on_released(struct service_request *request) {
 }
 
 // Sends the delayed answer and frees the request, which the service has already released.
-static void on_due(struct rt_timer *timer) {
+static void on_delayed_success_due(struct rt_timer *timer) {
     struct consumer_request *self = rt_container_of(timer, struct consumer_request, delay);
     broker_conn_success(self->conn, self->id);
-    on_released(&self->last.request);
+    on_request_released(&self->last.request);
 }
 
-static void on_answered(struct service_request *request, const struct broker_refusal *refusal) {
+static void on_request_answered(struct service_request *request,
+                                const struct broker_refusal *refusal) {
     struct consumer_request *self = request_of(request);
     if (refusal)
         broker_conn_refuse(self->conn, self->id, refusal);
@@ -49,11 +50,12 @@ static void on_answered(struct service_request *request, const struct broker_ref
 
 static struct consumer_request *request_new(const struct conn_consumer *consumer, uint64_t id) {
     struct consumer_request *self = RT_NEW(struct consumer_request);
-    self->last.request = (struct service_request){on_answered, on_released};
+    self->last.request = (struct service_request){on_request_answered, on_request_released};
     self->conn = consumer->conn;
     self->id = id;
     self->partition = consumer->partition;
-    rt_timer_init(&self->delay, self->conn->server->loop, on_due, "broker.unsubscribed");
+    rt_timer_init(&self->delay, self->conn->server->loop, on_delayed_success_due,
+                  "broker.unsubscribed");
     broker_conn_hold(self->conn);
     return self;
 }
@@ -98,7 +100,8 @@ rt_err on_unsubscribe(struct broker_conn *conn, struct proto_pulsar_command *com
 
 // GET_LAST_MESSAGE_ID
 
-static void on_last_found(struct service_request *request, const struct broker_refusal *refusal) {
+static void on_last_message_id_found(struct service_request *request,
+                                     const struct broker_refusal *refusal) {
     const struct consumer_request *self = request_of(request);
     const struct service_last_message *last = &self->last;
     if (refusal) return broker_conn_refuse(self->conn, self->id, refusal);
@@ -118,12 +121,12 @@ static void on_last_found(struct service_request *request, const struct broker_r
     broker_conn_send(self->conn, &answer);
 }
 
-rt_err on_last_id(struct broker_conn *conn, struct proto_pulsar_command *command) {
+rt_err on_get_last_message_id(struct broker_conn *conn, struct proto_pulsar_command *command) {
     uint64_t request = command->last_id.request_id;
     struct conn_consumer *consumer = require_consumer(conn, command->last_id.consumer_id, request);
     if (!consumer) return RT_OK;
     struct consumer_request *self = request_new(consumer, request);
-    self->last.request.answered = on_last_found;
+    self->last.request.answered = on_last_message_id_found;
     service_consumer_find_last(consumer->attached, &self->last);
     return RT_OK;
 }

@@ -142,8 +142,8 @@ bool conn_fetch_start(struct broker_conn *conn, const struct proto_pulsar_subscr
     if (fetch_find(conn, request->consumer_id))
         broker_conn_error(conn, request->request_id, PROTO_PULSAR_ERR_SERVICE_NOT_READY,
                           "The fetch is already present on the connection");
-    else if (conn_allowance_admits(conn, sizeof(struct conn_fetch), request->request_id,
-                                   PROTO_PULSAR_ERR_TOO_MANY_REQUESTS))
+    else if (conn_role_memory_admit(conn, sizeof(struct conn_fetch), request->request_id,
+                                    PROTO_PULSAR_ERR_TOO_MANY_REQUESTS))
         fetch_create(conn, request, &range);
     return true;
 }

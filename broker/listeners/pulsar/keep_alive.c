@@ -19,18 +19,18 @@ static bool has_read_within(struct broker_conn *conn, uint64_t ms) {
     return alive_ns && alive_ns + ms * RT_NS_PER_MS > rt_loop_now(conn->server->loop);
 }
 
-static void close_silent(struct broker_conn *conn) {
+static void silent_conn_close(struct broker_conn *conn) {
     conn->is_silent = true;
     rt_conn_close(&conn->stream, RT_ETIMEDOUT);
 }
 
 // Client and broker send PINGs regularly. If the client neither sends nor reads for a whole
 // interval after a PING, the connection is closed.
-static void keep_alive_fire(struct rt_timer *timer) {
+static void on_keep_alive_timer(struct rt_timer *timer) {
     struct broker_conn *conn = rt_container_of(timer, struct broker_conn, keep_alive);
     if (conn->awaits_data && !conn->is_paused &&
         !has_read_within(conn, conn->server->keep_alive_ms))
-        return close_silent(conn);
+        return silent_conn_close(conn);
     conn->awaits_data = true;
     if (conn->state == CONN_READY) ping(conn);
     // Resumes blocked consumers, since nothing wakes them when other consumers of the role free
@@ -42,7 +42,7 @@ static void keep_alive_fire(struct rt_timer *timer) {
 // PINGs Geminga's own client while its connection is not read. Its PINGs get no answer then, and
 // without another sign of life it would reconnect and send all its pending messages again. Other
 // client libraries get only the PINGs that Pulsar would send.
-static void paused_ping_fire(struct rt_timer *timer) {
+static void on_paused_conn_ping_timer(struct rt_timer *timer) {
     struct broker_conn *conn = rt_container_of(timer, struct broker_conn, paused_ping);
     if (!conn->is_paused) return;
     rt_timer_after(timer, CONN_PAUSED_PING_MS * RT_NS_PER_MS);
@@ -53,7 +53,7 @@ static void paused_ping_fire(struct rt_timer *timer) {
 // Ends a round of the probe. Only a PONG to the last PING proves that the client is alive, because
 // other data may have been sent before it died. Such data extends the probe, and so does reading. A
 // connection that is not read cannot deliver a PONG, and counts as alive.
-static void probe_fire(struct rt_timer *timer) {
+static void on_liveness_probe_timer(struct rt_timer *timer) {
     struct broker_conn *conn = rt_container_of(timer, struct broker_conn, probe);
     bool has_received = conn->has_received || has_read_within(conn, PROBE_MS);
     conn->has_received = false;
@@ -62,7 +62,7 @@ static void probe_fire(struct rt_timer *timer) {
     else if (has_received)
         rt_timer_after(timer, PROBE_MS * RT_NS_PER_MS);
     else
-        close_silent(conn);
+        silent_conn_close(conn);
 }
 
 void broker_conn_probe(struct broker_conn *conn) {
@@ -84,10 +84,11 @@ rt_err on_pong(struct broker_conn *conn, struct proto_pulsar_command *command) {
 
 void broker_conn_keep_alive(struct broker_conn *conn) {
     struct broker_server *server = conn->server;
-    rt_timer_init(&conn->keep_alive, server->loop, keep_alive_fire, "broker.keep_alive");
+    rt_timer_init(&conn->keep_alive, server->loop, on_keep_alive_timer, "broker.keep_alive");
     rt_timer_after(&conn->keep_alive, server->keep_alive_ms * RT_NS_PER_MS);
-    rt_timer_init(&conn->paused_ping, server->loop, paused_ping_fire, "broker.paused_ping");
-    rt_timer_init(&conn->probe, server->loop, probe_fire, "broker.probe");
+    rt_timer_init(&conn->paused_ping, server->loop, on_paused_conn_ping_timer,
+                  "broker.paused_ping");
+    rt_timer_init(&conn->probe, server->loop, on_liveness_probe_timer, "broker.probe");
 }
 
 void broker_conn_keep_alive_end(struct broker_conn *conn) {

@@ -98,7 +98,7 @@ static bool layout_send(const struct conn_layout *self) {
 
 // SESSIONS
 
-static size_t charged_size(struct rt_bytes full) {
+static size_t session_memory_size(struct rt_bytes full) {
     return SESSION_BYTES + 4 * full.size;
 }
 
@@ -107,7 +107,7 @@ static void session_free(struct conn_layout *self) {
     HASH_DEL(conn->layouts, self);
     broker_resolve_partitions_abandon(&self->query);
     broker_partitions_watch_end(&self->watch);
-    broker_principal_release(&conn->principal, charged_size(self->name.full));
+    broker_principal_release(&conn->principal, session_memory_size(self->name.full));
     if (self->is_resolving) broker_conn_drop(conn);
     rt_buf_fini(&self->full);
     rt_free(self);
@@ -124,12 +124,12 @@ void conn_layouts_end(struct broker_conn *conn) {
     HASH_ITER (hh, conn->layouts, self, next) session_free(self);
 }
 
-static void on_changed(struct broker_partitions_watch *watch) {
+static void on_partition_count_changed(struct broker_partitions_watch *watch) {
     struct conn_layout *self = rt_container_of(watch, struct conn_layout, watch);
     if (!layout_send(self)) session_free(self);
 }
 
-static void on_resolved(struct broker_partitions_query *query, rt_err err) {
+static void on_partitions_resolved(struct broker_partitions_query *query, rt_err err) {
     struct conn_layout *self = rt_container_of(query, struct conn_layout, query);
     self->watch.partitions = query->partitions;
     if (err) failure_send(self->conn, self->id, conn_partitions_error(err), query->why);
@@ -143,16 +143,16 @@ static void on_resolved(struct broker_partitions_query *query, rt_err err) {
 static void session_start(struct broker_conn *conn, const struct proto_pulsar_layout_lookup *lookup,
                           struct rt_buf full, const struct broker_name *name) {
     struct conn_layout *self = RT_NEW(struct conn_layout);
-    *self =
-        (struct conn_layout){.id = lookup->session_id,
-                             .conn = conn,
-                             .query = {.creates = lookup->create_if_missing, .done = on_resolved},
-                             .watch.changed = on_changed,
-                             .is_resolving = true,
-                             .full = full,
-                             .name = *name};
+    *self = (struct conn_layout){
+        .id = lookup->session_id,
+        .conn = conn,
+        .query = {.creates = lookup->create_if_missing, .done = on_partitions_resolved},
+        .watch.changed = on_partition_count_changed,
+        .is_resolving = true,
+        .full = full,
+        .name = *name};
     HASH_ADD(hh, conn->layouts, id, sizeof(self->id), self);
-    broker_principal_charge(&conn->principal, charged_size(name->full));
+    broker_principal_charge(&conn->principal, session_memory_size(name->full));
     broker_conn_hold(conn);
     broker_resolve_partitions(conn->server->service, &self->name, &self->query);
 }
@@ -164,7 +164,7 @@ static const char *session_refusal(struct broker_conn *conn, const struct broker
     if (name->partition >= 0) return "A partition has no layout: use the name of its topic";
     if (HASH_COUNT(conn->layouts) >= LAYOUTS_MAX || conn->server->closed)
         return "The connection has the maximum number of layout sessions";
-    bool has_room = broker_principal_admits(&conn->principal, charged_size(name->full),
+    bool has_room = broker_principal_admits(&conn->principal, session_memory_size(name->full),
                                             rt_conn_peer(&conn->stream));
     return has_room ? NULL : broker_role_memory_used_up;
 }

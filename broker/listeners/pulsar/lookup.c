@@ -42,7 +42,7 @@ static void missing_network_send(struct broker_conn *conn, uint64_t request,
 // A standalone in a container listens on all addresses and advertises a loopback address, which is
 // wrong behind a mapped port and in other containers. As with Pulsar's standalone, the client is
 // told to keep the address that it has connected to.
-static bool keeps_service_url(const struct broker_conn *conn, struct rt_bytes network) {
+static bool client_must_keep_service_url(const struct broker_conn *conn, struct rt_bytes network) {
     const struct broker_listener *listener = conn->server->listener;
     return listener->is_standalone && !network.size &&
            rt_host_is_wildcard(listener->bind_address) &&
@@ -52,7 +52,7 @@ static bool keeps_service_url(const struct broker_conn *conn, struct rt_bytes ne
 static void location_send(struct broker_conn *conn, uint64_t request, struct rt_bytes network,
                           const struct broker_location *location) {
     if (!location->has_listener) return missing_network_send(conn, request, network);
-    const bool keeps_url = keeps_service_url(conn, network);
+    const bool keeps_url = client_must_keep_service_url(conn, network);
     const struct proto_pulsar_command answer = {
         .type = PROTO_PULSAR_LOOKUP_RESPONSE,
         .lookup_response = {.request_id = request,
@@ -78,7 +78,7 @@ static enum proto_pulsar_server_error error_of(rt_err err) {
                                : PROTO_PULSAR_ERR_METADATA_ERROR;
 }
 
-static void on_owner(struct broker_owner_query *query, rt_err err) {
+static void on_owner_found(struct broker_owner_query *query, rt_err err) {
     struct lookup_request *self = rt_container_of(query, struct lookup_request, query);
     struct broker_conn *conn = self->conn;
     if (err)
@@ -98,7 +98,7 @@ static void owner_find(struct broker_conn *conn, const struct proto_pulsar_looku
     const struct broker_owner_query query = {.network =
                                                  follows_port ? rt_bytes_of(conn->network) : named,
                                              .is_authoritative = lookup->authoritative,
-                                             .done = on_owner};
+                                             .done = on_owner_found};
     if (broker_resolve_is_here(service, name)) {
         const struct broker_location here = broker_resolve_here(service, &query, &conn->arena);
         return location_send(conn, lookup->request_id, query.network, &here);

@@ -55,7 +55,7 @@ static void request_free(struct conn_request *pending) {
     broker_conn_drop(conn);
 }
 
-static void on_resolved(struct broker_partitions_query *query, rt_err err) {
+static void on_partitions_resolved(struct broker_partitions_query *query, rt_err err) {
     struct partitions_request *self = rt_container_of(query, struct partitions_request, query);
     if (err)
         failure_send(self->conn, self->request, conn_partitions_error(err), query->why);
@@ -71,7 +71,7 @@ static void query_start(struct broker_conn *conn, const struct proto_pulsar_part
     self->request = request->request_id;
     self->query.creates =
         !request->has_metadata_auto_creation_enabled || request->metadata_auto_creation_enabled;
-    self->query.done = on_resolved;
+    self->query.done = on_partitions_resolved;
     broker_conn_request_add(conn, &self->pending, request_free);
     broker_resolve_partitions(conn->server->service, name, &self->query);
 }

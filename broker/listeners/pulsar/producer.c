@@ -73,7 +73,7 @@ void conn_producers_confirm_alive(struct broker_conn *conn) {
 }
 
 // CLOSE_PRODUCER is answered after all earlier SENDs.
-static void finish_closing(struct conn_producer *producer) {
+static void close_finish_if_no_pending(struct conn_producer *producer) {
     if (producer->state != PRODUCER_CLOSING || producer->pending) return;
     broker_conn_success(producer->conn, producer->request);
     producer_remove(producer);
@@ -90,7 +90,7 @@ rt_err on_close_producer(struct broker_conn *conn, struct proto_pulsar_command *
     producer->request = request;
     producer->state = PRODUCER_CLOSING;
     service_producer_detach(producer->attached);
-    finish_closing(producer);
+    close_finish_if_no_pending(producer);
     return RT_OK;
 }
 
@@ -163,9 +163,9 @@ static void on_published(void *context, const struct service_receipt *receipt) {
         send_error(producer, note->sequence, note->highest, &receipt->refusal);
     if (is_wanted && !receipt->err) send_receipt(producer, receipt);
     if (note->is_measured && !receipt->err)
-        send_latency_answered(&conn->server->latency, receipt->began_ns);
+        send_latency_record_answer(&conn->server->latency, receipt->began_ns);
     broker_conn_release(conn, note->size);
-    finish_closing(producer);
+    close_finish_if_no_pending(producer);
 }
 
 rt_err on_send(struct broker_conn *conn, const struct proto_pulsar_send *send,
@@ -193,7 +193,7 @@ rt_err on_send(struct broker_conn *conn, const struct proto_pulsar_send *send,
                            .highest = send->highest_sequence_id,
                            .size = entry.size + service_producer_publish_bytes(producer->attached),
                            .has_highest = send->has_highest_sequence_id,
-                           .is_measured = send_latency_received(&conn->server->latency)};
+                           .is_measured = send_latency_sample_receive(&conn->server->latency)};
     producer->pending++;
     broker_conn_charge(conn, note->size);
     return RT_OK;
@@ -224,7 +224,7 @@ static void send_success(const struct conn_producer *producer) {
                              .has_topic_epoch = info.has_topic_epoch,
                              .producer_ready = is_ready(producer),
                              .has_producer_ready = true}};
-    if (producer->reports_unretained && service_producer_is_unretained(producer->attached))
+    if (producer->reports_unretained && service_producer_topic_retains_nothing(producer->attached))
         answer.producer_success.is_unretained = answer.producer_success.has_is_unretained = true;
     if (info.is_trusted_replicator) {
         answer.producer_success.replication_level = PROTO_PULSAR_REPLICATION_LEVEL;
@@ -233,24 +233,24 @@ static void send_success(const struct conn_producer *producer) {
     broker_conn_send(producer->conn, &answer);
 }
 
-static void on_ready(void *context) {
+static void on_producer_ready(void *context) {
     struct conn_producer *producer = context;
     producer->state = PRODUCER_CREATED;
     send_success(producer);
 }
 
-static void on_queued(void *context) {
+static void on_producer_queued(void *context) {
     send_success(context);
 }
 
-static void on_refused(void *context, const struct broker_refusal *refusal) {
+static void on_producer_refused(void *context, const struct broker_refusal *refusal) {
     struct conn_producer *producer = context;
     broker_conn_refuse(producer->conn, producer->request, refusal);
     producer_remove(producer);
 }
 
 // Without an address the client looks the topic up.
-static void on_closed(void *context, const struct service_closure *closure) {
+static void on_producer_closed(void *context, const struct service_closure *closure) {
     struct conn_producer *producer = context;
     const struct service_destination owner = conn_announce_destination(
         producer->conn, closure, PROTO_PULSAR_MIGRATED_PRODUCER, producer->id);
@@ -270,32 +270,32 @@ static void on_throttled(void *context, uint64_t wait_ns) {
     broker_conn_throttle(((struct conn_producer *)context)->conn, wait_ns);
 }
 
-static void on_probed(void *context) {
+static void on_liveness_probe_requested(void *context) {
     broker_conn_probe(((struct conn_producer *)context)->conn);
 }
 
-static void on_loaded(void *context) {
+static void on_topic_loaded(void *context) {
     struct conn_producer *producer = context;
     if (producer->is_loading) broker_conn_count_loads(producer->conn, -1);
     producer->is_loading = false;
 }
 
-static void on_released(void *context) {
+static void on_producer_released(void *context) {
     struct broker_conn *conn = ((struct conn_producer *)context)->conn;
-    on_loaded(context);
+    on_topic_loaded(context);
     rt_free(context);
     broker_conn_drop(conn);
 }
 
-static const struct service_producer_events events = {.ready = on_ready,
-                                                      .refused = on_refused,
-                                                      .closed = on_closed,
+static const struct service_producer_events events = {.ready = on_producer_ready,
+                                                      .refused = on_producer_refused,
+                                                      .closed = on_producer_closed,
                                                       .published = on_published,
                                                       .throttled = on_throttled,
-                                                      .released = on_released,
-                                                      .loaded = on_loaded,
-                                                      .queued = on_queued,
-                                                      .probed = on_probed};
+                                                      .released = on_producer_released,
+                                                      .loaded = on_topic_loaded,
+                                                      .queued = on_producer_queued,
+                                                      .probed = on_liveness_probe_requested};
 
 // CREATING
 

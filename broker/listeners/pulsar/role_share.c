@@ -5,8 +5,8 @@ enum { TURN_MS = 5, SMALL_SIZE = 16 << 10, SMALL_UNTIMED = 4 };
 
 // MEMORY
 
-bool conn_allowance_admits(struct broker_conn *conn, size_t bytes, uint64_t request,
-                           enum proto_pulsar_server_error error) {
+bool conn_role_memory_admit(struct broker_conn *conn, size_t bytes, uint64_t request,
+                            enum proto_pulsar_server_error error) {
     if (broker_principal_admits(&conn->principal, bytes, rt_conn_peer(&conn->stream))) return true;
     broker_conn_error(conn, request, error, broker_role_memory_used_up);
     return false;

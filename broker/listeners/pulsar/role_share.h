@@ -6,8 +6,8 @@
 #include "broker/listeners/pulsar/conn.h"
 
 // Whether the role may hold this much more. Otherwise answers the request with `error`.
-bool conn_allowance_admits(struct broker_conn *conn, size_t bytes, uint64_t request,
-                           enum proto_pulsar_server_error error);
+bool conn_role_memory_admit(struct broker_conn *conn, size_t bytes, uint64_t request,
+                            enum proto_pulsar_server_error error);
 
 // Called around each command. A connection whose commands have held the loop for some milliseconds
 // is not read for a while, so that slow commands of a role take at most half of the loop's time.

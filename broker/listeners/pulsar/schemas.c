@@ -18,7 +18,7 @@ static struct schema_command *command_of(struct service_request *request) {
     return rt_container_of(request, struct schema_command, schema.request);
 }
 
-static void on_released(struct service_request *request) {
+static void on_request_released(struct service_request *request) {
     struct schema_command *self = command_of(request);
     struct broker_conn *conn = self->conn;
     broker_conn_count_loads(conn, -self->loads);
@@ -50,7 +50,8 @@ void conn_schema_create_refuse(struct broker_conn *conn, uint64_t request,
     broker_conn_send(conn, &answer);
 }
 
-static void on_registered(struct service_request *request, const struct broker_refusal *refusal) {
+static void on_schema_registered(struct service_request *request,
+                                 const struct broker_refusal *refusal) {
     const struct schema_command *self = command_of(request);
     if (refusal) return conn_schema_create_refuse(self->conn, self->request, refusal);
     const struct proto_pulsar_command answer = {
@@ -63,7 +64,7 @@ static void on_registered(struct service_request *request, const struct broker_r
 
 rt_err on_get_or_create_schema(struct broker_conn *conn, struct proto_pulsar_command *command) {
     const struct proto_pulsar_get_or_create_schema *given = &command->get_or_create_schema;
-    const struct service_request callbacks = {on_registered, on_released};
+    const struct service_request callbacks = {on_schema_registered, on_request_released};
     service_schema_register(conn->server->service, &conn->principal, given->topic, &given->schema,
                             command_new(conn, given->request_id, 1, callbacks));
     return RT_OK;
@@ -83,7 +84,7 @@ void conn_schema_refuse(struct broker_conn *conn, uint64_t request,
     broker_conn_send(conn, &answer);
 }
 
-static void on_read(struct service_request *request, const struct broker_refusal *refusal) {
+static void on_schema_read(struct service_request *request, const struct broker_refusal *refusal) {
     const struct schema_command *self = command_of(request);
     if (refusal) return conn_schema_refuse(self->conn, self->request, refusal);
     const struct proto_pulsar_command answer = {
@@ -151,7 +152,7 @@ static void call_serve(struct broker_conn *conn, uint64_t request,
 
 rt_err on_get_schema(struct broker_conn *conn, struct proto_pulsar_command *command) {
     const struct proto_pulsar_get_schema *given = &command->get_schema;
-    const struct service_request callbacks = {on_read, on_released};
+    const struct service_request callbacks = {on_schema_read, on_request_released};
     struct broker_remote_call call = {.topic = given->topic, .done = on_call_answered};
     if (broker_remote_call_decode(given->schema_version, &conn->arena, &call)) {
         call_serve(conn, given->request_id, &call);

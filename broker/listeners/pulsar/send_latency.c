@@ -27,13 +27,13 @@ void send_latency_fini(struct send_latency *latency) {
 }
 
 // Measures from the start of the loop's turn, which is when the connection was read.
-bool send_latency_received(struct send_latency *latency) {
+bool send_latency_sample_receive(struct send_latency *latency) {
     if (latency->publishes++ % SEND_LATENCY_SHARE) return false;
     rt_histogram_record(&latency->receive,
                         rt_loop_clock(latency->loop) - rt_loop_now(latency->loop));
     return true;
 }
 
-void send_latency_answered(struct send_latency *latency, uint64_t began_ns) {
+void send_latency_record_answer(struct send_latency *latency, uint64_t began_ns) {
     rt_histogram_record(&latency->receipt, rt_loop_clock(latency->loop) - began_ns);
 }

@@ -21,7 +21,7 @@ void send_latency_fini(struct send_latency *latency);
 // notable part of the work for a small message.
 enum { SEND_LATENCY_SHARE = 8 };
 // Called when a SEND was handed to its topic. Returns whether to measure its receipt as well.
-bool send_latency_received(struct send_latency *latency);
-void send_latency_answered(struct send_latency *latency, uint64_t began_ns);
+bool send_latency_sample_receive(struct send_latency *latency);
+void send_latency_record_answer(struct send_latency *latency, uint64_t began_ns);
 
 #endif

@@ -24,7 +24,7 @@ static void on_incoming(struct rt_listener *listener, struct rt_loop *loop,
 static void on_listener_closed(struct rt_listener *listener) {
     struct broker_server *server = port_of(listener)->server;
     server->listening--;
-    broker_server_maybe_closed(server);
+    broker_server_free_if_closed(server);
 }
 
 static const struct rt_listener_events listener_events = {
@@ -104,5 +104,5 @@ void broker_server_close(struct broker_server *server, struct rt_task *closed) {
     rt_list_each_safe (node, &server->conns)
         rt_conn_finish(&rt_container_of(node, struct broker_conn, link)->stream);
     server->conn_count--;
-    broker_server_maybe_closed(server);
+    broker_server_free_if_closed(server);
 }

@@ -22,7 +22,7 @@ static bool has_memory(const struct topic_job *job) {
 
 // Whether the client's access rules are known. While they are damaged, the list cannot decide
 // whether to show a topic.
-static bool knows_rules(const struct topic_job *job) {
+static bool client_acls_are_known(const struct topic_job *job) {
     const struct broker_access access = {.action = BROKER_LOOKUP,
                                          .space = job->selection.now.snapshot->space};
     return broker_principal_ruling(&job->conn->principal, &access).verdict != BROKER_RULES_UNKNOWN;
@@ -32,7 +32,7 @@ static bool knows_rules(const struct topic_job *job) {
 static bool job_advance(struct topic_job *job, int64_t *work) {
     struct topic_selection *selection = &job->selection;
     *work -= JOB_WORK;
-    if (!knows_rules(job)) return false;
+    if (!client_acls_are_known(job)) return false;
     bool is_complete = topic_selection_continue(selection, work);
     bool gives_up = !selection->before.snapshot && topic_selection_is_costly(selection);
     if (is_complete ? !has_memory(job) : !gives_up) return !is_complete;
@@ -43,7 +43,7 @@ static bool job_advance(struct topic_job *job, int64_t *work) {
     return true;
 }
 
-static void jobs_advance_fire(struct rt_timer *timer) {
+static void on_jobs_advance_timer(struct rt_timer *timer) {
     struct broker_server *server = rt_container_of(timer, struct broker_server, jobs_timer);
     bool has_advanced = false;
     server->conn_count++;  // keeps the server until this function ends
@@ -53,12 +53,12 @@ static void jobs_advance_fire(struct rt_timer *timer) {
     }
     if (server->jobs.groups) rt_timer_after(timer, has_advanced ? 0 : JOBS_POLL_MS * RT_NS_PER_MS);
     server->conn_count--;
-    broker_server_maybe_closed(server);
+    broker_server_free_if_closed(server);
 }
 
 void topic_jobs_init(struct broker_server *server) {
     rt_fair_queue_init(&server->jobs);
-    rt_timer_init(&server->jobs_timer, server->loop, jobs_advance_fire, "broker.topic_lists");
+    rt_timer_init(&server->jobs_timer, server->loop, on_jobs_advance_timer, "broker.topic_lists");
 }
 
 // Hides denied topics, since one of them would make a client's whole pattern subscription fail.

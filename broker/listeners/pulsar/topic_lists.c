@@ -66,7 +66,7 @@ static void watch_update(struct conn_watch *watch) {
     if (newest && !is_current && !watch->job.turn.group) topic_job_start(&watch->job, newest);
 }
 
-static void on_changed(struct broker_list_watch *list) {
+static void on_topic_list_changed(struct broker_list_watch *list) {
     watch_update(rt_container_of(list, struct conn_watch, list));
 }
 
@@ -89,7 +89,7 @@ void conn_watches_end(struct broker_conn *conn) {
 }
 
 // The client asks for the watcher again after this error.
-static void on_deadline(struct broker_deadline *deadline, rt_err err) {
+static void on_metadata_deadline(struct broker_deadline *deadline, rt_err err) {
     struct conn_watch *watch = rt_container_of(deadline, struct conn_watch, deadline);
     (void)err;  // the deadline has no limit
     broker_conn_error(watch->job.conn, watch->request, PROTO_PULSAR_ERR_METADATA_ERROR,
@@ -97,7 +97,7 @@ static void on_deadline(struct broker_deadline *deadline, rt_err err) {
     watch_free(watch);
 }
 
-static void on_selected(struct topic_job *job, bool is_complete) {
+static void on_topics_selected(struct topic_job *job, bool is_complete) {
     struct conn_watch *watch = rt_container_of(job, struct conn_watch, job);
     struct rt_arena arena = {0};
     if (!is_complete) {
@@ -115,8 +115,8 @@ static void on_selected(struct topic_job *job, bool is_complete) {
 }
 
 // A hash longer than HASH_SIZE is not kept, since it cannot match the broker's.
-static void watch_request(struct conn_watch *watch,
-                          const struct proto_pulsar_watch_topics *request) {
+static void watch_apply_request(struct conn_watch *watch,
+                                const struct proto_pulsar_watch_topics *request) {
     watch->request = request->request_id;
     watch->has_list = false;
     rt_buf_clear(&watch->hash);
@@ -127,20 +127,20 @@ static void watch_request(struct conn_watch *watch,
 static void watch_new(struct broker_conn *conn, const struct proto_pulsar_watch_topics *request,
                       struct rt_pattern *pattern) {
     size_t bytes = sizeof(struct conn_watch) + rt_pattern_size(pattern) + CHOICES_BYTES;
-    if (!conn_allowance_admits(conn, bytes, request->request_id,
-                               PROTO_PULSAR_ERR_NOT_ALLOWED_ERROR))
+    if (!conn_role_memory_admit(conn, bytes, request->request_id,
+                                PROTO_PULSAR_ERR_NOT_ALLOWED_ERROR))
         return rt_pattern_free(pattern);
     struct conn_watch *watch = RT_NEW(struct conn_watch);
     watch->id = request->watcher_id;
     watch->job =
-        (struct topic_job){.selection.pattern = pattern, .conn = conn, .done = on_selected};
+        (struct topic_job){.selection.pattern = pattern, .conn = conn, .done = on_topics_selected};
     watch->charged_bytes = bytes;
     broker_principal_charge(&conn->principal, bytes);
-    broker_deadline_start(&watch->deadline, conn->server->service, 0, on_deadline);
-    watch->list.changed = on_changed;
+    broker_deadline_start(&watch->deadline, conn->server->service, 0, on_metadata_deadline);
+    watch->list.changed = on_topic_list_changed;
     broker_list_watch_start(&watch->list, conn->server->service, request->namespace);
     HASH_ADD(hh, conn->watches, id, sizeof(watch->id), watch);
-    watch_request(watch, request);
+    watch_apply_request(watch, request);
 }
 
 rt_err on_watch_topics(struct broker_conn *conn, struct proto_pulsar_command *command) {
@@ -150,7 +150,7 @@ rt_err on_watch_topics(struct broker_conn *conn, struct proto_pulsar_command *co
     HASH_FIND(hh, conn->watches, &request->watcher_id, sizeof(request->watcher_id), watch);
     bool is_over = HASH_COUNT(conn->watches) >= WATCHES_MAX || conn->server->closed;
     if (watch && watch->has_list)
-        watch_request(watch, request);
+        watch_apply_request(watch, request);
     else if (watch || is_over)
         broker_conn_error(conn, request->request_id, PROTO_PULSAR_ERR_SERVICE_NOT_READY,
                           watch ? "Topic list watcher is already present on the connection"

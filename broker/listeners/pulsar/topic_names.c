@@ -27,6 +27,6 @@ static struct rt_bytes without_partition(struct rt_bytes full) {
     return full;
 }
 
-struct rt_bytes topic_pattern_subject(struct rt_bytes full) {
+struct rt_bytes topic_name_for_pattern_match(struct rt_bytes full) {
     return without_domain(without_partition(full));
 }

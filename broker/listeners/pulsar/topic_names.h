@@ -11,6 +11,6 @@ enum { TOPIC_PATTERN_MAX = 1000 };
 // Patterns are matched against names without their domain, and without the suffix of a partition.
 // RT_EINVAL: the pattern is invalid or too long.
 rt_err topic_pattern_open(struct rt_bytes text, struct rt_pattern **pattern);
-struct rt_bytes topic_pattern_subject(struct rt_bytes full);  // what a pattern has to match
+struct rt_bytes topic_name_for_pattern_match(struct rt_bytes full);  // what a pattern has to match
 
 #endif

@@ -48,7 +48,7 @@ static void topics_answer(struct topics_request *self) {
 }
 
 // If the pattern is too costly here, the client gets all names and applies it itself.
-static void on_selected(struct topic_job *job, bool is_complete) {
+static void on_topics_selected(struct topic_job *job, bool is_complete) {
     struct topics_request *self = rt_container_of(job, struct topics_request, job);
     if (is_complete) {
         topics_answer(self);
@@ -58,7 +58,7 @@ static void on_selected(struct topic_job *job, bool is_complete) {
     topic_job_start(job, self->query.snapshot);
 }
 
-static void on_listed(struct broker_list_query *query, rt_err err) {
+static void on_topics_listed(struct broker_list_query *query, rt_err err) {
     struct topics_request *self = rt_container_of(query, struct topics_request, query);
     if (!err) return topic_job_start(&self->job, query->snapshot);
     broker_conn_error(self->job.conn, self->request, PROTO_PULSAR_ERR_METADATA_ERROR, query->why);
@@ -79,16 +79,18 @@ rt_err on_topics(struct broker_conn *conn, struct proto_pulsar_command *command)
         RT_IGNORE(topic_pattern_open(request->topics_pattern, &pattern));
     size_t bytes = sizeof(struct topics_request) + request->topics_hash.size +
                    (pattern ? rt_pattern_size(pattern) : 0);
-    if (!conn_allowance_admits(conn, bytes, request->request_id,
-                               PROTO_PULSAR_ERR_TOO_MANY_REQUESTS)) {
+    if (!conn_role_memory_admit(conn, bytes, request->request_id,
+                                PROTO_PULSAR_ERR_TOO_MANY_REQUESTS)) {
         rt_pattern_free(pattern);
         return RT_OK;
     }
     struct topics_request *self = RT_NEW(struct topics_request);
-    self->job = (struct topic_job){.selection.pattern = pattern, .conn = conn, .done = on_selected};
+    self->job =
+        (struct topic_job){.selection.pattern = pattern, .conn = conn, .done = on_topics_selected};
     self->request = request->request_id;
     self->charged_bytes = bytes;
-    self->query = (struct broker_list_query){.kinds = kinds_of(request->mode), .done = on_listed};
+    self->query =
+        (struct broker_list_query){.kinds = kinds_of(request->mode), .done = on_topics_listed};
     rt_buf_append(&self->hash, request->topics_hash);
     broker_principal_charge(&conn->principal, bytes);
     broker_conn_request_add(conn, &self->pending, request_end);

@@ -37,14 +37,14 @@ void topic_selection_begin(struct topic_selection *selection,
                                                   rt_alloc_zero(snapshot->names.count / 8 + 1, 1)}};
 }
 
-static enum rt_pattern_result name_decide(struct topic_selection *self, struct rt_bytes name,
-                                          int64_t *work) {
+static enum rt_pattern_result topic_name_match_continue(struct topic_selection *self,
+                                                        struct rt_bytes name, int64_t *work) {
     if (!self->is_matching && names_seek(names_of(&self->before), &self->before_at, name))
         return is_chosen(&self->before, self->before_at) ? RT_PATTERN_MATCHES : RT_PATTERN_DIFFERS;
     if (!self->is_matching && self->hides && self->hides(self, name)) return RT_PATTERN_DIFFERS;
     if (!self->pattern) return RT_PATTERN_MATCHES;
     if (!self->is_matching) {
-        rt_pattern_begin(self->pattern, topic_pattern_subject(name));
+        rt_pattern_begin(self->pattern, topic_name_for_pattern_match(name));
         self->bytes += name.size;
     }
     int64_t had = *work;
@@ -58,7 +58,7 @@ bool topic_selection_continue(struct topic_selection *selection, int64_t *work) 
     const struct broker_topic_names names = names_of(&selection->now);
     for (; *work > 0 && selection->at < names.count; selection->at++) {
         struct rt_bytes name = names.items[selection->at];
-        enum rt_pattern_result result = name_decide(selection, name, work);
+        enum rt_pattern_result result = topic_name_match_continue(selection, name, work);
         if (result == RT_PATTERN_UNDECIDED) return false;
         *work -= NAME_WORK + (int64_t)(name.size / BYTES_PER_WORK);
         if (result != RT_PATTERN_MATCHES) continue;
@@ -75,9 +75,9 @@ bool topic_selection_is_costly(const struct topic_selection *selection) {
 
 // RESULTS
 
-static struct broker_topic_names chosen_without(const struct topic_choice *choice,
-                                                struct broker_topic_names others,
-                                                struct rt_arena *arena) {
+static struct broker_topic_names chosen_names_except(const struct topic_choice *choice,
+                                                     struct broker_topic_names others,
+                                                     struct rt_arena *arena) {
     const struct broker_topic_names names = names_of(choice);
     struct broker_topic_names left = {rt_arena_alloc(arena, names.count * sizeof(*left.items)), 0};
     for (size_t i = 0, other = 0; i < names.count; i++) {
@@ -89,17 +89,17 @@ static struct broker_topic_names chosen_without(const struct topic_choice *choic
 
 struct broker_topic_names topic_selection_names(const struct topic_selection *selection,
                                                 struct rt_arena *arena) {
-    return chosen_without(&selection->now, (struct broker_topic_names){0}, arena);
+    return chosen_names_except(&selection->now, (struct broker_topic_names){0}, arena);
 }
 
 struct broker_topic_names topic_selection_added(const struct topic_selection *selection,
                                                 struct rt_arena *arena) {
-    return chosen_without(&selection->now, names_of(&selection->before), arena);
+    return chosen_names_except(&selection->now, names_of(&selection->before), arena);
 }
 
 struct broker_topic_names topic_selection_gone(const struct topic_selection *selection,
                                                struct rt_arena *arena) {
-    return chosen_without(&selection->before, names_of(&selection->now), arena);
+    return chosen_names_except(&selection->before, names_of(&selection->now), arena);
 }
 
 struct rt_bytes topic_selection_hash(const struct topic_selection *selection,

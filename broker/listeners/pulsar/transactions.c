@@ -47,8 +47,8 @@ static void response_send(const struct txn_command *self, const struct broker_re
 }
 
 // Clients repeat a request only after TransactionCoordinatorNotFound.
-static void join_refuse(struct broker_conn *conn, enum proto_pulsar_type type, uint64_t request,
-                        const struct broker_refusal *refusal) {
+static void add_to_txn_refuse(struct broker_conn *conn, enum proto_pulsar_type type,
+                              uint64_t request, const struct broker_refusal *refusal) {
     struct broker_refusal sent = *refusal;
     if (sent.reason == BROKER_REASON_NO_METADATA) sent.reason = BROKER_REASON_NO_COORDINATOR;
     response_send(&(struct txn_command){.conn = conn, .type = type, .request = request}, &sent);
@@ -56,15 +56,15 @@ static void join_refuse(struct broker_conn *conn, enum proto_pulsar_type type, u
 
 void conn_txn_partition_refuse(struct broker_conn *conn, uint64_t request,
                                const struct broker_refusal *refusal) {
-    join_refuse(conn, PROTO_PULSAR_ADD_PARTITION_TO_TXN, request, refusal);
+    add_to_txn_refuse(conn, PROTO_PULSAR_ADD_PARTITION_TO_TXN, request, refusal);
 }
 
 void conn_txn_subscription_refuse(struct broker_conn *conn, uint64_t request,
                                   const struct broker_refusal *refusal) {
-    join_refuse(conn, PROTO_PULSAR_ADD_SUBSCRIPTION_TO_TXN, request, refusal);
+    add_to_txn_refuse(conn, PROTO_PULSAR_ADD_SUBSCRIPTION_TO_TXN, request, refusal);
 }
 
-static void on_released(struct service_request *request) {
+static void on_request_released(struct service_request *request) {
     struct broker_conn *conn = command_of(request)->conn;
     rt_free(command_of(request));
     broker_conn_drop(conn);
@@ -74,7 +74,7 @@ static struct txn_command *command_new(struct broker_conn *conn, enum proto_puls
                                        uint64_t request, const struct service_txn_request *txn) {
     struct txn_command *self = RT_NEW(struct txn_command);
     *self = (struct txn_command){*txn, conn, type, request};
-    self->txn.request.released = on_released;
+    self->txn.request.released = on_request_released;
     broker_conn_hold(conn);
     return self;
 }
@@ -100,7 +100,7 @@ static void on_coordinator_answer(struct service_request *request,
         rt_conn_finish(&conn->stream);
 }
 
-static bool is_wanted(const struct service_txn_request *txn) {
+static bool is_request_still_wanted(const struct service_txn_request *txn) {
     return command_of(&txn->request)->conn->state == CONN_READY;
 }
 
@@ -113,11 +113,11 @@ static rt_err ask_coordinator(struct broker_conn *conn, enum proto_pulsar_type t
     if (!service_has_transactions(conn->server->service)) {
         broker_conn_refuse(conn, request, &off);
     } else if (txn->topic_count + txn->subscription_count > CONN_TXN_JOIN_MAX) {
-        join_refuse(conn, type, request, &too_many);
+        add_to_txn_refuse(conn, type, request, &too_many);
     } else {
         struct txn_command *self = command_new(conn, type, request, txn);
         self->txn.request.answered = on_coordinator_answer;
-        self->txn.is_wanted = is_wanted;
+        self->txn.is_wanted = is_request_still_wanted;
         self->txn.connection = conn->serial;
         service_txn_submit(conn->server->service, &conn->principal, &self->txn);
     }
@@ -166,7 +166,8 @@ rt_err on_end_txn(struct broker_conn *conn, struct proto_pulsar_command *command
 
 // PARTICIPANTS
 
-static void on_ended(struct service_request *request, const struct broker_refusal *refusal) {
+static void on_participant_txn_ended(struct service_request *request,
+                                     const struct broker_refusal *refusal) {
     response_send(command_of(request), refusal);
 }
 
@@ -174,12 +175,13 @@ static rt_err end_on_participant(struct broker_conn *conn, enum proto_pulsar_typ
                                  uint64_t request, const struct service_txn_outcome *outcome) {
     static const struct broker_refusal invalid = {BROKER_REASON_NOT_READY,
                                                   "The topic cannot end the transaction now"};
-    const struct service_txn_request txn = {.request.answered = on_ended, .txn = outcome->txn};
+    const struct service_txn_request txn = {.request.answered = on_participant_txn_ended,
+                                            .txn = outcome->txn};
     struct txn_command *self = command_new(conn, type, request, &txn);
     if (!service_txn_deliver(conn->server->service, &conn->principal, outcome, &self->txn.request))
         return RT_OK;
     response_send(self, &invalid);
-    on_released(&self->txn.request);
+    on_request_released(&self->txn.request);
     return RT_EPROTO;
 }
 

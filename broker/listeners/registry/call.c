@@ -11,7 +11,7 @@ enum { CALL_MS_MAX = 30000, MESSAGE_SIZE = 2048 };
 
 // WORKERS
 
-static void on_work(struct broker_steps *steps) {
+static void job_run_on_worker(struct broker_steps *steps) {
     struct registry_call *call = rt_container_of(steps, struct registry_call, steps);
     call->job(call);
 }
@@ -24,7 +24,7 @@ static void on_work_done(struct broker_steps *steps, rt_err err) {
 
 static void work_submit(struct registry_call *call) {
     call->server->working = call;
-    broker_steps_work(&call->steps, on_work, on_work_done);
+    broker_steps_work(&call->steps, job_run_on_worker, on_work_done);
 }
 
 static void worker_release(struct registry_call *call) {
@@ -134,7 +134,7 @@ void registry_commit(struct registry_call *call, json_t *changes, json_t *answer
     json_decref(changes);
 }
 
-static void on_written(struct registry_wait *wait, rt_err err) {
+static void on_changes_written(struct registry_wait *wait, rt_err err) {
     struct registry_call *call = rt_container_of(wait, struct registry_call, wait);
     if (err)
         return registry_refuse(call, REGISTRY_STORE_FAILED,
@@ -146,7 +146,7 @@ static void on_written(struct registry_wait *wait, rt_err err) {
 
 // Refuses the call if any record is damaged: its content is unknown, so nothing can be decided or
 // reported as absent.
-static void on_ready(struct registry_wait *wait, rt_err err) {
+static void on_store_ready(struct registry_wait *wait, rt_err err) {
     struct registry_call *call = rt_container_of(wait, struct registry_call, wait);
     void *damaged = json_object_iter(call->model->damaged);
     state_clear(call);
@@ -164,13 +164,13 @@ static void on_ready(struct registry_wait *wait, rt_err err) {
         call->run(call);
 }
 
-static void on_deadline(struct broker_steps *steps, rt_err err) {
+static void on_call_deadline(struct broker_steps *steps, rt_err err) {
     registry_refuse(rt_container_of(steps, struct registry_call, steps), REGISTRY_TIMED_OUT,
                     "%s; a change may have been made",
                     err == RT_ETIMEDOUT ? "The operation has timed out" : broker_no_metadata);
 }
 
-static void on_paused(struct broker_steps *steps) {
+static void on_retry_pause_end(struct broker_steps *steps) {
     struct registry_call *call = rt_container_of(steps, struct registry_call, steps);
     registry_store_sync(call->store, &call->wait);
 }
@@ -178,7 +178,7 @@ static void on_paused(struct broker_steps *steps) {
 bool registry_retry(struct registry_call *call, uint64_t limit_ms) {
     if (!call->repeat_end_ns)
         call->repeat_end_ns = rt_loop_now(call->server->service->loop) + limit_ms * RT_NS_PER_MS;
-    return broker_steps_repeat(&call->steps, call->repeat_end_ns, on_paused);
+    return broker_steps_repeat(&call->steps, call->repeat_end_ns, on_retry_pause_end);
 }
 
 struct registry_call *registry_call_new(struct registry_server *server, const char *space) {
@@ -187,10 +187,10 @@ struct registry_call *registry_call_new(struct registry_server *server, const ch
     call->server = server;
     call->store = registry_store_hold(&server->stores, space);
     call->model = &call->store->model;
-    call->wait = (struct registry_wait){.ready = on_ready, .written = on_written};
+    call->wait = (struct registry_wait){.ready = on_store_ready, .written = on_changes_written};
     rt_list_push_back(&server->calls, &call->link);
     broker_steps_open(&call->steps, server->service, &call->arena, call_release);
-    broker_steps_set_deadline(&call->steps, CALL_MS_MAX, on_deadline);
+    broker_steps_set_deadline(&call->steps, CALL_MS_MAX, on_call_deadline);
     return call;
 }
 
@@ -222,7 +222,7 @@ void registry_call_start(struct registry_call *call, enum registry_need need, re
     else if (need == REGISTRY_SYNCED)
         registry_store_sync(call->store, &call->wait);
     else
-        registry_store_take_turn(call->store, &call->wait);
+        registry_store_await_write_turn(call->store, &call->wait);
 }
 
 void registry_calls_stop(struct registry_server *server, struct rt_task *idle) {

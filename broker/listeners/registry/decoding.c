@@ -53,7 +53,7 @@ static size_t token_size(const char *text) {
 
 // Jansson prints each real with 17 digits, as 0.10000000000000001. Returns the JSON text with the
 // fewest digits that stand for the same doubles.
-static json_t *reals_shorten(struct rt_buf *text) {
+static json_t *json_floats_shorten(struct rt_buf *text) {
     struct rt_buf out = {0};
     rt_buf_append(text, RT_BYTES("", 1));
     for (const char *at = (const char *)text->data; *at; at += token_size(at)) {
@@ -93,7 +93,7 @@ static const char *part_decode(struct registry_call *call, json_t *message,
     else if (json_dump_callback(value, text_append, &text, flags))
         fault = "Its text has more than 1 MiB.";
     else
-        json_object_set_new(message, part->decoded, reals_shorten(&text));
+        json_object_set_new(message, part->decoded, json_floats_shorten(&text));
     json_integer_set(call->answer, added + (json_int_t)text.size);
     json_decref(value);
     rt_buf_fini(&bytes);
@@ -101,7 +101,7 @@ static const char *part_decode(struct registry_call *call, json_t *message,
     return fault;
 }
 
-static void messages_decode(struct registry_call *call) {
+static void last_pending_id_decode(struct registry_call *call) {
     const size_t last = json_array_size(call->pending) - 1;
     const json_int_t id = json_integer_value(json_array_get(call->pending, last));
     json_t *message;
@@ -141,7 +141,8 @@ static void next_id_decode(struct registry_call *call) {
         call->sources = schema && registry_uses_of(call->model, id)
                             ? registry_sources_of(call->model, schema, NULL)
                             : NULL;
-        if (call->sources) return registry_work_submit(call, messages_decode, next_id_decode);
+        if (call->sources)
+            return registry_work_submit(call, last_pending_id_decode, next_id_decode);
         json_array_remove(call->pending, left - 1);
     }
     unknown_ids_mark(call->body);

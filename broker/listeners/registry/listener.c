@@ -62,7 +62,7 @@ static rt_err listener_listen(struct broker_listener *listener, struct broker_ad
     return registry_port_open(listener->state, address, why);
 }
 
-static void on_stopped(struct rt_task *task) {
+static void on_calls_stopped(struct rt_task *task) {
     struct registry_server *server = rt_container_of(task, struct registry_server, stopped);
     registry_stores_close(&server->stores);
     if (server->port.listener)
@@ -75,7 +75,7 @@ static void listener_close(struct broker_listener *listener, struct rt_task *clo
     struct registry_server *server = listener->state;
     server->closed = closed;
     broker_operator_door_close(&server->door);
-    rt_task_init(&server->stopped, on_stopped, "registry.stopped");
+    rt_task_init(&server->stopped, on_calls_stopped, "registry.stopped");
     registry_calls_stop(server, &server->stopped);
 }
 

@@ -69,7 +69,7 @@ static json_t *meaning_digests_build(const json_t *record, const struct registry
     return parts;
 }
 
-void registry_candidate_identify(struct registry_call *call) {
+void registry_candidate_set_guid_and_digest(struct registry_call *call) {
     json_t *candidate = registry_candidate_of(call);
     struct rt_buf text = {0};
     call->meaning = meaning_digests_build(candidate, &call->schema);
@@ -83,13 +83,14 @@ void registry_candidate_identify(struct registry_call *call) {
 // `pending` to the schema's meaning, followed by the meaning as Java's client reads it, if that
 // differs.
 
-static const json_t *learned_record(const struct registry_call *call) {
+static const json_t *stored_schema_being_described(const struct registry_call *call) {
     return json_array_get(json_array_get(call->answer, json_array_size(call->answer) - 1), 1);
 }
 
 // Returns a copy of the sources in `answer` whose last one has this text.
 static json_t *sources_with_text(const struct registry_call *call, const struct rt_buf *text) {
-    json_t *sources = json_copy(call->answer), *record = json_copy((json_t *)learned_record(call));
+    json_t *sources = json_copy(call->answer),
+           *record = json_copy((json_t *)stored_schema_being_described(call));
     const size_t last = json_array_size(sources) - 1;
     json_t *source = json_copy(json_array_get(sources, last));
     json_object_set_new(record, "schema", rt_json_text(rt_buf_bytes(text)));
@@ -98,8 +99,10 @@ static json_t *sources_with_text(const struct registry_call *call, const struct 
     return sources;
 }
 
-static void misreading_describe(struct registry_call *call, const struct registry_schema *stored) {
-    struct rt_bytes served = rt_bytes_of(rt_json_text_of(learned_record(call), "schema"));
+static void misread_escapes_meaning_add(struct registry_call *call,
+                                        const struct registry_schema *stored) {
+    struct rt_bytes served =
+        rt_bytes_of(rt_json_text_of(stored_schema_being_described(call), "schema"));
     struct rt_buf rendered = {0}, text = {0};
     if (registry_protobuf_is_serialized(served)) {
         registry_protobuf_render(stored, false, &rendered);
@@ -110,8 +113,9 @@ static void misreading_describe(struct registry_call *call, const struct registr
         struct registry_schema misread;
         json_t *sources = sources_with_text(call, &text);
         if (!registry_sources_load(sources, &misread, &call->why))
-            json_array_append_new(call->pending,
-                                  meaning_digests_build(learned_record(call), &misread));
+            json_array_append_new(
+                call->pending,
+                meaning_digests_build(stored_schema_being_described(call), &misread));
         registry_schema_fini(&misread);
         json_decref(sources);
     }
@@ -121,39 +125,40 @@ static void misreading_describe(struct registry_call *call, const struct registr
 
 // A stored schema that this release cannot parse matches nothing: it cannot be a spelling of a
 // valid candidate.
-static void stored_describe(struct registry_call *call) {
+static void stored_schema_meanings_build(struct registry_call *call) {
     struct registry_schema stored;
     const rt_err err = registry_sources_load(call->answer, &stored, &call->why);
     call->pending = json_array();
     if (!err)
-        json_array_append_new(call->pending, meaning_digests_build(learned_record(call), &stored));
-    if (!err && stored.format == &registry_protobuf) misreading_describe(call, &stored);
+        json_array_append_new(call->pending,
+                              meaning_digests_build(stored_schema_being_described(call), &stored));
+    if (!err && stored.format == &registry_protobuf) misread_escapes_meaning_add(call, &stored);
     registry_schema_fini(&stored);
 }
 
-static void meaning_cache(struct registry_call *call) {
-    const json_t *record = learned_record(call);
+static void schema_meanings_cache(struct registry_call *call) {
+    const json_t *record = stored_schema_being_described(call);
     json_object_set_new(call->model->meanings, rt_json_text_of(record, "guid"), call->pending);
     json_decref(call->answer);
     call->answer = call->pending = NULL;
 }
 
-static const json_t *meaning_of(const struct registry_call *call, const json_t *version) {
+static const json_t *cached_meanings_of(const struct registry_call *call, const json_t *version) {
     return json_object_get(call->model->meanings, rt_json_text_of(version, "guid"));
 }
 
 // Returns true if the meanings of all relevant versions are known. Otherwise it has ended the step.
-static bool meanings_compute(struct registry_call *call, bool counts_deleted,
-                             registry_step *again) {
+static bool version_meanings_ensure(struct registry_call *call, bool counts_deleted,
+                                    registry_step *again) {
     json_t *version;
     size_t i;
     json_array_foreach(json_object_get(call->model->subjects, call->subject), i, version) {
-        if ((registry_is_deleted(version) && !counts_deleted) || meaning_of(call, version))
+        if ((registry_is_deleted(version) && !counts_deleted) || cached_meanings_of(call, version))
             continue;
         json_t *sources = registry_sources_get(call, version);
         if (!sources) return false;
         call->answer = sources;
-        registry_work_submit(call, stored_describe, again);
+        registry_work_submit(call, stored_schema_meanings_build, again);
         return false;
     }
     return true;
@@ -164,7 +169,7 @@ static bool meanings_compute(struct registry_call *call, bool counts_deleted,
 // As in Confluent's registry, a schema without references matches an equal one that has them.
 enum match { SAME_GUID, SAME_MEANING, LACKS_REFERENCES, LACKS_OPTIONS, LACKS_INDEXES, MISREAD };
 
-static enum match match_without(size_t part) {
+static enum match match_level_lacking_part(size_t part) {
     if (part == PART_REFERENCES) return LACKS_REFERENCES;
     return part == PART_DETAILS + REGISTRY_DETAIL_INDEXES ? LACKS_INDEXES : LACKS_OPTIONS;
 }
@@ -184,11 +189,11 @@ static bool version_matches(const struct registry_call *call, const json_t *vers
     if (match == SAME_GUID)
         return registry_has_text(version, "guid",
                                  rt_json_text_of(registry_candidate_of(call), "guid"));
-    const json_t *stored = json_array_get(meaning_of(call, version), match == MISREAD);
+    const json_t *stored = json_array_get(cached_meanings_of(call, version), match == MISREAD);
     json_t *part;
     size_t i;
     json_array_foreach(call->meaning, i, part) {
-        const bool may_lack = match >= match_without(i);
+        const bool may_lack = match >= match_level_lacking_part(i);
         if (!json_equal(part, json_array_get(stored, i)) && (json_string_length(part) || !may_lack))
             return false;
     }
@@ -208,8 +213,8 @@ static const json_t *version_find(const struct registry_call *call, bool counts_
     return found;
 }
 
-static const json_t *core_of(const struct registry_call *call, const json_t *version) {
-    return json_array_get(json_array_get(meaning_of(call, version), 0), PART_CORE);
+static const json_t *core_digest_of(const struct registry_call *call, const json_t *version) {
+    return json_array_get(json_array_get(cached_meanings_of(call, version), 0), PART_CORE);
 }
 
 // Whether the candidate also equals the Java client's printed form of a version that differs from
@@ -221,7 +226,7 @@ static bool is_ambiguous(const struct registry_call *call, bool counts_deleted,
     json_array_foreach(json_object_get(call->model->subjects, call->subject), i, version) {
         if ((!registry_is_deleted(version) || counts_deleted) &&
             version_matches(call, version, MISREAD) &&
-            !json_equal(core_of(call, version), core_of(call, found)))
+            !json_equal(core_digest_of(call, version), core_digest_of(call, found)))
             return true;
     }
     return false;
@@ -229,10 +234,10 @@ static bool is_ambiguous(const struct registry_call *call, bool counts_deleted,
 
 bool registry_version_match(struct registry_call *call, struct registry_search search,
                             registry_step *again, const json_t **version) {
-    if (call->answer) meaning_cache(call);
+    if (call->answer) schema_meanings_cache(call);
     *version = version_find(call, search.counts_deleted, SAME_GUID);
     if (*version && !call->is_repaired) return true;
-    if (!meanings_compute(call, search.counts_deleted, again)) return false;
+    if (!version_meanings_ensure(call, search.counts_deleted, again)) return false;
     const enum match last = loosest_match(call, search);
     enum match match = SAME_GUID;
     while (!*version && match < last) *version = version_find(call, search.counts_deleted, ++match);

@@ -16,7 +16,7 @@ static inline json_t *registry_candidate_of(const struct registry_call *call) {
 
 // Called on a worker that has loaded the candidate. Sets its "guid" and "digest", and the call's
 // meaning.
-void registry_candidate_identify(struct registry_call *call);
+void registry_candidate_set_guid_and_digest(struct registry_call *call);
 
 struct registry_search {
     bool counts_deleted;

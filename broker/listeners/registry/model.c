@@ -54,19 +54,19 @@ static bool has_number(const json_t *record, const char *member) {
     return registry_int(record, member) > 0 && registry_int(record, member) <= INT32_MAX;
 }
 
-static bool names_schema(const json_t *record) {
+static bool has_schema_id_and_guid(const json_t *record) {
     return has_number(record, "id") &&
            strlen(rt_json_text_of(record, "guid")) == REGISTRY_GUID_SIZE;
 }
 
 static bool is_valid_schema(const json_t *record) {
     const json_t *references = json_object_get(record, "references");
-    bool is_valid = names_schema(record) && json_is_array(references) &&
+    bool is_valid = has_schema_id_and_guid(record) && json_is_array(references) &&
                     registry_format_named(rt_json_text_of(record, "type")) &&
                     *rt_json_text_of(record, "schema");
     for (size_t i = 0; is_valid && i < json_array_size(references); i++) {
         const json_t *reference = json_array_get(references, i);
-        is_valid = names_schema(reference) && has_number(reference, "version");
+        is_valid = has_schema_id_and_guid(reference) && has_number(reference, "version");
     }
     return is_valid;
 }
@@ -83,7 +83,8 @@ struct registry_key registry_key_of(const json_t *record) {
     if ((strcmp(kind, "config") == 0 && (!*level || registry_level_is_valid(level))) ||
         (strcmp(kind, "mode") == 0 && registry_mode_is_valid(rt_json_text_of(record, "mode"))))
         return subject_key(kind, subject);
-    if (strcmp(kind, "version") != 0 || !names_schema(record) || !has_number(record, "version"))
+    if (strcmp(kind, "version") != 0 || !has_schema_id_and_guid(record) ||
+        !has_number(record, "version"))
         return key;
     key = subject_key(kind, subject);
     const size_t size = strlen(key.text);
@@ -121,7 +122,7 @@ static json_t *member_ensure(json_t *object, const char *name, json_t *(*make)(v
     return json_object_get(object, name);
 }
 
-static json_int_t order_of(const json_t *version) {
+static json_int_t version_sort_key(const json_t *version) {
     return (registry_int(version, "version") << 31) + INT32_MAX - registry_int(version, "id");
 }
 
@@ -130,7 +131,7 @@ static size_t version_index_find(const json_t *versions, const json_t *version) 
     size_t low = 0, high = json_array_size(versions);
     while (low < high) {
         const size_t middle = low + (high - low) / 2;
-        if (order_of(json_array_get(versions, middle)) < order_of(version))
+        if (version_sort_key(json_array_get(versions, middle)) < version_sort_key(version))
             low = middle + 1;
         else
             high = middle;
@@ -139,22 +140,23 @@ static size_t version_index_find(const json_t *versions, const json_t *version) 
 }
 
 // Of several schemas with one key, the lowest id counts.
-static void schema_index(json_t *index, const char *key, json_t *record, bool adds) {
+static void schema_index_update(json_t *index, const char *key, json_t *record, bool adds) {
     const json_t *known = json_object_get(index, key);
     if (adds && *key && (!known || registry_int(record, "id") < registry_int(known, "id")))
         json_object_set(index, key, record);
     if (!adds && known == record) json_object_del(index, key);
 }
 
-static void record_index(struct registry_model *model, const char *key, json_t *record, bool adds) {
+static void record_indexes_update(struct registry_model *model, const char *key, json_t *record,
+                                  bool adds) {
     const char *subject = rt_json_text_of(record, "subject");
     const char *guid = rt_json_text_of(record, "guid");
     const json_int_t id = registry_int(record, "id");
     if (registry_has_text(record, "kind", "schema")) {
         if (adds && id > model->last_id) model->last_id = id;
         if (!adds) json_object_del(model->meanings, guid);
-        schema_index(model->guids, guid, record, adds);
-        schema_index(model->digests, rt_json_text_of(record, "digest"), record, adds);
+        schema_index_update(model->guids, guid, record, adds);
+        schema_index_update(model->digests, rt_json_text_of(record, "digest"), record, adds);
     }
     if (!registry_has_text(record, "kind", "version")) return;
     const struct registry_key of_schema = schema_key(id);
@@ -174,7 +176,7 @@ static void record_index(struct registry_model *model, const char *key, json_t *
 void registry_model_update(struct registry_model *model, const char *key, struct rt_bytes text,
                            bool exists) {
     json_t *record = json_object_get(model->records, key);
-    if (record) record_index(model, key, record, false);
+    if (record) record_indexes_update(model, key, record, false);
     model->bytes -= (size_t)registry_int(model->sizes, key);
     json_object_del(model->records, key);
     json_object_del(model->sizes, key);
@@ -189,7 +191,7 @@ void registry_model_update(struct registry_model *model, const char *key, struct
     model->bytes += size;
     json_object_set_new(model->sizes, key, json_integer((json_int_t)size));
     json_object_set_new(model->records, key, record);
-    record_index(model, key, record, true);
+    record_indexes_update(model, key, record, true);
 }
 
 // REQUESTS

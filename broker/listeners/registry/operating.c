@@ -20,7 +20,7 @@ struct asking {
     const struct operation *operation;
 };
 
-static void on_permission(struct broker_permission *permission, rt_err err) {
+static void on_permission_checked(struct broker_permission *permission, rt_err err) {
     struct asking *freed = rt_container_of(permission, struct asking, permission);
     const struct asking asking = *freed;
     struct broker_operator_call *passed = asking.passed;
@@ -58,7 +58,7 @@ static void permission_check_start(struct registry_server *server,
     struct asking *asking = passed->state = RT_NEW(struct asking);
     *asking = (struct asking){.server = server, .passed = passed, .operation = operation};
     passed->abandon = permission_check_abandon;
-    broker_permission_check(&asking->permission, passed->principal, &access, on_permission);
+    broker_permission_check(&asking->permission, passed->principal, &access, on_permission_checked);
 }
 
 void registry_operating_dispatch(struct broker_operator_door *door,

@@ -57,14 +57,14 @@ static void request_refuse(struct request *request, int code, const char *messag
     json_decref(error);
 }
 
-static void on_refused(struct broker_http_request *base, int status, const char *why) {
+static void on_http_request_refused(struct broker_http_request *base, int status, const char *why) {
     request_refuse(rt_container_of(base, struct request, base),
                    status == 403 ? REGISTRY_FORBIDDEN : status, why);
 }
 
 // PERMISSIONS
 
-static void on_permission(struct broker_permission *permission, rt_err err) {
+static void on_permission_checked(struct broker_permission *permission, rt_err err) {
     struct request *request = rt_container_of(permission, struct request, permission);
     const struct rt_bytes text = rt_http_body(request->base.http);
     const bool has_body = request->route->method[0] == 'P';
@@ -121,7 +121,8 @@ static void permission_check(struct request *request) {
         access.topic = &topic;
     else
         access.accepts_any_topic = access.action != BROKER_MANAGE;
-    broker_permission_check(&request->permission, &request->principal, &access, on_permission);
+    broker_permission_check(&request->permission, &request->principal, &access,
+                            on_permission_checked);
 }
 
 static void on_login(struct broker_http_request *base, const struct broker_identity *identity) {
@@ -154,7 +155,7 @@ static const char *path_read(struct request *request) {
 }
 
 // Returns why the subject in the path is refused, or NULL.
-static const char *subject_read(struct request *request, const char *given) {
+static const char *subject_read_topic(struct request *request, const char *given) {
     struct rt_bytes name = rt_bytes_of(given);
     rt_bytes_strip(&name, ":.:");
     request->subject = (const char *)name.data;
@@ -183,7 +184,7 @@ static void request_begin(struct broker_http_request *base) {
     const char *item = rt_http_route_param(base->route, path, "item", base->arena);
     request->route = &registry_routes[base->route_index];
     request->item = item ? item : "";
-    const char *refusal = subject ? subject_read(request, subject) : NULL;
+    const char *refusal = subject ? subject_read_topic(request, subject) : NULL;
     if (refusal) return request_refuse(request, REGISTRY_INVALID_SUBJECT, refusal);
     broker_http_log_in(base);
 }
@@ -216,7 +217,7 @@ rt_err registry_port_open(struct registry_server *server, struct broker_address 
         .route_at = route_at,
         .begin = request_begin,
         .logged_in = on_login,
-        .refuse = on_refused};
+        .refuse = on_http_request_refused};
     const rt_err err = broker_http_port_open(&server->port, why);
     if (err) return err;
     address->url = url_print(server, false);

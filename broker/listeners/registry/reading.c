@@ -62,7 +62,7 @@ static void format_convert(struct registry_call *call) {
     rt_buf_fini(&text);
 }
 
-static void on_converted(struct registry_call *call) {
+static void on_schema_format_converted(struct registry_call *call) {
     if (call->err)
         return registry_refuse(call, REGISTRY_STORE_FAILED, "The schema cannot be read: %s",
                                call->why.text);
@@ -87,8 +87,8 @@ static void schema_answer(struct registry_call *call, const json_t *user, const 
     call->answer = schema_json(schema, version);
     if (registry_has_text(schema, "type", registry_protobuf.name) &&
         has_descriptor(schema) != wants_descriptor)
-        return registry_work_submit(call, format_convert, on_converted);
-    on_converted(call);
+        return registry_work_submit(call, format_convert, on_schema_format_converted);
+    on_schema_format_converted(call);
 }
 
 void registry_version_answer(struct registry_call *call, const json_t *version) {
@@ -97,15 +97,15 @@ void registry_version_answer(struct registry_call *call, const json_t *version) 
 
 // Finds a schema that some version uses. An unused one is kept only so that its id is not used
 // again.
-static json_t *used_schema_find(struct registry_call *call) {
+static json_t *used_schema_find_by_id(struct registry_call *call) {
     int64_t id = 0;
     if (!proto_decimal_read(rt_bytes_of(call->item), &id) || !registry_uses_of(call->model, id))
         return NULL;
     return registry_schema_by_id(call->model, id);
 }
 
-static json_t *used_schema_get(struct registry_call *call) {
-    json_t *schema = used_schema_find(call);
+static json_t *used_schema_find_or_refuse(struct registry_call *call) {
+    json_t *schema = used_schema_find_by_id(call);
     if (!schema) registry_refuse(call, REGISTRY_NO_SCHEMA, "Schema %.100s not found", call->item);
     return schema;
 }
@@ -114,17 +114,17 @@ static json_t *used_schema_get(struct registry_call *call) {
 // schema, and consumers give up at a 404.
 static void by_id_answer(struct registry_call *call) {
     int64_t id = 0;
-    if (!used_schema_find(call) && proto_decimal_read(rt_bytes_of(call->item), &id) &&
+    if (!used_schema_find_by_id(call) && proto_decimal_read(rt_bytes_of(call->item), &id) &&
         id >= REGISTRY_DRAWN_IDS_FIRST && id < REGISTRY_DRAWN_IDS_END &&
         registry_retry(call, ARRIVAL_MS))
         return;
-    const json_t *schema = used_schema_get(call);
+    const json_t *schema = used_schema_find_or_refuse(call);
     if (schema) schema_answer(call, schema, NULL);
 }
 
 // An id never changes its schema, so consumers get a known one also without the metadata service.
 void registry_get_by_id(struct registry_call *call) {
-    const bool is_known = call->store->is_loaded && used_schema_find(call);
+    const bool is_known = call->store->is_loaded && used_schema_find_by_id(call);
     registry_call_start(call, is_known ? REGISTRY_AT_ONCE : REGISTRY_SYNCED, by_id_answer);
 }
 
@@ -142,7 +142,7 @@ void registry_get_version(struct registry_call *call) {
 
 // LISTS
 
-static size_t count_read(struct registry_call *call, const char *name, size_t standard) {
+static size_t query_count_read(struct registry_call *call, const char *name, size_t standard) {
     const char *text = registry_query(call, name);
     int64_t count = -1;
     if (!text || !proto_decimal_read(rt_bytes_of(text), &count) || count < 0) return standard;
@@ -152,8 +152,9 @@ static size_t count_read(struct registry_call *call, const char *name, size_t st
 // Takes the list, and returns the part that `offset` and `limit` ask for.
 static json_t *page_of(struct registry_call *call, json_t *list, size_t standard_limit) {
     json_t *page = json_array();
-    size_t left = count_read(call, "limit", standard_limit);
-    for (size_t i = count_read(call, "offset", 0); left && i < json_array_size(list); i++, left--)
+    size_t left = query_count_read(call, "limit", standard_limit);
+    for (size_t i = query_count_read(call, "offset", 0); left && i < json_array_size(list);
+         i++, left--)
         json_array_append(page, json_array_get(list, i));
     json_decref(list);
     return page;
@@ -211,9 +212,9 @@ void registry_get_versions(struct registry_call *call) {
     registry_answer(call, page_of(call, list, SIZE_MAX));
 }
 
-static void uses_answer(struct registry_call *call, bool has_versions) {
+static void schema_subjects_answer(struct registry_call *call, bool has_versions) {
     const bool with_deleted = registry_has_flag(call, "deleted");
-    const json_t *schema = used_schema_get(call);
+    const json_t *schema = used_schema_find_or_refuse(call);
     const char *key;
     json_t *version;
     if (!schema) return;
@@ -233,11 +234,11 @@ static void uses_answer(struct registry_call *call, bool has_versions) {
 }
 
 void registry_get_id_subjects(struct registry_call *call) {
-    uses_answer(call, false);
+    schema_subjects_answer(call, false);
 }
 
 void registry_get_id_versions(struct registry_call *call) {
-    uses_answer(call, true);
+    schema_subjects_answer(call, true);
 }
 
 // Protobuf schemas are listed in the form in which they were registered.

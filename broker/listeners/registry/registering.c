@@ -75,7 +75,7 @@ static void candidate_parse(struct registry_call *call) {
     registry_text_compact(call->schema.format, rt_bytes_of(rt_json_text_of(candidate, "schema")),
                           &text);
     json_object_set_new(candidate, "schema", rt_json_text(rt_buf_bytes(&text)));
-    registry_candidate_identify(call);
+    registry_candidate_set_guid_and_digest(call);
     rt_buf_fini(&text);
 }
 
@@ -104,13 +104,14 @@ static void on_parsed_for_lookup(struct registry_call *call) {
 
 // Repairs a Protobuf text from Java's client if it does not parse. Registrations skip this, because
 // the client may have altered the defaults too.
-static void java_candidate_parse(struct registry_call *call) {
+static void candidate_parse_with_repair(struct registry_call *call) {
     json_t *candidate = registry_candidate_of(call);
     struct rt_buf text = {0};
     candidate_parse(call);
     if (!call->err || !registry_has_text(candidate, "type", registry_protobuf.name)) return;
     registry_schema_fini(&call->schema);
-    registry_protobuf_defaults_quote(rt_bytes_of(rt_json_text_of(candidate, "schema")), &text);
+    registry_protobuf_quote_bytes_defaults(rt_bytes_of(rt_json_text_of(candidate, "schema")),
+                                           &text);
     json_object_set_new(candidate, "schema", rt_json_text(rt_buf_bytes(&text)));
     rt_buf_fini(&text);
     call->is_repaired = true;
@@ -121,7 +122,7 @@ void registry_look_up(struct registry_call *call) {
     if (!registry_subject_exists(call, registry_has_flag(call, "deleted"))) return;
     call->err = candidate_read(call, &call->why);
     if (!candidate_is_valid(call)) return;
-    registry_work_submit(call, call->is_of_java ? java_candidate_parse : candidate_parse,
+    registry_work_submit(call, call->is_of_java ? candidate_parse_with_repair : candidate_parse,
                          on_parsed_for_lookup);
 }
 
@@ -129,16 +130,16 @@ void registry_look_up(struct registry_call *call) {
 // with one version, whose sources are in `answer`. So a deadline can end a long series, and other
 // calls can run in between.
 
-static json_t *pending_last(const struct registry_call *call) {
+static json_t *version_being_compared(const struct registry_call *call) {
     return json_array_get(call->pending, json_array_size(call->pending) - 1);
 }
 
-static void earlier_compare(struct registry_call *call) {
+static void earlier_version_compare(struct registry_call *call) {
     if (!call->schema.format)
         call->err = registry_sources_load(call->sources, &call->schema, &call->why);
     if (call->err) return;
     const struct registry_format *format = call->schema.format;
-    const int number = (int)registry_int(pending_last(call), "version");
+    const int number = (int)registry_int(version_being_compared(call), "version");
     struct registry_schema earlier;
     rt_err err = registry_sources_load(call->answer, &earlier, &call->why);
     if (err) {
@@ -185,15 +186,15 @@ static bool comparisons_continue(struct registry_call *call, registry_step *agai
     json_decref(call->answer);
     call->answer = NULL;
     if (call->err || !json_array_size(call->pending)) return true;
-    json_t *sources = registry_sources_get(call, pending_last(call));
+    json_t *sources = registry_sources_get(call, version_being_compared(call));
     if (!sources) return false;
     call->answer = sources;
-    registry_work_submit(call, earlier_compare, again);
+    registry_work_submit(call, earlier_version_compare, again);
     return false;
 }
 
-static void test_continue(struct registry_call *call) {
-    if (!comparisons_continue(call, test_continue)) return;
+static void compatibility_test_continue(struct registry_call *call) {
+    if (!comparisons_continue(call, compatibility_test_continue)) return;
     json_t *answer = json_pack("{s:b}", "is_compatible", !call->err);
     if (registry_has_flag(call, "verbose"))
         json_object_set_new(answer, "messages",
@@ -210,7 +211,7 @@ static void on_parsed_for_test(struct registry_call *call) {
     if (!only && number != -1)
         return registry_refuse(call, REGISTRY_NO_VERSION, "Version %s not found.", call->item);
     comparisons_plan(call, only);
-    test_continue(call);
+    compatibility_test_continue(call);
 }
 
 void registry_test_candidate(struct registry_call *call) {
@@ -247,7 +248,7 @@ static void version_store(struct registry_call *call, json_int_t id, json_int_t 
     registry_commit(call, changes, registration_json(version));
 }
 
-static void import_decide(struct registry_call *call, json_int_t id, json_int_t number) {
+static void import_mode_register(struct registry_call *call, json_int_t id, json_int_t number) {
     const json_t *owner = registry_schema_by_id(call->model, id);
     const json_t *taken = registry_version_find(call->model, call->subject, number, true);
     if (owner && !json_equal(json_object_get(owner, "guid"),
@@ -320,7 +321,7 @@ static void on_parsed_for_registration(struct registry_call *call) {
     if (imports != (id != 0))
         return registry_refuse(call, REGISTRY_NOT_PERMITTED, "Subject %s is not in %s mode",
                                call->subject, imports ? "read-write" : "import");
-    if (imports) return import_decide(call, id, number);
+    if (imports) return import_mode_register(call, id, number);
     if (number && number != next_number(call))
         return registry_refuse(call, REGISTRY_INVALID_SCHEMA,
                                "Version is not one more than previous version");

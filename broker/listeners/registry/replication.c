@@ -14,10 +14,10 @@ struct replica {
 static void operation_end(struct replica *self, rt_err err, const char *why) {
     registry_store_leave(&self->wait);
     self->operation = NULL;
-    broker_definition_done(self->worker, err, why);
+    broker_definition_operation_done(self->worker, err, why);
 }
 
-static void on_ready(struct registry_wait *wait, rt_err err) {
+static void on_store_ready(struct registry_wait *wait, rt_err err) {
     struct replica *self = rt_container_of(wait, struct replica, wait);
     if (err)
         operation_end(self, RT_EAGAIN, NULL);
@@ -27,7 +27,7 @@ static void on_ready(struct registry_wait *wait, rt_err err) {
         self->operation(self);
 }
 
-static void on_written(struct registry_wait *wait, rt_err err) {
+static void on_changes_written(struct registry_wait *wait, rt_err err) {
     operation_end(rt_container_of(wait, struct replica, wait), err, err ? rt_err_text(err) : NULL);
 }
 
@@ -61,7 +61,7 @@ static void worker_read(struct broker_definition_worker *worker) {
 // APPLYING
 
 // Fails with RT_EEXIST if the id has another schema here, and with RT_ENOTFOUND if it has none yet.
-static rt_err named_schema_check(const struct registry_model *model, const json_t *user) {
+static rt_err referenced_schema_check(const struct registry_model *model, const json_t *user) {
     if (registry_schema_of(model, user)) return RT_OK;
     return registry_schema_by_id(model, registry_int(user, "id")) ? RT_EEXIST : RT_ENOTFOUND;
 }
@@ -77,9 +77,9 @@ static void key_apply(struct replica *self) {
     if (value && strcmp(registry_key_of(value).text, key) != 0)
         return operation_end(self, RT_EINVAL, "it is no record of this release's schema registry");
     if (value && (keeps_local || registry_has_text(value, "kind", "version")))
-        err = named_schema_check(model, value);
+        err = referenced_schema_check(model, value);
     for (size_t i = 0; !err && i < json_array_size(references); i++)
-        err = named_schema_check(model, json_array_get(references, i));
+        err = referenced_schema_check(model, json_array_get(references, i));
     if (err)
         return operation_end(self, err, "the clusters have different schemas with the same id");
     if (keeps_local || (value ? json_equal(value, local) : !local))
@@ -90,21 +90,21 @@ static void key_apply(struct replica *self) {
 static void worker_apply(struct broker_definition_worker *worker) {
     struct replica *self = worker->state;
     self->operation = key_apply;
-    registry_store_take_turn(self->store, &self->wait);
+    registry_store_await_write_turn(self->store, &self->wait);
 }
 
 // THE WORKER
 
-static void on_changed(void *observer, const char *key) {
+static void on_record_changed(void *observer, const char *key) {
     broker_definition_changed(observer, key);
 }
 
 static void worker_open(struct broker_definition_worker *worker) {
     struct replica *self = worker->state = RT_NEW(struct replica);
     self->worker = worker;
-    self->wait = (struct registry_wait){.ready = on_ready, .written = on_written};
+    self->wait = (struct registry_wait){.ready = on_store_ready, .written = on_changes_written};
     self->store = registry_store_hold(worker->context, worker->space);
-    self->store->changed = on_changed;
+    self->store->changed = on_record_changed;
     self->store->observer = worker;
 }
 
@@ -117,13 +117,14 @@ static void worker_close(struct broker_definition_worker *worker) {
 }
 
 // Records in topics cannot be read without their schema.
-static bool has_messages(const char *key) {
+static bool is_needed_to_read_messages(const char *key) {
     (void)key;
     return true;
 }
 
 const struct broker_definition_kind registry_definitions = {.name = "schemas",
-                                                            .has_messages = has_messages,
+                                                            .has_messages =
+                                                                is_needed_to_read_messages,
                                                             .open = worker_open,
                                                             .close = worker_close,
                                                             .list = worker_list,

@@ -12,12 +12,12 @@ enum { FUTILE_WRITES_MAX = 5 };
 
 // Records arrive in any order. But a sync that starts after a version of the head was seen brings
 // every record written up to that version.
-static void turn_sync(struct registry_store *self) {
+static void write_turn_sync(struct registry_store *self) {
     self->base_version = self->head_version;
     self->turn_ticket = broker_folder_sync(self->folder);
 }
 
-static void next_turn_begin(struct registry_store *self) {
+static void next_write_turn_begin(struct registry_store *self) {
     if (self->turn || self->is_writing || rt_list_is_empty(&self->turns)) return;
     self->turn = rt_container_of(rt_list_pop_front(&self->turns), struct registry_wait, link);
     self->token = 0;
@@ -25,20 +25,20 @@ static void next_turn_begin(struct registry_store *self) {
     broker_place_query_start(&self->query, self->all->service, self->space);
 }
 
-static void on_placed(struct broker_place_query *query, rt_err err) {
+static void on_cluster_place_known(struct broker_place_query *query, rt_err err) {
     struct registry_store *self = rt_container_of(query, struct registry_store, query);
     if (err) return self->turn->ready(self->turn, err);
     self->place = query->place;
-    turn_sync(self);
+    write_turn_sync(self);
 }
 
-static void turn_begin(struct registry_store *self) {
+static void write_turn_continue(struct registry_store *self) {
     self->turn_ticket = 0;
     if (self->has_imported) self->place.is_alone = false;
     if (self->token && self->token == self->head_token)
         self->turn->written(self->turn, RT_OK);
     else if (self->head_version != self->base_version)
-        turn_sync(self);
+        write_turn_sync(self);
     else if (self->token && self->head_version == self->tried_version &&
              ++self->futile_writes == FUTILE_WRITES_MAX)
         self->turn->written(self->turn, RT_EFAILED);
@@ -52,10 +52,10 @@ void registry_store_sync(struct registry_store *store, struct registry_wait *wai
     rt_list_push_back(&store->syncs, &wait->link);
 }
 
-void registry_store_take_turn(struct registry_store *store, struct registry_wait *wait) {
+void registry_store_await_write_turn(struct registry_store *store, struct registry_wait *wait) {
     wait->store = store;
     rt_list_push_back(&store->turns, &wait->link);
-    next_turn_begin(store);
+    next_write_turn_begin(store);
 }
 
 void registry_store_leave(struct registry_wait *wait) {
@@ -67,19 +67,19 @@ void registry_store_leave(struct registry_wait *wait) {
     self->turn = NULL;
     self->turn_ticket = 0;
     broker_place_query_abandon(&self->query);
-    next_turn_begin(self);
+    next_write_turn_begin(self);
 }
 
 // WRITING
 
-static void on_written(struct broker_folder_write *write, rt_err err) {
+static void on_changes_written(struct broker_folder_write *write, rt_err err) {
     struct registry_store *self = rt_container_of(write, struct registry_store, write);
     self->is_writing = false;
     rt_arena_fini(&self->arena);
     if (!self->turn)
-        next_turn_begin(self);
+        next_write_turn_begin(self);
     else if (err == RT_EAGAIN)
-        turn_sync(self);
+        write_turn_sync(self);
     else
         self->turn->written(self->turn, err);
 }
@@ -122,17 +122,18 @@ void registry_store_write(struct registry_wait *wait, json_t *changes) {
     edits[count++] = edit_of(self, HEAD_KEY, head, self->base_version >= 0, self->base_version);
     json_decref(head);
     self->tried_version = self->base_version;
-    self->write = (struct broker_folder_write){edits, count, on_written};
+    self->write = (struct broker_folder_write){edits, count, on_changes_written};
     self->is_writing = broker_folder_write_start(self->folder, &self->write);
     if (self->is_writing) return;
     rt_arena_fini(&self->arena);
-    turn_sync(self);
+    write_turn_sync(self);
 }
 
 // FOLLOWING
 
 // A head that cannot be read counts as imported, since it may have recorded an import.
-static void head_read(struct registry_store *self, const struct broker_folder_record *record) {
+static void head_record_read(struct registry_store *self,
+                             const struct broker_folder_record *record) {
     json_t *head = NULL;
     self->head_version = record->exists ? record->version : -1;
     self->head_token = rt_json_parse(record->data, &head, NULL) ? 0 : registry_int(head, "token");
@@ -140,10 +141,11 @@ static void head_read(struct registry_store *self, const struct broker_folder_re
     json_decref(head);
 }
 
-static void on_changed(void *context, const struct broker_folder_record *record) {
+static void on_record_changed(void *context, const struct broker_folder_record *record) {
     struct registry_store *self = context;
     struct rt_arena arena = {0};
-    if (rt_bytes_equal(record->key, RT_BYTES_LITERAL(HEAD_KEY))) return head_read(self, record);
+    if (rt_bytes_equal(record->key, RT_BYTES_LITERAL(HEAD_KEY)))
+        return head_record_read(self, record);
     const char *key = rt_arena_text(&arena, record->key);
     registry_model_update(&self->model, key, record->data, record->exists);
     if (json_object_get(self->model.damaged, key))
@@ -153,7 +155,7 @@ static void on_changed(void *context, const struct broker_folder_record *record)
     rt_arena_fini(&arena);
 }
 
-static void on_synced(void *context, uint64_t ticket) {
+static void on_folder_synced(void *context, uint64_t ticket) {
     struct registry_store *self = context;
     self->is_loaded = true;
     self->refs++;
@@ -163,7 +165,7 @@ static void on_synced(void *context, uint64_t ticket) {
         registry_store_leave(wait);
         wait->ready(wait, RT_OK);
     }
-    if (self->turn_ticket && self->turn_ticket <= ticket) turn_begin(self);
+    if (self->turn_ticket && self->turn_ticket <= ticket) write_turn_continue(self);
     registry_store_release(self);
 }
 
@@ -180,7 +182,7 @@ bool registry_space_is_valid(const char *space) {
 }
 
 struct registry_store *registry_store_hold(struct registry_stores *all, const char *space) {
-    static const struct broker_folder_events events = {on_changed, on_synced};
+    static const struct broker_folder_events events = {on_record_changed, on_folder_synced};
     struct registry_store *self = NULL;
     const size_t size = strlen(space);
     HASH_FIND(hh, all->items, space, size, self);
@@ -189,7 +191,7 @@ struct registry_store *registry_store_hold(struct registry_stores *all, const ch
         memcpy(self->space, space, size);
         self->all = all;
         self->head_version = -1;
-        self->query.done = on_placed;
+        self->query.done = on_cluster_place_known;
         registry_model_init(&self->model);
         rt_list_init(&self->syncs);
         rt_list_init(&self->turns);

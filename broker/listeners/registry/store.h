@@ -54,7 +54,7 @@ void registry_store_release(struct registry_store *store);
 void registry_stores_close(struct registry_stores *all);  // each was released
 
 struct registry_wait {  // zeroed at first, but for the functions
-    // After registry_store_take_turn, RT_ENOTFOUND means that the namespace does not exist.
+    // After registry_store_await_write_turn, RT_ENOTFOUND means that the namespace does not exist.
     void (*ready)(struct registry_wait *wait, rt_err err);
     void (*written)(struct registry_wait *wait, rt_err err);  // after an error nothing was written
     struct registry_store *store;  // private from here; NULL: it does not wait
@@ -65,7 +65,7 @@ struct registry_wait {  // zeroed at first, but for the functions
 // service is away.
 void registry_store_sync(struct registry_store *store, struct registry_wait *wait);
 // Like registry_store_sync for a writer, which then has the turn until it leaves.
-void registry_store_take_turn(struct registry_store *store, struct registry_wait *wait);
+void registry_store_await_write_turn(struct registry_store *store, struct registry_wait *wait);
 // Takes over `changes`, which maps each key to a new record or null. All are made or none. If
 // another broker wrote first, `ready` is called again instead of `written`.
 void registry_store_write(struct registry_wait *wait, json_t *changes);

@@ -72,10 +72,10 @@ static const struct rocketmq_handler handlers[] = {
     {.code = PROTO_ROCKETMQ_QUERY_BY_KEY, .handle = rocketmq_on_query_by_key},
     {.code = PROTO_ROCKETMQ_QUERY_BY_ID, .handle = rocketmq_on_query_by_id},
     {.code = PROTO_ROCKETMQ_CHECK_FILTER, .handle = rocketmq_on_check_filter},
-    {.code = PROTO_ROCKETMQ_OFFSET_AT_TIME, .handle = rocketmq_on_bound},
-    {.code = PROTO_ROCKETMQ_END_OFFSET, .handle = rocketmq_on_bound},
-    {.code = PROTO_ROCKETMQ_START_OFFSET, .handle = rocketmq_on_bound},
-    {.code = PROTO_ROCKETMQ_EARLIEST_TIME, .handle = rocketmq_on_bound},
+    {.code = PROTO_ROCKETMQ_OFFSET_AT_TIME, .handle = rocketmq_on_queue_offset_query},
+    {.code = PROTO_ROCKETMQ_END_OFFSET, .handle = rocketmq_on_queue_offset_query},
+    {.code = PROTO_ROCKETMQ_START_OFFSET, .handle = rocketmq_on_queue_offset_query},
+    {.code = PROTO_ROCKETMQ_EARLIEST_TIME, .handle = rocketmq_on_queue_offset_query},
     {.code = PROTO_ROCKETMQ_HEARTBEAT, .handle = rocketmq_heartbeat_handle},
     {.code = PROTO_ROCKETMQ_LEAVE, .handle = rocketmq_leave_handle},
     {PROTO_ROCKETMQ_GET_MEMBERS, rocketmq_members_handle, .needs = BROKER_OP_DESCRIBE,
@@ -92,8 +92,8 @@ static const struct rocketmq_handler handlers[] = {
     {.code = PROTO_ROCKETMQ_GET_CLUSTER, .handle = rocketmq_cluster_get},
     {.code = PROTO_ROCKETMQ_DELETE_TOPIC, .handle = rocketmq_topic_delete},
     {.code = PROTO_ROCKETMQ_DELETE_ROUTE, .handle = rocketmq_topic_delete},
-    {.code = PROTO_ROCKETMQ_PUT_KV_CONFIG, .handle = rocketmq_order_change},
-    {.code = PROTO_ROCKETMQ_DELETE_KV_CONFIG, .handle = rocketmq_order_change},
+    {.code = PROTO_ROCKETMQ_PUT_KV_CONFIG, .handle = rocketmq_order_topic_config_accept},
+    {.code = PROTO_ROCKETMQ_DELETE_KV_CONFIG, .handle = rocketmq_order_topic_config_accept},
     {.code = PROTO_ROCKETMQ_LIST_TOPICS, .handle = rocketmq_topics_list},
     {PROTO_ROCKETMQ_GET_BROKER_CONFIG, rocketmq_broker_config_get,
      .needs = BROKER_OP_DESCRIBE_CONFIGS},
@@ -103,11 +103,11 @@ static const struct rocketmq_handler handlers[] = {
     {0}};
 
 static rocketmq_visitor_fn *const visitors[ROCKETMQ_SUBJECTS] = {
-    [ROCKETMQ_ASK_IDS] = rocketmq_ids_visit,
-    [ROCKETMQ_ASK_CONNECTIONS] = rocketmq_connections_visit,
-    [ROCKETMQ_ASK_READERS] = rocketmq_readers_visit,
-    [ROCKETMQ_TELL_CHANGES] = rocketmq_changes_visit,
-    [ROCKETMQ_TELL_CLIENT] = rocketmq_client_visit,
+    [ROCKETMQ_ASK_IDS] = rocketmq_visit_collect_member_ids,
+    [ROCKETMQ_ASK_CONNECTIONS] = rocketmq_visit_collect_connections,
+    [ROCKETMQ_ASK_READERS] = rocketmq_visit_collect_topic_groups,
+    [ROCKETMQ_TELL_CHANGES] = rocketmq_visit_notify_members,
+    [ROCKETMQ_TELL_CLIENT] = rocketmq_visit_forward_to_client,
     [ROCKETMQ_ASK_TOPIC] = rocketmq_directory_visit,
     [ROCKETMQ_TELL_GROUP] = rocketmq_offset_cache_visit};
 
@@ -231,7 +231,7 @@ static rt_err listener_open_loop(struct broker_listener *listener, struct broker
     broker_offset_owners_serve(server->service);
     for (size_t i = 0; i < ROCKETMQ_MODULES; i++)
         if (modules[i].open) modules[i].open(server);
-    rocketmq_fanouts_serve(server, visitors);
+    rocketmq_fanout_handler_register(server, visitors);
     broker_key_queries_serve(server->service);
     broker_leases_serve(server->service);
     return RT_OK;

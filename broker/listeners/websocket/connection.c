@@ -26,7 +26,7 @@ static struct rt_conn *stream_of(const struct websocket_connection *conn) {
 
 // THE END. A connection always ends in a separate turn, so callers may use it until they return.
 
-static void on_over(struct rt_task *task) {
+static void finished_conn_release(struct rt_task *task) {
     struct websocket_connection *conn = rt_container_of(task, struct websocket_connection, later);
     rt_charge_end(&conn->charge);
     rt_http_upgrade_end(conn->request);
@@ -85,8 +85,8 @@ bool websocket_connection_is_lost(const struct websocket_connection *conn) {
     return conn->is_lost;
 }
 
-void websocket_connection_close(struct websocket_connection *conn, enum websocket_status status,
-                                const char *reason) {
+void websocket_connection_send_close(struct websocket_connection *conn,
+                                     enum websocket_status status, const char *reason) {
     uint8_t payload[WEBSOCKET_CONTROL_MAX];
     struct rt_writer w = rt_writer_over(payload, sizeof(payload));
     size_t size = strlen(reason);
@@ -103,13 +103,14 @@ void websocket_connection_close(struct websocket_connection *conn, enum websocke
 
 void websocket_connection_end(struct websocket_connection *conn, enum websocket_status status,
                               const char *reason) {
-    websocket_connection_close(conn, status, reason);
+    websocket_connection_send_close(conn, status, reason);
     conn_finish(conn);
 }
 
 // INPUT
 
-static void on_control(struct websocket_connection *conn, const struct websocket_event *event) {
+static void on_control_frame(struct websocket_connection *conn,
+                             const struct websocket_event *event) {
     if (event->opcode == WEBSOCKET_PING) frame_send(conn, WEBSOCKET_PONG, event->data);
     if (event->opcode != WEBSOCKET_CLOSE) return;
     conn->is_lost = !conn->sent_close &&
@@ -117,10 +118,11 @@ static void on_control(struct websocket_connection *conn, const struct websocket
     websocket_connection_end(conn, event->status, "");
 }
 
-static void on_event(struct websocket_connection *conn, const struct websocket_event *event) {
+static void on_parser_event(struct websocket_connection *conn,
+                            const struct websocket_event *event) {
     switch (event->type) {
     case WEBSOCKET_NOTHING: return;
-    case WEBSOCKET_CONTROL: return on_control(conn, event);
+    case WEBSOCKET_CONTROL: return on_control_frame(conn, event);
     case WEBSOCKET_MESSAGE:
         if (event->opcode == WEBSOCKET_TEXT && !conn->sent_close)
             conn->events->text(conn, event->data);
@@ -128,7 +130,7 @@ static void on_event(struct websocket_connection *conn, const struct websocket_e
     case WEBSOCKET_FAILED:
         // The peer may still be sending. Closing now could destroy the close frame before it is
         // read.
-        return websocket_connection_close(conn, event->status, event->problem);
+        return websocket_connection_send_close(conn, event->status, event->problem);
     }
 }
 
@@ -152,7 +154,7 @@ static struct rt_bytes frames_parse(struct websocket_connection *conn, struct rt
     struct websocket_event event;
     while (in.size && !conn->is_paused && !conn->is_over && !conn->parser.has_failed) {
         in = rt_bytes_skip(in, websocket_parser_feed(&conn->parser, in, &event));
-        on_event(conn, &event);
+        on_parser_event(conn, &event);
     }
     return conn->is_over || conn->parser.has_failed ? RT_BYTES(NULL, 0) : in;
 }
@@ -168,10 +170,10 @@ static void on_received(struct rt_http_upgrade *upgrade, struct rt_bytes bytes) 
 }
 
 // Continues with input that was held back. Also runs when the connection is over.
-static void on_later(struct rt_task *task) {
+static void held_input_resume(struct rt_task *task) {
     struct websocket_connection *conn = rt_container_of(task, struct websocket_connection, later);
     struct rt_buf held = conn->held;
-    if (conn->is_over) return on_over(task);
+    if (conn->is_over) return finished_conn_release(task);
     conn->is_later = false;
     conn->held = (struct rt_buf){0};
     rt_buf_append(&conn->held, frames_parse(conn, rt_buf_bytes(&held)));
@@ -208,19 +210,19 @@ static void on_peer_gone(struct rt_http_upgrade *upgrade) {
 
 // TIME
 
-static void on_ping(struct rt_timer *timer) {
+static void on_ping_timer(struct rt_timer *timer) {
     struct websocket_connection *conn = rt_container_of(timer, struct websocket_connection, ping);
     frame_send(conn, WEBSOCKET_PING, RT_BYTES_LITERAL("PING"));
     rt_timer_after(timer, conn->limits->ping_ns);
 }
 
-static void on_idle(struct rt_timer *timer) {
+static void on_idle_timer(struct rt_timer *timer) {
     struct websocket_connection *conn = rt_container_of(timer, struct websocket_connection, idle);
     uint64_t end_ns = conn->active_ns + conn->limits->idle_ns;
     if (conn->sent_close) return conn_finish(conn);
     if (end_ns > rt_loop_now(conn->loop)) return rt_timer_at(timer, end_ns);
     conn->is_lost = true;  // unless it answers
-    websocket_connection_close(conn, WEBSOCKET_GOING_AWAY, "Idle Timeout");
+    websocket_connection_send_close(conn, WEBSOCKET_GOING_AWAY, "Idle Timeout");
 }
 
 void websocket_connection_accept(struct websocket_connection *conn, struct rt_http_request *request,
@@ -235,9 +237,9 @@ void websocket_connection_accept(struct websocket_connection *conn, struct rt_ht
         .loop = rt_http_loop(request),
         .parser = {.message_size_max = limits->message_size_max}};
     conn->active_ns = rt_loop_now(conn->loop);
-    rt_task_init(&conn->later, on_later, "websocket");
-    rt_timer_init(&conn->idle, conn->loop, on_idle, "websocket.idle");
-    rt_timer_init(&conn->ping, conn->loop, on_ping, "websocket.ping");
+    rt_task_init(&conn->later, held_input_resume, "websocket");
+    rt_timer_init(&conn->idle, conn->loop, on_idle_timer, "websocket.idle");
+    rt_timer_init(&conn->ping, conn->loop, on_ping_timer, "websocket.ping");
     if (limits->idle_ns) rt_timer_after(&conn->idle, limits->idle_ns);
     if (limits->ping_ns) rt_timer_after(&conn->ping, limits->ping_ns);
     RT_IGNORE(websocket_accept_key(rt_http_header(request, "Sec-WebSocket-Key"), accept));

@@ -59,8 +59,8 @@ bool websocket_connection_is_lost(const struct websocket_connection *conn);
 void websocket_connection_pause(struct websocket_connection *conn);
 void websocket_connection_resume(struct websocket_connection *conn);
 // Sends a close frame and waits for the peer's. Idempotent. `reason` is cut after 123 bytes.
-void websocket_connection_close(struct websocket_connection *conn, enum websocket_status status,
-                                const char *reason);
+void websocket_connection_send_close(struct websocket_connection *conn,
+                                     enum websocket_status status, const char *reason);
 // Sends a close frame and closes without waiting for the peer's.
 void websocket_connection_end(struct websocket_connection *conn, enum websocket_status status,
                               const char *reason);

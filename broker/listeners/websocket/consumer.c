@@ -68,7 +68,7 @@ static void ack_timer_arm(struct consumer *self) {
     rt_timer_at(&self->ack_timer, self->delivered->since_ns + self->ack_timeout_ns);
 }
 
-static void deliver(struct consumer *self);
+static void messages_deliver(struct consumer *self);
 
 static void on_ack_timer(struct rt_timer *timer) {
     struct consumer *self = rt_container_of(timer, struct consumer, ack_timer);
@@ -78,7 +78,8 @@ static void on_ack_timer(struct rt_timer *timer) {
         if (!self->pulls) self->room++;
         broker_subscriber_give_back(self->subscriber, &id);
     }
-    deliver(self);  // a dead letter does not come again, and leaves room for another message
+    messages_deliver(
+        self);  // a dead letter does not come again, and leaves room for another message
 }
 
 // DELIVERY
@@ -91,7 +92,7 @@ static bool memory_is_short(const struct consumer *self) {
     return rt_budget_is_tight(budget_of(self));
 }
 
-static bool delivery_waits(struct consumer *self) {
+static bool delivery_postpone_if_paced(struct consumer *self) {
     struct websocket_role *role = self->session.role;
     uint64_t turn_ns = rt_loop_now(self->session.conn.loop);
     if (role->turn_ns != turn_ns) role->spent_ns = 0;
@@ -105,7 +106,7 @@ static bool delivery_waits(struct consumer *self) {
 
 // Skips a message that is too large. A subscription keeps it for other consumers. A reader would
 // never know that it has missed one, so it is closed, and may resume after the id.
-static void too_large_handle(struct consumer *self, const struct broker_message *message) {
+static void too_large_message_skip(struct consumer *self, const struct broker_message *message) {
     struct rt_buf reason = {0};
     if (!self->has_left_out)
         rt_log_warn("websocket",
@@ -117,7 +118,8 @@ static void too_large_handle(struct consumer *self, const struct broker_message 
     rt_buf_print(&reason, "A message is too large: ");
     websocket_id_print(&message->id, &reason);
     rt_buf_append(&reason, RT_BYTES("", 1));
-    websocket_connection_close(&self->session.conn, WEBSOCKET_TOO_BIG, (const char *)reason.data);
+    websocket_connection_send_close(&self->session.conn, WEBSOCKET_TOO_BIG,
+                                    (const char *)reason.data);
     rt_buf_fini(&reason);
 }
 
@@ -130,14 +132,14 @@ static void end_of_topic_reply(struct consumer *self) {
                                         : RT_BYTES_LITERAL("{\"endOfTopic\":false}"));
 }
 
-static void unfinished_clear(struct unfinished *message) {
+static void unfinished_message_clear(struct unfinished *message) {
     rt_slice_drop(&message->payload);
     rt_buf_fini(&message->tail);
     rt_charge_end(&message->charge);
     *message = (struct unfinished){0};
 }
 
-static size_t unfinished_charge(struct consumer *self) {
+static size_t unfinished_message_charge(struct consumer *self) {
     struct unfinished *message = &self->unfinished;
     size_t bytes = (message->payload.size - message->sent) / 3 * 4 + message->tail.capacity;
     rt_charge_set(&message->charge, budget_of(self), bytes);
@@ -153,13 +155,13 @@ static void fragment_send(struct consumer *self, struct rt_buf *text) {
     rt_base64_encode(part, false, text);
     if (message->sent < message->payload.size) {
         websocket_connection_send_part(&self->session.conn, rt_buf_bytes(text));
-        (void)unfinished_charge(self);
+        (void)unfinished_message_charge(self);
         return;
     }
     rt_buf_append(text, rt_buf_bytes(&message->tail));
     websocket_connection_send(&self->session.conn, rt_buf_bytes(text));
     unsigned requests = message->end_requests;
-    unfinished_clear(message);
+    unfinished_message_clear(message);
     while (requests--) end_of_topic_reply(self);
 }
 
@@ -173,7 +175,7 @@ static size_t text_send(struct consumer *self, const struct broker_message *mess
     }
     self->unfinished.payload = rt_slice_hold(message->payload);
     websocket_message_print_tail(message, &self->unfinished.tail);
-    size_t size = unfinished_charge(self);
+    size_t size = unfinished_message_charge(self);
     websocket_message_print_head(message, text);
     fragment_send(self, text);
     return size;
@@ -183,7 +185,7 @@ static void message_send(struct consumer *self, const struct broker_message *mes
                          struct rt_buf *text) {
     struct websocket_connection *conn = &self->session.conn;
     if (message->is_damaged) return;
-    if (message->is_too_large) return too_large_handle(self, message);
+    if (message->is_too_large) return too_large_message_skip(self, message);
     self->room--;
     if (!self->is_reader)
         websocket_delivered_add(&self->delivered, &message->id, rt_loop_now(conn->loop));
@@ -194,7 +196,7 @@ static void message_send(struct consumer *self, const struct broker_message *mes
     role->paced_ns += size * SHORT_NS_PER_BYTE;
 }
 
-static void held_bytes_limit(struct consumer *self) {
+static void role_held_bytes_enforce_limit(struct consumer *self) {
     size_t held = self->session.role->held_bytes, limit = budget_of(self)->limit_bytes;
     broker_subscriber_set_queue_bytes(self->subscriber, held > limit / 16 ? 0 : QUEUE_BYTES);
     if (held > limit / 4 && broker_subscriber_held_bytes(self->subscriber) > SMALL_BYTES)
@@ -203,7 +205,7 @@ static void held_bytes_limit(struct consumer *self) {
 }
 
 // Sends a message or a fragment. Returns false if there is none, or it has to wait.
-static bool next_send(struct consumer *self, struct rt_buf *text) {
+static bool next_message_or_fragment_send(struct consumer *self, struct rt_buf *text) {
     struct websocket_connection *conn = &self->session.conn;
     rt_buf_clear(text);
     if (!websocket_connection_may_send(conn)) return false;
@@ -211,7 +213,8 @@ static bool next_send(struct consumer *self, struct rt_buf *text) {
         fragment_send(self, text);
         return true;
     }
-    if (self->room <= 0 || websocket_connection_is_full(conn) || delivery_waits(self)) return false;
+    if (self->room <= 0 || websocket_connection_is_full(conn) || delivery_postpone_if_paced(self))
+        return false;
     const struct broker_message *message = broker_subscriber_pop(self->subscriber);
     if (!message) return false;
     message_send(self, message, text);
@@ -225,7 +228,7 @@ static bool messages_send(struct consumer *self) {
     struct rt_buf text = {0};
     bool yields = false;
     uint64_t began_ns = rt_loop_clock(conn->loop);
-    while (!yields && next_send(self, &text)) {
+    while (!yields && next_message_or_fragment_send(self, &text)) {
         uint64_t ended_ns = rt_loop_clock(conn->loop);
         self->session.role->spent_ns += ended_ns - began_ns;
         began_ns = ended_ns;
@@ -235,33 +238,33 @@ static bool messages_send(struct consumer *self) {
     return !yields;
 }
 
-static void on_turn(struct rt_account_wait *wait);
+static void on_account_turn(struct rt_account_wait *wait);
 
-static void deliver(struct consumer *self) {
+static void messages_deliver(struct consumer *self) {
     struct rt_account *account = self->session.account;
     struct rt_loop *loop = self->session.conn.loop;
     if (self->session.phase != WEBSOCKET_OPEN) return;
     bool has_turn = rt_account_work_begin(account, loop), is_done = has_turn && messages_send(self);
     if (has_turn) rt_account_work_end(account, loop);
-    if (!is_done) rt_account_await_turn(account, loop, &self->turn, on_turn);
-    held_bytes_limit(self);
+    if (!is_done) rt_account_await_turn(account, loop, &self->turn, on_account_turn);
+    role_held_bytes_enforce_limit(self);
     ack_timer_arm(self);
 }
 
-static void on_turn(struct rt_account_wait *wait) {
-    deliver(rt_container_of(wait, struct consumer, turn));
+static void on_account_turn(struct rt_account_wait *wait) {
+    messages_deliver(rt_container_of(wait, struct consumer, turn));
 }
 
-static void on_later(struct rt_timer *timer) {
-    deliver(rt_container_of(timer, struct consumer, later));
+static void on_delivery_resume_timer(struct rt_timer *timer) {
+    messages_deliver(rt_container_of(timer, struct consumer, later));
 }
 
-static void on_arrived(struct broker_subscriber_owner *owner) {
-    deliver(rt_container_of(owner, struct consumer, owner));
+static void on_messages_arrived(struct broker_subscriber_owner *owner) {
+    messages_deliver(rt_container_of(owner, struct consumer, owner));
 }
 
 static void on_drained(struct websocket_connection *conn) {
-    deliver(consumer_of(conn));
+    messages_deliver(consumer_of(conn));
 }
 
 // COMMANDS
@@ -300,8 +303,8 @@ static void unsubscribe(struct consumer *self) {
 // As in Pulsar, an id that is not Base64 causes an internal error.
 static void id_refuse(struct consumer *self, const struct websocket_command *command) {
     if (command->has_base64) return websocket_session_fail(&self->session, WEBSOCKET_BAD_JSON);
-    websocket_connection_close(&self->session.conn, WEBSOCKET_SERVER_ERROR,
-                               "The messageId is missing or not valid Base64");
+    websocket_connection_send_close(&self->session.conn, WEBSOCKET_SERVER_ERROR,
+                                    "The messageId is missing or not valid Base64");
 }
 
 static void consumer_command_handle(struct consumer *self,
@@ -320,7 +323,7 @@ static void consumer_command_handle(struct consumer *self,
     case WEBSOCKET_UNSUBSCRIBE: return unsubscribe(self);
     case WEBSOCKET_IS_END_OF_TOPIC: return end_of_topic_reply(self);
     }
-    deliver(self);
+    messages_deliver(self);
 }
 
 static void on_text(struct websocket_connection *conn, struct rt_bytes text) {
@@ -331,24 +334,24 @@ static void on_text(struct websocket_connection *conn, struct rt_bytes text) {
     if (!self->is_reader) return consumer_command_handle(self, &command);
     if (command.type == WEBSOCKET_IS_END_OF_TOPIC) return end_of_topic_reply(self);
     self->room++;
-    deliver(self);
+    messages_deliver(self);
 }
 
 // LIFE
 
-static void on_opened(struct broker_subscriber_owner *owner,
-                      const struct broker_handle_result *result) {
+static void on_subscriber_opened(struct broker_subscriber_owner *owner,
+                                 const struct broker_handle_result *result) {
     struct consumer *self = rt_container_of(owner, struct consumer, owner);
-    if (websocket_session_opened(&self->session, result)) deliver(self);
+    if (websocket_session_opened(&self->session, result)) messages_deliver(self);
 }
 
-static void on_ended(struct broker_subscriber_owner *owner,
-                     const struct broker_handle_result *result) {
+static void on_subscriber_ended(struct broker_subscriber_owner *owner,
+                                const struct broker_handle_result *result) {
     struct consumer *self = rt_container_of(owner, struct consumer, owner);
     websocket_session_ended(&self->session, result);
 }
 
-static void on_timeout(struct rt_timer *timer) {
+static void on_subscriber_close_timer(struct rt_timer *timer) {
     struct consumer *self = rt_container_of(timer, struct consumer, timeout);
     broker_subscriber_close(self->subscriber, &self->session.closed);
 }
@@ -358,7 +361,7 @@ static void consumer_close(struct websocket_session *session) {
     rt_timer_cancel(&self->ack_timer);
     rt_timer_cancel(&self->later);
     rt_account_wait_cancel(&self->turn);
-    unfinished_clear(&self->unfinished);
+    unfinished_message_clear(&self->unfinished);
     // A client may close its socket directly after asking to unsubscribe.
     if (self->is_unsubscribing)
         return rt_timer_after(&self->timeout, UNSUBSCRIBE_MS * RT_NS_PER_MS);
@@ -416,7 +419,8 @@ static void dead_letters_read(struct websocket_query *query,
     options->redeliveries_max = (uint32_t)most;
 }
 
-static void start_read(struct websocket_query *query, struct broker_subscriber_options *options) {
+static void start_position_read(struct websocket_query *query,
+                                struct broker_subscriber_options *options) {
     const char *id = websocket_query_text(query, "messageId");
     options->start = BROKER_START_LATEST;
     if (!id || !*id || strcmp(id, "latest") == 0) return;
@@ -448,7 +452,7 @@ static void options_read(struct consumer *self, struct websocket_query *query,
     options->credits_all = QUEUE_MAX;
     options->name = websocket_query_text(query, self->is_reader ? "readerName" : "consumerName");
     options->reads_compacted = websocket_query_is_true(query, "readCompacted");
-    if (self->is_reader) return start_read(query, options);
+    if (self->is_reader) return start_position_read(query, options);
     options->type =
         (enum broker_subscription_type)websocket_query_choice(query, "subscriptionType", types);
     options->acks_within_batches = true;
@@ -488,11 +492,14 @@ struct websocket_session *websocket_consumer_new(const struct websocket_opening 
     }
     self->session.kind = &kind;
     if (self->pulls) self->room = 0;
-    self->owner = (struct broker_subscriber_owner){
-        .opened = on_opened, .arrived = on_arrived, .ended = on_ended};
+    self->owner = (struct broker_subscriber_owner){.opened = on_subscriber_opened,
+                                                   .arrived = on_messages_arrived,
+                                                   .ended = on_subscriber_ended};
     rt_timer_init(&self->ack_timer, rt_http_loop(request), on_ack_timer, "websocket.acks");
-    rt_timer_init(&self->later, rt_http_loop(request), on_later, "websocket.deliver");
-    rt_timer_init(&self->timeout, rt_http_loop(request), on_timeout, "websocket.unsubscribe");
+    rt_timer_init(&self->later, rt_http_loop(request), on_delivery_resume_timer,
+                  "websocket.deliver");
+    rt_timer_init(&self->timeout, rt_http_loop(request), on_subscriber_close_timer,
+                  "websocket.unsubscribe");
     self->subscriber =
         broker_subscriber_open(opening->service, opening->user, &options, &self->owner);
     rt_arena_fini(&arena);

@@ -53,7 +53,8 @@ static void continue_reading(struct producer *self) {
     if (!websocket_connection_is_full(conn)) websocket_connection_resume(conn);
 }
 
-static void on_sent(struct broker_write *write, const struct broker_write_result *result) {
+static void on_message_written(struct broker_write *write,
+                               const struct broker_write_result *result) {
     struct send *send = rt_container_of(write, struct send, write);
     struct producer *self = send->producer;
     reply(self, result->result.status ? NULL : &result->id, WEBSOCKET_UNKNOWN_ERROR,
@@ -77,7 +78,7 @@ static enum broker_handle_status publish(struct producer *self, struct websocket
             rt_machine_wall_ns(machine) / RT_NS_PER_MS + publish->delay_ms;
     rt_charge_set(&send->charge, budget_of(self), sizeof(*send) + size);
     enum broker_handle_status status =
-        broker_writer_publish(self->writer, &publish->payload, &send->write, on_sent);
+        broker_writer_publish(self->writer, &publish->payload, &send->write, on_message_written);
     self->unanswered += !status;
     if (!status) return status;
     rt_charge_end(&send->charge);
@@ -111,7 +112,7 @@ static void on_text(struct websocket_connection *conn, struct rt_bytes message) 
     websocket_connection_pause(conn);
 }
 
-static void on_capacity(struct broker_writer_owner *owner) {
+static void on_writer_has_capacity(struct broker_writer_owner *owner) {
     struct producer *self = rt_container_of(owner, struct producer, owner);
     struct rt_buf waiting = self->waiting;
     self->waiting = (struct rt_buf){0};
@@ -125,15 +126,16 @@ static void on_drained(struct websocket_connection *conn) {
     continue_reading(producer_of(conn));
 }
 
-static void on_opened(struct broker_writer_owner *owner,
-                      const struct broker_handle_result *result) {
+static void on_writer_opened(struct broker_writer_owner *owner,
+                             const struct broker_handle_result *result) {
     struct producer *self = rt_container_of(owner, struct producer, owner);
     RT_IGNORE(websocket_session_opened(&self->session, result));
 }
 
 // LIFE
 
-static void on_ended(struct broker_writer_owner *owner, const struct broker_handle_result *result) {
+static void on_writer_ended(struct broker_writer_owner *owner,
+                            const struct broker_handle_result *result) {
     websocket_session_ended(&rt_container_of(owner, struct producer, owner)->session, result);
 }
 
@@ -197,9 +199,9 @@ struct websocket_session *websocket_producer_new(const struct websocket_opening 
     if (query.has_failed) return NULL;
     struct producer *self = RT_NEW(struct producer);
     self->session.kind = &kind;
-    self->owner.opened = on_opened;
-    self->owner.has_room = on_capacity;
-    self->owner.ended = on_ended;
+    self->owner.opened = on_writer_opened;
+    self->owner.has_room = on_writer_has_capacity;
+    self->owner.ended = on_writer_ended;
     self->refuses_when_full = options.batches && websocket_query_text(&query, "maxPendingMessages");
     self->writer = broker_writer_open(opening->service, opening->user, &options, &self->owner);
     return &self->session;

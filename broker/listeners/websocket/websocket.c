@@ -86,12 +86,12 @@ void websocket_session_fail(struct websocket_session *session, enum websocket_er
                                         [WEBSOCKET_BAD_PAYLOAD] = "Invalid payload encoding",
                                         [WEBSOCKET_UNKNOWN_ERROR] = "Unknown error"};
     bool is_denied = error == WEBSOCKET_NOT_AUTHENTICATED || error == WEBSOCKET_NOT_AUTHORIZED;
-    websocket_connection_close(&session->conn, is_denied ? WEBSOCKET_POLICY : WEBSOCKET_BAD_DATA,
-                               texts[error]);
+    websocket_connection_send_close(
+        &session->conn, is_denied ? WEBSOCKET_POLICY : WEBSOCKET_BAD_DATA, texts[error]);
 }
 
 // A session that is still opening is left to a later check.
-static void on_user_changed(struct broker_expiry *expiry) {
+static void on_user_login_revoked(struct broker_expiry *expiry) {
     struct websocket_session *session = rt_container_of(expiry, struct websocket_session, expiry);
     if (session->phase != WEBSOCKET_OPEN) return;
     broker_expiry_stop(expiry);
@@ -109,7 +109,7 @@ void websocket_session_ended(struct websocket_session *session,
         return websocket_session_fail(session, WEBSOCKET_NOT_AUTHENTICATED);
     if (result->status == BROKER_HANDLE_NOT_AUTHORIZED)
         return websocket_session_fail(session, WEBSOCKET_NOT_AUTHORIZED);
-    websocket_connection_close(&session->conn, WEBSOCKET_SERVER_ERROR, why_of(result));
+    websocket_connection_send_close(&session->conn, WEBSOCKET_SERVER_ERROR, why_of(result));
 }
 
 // Returns the HTTP status as Pulsar's proxy does, except that the proxy answers 500 to refusals
@@ -228,7 +228,7 @@ static void session_open(struct broker_websockets *sockets, struct rt_http_reque
     session->sockets = sockets;
     session->request = request;
     broker_expiry_init(&session->expiry, sockets->service->loop, sockets->service->auth,
-                       on_user_changed);
+                       on_user_login_revoked);
     broker_expiry_watch(&session->expiry, BROKER_EXPIRY_CLIENT, target->user.role,
                         target->password_id);
     rt_list_push_back(&sockets->sessions, &session->link);

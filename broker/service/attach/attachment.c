@@ -75,7 +75,7 @@ void attachment_detach(struct attachment *self) {
     attachment_unref(self);
 }
 
-static void report_load(struct attachment *self) {
+static void topic_loaded_notify_once(struct attachment *self) {
     struct attachment_setup *setup = self->setup;
     bool is_due = !setup->has_reported_load && !self->is_detached;
     setup->has_reported_load = true;
@@ -86,13 +86,13 @@ void attachment_refuse(struct attachment *self, enum broker_reason reason, const
     assert(self->state == ATTACHMENT_ATTACHING);
     const struct broker_refusal refusal = {reason, why ? why : "The topic is being closed"};
     attachment_end(self);
-    if (!self->setup->wait.done) report_load(self);
+    if (!self->setup->wait.done) topic_loaded_notify_once(self);
     if (!self->is_detached) self->setup->events.refused(self->context, &refusal);
 }
 
 // BEFORE LOADING
 
-static void on_revoked(struct broker_grant *grant) {
+static void on_grant_revoked(struct broker_grant *grant) {
     struct attachment *self = rt_container_of(grant, struct attachment, grant);
     assert(self->state == ATTACHMENT_READY);
     self->kind->revoked(self);
@@ -108,7 +108,7 @@ void attachment_init(struct attachment *self, const struct attachment_kind *kind
                                 .context = options->context,
                                 .refs = 1,
                                 .setup = RT_NEW(struct attachment_setup),
-                                .grant.revoked = on_revoked};
+                                .grant.revoked = on_grant_revoked};
     self->setup->attachment = self;
     self->setup->events = events;
     self->setup->creates = options->creates;
@@ -178,13 +178,14 @@ void attachment_refuse_later(struct attachment *self, struct broker_refusal refu
 static void on_wait_done(struct broker_wait *wait, rt_err err) {
     struct attachment *self = rt_container_of(wait, struct attachment_setup, wait)->attachment;
     wait->done = NULL;
-    report_load(self);
+    topic_loaded_notify_once(self);
     if (self->state == ATTACHMENT_ATTACHING) {
         if (!err && wait->topic->state != BROKER_TOPIC_READY) err = RT_EAGAIN;
         self->topic = err ? NULL : wait->topic;
         if (err)
             attachment_refuse(self, broker_reason_of(err), wait->why);
-        else if (broker_namespace_is_elsewhere(&self->service->topics->spaces, &self->topic->name))
+        else if (broker_namespace_is_of_other_clusters(&self->service->topics->spaces,
+                                                       &self->topic->name))
             attachment_refuse(self, BROKER_REASON_NOT_ALLOWED, BROKER_NAMESPACE_ELSEWHERE);
         else
             self->setup->step(self);
@@ -203,13 +204,13 @@ void attachment_get_topic(struct attachment *self) {
                      self->setup->creates);
 }
 
-static void topic_get(struct attachment *self) {
+static void topic_get_through_gate(struct attachment *self) {
     (self->setup->gate ? self->setup->gate : attachment_get_topic)(self);
 }
 
 // Refuses as not authorized only if the records were read, since other errors do not prove that a
 // permission is missing.
-static void on_permission(struct broker_permission *permission, rt_err err) {
+static void on_permission_checked(struct broker_permission *permission, rt_err err) {
     struct attachment *self =
         rt_container_of(permission, struct attachment_setup, permission)->attachment;
     if (err == RT_EACCESS || err == RT_ENOTFOUND)
@@ -219,10 +220,10 @@ static void on_permission(struct broker_permission *permission, rt_err err) {
                                  "Failed to read the permissions from the metadata service");
     if (broker_service_is_stopping(self->service))
         return attachment_refuse(self, BROKER_REASON_NOT_READY, "The broker is stopping");
-    topic_get(self);
+    topic_get_through_gate(self);
 }
 
-static void on_deadline(struct broker_deadline *deadline, rt_err err) {
+static void on_attach_deadline(struct broker_deadline *deadline, rt_err err) {
     attachment_refuse(rt_container_of(deadline, struct attachment_setup, deadline)->attachment,
                       BROKER_REASON_NOT_READY,
                       err == RT_ETIMEDOUT ? "The topic was not ready in time" : broker_no_metadata);
@@ -235,11 +236,11 @@ void attachment_load_topic(struct attachment *self, const struct service_attachm
                                          .topic = &setup->name,
                                          .subscription = rt_buf_bytes(&setup->subscription)};
     setup->step = next;
-    broker_deadline_start(&setup->deadline, self->service, options->timeout_ms, on_deadline);
-    if (!self->principal || options->is_permitted) return topic_get(self);
+    broker_deadline_start(&setup->deadline, self->service, options->timeout_ms, on_attach_deadline);
+    if (!self->principal || options->is_permitted) return topic_get_through_gate(self);
     setup->refusal.why = action == BROKER_PRODUCE ? "Client is not authorized to Produce"
                                                   : "Client is not authorized to subscribe";
-    broker_permission_check(&setup->permission, self->principal, &access, on_permission);
+    broker_permission_check(&setup->permission, self->principal, &access, on_permission_checked);
 }
 
 void attachment_open_subscription(struct attachment *self, uint64_t start, attachment_fn *next) {
@@ -248,7 +249,7 @@ void attachment_open_subscription(struct attachment *self, uint64_t start, attac
                            wait_begin(self));
 }
 
-static void on_schema(void *owner, const struct broker_refusal *refusal) {
+static void on_schema_checked(void *owner, const struct broker_refusal *refusal) {
     struct attachment *self = owner;
     if (self->state == ATTACHMENT_ATTACHING) {
         if (refusal)
@@ -262,7 +263,7 @@ static void on_schema(void *owner, const struct broker_refusal *refusal) {
 void attachment_check_schema(struct attachment *self, attachment_fn *next) {
     self->setup->step = next;
     attachment_ref(self);
-    schema_check_start(self->setup->schema, self->topic, on_schema, self);
+    schema_check_start(self->setup->schema, self->topic, on_schema_checked, self);
 }
 
 void attachment_become_ready(struct attachment *self, const struct broker_access *access) {

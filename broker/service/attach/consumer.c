@@ -95,8 +95,10 @@ void service_consumer_detach_lost(struct service_consumer *consumer) {
 // Marks the placeholders of a compacted batch as acknowledged, or clients in C++ and Python would
 // take them for messages. Other clients return no credits for placeholders, so the credits are
 // given back here.
-static void hide_removed(struct broker_consumer *core, const struct broker_delivery *given,
-                         struct service_delivery *delivery, uint64_t left[BROKER_REMAINING_WORDS]) {
+static void compacted_placeholders_hide(struct broker_consumer *core,
+                                        const struct broker_delivery *given,
+                                        struct service_delivery *delivery,
+                                        uint64_t left[BROKER_REMAINING_WORDS]) {
     size_t count = broker_remaining_messages(given->facts->parts.metadata, left);
     if (!count) return;
     for (size_t i = 0; i < count && delivery->unacked_words; i++)
@@ -122,17 +124,17 @@ static void on_deliver(struct broker_consumer *core, const struct broker_deliver
     }
     // Replicators of Geminga 0.4 may have sent compacted batches.
     if (given->facts->is_batch && (core->reads_compacted || given->facts->is_replicated))
-        hide_removed(core, given, &delivery, left);
+        compacted_placeholders_hide(core, given, &delivery, left);
     self->events->deliver(self->attachment.context, &delivery);
 }
 
-static bool is_full(const struct broker_consumer *core) {
+static bool is_consumer_full(const struct broker_consumer *core) {
     const struct service_consumer *self = consumer_of_core(core);
     return self->events->is_full &&
            self->events->is_full(self->attachment.context, core->subscription->has_entries);
 }
 
-static void on_activated(struct broker_consumer *core, bool is_active) {
+static void on_active_consumer_change(struct broker_consumer *core, bool is_active) {
     struct service_consumer *self = consumer_of_core(core);
     if (self->joining) {
         self->joining->has_activation = true;
@@ -142,7 +144,7 @@ static void on_activated(struct broker_consumer *core, bool is_active) {
     }
 }
 
-static void on_closed(struct broker_consumer *core) {
+static void on_consumer_closed(struct broker_consumer *core) {
     struct service_consumer *self = consumer_of_core(core);
     const struct broker_urls *urls = broker_departure_urls(self->attachment.topic);
     struct service_closure closure = {.cause = SERVICE_CLOSED_BY_TOPIC};
@@ -155,7 +157,7 @@ static void on_closed(struct broker_consumer *core) {
 // Returns false if the topic does not migrate to another cluster, or if that is not known yet.
 static bool find_migration(const struct broker_topic *topic, struct service_closure *closure) {
     struct broker_migration target;
-    if (!broker_migration_of(topic, &target)) return false;
+    if (!broker_migration_get_target(topic, &target)) return false;
     *closure = (struct service_closure){SERVICE_CLOSED_MIGRATED, {target.url, target.url_tls}};
     return target.url.size || target.url_tls.size;
 }
@@ -167,7 +169,7 @@ static void close_if_migrated(struct attachment *attachment) {
 }
 
 // Closing the consumer changes the subscription, so it has to wait until the dispatch has ended.
-static void on_ended(struct broker_consumer *core) {
+static void on_end_of_topic(struct broker_consumer *core) {
     struct service_consumer *self = consumer_of_core(core);
     struct service_closure closure;
     if (!find_migration(self->attachment.topic, &closure)) {
@@ -178,10 +180,10 @@ static void on_ended(struct broker_consumer *core) {
 }
 
 const struct broker_consumer_events consumer_core_events = {.deliver = on_deliver,
-                                                            .is_full = is_full,
-                                                            .activated = on_activated,
-                                                            .closed = on_closed,
-                                                            .ended = on_ended};
+                                                            .is_full = is_consumer_full,
+                                                            .activated = on_active_consumer_change,
+                                                            .closed = on_consumer_closed,
+                                                            .ended = on_end_of_topic};
 
 // CREDITS AND ACKNOWLEDGEMENTS
 
@@ -203,8 +205,8 @@ void service_consumer_resume(struct service_consumer *consumer) {
 
 // Returns whether the subscription has capacity for the acknowledgement. That of a whole batch is
 // always kept.
-static bool keeps_ack(const struct broker_subscription *subscription,
-                      const struct broker_entry_id *id) {
+static bool has_capacity_for_ack(const struct broker_subscription *subscription,
+                                 const struct broker_entry_id *id) {
     if (id->unacked_words <= SMALL_ACK_SET_WORDS) return true;
     if (id->unacked_words > BROKER_UNACKED_WORDS_MAX) return false;
     const struct broker_acks *acks = broker_subscription_acks(subscription);
@@ -233,7 +235,7 @@ static rt_err ack_map_and_apply(struct broker_consumer *core, struct broker_entr
 
 rt_err service_consumer_ack(struct service_consumer *consumer, const struct broker_entry_id *id) {
     if (!service_consumer_is_ready(consumer)) return RT_OK;
-    if (!keeps_ack(consumer->core.subscription, id)) return RT_ETOOBIG;
+    if (!has_capacity_for_ack(consumer->core.subscription, id)) return RT_ETOOBIG;
     if (consumer->core.subscription->is_filtered)
         return ack_map_and_apply(&consumer->core, *id, broker_consumer_ack);
     broker_consumer_ack(&consumer->core, id);

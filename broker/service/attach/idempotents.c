@@ -23,7 +23,8 @@ struct service_idempotent *service_idempotents_list(struct broker_service *servi
     const struct broker_idempotents *table = NULL;
     struct broker_offset_bounds bounds;
     *count = 0;
-    if (!topic || topic->state != BROKER_TOPIC_READY || !broker_topic_idempotents(topic, &table))
+    if (!topic || topic->state != BROKER_TOPIC_READY ||
+        !broker_topic_get_idempotent_producers(topic, &table))
         return NULL;
     if (!table) return rt_arena_zero(arena, 1, sizeof(struct service_idempotent));
     // The offset bounds are known only once the open transactions are known.

@@ -14,7 +14,7 @@ static const struct broker_refusal exclusive = {BROKER_REASON_CONSUMER_BUSY,
                                                    "Range conflict with another consumer"},
                                    fenced = {BROKER_REASON_NOT_READY, "Subscription is fenced"};
 
-static void refuse(struct service_consumer *self, struct broker_refusal refusal) {
+static void consumer_refuse(struct service_consumer *self, struct broker_refusal refusal) {
     attachment_refuse(&self->attachment, refusal.reason, refusal.why);
 }
 
@@ -22,8 +22,8 @@ static void refuse(struct service_consumer *self, struct broker_refusal refusal)
 
 // Returns the consumer that has the exclusive subscription, or some of the key ranges that the new
 // one wants. NULL: there is none whose client can be probed.
-static struct service_consumer *find_rival(const struct service_consumer *self,
-                                           const struct broker_subscription *subscription) {
+static struct service_consumer *find_conflicting_consumer(
+    const struct service_consumer *self, const struct broker_subscription *subscription) {
     const struct broker_consumer *wanted = &self->core;
     enum broker_subscription_type type = self->joining->type;
     struct broker_consumer *core = NULL;
@@ -48,7 +48,7 @@ static void join_again(struct attachment *attachment) {
     struct broker_subscription *subscription = NULL;
     if (topic && topic->state == BROKER_TOPIC_READY)
         subscription = broker_topic_subscription(topic, rt_buf_bytes(&setup->subscription));
-    if (!subscription) return refuse(consumer_of(attachment), fenced);
+    if (!subscription) return consumer_refuse(consumer_of(attachment), fenced);
     attachment->topic = topic;
     consumer_join(consumer_of(attachment), subscription);
 }
@@ -57,8 +57,8 @@ void service_consumer_confirm_alive(struct service_consumer *consumer) {
     while (!rt_list_is_empty(&consumer->challengers)) {
         const struct consumer_joining *challenger =
             rt_container_of(consumer->challengers.next, struct consumer_joining, link);
-        refuse(challenger->consumer,
-               challenger->type == BROKER_SUB_KEY_SHARED ? ranges_taken : exclusive);
+        consumer_refuse(challenger->consumer,
+                        challenger->type == BROKER_SUB_KEY_SHARED ? ranges_taken : exclusive);
     }
 }
 
@@ -132,15 +132,15 @@ void consumer_join(struct service_consumer *self, struct broker_subscription *su
         const struct rt_bytes name = rt_bytes_of(subscription->name);
         broker_topic_note(self->attachment.service, &subscription->topic->name, &name, false);
     }
-    struct service_consumer *rival = find_rival(self, subscription);
+    struct service_consumer *rival = find_conflicting_consumer(self, subscription);
     if (rival) {
         joining->retry = join_again;
         rt_list_push_back(&rival->challengers, &joining->link);
         return rival->events->probed(rival->attachment.context);
     }
-    if (!broker_limits_consumer(subscription, &refusal)) return refuse(self, refusal);
-    if (features_reject(self, subscription, &refusal)) return refuse(self, refusal);
+    if (!broker_limits_consumer(subscription, &refusal)) return consumer_refuse(self, refusal);
+    if (features_reject(self, subscription, &refusal)) return consumer_refuse(self, refusal);
     rt_err err = broker_subscription_join(subscription, &self->core, joining->type);
-    if (err) return refuse(self, refusal_of(err, subscription->type == joining->type));
+    if (err) return consumer_refuse(self, refusal_of(err, subscription->type == joining->type));
     report_ready(self);
 }

@@ -68,7 +68,7 @@ void service_producer_detach(struct service_producer *producer) {
 
 // Returns the pause with which a new producer begins. A rate limit pauses a producer only after its
 // entry, so a client that connects for each message would otherwise have no limit.
-static uint64_t first_pause_ns(const struct broker_topic *topic) {
+static uint64_t initial_throttle_ns(const struct broker_topic *topic) {
     if (broker_topic_is_internal(&topic->name)) return 0;
     const struct broker_shared_rate *all = &topic->topics->publishing;
     uint64_t now_ns = rt_loop_now(topic->loop), max_ns = FIRST_THROTTLE_MAX_MS * RT_NS_PER_MS;
@@ -80,16 +80,16 @@ static uint64_t first_pause_ns(const struct broker_topic *topic) {
     return wait_ns < max_ns ? wait_ns : max_ns;
 }
 
-static void on_ready(struct broker_producer *core) {
+static void on_producer_ready(struct broker_producer *core) {
     struct service_producer *self = producer_of_core(core);
     const struct broker_access access = {.action = BROKER_PRODUCE, .topic = &core->topic->name};
     attachment_become_ready(&self->attachment, &access);
-    uint64_t pause_ns = first_pause_ns(core->topic);
+    uint64_t pause_ns = initial_throttle_ns(core->topic);
     if (pause_ns) self->events->throttled(self->attachment.context, pause_ns);
     self->events->ready(self->attachment.context);
 }
 
-static void on_queued(struct broker_producer *core) {
+static void on_producer_queued(struct broker_producer *core) {
     struct service_producer *self = producer_of_core(core);
     broker_deadline_stop(&self->attachment.setup->deadline);
     if (self->events->queued) self->events->queued(self->attachment.context);
@@ -97,12 +97,13 @@ static void on_queued(struct broker_producer *core) {
 
 // A migrating topic is terminated. Its producers are sent to the new cluster once its replicators
 // have no backlog.
-static void on_refused(struct broker_producer *core, const struct broker_refusal *refusal) {
+static void on_producer_refused(struct broker_producer *core,
+                                const struct broker_refusal *refusal) {
     struct service_producer *self = producer_of_core(core);
     struct attachment *attachment = &self->attachment;
     struct broker_migration target;
     if (refusal->reason != BROKER_REASON_TERMINATED || broker_label_is_own(core->name) ||
-        !broker_migration_of(attachment->topic, &target))
+        !broker_migration_get_target(attachment->topic, &target))
         return attachment_refuse(attachment, refusal->reason, refusal->why);
     if (!target.is_replicated)
         return attachment_refuse(
@@ -115,7 +116,8 @@ static void on_refused(struct broker_producer *core, const struct broker_refusal
     self->events->closed(attachment->context, &closure);
 }
 
-static void on_departed(struct broker_departure_notice *notice, const struct broker_urls *urls) {
+static void on_topic_moved_away(struct broker_departure_notice *notice,
+                                const struct broker_urls *urls) {
     struct service_producer *self = rt_container_of(notice, struct service_producer, departure);
     struct service_closure closure = {.cause = SERVICE_CLOSED_BY_TOPIC};
     if (urls)
@@ -124,11 +126,11 @@ static void on_departed(struct broker_departure_notice *notice, const struct bro
     self->events->closed(self->attachment.context, &closure);
 }
 
-static void on_closed(struct broker_producer *core) {
+static void on_producer_closed(struct broker_producer *core) {
     struct service_producer *self = producer_of_core(core);
     attachment_end(&self->attachment);
     if (!self->awaits_new_owner || !broker_departure_wait(self->attachment.topic, &self->departure))
-        on_departed(&self->departure, NULL);
+        on_topic_moved_away(&self->departure, NULL);
 }
 
 static void on_throttled(struct broker_producer *core, uint64_t wait_ns) {
@@ -144,17 +146,17 @@ static void producer_probe(struct attachment *attachment) {
 
 // Defers the probe, since the topic accepts the probe's result only after it has finished examining
 // the new producer.
-static void on_probe_asked(struct broker_producer *core) {
+static void on_liveness_probe_requested(struct broker_producer *core) {
     struct attachment *attachment = &producer_of_core(core)->attachment;
     if (!attachment->deferred) attachment_defer(attachment, producer_probe);
 }
 
-static const struct broker_producer_events core_events = {.ready = on_ready,
-                                                          .queued = on_queued,
-                                                          .refused = on_refused,
-                                                          .closed = on_closed,
+static const struct broker_producer_events core_events = {.ready = on_producer_ready,
+                                                          .queued = on_producer_queued,
+                                                          .refused = on_producer_refused,
+                                                          .closed = on_producer_closed,
                                                           .throttled = on_throttled,
-                                                          .asked = on_probe_asked};
+                                                          .asked = on_liveness_probe_requested};
 
 void service_producer_confirm_alive(struct service_producer *producer) {
     broker_producer_lives(&producer->core);
@@ -162,7 +164,7 @@ void service_producer_confirm_alive(struct service_producer *producer) {
 
 // STEPS, in reverse order
 
-static void ask_admission(struct attachment *attachment) {
+static void request_admission_to_topic(struct attachment *attachment) {
     struct service_producer *self = producer_of(attachment);
     struct schema_check *schema = attachment->setup->schema;
     if (schema) {
@@ -179,10 +181,10 @@ static void check_schema(struct attachment *attachment) {
     struct attachment_setup *setup = attachment->setup;
     // A replicator has no schema of its own: it sends the messages of many producers.
     if (!setup->schema && !self->core.is_replicator && !self->skips_schema)
-        setup->schema = schema_check_new_missing(attachment->service, attachment->topic);
-    if (!setup->schema) return ask_admission(attachment);
+        setup->schema = schema_check_new_schemaless(attachment->service, attachment->topic);
+    if (!setup->schema) return request_admission_to_topic(attachment);
     setup->schema->is_replicated = self->core.is_replicator;
-    attachment_check_schema(attachment, ask_admission);
+    attachment_check_schema(attachment, request_admission_to_topic);
 }
 
 static void create_subscription(struct attachment *attachment) {
@@ -321,7 +323,7 @@ struct service_producer *service_producer_attach(struct broker_service *service,
     const struct service_producer_events *events = self->events = options->events;
     attachment_init(&self->attachment, &producer_kind, service, &options->attachment,
                     (struct attachment_events){events->loaded, events->refused});
-    self->departure.tell = on_departed;
+    self->departure.tell = on_topic_moved_away;
     rt_list_init(&self->departure.link);
     const struct broker_refusal refusal = check_request(&self->attachment, options);
     if (refusal.why) {
@@ -352,7 +354,7 @@ struct service_producer_info service_producer_info(const struct service_producer
         .is_trusted_replicator = producer->core.is_replicator};
 }
 
-bool service_producer_is_unretained(const struct service_producer *producer) {
+bool service_producer_topic_retains_nothing(const struct service_producer *producer) {
     if (!service_producer_is_ready(producer)) return false;
     const struct broker_topic *topic = producer->core.topic;
     const struct broker_retention retention = broker_topic_retention(topic);

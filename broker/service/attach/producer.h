@@ -113,7 +113,7 @@ struct service_producer_info service_producer_info(const struct service_producer
 // Returns the first offset of its topic; -1: that is not known, or the producer is not ready.
 int64_t service_producer_start_offset(const struct service_producer *producer);
 // Whether the producer is ready, and no subscription, replicator or retention keeps its messages.
-bool service_producer_is_unretained(const struct service_producer *producer);
+bool service_producer_topic_retains_nothing(const struct service_producer *producer);
 // Whether the transaction has messages on the topic of this ready producer, and takes more.
 bool service_producer_is_in_txn(const struct service_producer *producer,
                                 const struct broker_txn_id *txn);

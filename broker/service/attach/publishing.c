@@ -131,8 +131,8 @@ static const struct broker_refusal *refusal_of(const struct service_producer *at
 
 // Only Kafka's listener and replicators may publish an entry that Kafka's readers would treat as a
 // Kafka producer's batch.
-static const struct broker_refusal *form_refusal(const struct broker_entry_facts *facts,
-                                                 struct broker_refusal *refusal) {
+static const struct broker_refusal *kafka_form_refusal(const struct broker_entry_facts *facts,
+                                                       struct broker_refusal *refusal) {
     const char *why =
         facts->needs_conversion || facts->has_form_mark ? broker_form_refusal(&facts->parts) : NULL;
     if (!why) return NULL;
@@ -140,7 +140,7 @@ static const struct broker_refusal *form_refusal(const struct broker_entry_facts
     return refusal;
 }
 
-static bool is_amqp_letter(struct broker_properties properties) {
+static bool is_amqp_dead_letter(struct broker_properties properties) {
     struct rt_bytes text;
     struct rt_buf decoded = {0};
     bool has_died = false;
@@ -155,8 +155,8 @@ static bool is_amqp_letter(struct broker_properties properties) {
 
 // Refuses a dead letter from another cluster until its source topics are recorded for this topic,
 // since a Deny on a source also applies to the dead letter. The replicator resends a refused entry.
-static const struct broker_refusal *letter_refusal(const struct service_producer *producer,
-                                                   const struct broker_entry_facts *facts) {
+static const struct broker_refusal *dead_letter_refusal(const struct service_producer *producer,
+                                                        const struct broker_entry_facts *facts) {
     static const struct broker_refusal early = {
         BROKER_REASON_STORAGE, "The origin of a dead letter is not stored in the metadata yet"};
     const struct broker_name *topic = &producer->core.topic->name;
@@ -172,7 +172,8 @@ static const struct broker_refusal *letter_refusal(const struct service_producer
         if (broker_property_find(properties, RT_BYTES_LITERAL(QUEUE_LETTER_INDIRECT), &value))
             is_noted &= broker_unknown_origin_record(auth, topic, false);
     }
-    if (is_amqp_letter(properties)) is_noted &= broker_unknown_origin_record(auth, topic, true);
+    if (is_amqp_dead_letter(properties))
+        is_noted &= broker_unknown_origin_record(auth, topic, true);
     return is_noted ? NULL : &early;
 }
 
@@ -261,9 +262,9 @@ rt_err service_producer_publish(struct service_producer *producer,
         refusal_of(producer, &facts, facts.has_txn || adds_txn, publish->shadowed != NULL);
     if (!refused && producer->names_sources) refused = read_origin(&facts, &origin, &source);
     if (!refused && !producer->is_kafka && !publish->shadowed)
-        refused = form_refusal(&facts, refusal);
+        refused = kafka_form_refusal(&facts, refusal);
     if (!refused && facts.is_replicated && !publish->shadowed)
-        refused = letter_refusal(producer, &facts);
+        refused = dead_letter_refusal(producer, &facts);
     if (refused) {
         core->is_stopped = core->is_replicator || is_mover(core);
         *refusal = *refused;

@@ -68,7 +68,7 @@ static void preparation_end(struct preparation *self, rt_err err) {
     attachment_unref(attachment);
 }
 
-static bool has_its_queue(struct broker_topic *topic) {
+static bool topic_has_its_queue_or_stream(struct broker_topic *topic) {
     if (broker_topic_is_stream(topic)) return true;
     return broker_topic_is_queue(topic) &&
            broker_topic_subscription(topic, RT_BYTES_LITERAL(BROKER_QUEUE_SUBSCRIPTION));
@@ -80,7 +80,7 @@ static void next_feed_subscribe(struct broker_wait *wait, rt_err err) {
     struct broker_topic *topic = wait->topic;
     struct broker_refusal refusal;
     if (err || topic->state != BROKER_TOPIC_READY ||
-        (self->search.is_of_queue && !has_its_queue(topic)))
+        (self->search.is_of_queue && !topic_has_its_queue_or_stream(topic)))
         return preparation_end(self, RT_EAGAIN);
     while (self->feeds_done < self->search.feeds.size) {
         struct rt_bytes name =
@@ -93,7 +93,7 @@ static void next_feed_subscribe(struct broker_wait *wait, rt_err err) {
     preparation_end(self, RT_OK);
 }
 
-static void on_searched(struct service_queue_search *search, rt_err err) {
+static void on_queue_search_done(struct service_queue_search *search, rt_err err) {
     struct preparation *self = rt_container_of(search, struct preparation, search);
     const struct broker_service *service = self->attachment->service;
     if (broker_service_is_stopping(service)) err = RT_ECANCELED;
@@ -107,7 +107,7 @@ static void on_folder_checked(struct meta_record_op *op, rt_err err) {
     struct preparation *self = rt_container_of(op, struct preparation, folder);
     const struct searcher *searcher = searcher_of(self->attachment->service);
     broker_deadline_stop(&self->deadline);
-    if (err == RT_ENOTFOUND) return on_searched(&self->search, RT_OK);
+    if (err == RT_ENOTFOUND) return on_queue_search_done(&self->search, RT_OK);
     if (err || !searcher) return preparation_end(self, RT_EAGAIN);
     searcher->start(searcher->context, &self->search);
 }
@@ -120,7 +120,7 @@ static void on_deadline(struct broker_deadline *deadline, rt_err err) {
 static bool may_lack_queues(struct broker_topic *topic) {
     return topic->name.is_persistent && !broker_name_is_system(&topic->name) &&
            !broker_ledger_list_last(managed_ledger_spans(topic->log)) &&
-           !managed_ledger_is_shadow(topic->log) && !has_its_queue(topic);
+           !managed_ledger_is_shadow(topic->log) && !topic_has_its_queue_or_stream(topic);
 }
 
 void producer_prepare_queues(struct attachment *attachment, attachment_fn *next) {
@@ -131,7 +131,7 @@ void producer_prepare_queues(struct attachment *attachment, attachment_fn *next)
     struct preparation *self = RT_NEW(struct preparation);
     *self = (struct preparation){.attachment = attachment,
                                  .next = next,
-                                 .search = {.topic = name, .done = on_searched},
+                                 .search = {.topic = name, .done = on_queue_search_done},
                                  .wait.done = next_feed_subscribe};
     attachment_ref(attachment);
     broker_deadline_start(&self->deadline, attachment->service, 0, on_deadline);
@@ -146,7 +146,7 @@ void producer_prepare_queues(struct attachment *attachment, attachment_fn *next)
 // THE REPLICATOR OF A QUEUE never creates the topic. Only the queue itself does, replacing a
 // predecessor's topic.
 
-static void on_copy_searched(struct service_queue_search *search, rt_err err) {
+static void on_replicated_queue_searched(struct service_queue_search *search, rt_err err) {
     struct preparation *self = rt_container_of(search, struct preparation, search);
     struct attachment *attachment = self->attachment;
     if (broker_service_is_stopping(attachment->service)) err = RT_ECANCELED;
@@ -183,7 +183,7 @@ void producer_find_queue(struct attachment *attachment) {
     *self = (struct preparation){.attachment = attachment,
                                  .search = {.topic = &attachment->setup->name,
                                             .copied_id = queue_copies_id_of(&producer->core),
-                                            .done = on_copy_searched}};
+                                            .done = on_replicated_queue_searched}};
     attachment_ref(attachment);
     searcher->start(searcher->context, &self->search);
 }

@@ -7,7 +7,7 @@ static bool has_own_prefix(struct rt_bytes name) {
 }
 
 // Returns "west-->east" of "PREFIX.west-->east" if this cluster is east, and otherwise empty bytes.
-static struct rt_bytes route_of(struct rt_bytes name, const char *cluster) {
+static struct rt_bytes inbound_route_suffix_of(struct rt_bytes name, const char *cluster) {
     static const char arrow[] = "-->";
     struct rt_bytes own = rt_bytes_of(cluster ? cluster : "");
     size_t end_size = strlen(arrow) + own.size;
@@ -21,12 +21,12 @@ static struct rt_bytes route_of(struct rt_bytes name, const char *cluster) {
 }
 
 bool replicator_name_matches(struct rt_bytes name, const char *cluster) {
-    return has_own_prefix(name) || route_of(name, cluster).size;
+    return has_own_prefix(name) || inbound_route_suffix_of(name, cluster).size;
 }
 
 void replicator_name_normalize(struct rt_buf *name, const char *cluster) {
     struct rt_buf made = {0};
-    struct rt_bytes given = rt_buf_bytes(name), route = route_of(given, cluster);
+    struct rt_bytes given = rt_buf_bytes(name), route = inbound_route_suffix_of(given, cluster);
     if (has_own_prefix(given) || !route.size) return;
     rt_buf_print(&made, "pulsar.repl.%.*s", (int)route.size, (const char *)route.data);
     rt_buf_fini(name);

@@ -33,7 +33,7 @@ void request_refuse_early(struct open_request *self, enum broker_reason reason, 
     self->caller->answered(self->caller, &(struct broker_refusal){reason, why});
 }
 
-static void deferred_finish(struct rt_task *task) {
+static void request_finish_deferred(struct rt_task *task) {
     struct open_request *self = rt_container_of(task, struct open_request, task);
     request_finish(self, self->refusal.why ? &self->refusal : NULL);
 }
@@ -44,7 +44,7 @@ void request_finish(struct open_request *self, const struct broker_refusal *refu
     broker_deadline_stop(&self->deadline);
     if (self->is_starting) {
         if (refusal) self->refusal = *refusal;
-        rt_task_init(&self->task, deferred_finish, "broker.answered");
+        rt_task_init(&self->task, request_finish_deferred, "broker.answered");
         return rt_defer(service->loop, &self->task);
     }
     if (!self->is_answered) caller->answered(caller, refusal);

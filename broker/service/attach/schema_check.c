@@ -48,8 +48,8 @@ struct schema_check *schema_check_new(struct broker_service *service,
     return self;
 }
 
-struct schema_check *schema_check_new_missing(struct broker_service *service,
-                                              const struct broker_topic *topic) {
+struct schema_check *schema_check_new_schemaless(struct broker_service *service,
+                                                 const struct broker_topic *topic) {
     bool demands = broker_schema_rule_of(&topic->settings, &topic->name).demands;
     if (broker_name_is_staging(&topic->name)) return NULL;  // verdicts have no schema
     return demands ? check_new(service, SCHEMA_MISSING) : NULL;
@@ -77,7 +77,7 @@ static void check_finish(struct schema_check *self, rt_err err, const char *why)
     broker_topic_drop(topic);
 }
 
-static void on_stored(struct broker_schema_op *op, rt_err err) {
+static void on_schema_stored(struct broker_schema_op *op, rt_err err) {
     struct schema_check *self = rt_container_of(op, struct schema_check, op);
     if (!err) {
         broker_schema_version_write(op->schemas[0].version, self->version);
@@ -86,7 +86,7 @@ static void on_stored(struct broker_schema_op *op, rt_err err) {
     check_finish(self, err, op->why.text);
 }
 
-static struct broker_schema_rule rule_of(const struct schema_check *self) {
+static struct broker_schema_rule schema_rule_of(const struct schema_check *self) {
     struct broker_schema_rule rule =
         broker_schema_rule_of(&self->topic->settings, &self->topic->name);
     rule.updates |= self->is_replicated;
@@ -96,10 +96,10 @@ static struct broker_schema_rule rule_of(const struct schema_check *self) {
 
 static void schema_save(struct schema_check *self) {
     broker_schema_put(&self->registry, &self->op, rt_buf_bytes(&self->id), &self->schema,
-                      rule_of(self), on_stored);
+                      schema_rule_of(self), on_schema_stored);
 }
 
-static void on_latest_read(struct broker_schema_op *op, rt_err err) {
+static void on_latest_schema_read(struct broker_schema_op *op, rt_err err) {
     struct schema_check *self = rt_container_of(op, struct schema_check, op);
     if (err) return check_finish(self, err == RT_ENOTFOUND ? RT_OK : err, op->why.text);
     check_finish(
@@ -120,14 +120,15 @@ static bool is_never_used(const struct broker_topic *topic) {
            (!topic->log || !managed_ledger_info(topic->log)->ledger_count);
 }
 
-static void on_compared(struct broker_schema_op *op, rt_err err) {
+static void on_schema_compared(struct broker_schema_op *op, rt_err err) {
     struct schema_check *self = rt_container_of(op, struct schema_check, op);
     if (err != RT_ENOTFOUND) return check_finish(self, err, op->why.text);
     if (is_never_used(self->topic)) {
         broker_schema_op_fini(op);
         return schema_save(self);
     }
-    if (rule_of(self).strategy == BROKER_SCHEMA_ALWAYS) return check_finish(self, RT_OK, NULL);
+    if (schema_rule_of(self).strategy == BROKER_SCHEMA_ALWAYS)
+        return check_finish(self, RT_OK, NULL);
     rt_why_write(
         &op->why,
         "Failed to add schema to an active topic with empty(BYTES) schema: new schema type %s",
@@ -144,8 +145,8 @@ void schema_check_start(struct schema_check *self, struct broker_topic *topic,
     broker_schema_id(&topic->name, &self->id);
     if (self->use == SCHEMA_MISSING)
         return broker_schema_get(&self->registry, &self->op, rt_buf_bytes(&self->id),
-                                 BROKER_SCHEMA_LATEST, on_latest_read);
+                                 BROKER_SCHEMA_LATEST, on_latest_schema_read);
     if (self->use != SCHEMA_OF_CONSUMER) return schema_save(self);
-    broker_schema_check(&self->registry, &self->op, rt_buf_bytes(&self->id), &self->schema,
-                        rule_of(self), on_compared);
+    broker_schema_check_consumer(&self->registry, &self->op, rt_buf_bytes(&self->id), &self->schema,
+                                 schema_rule_of(self), on_schema_compared);
 }

@@ -52,8 +52,8 @@ struct schema_check *schema_check_new(struct broker_service *service,
                                       const struct proto_pulsar_schema *schema,
                                       enum schema_use use);
 // For a producer without a schema. Returns NULL unless the topic's settings demand one.
-struct schema_check *schema_check_new_missing(struct broker_service *service,
-                                              const struct broker_topic *topic);
+struct schema_check *schema_check_new_schemaless(struct broker_service *service,
+                                                 const struct broker_topic *topic);
 void schema_check_free(struct schema_check *self);  // NULL is permitted; it must not be under way
 void schema_check_start(struct schema_check *self, struct broker_topic *topic,
                         schema_checked_fn *done, void *owner);

@@ -7,7 +7,7 @@
 #include "broker/service/attach/request.h"
 #include "broker/service/attach/topic_load.h"
 
-static void on_no_metadata(struct broker_deadline *deadline, rt_err err) {
+static void on_metadata_unreachable(struct broker_deadline *deadline, rt_err err) {
     (void)err;  // the deadline has no limit of time
     request_refuse_early(rt_container_of(deadline, struct open_request, deadline),
                          BROKER_REASON_NO_METADATA, broker_no_metadata);
@@ -25,11 +25,11 @@ struct get_request {
     struct broker_schema_op op;
 };
 
-static void get_fini(struct open_request *request) {
+static void get_request_fini(struct open_request *request) {
     broker_schema_op_fini(&rt_container_of(request, struct get_request, request)->op);
 }
 
-static void on_read(struct broker_schema_op *op, rt_err err) {
+static void on_schema_read(struct broker_schema_op *op, rt_err err) {
     struct get_request *self = rt_container_of(op, struct get_request, op);
     struct service_schema_request *result = result_of(&self->request);
     result->cause = err;
@@ -67,11 +67,11 @@ void service_schema_get(struct broker_service *service, struct rt_bytes topic,
     } else if (version && !broker_schema_version_read(*version, &number)) {
         request_fail(&self->request, BROKER_REASON_SCHEMA, "Invalid schema version");
     } else {
-        self->request.fini = get_fini;
+        self->request.fini = get_request_fini;
         self->registry = schema_registry_of(service);
-        broker_deadline_start(&self->request.deadline, service, 0, on_no_metadata);
+        broker_deadline_start(&self->request.deadline, service, 0, on_metadata_unreachable);
         broker_schema_id(&name, &id);
-        broker_schema_get(&self->registry, &self->op, rt_buf_bytes(&id), number, on_read);
+        broker_schema_get(&self->registry, &self->op, rt_buf_bytes(&id), number, on_schema_read);
     }
     rt_buf_fini(&full);
     rt_buf_fini(&id);
@@ -87,11 +87,11 @@ struct register_request {
     struct schema_check *check;  // NULL: the client has no schema
 };
 
-static void register_fini(struct open_request *request) {
+static void register_request_fini(struct open_request *request) {
     schema_check_free(rt_container_of(request, struct register_request, request)->check);
 }
 
-static void on_checked(void *owner, const struct broker_refusal *refusal) {
+static void on_schema_checked(void *owner, const struct broker_refusal *refusal) {
     struct register_request *self = owner;
     result_of(&self->request)->version = RT_BYTES(self->check->version, self->check->version_size);
     request_finish(&self->request, refusal);
@@ -102,10 +102,10 @@ static void on_topic_loaded(struct broker_wait *wait, rt_err err) {
     if (err)
         return request_fail(&self->request, broker_reason_of(err),
                             err == RT_ENOTFOUND ? "Topic not found" : wait->why);
-    if (!self->check) self->check = schema_check_new_missing(self->request.service, wait->topic);
+    if (!self->check) self->check = schema_check_new_schemaless(self->request.service, wait->topic);
     if (!self->check) return request_finish(&self->request, NULL);
     self->check->is_replicated = producer_replicates(wait->topic, self->principal);
-    schema_check_start(self->check, wait->topic, on_checked, self);
+    schema_check_start(self->check, wait->topic, on_schema_checked, self);
 }
 
 void service_schema_register(struct broker_service *service, struct broker_principal *principal,
@@ -120,11 +120,11 @@ void service_schema_register(struct broker_service *service, struct broker_princ
     if (refusal.why) {
         request_finish(&self->request, &refusal);
     } else {
-        self->request.fini = register_fini;
+        self->request.fini = register_request_fini;
         self->principal = principal;
         self->check = schema_check_new(service, principal, schema, SCHEMA_OF_MESSAGES);
         self->wait.done = on_topic_loaded;
-        broker_deadline_start(&self->request.deadline, service, 0, on_no_metadata);
+        broker_deadline_start(&self->request.deadline, service, 0, on_metadata_unreachable);
         broker_topic_get(service->topics, &name, &self->wait, false);
     }
     rt_buf_fini(&full);
@@ -143,13 +143,13 @@ struct store_request {
     struct rt_arena arena;  // of the two members above
 };
 
-static void store_fini(struct open_request *request) {
+static void store_request_fini(struct open_request *request) {
     struct store_request *self = rt_container_of(request, struct store_request, request);
     broker_schema_op_fini(&self->op);
     rt_arena_fini(&self->arena);
 }
 
-static void on_stored(struct broker_schema_op *op, rt_err err) {
+static void on_schema_stored(struct broker_schema_op *op, rt_err err) {
     struct store_request *self = rt_container_of(op, struct store_request, op);
     struct service_schema_request *result = result_of(&self->request);
     uint8_t version[BROKER_SCHEMA_VERSION_SIZE];
@@ -160,14 +160,15 @@ static void on_stored(struct broker_schema_op *op, rt_err err) {
     request_finish(&self->request, NULL);
 }
 
-static void on_loaded(struct service_topic_load *load, rt_err err) {
+static void on_topic_loaded_for_store(struct service_topic_load *load, rt_err err) {
     struct store_request *self = rt_container_of(load, struct store_request, load);
     struct rt_buf id = {0};
     if (err) return request_fail(&self->request, BROKER_REASON_NOT_READY, load->why);
-    broker_deadline_start(&self->request.deadline, self->request.service, 0, on_no_metadata);
+    broker_deadline_start(&self->request.deadline, self->request.service, 0,
+                          on_metadata_unreachable);
     broker_schema_id(&self->topic, &id);
     broker_schema_put(&self->registry, &self->op, rt_buf_bytes(&id), &self->schema,
-                      broker_schema_rule_of(load->settings, &self->topic), on_stored);
+                      broker_schema_rule_of(load->settings, &self->topic), on_schema_stored);
     rt_buf_fini(&id);
 }
 
@@ -179,9 +180,9 @@ void service_schema_store(struct broker_service *service, const struct broker_na
     rt_err err = broker_name_parse(rt_arena_copy(&self->arena, topic->full), &self->topic);
     assert(!err);
     request->cause = RT_OK;
-    self->request.fini = store_fini;
+    self->request.fini = store_request_fini;
     self->registry = schema_registry_of(service);
-    self->load.done = on_loaded;
+    self->load.done = on_topic_loaded_for_store;
     service_topic_load(service, topic, &self->load);
     request_mark_started(&self->request);
 }

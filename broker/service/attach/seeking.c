@@ -15,7 +15,7 @@
 
 // The topic was closed or the subscription deleted during the request. Clients try again after this
 // refusal, and then find the topic's new owner.
-static void refuse_closed(struct open_request *request) {
+static void request_refuse_as_closed(struct open_request *request) {
     request_fail(request, BROKER_REASON_NOT_READY,
                  "The topic or the subscription was closed during the request");
 }
@@ -37,7 +37,7 @@ struct store_request {
     bool has_fenced;              // a seek keeps consumers from joining until the answer
 };
 
-static void unfence(struct store_request *self) {
+static void subscription_unfence(struct store_request *self) {
     struct broker_subscription *subscription = request_find_subscription(&self->request);
     if (subscription && self->has_fenced) subscription->is_fenced = false;
     self->has_fenced = false;
@@ -45,24 +45,25 @@ static void unfence(struct store_request *self) {
 
 // While the metadata service is unreachable, a cursor may have nowhere to store its position.
 // Consumers still go on from that position, but the client is told that it is not stored.
-static void on_no_metadata(struct broker_deadline *deadline, rt_err err) {
+static void on_metadata_unreachable(struct broker_deadline *deadline, rt_err err) {
     struct store_request *self = rt_container_of(deadline, struct store_request, request.deadline);
     (void)err;  // the deadline has no limit of time
-    unfence(self);
+    subscription_unfence(self);
     request_refuse_early(&self->request, BROKER_REASON_STORAGE, broker_no_metadata);
 }
 
-static void on_stored(struct managed_op *op, rt_err err) {
+static void on_position_stored(struct managed_op *op, rt_err err) {
     struct store_request *self = rt_container_of(op, struct store_request, stored);
-    unfence(self);
-    if (err) return refuse_closed(&self->request);
+    subscription_unfence(self);
+    if (err) return request_refuse_as_closed(&self->request);
     request_finish(&self->request, NULL);
 }
 
 static void store_position(struct store_request *self, struct broker_subscription *subscription) {
-    if (!subscription->cursor) return on_stored(&self->stored, RT_OK);
-    broker_deadline_start(&self->request.deadline, self->request.service, 0, on_no_metadata);
-    broker_txn_cursor_flush(subscription, &self->stored, on_stored);
+    if (!subscription->cursor) return on_position_stored(&self->stored, RT_OK);
+    broker_deadline_start(&self->request.deadline, self->request.service, 0,
+                          on_metadata_unreachable);
+    broker_txn_cursor_flush(subscription, &self->stored, on_position_stored);
 }
 
 void service_consumer_store_acks(struct service_consumer *consumer,
@@ -76,23 +77,24 @@ void service_consumer_store_acks(struct service_consumer *consumer,
 // attach before the seek is answered, since clients drop all received messages when that answer
 // arrives.
 
-static void fence(struct store_request *self, struct broker_subscription *subscription) {
+static void subscription_fence(struct store_request *self,
+                               struct broker_subscription *subscription) {
     self->has_fenced = subscription->is_fenced = true;
     broker_subscription_disconnect(subscription);
 }
 
 // If entries cannot be read, their publish times are unknown, and the subscription stays where it
 // was.
-static void on_time_found(struct broker_search *search) {
+static void on_seek_position_found(struct broker_search *search) {
     struct store_request *self = rt_container_of(search, struct store_request, search);
     struct broker_subscription *subscription = request_find_subscription(&self->request);
-    if (!subscription) return refuse_closed(&self->request);
+    if (!subscription) return request_refuse_as_closed(&self->request);
     if (search->err) {
-        unfence(self);
+        subscription_unfence(self);
         return request_fail(&self->request, BROKER_REASON_STORAGE,
                             "Reset subscription to publish time error: entries cannot be read");
     }
-    fence(self, subscription);  // in case it was deleted and created again
+    subscription_fence(self, subscription);  // in case it was deleted and created again
     broker_subscription_reset(subscription, search->ordinal - 1);
     if (subscription->is_filtered) broker_filters_seek(subscription, &(struct broker_entry_id){0});
     store_position(self, subscription);
@@ -100,7 +102,8 @@ static void on_time_found(struct broker_search *search) {
 
 // Of a batch, only the messages with a bit in the id are delivered again. If a filter cuts the
 // batch, the bits can be mapped only when it is read.
-static void reset_to(struct broker_subscription *subscription, const struct broker_entry_id *id) {
+static void subscription_reset_to_id(struct broker_subscription *subscription,
+                                     const struct broker_entry_id *id) {
     const struct broker_ledger_list *spans = managed_ledger_spans(subscription->topic->log);
     uint64_t ordinal = broker_ordinal_of(spans, id->position);
     if (ordinal && id->unacked_words && !subscription->is_filtered)
@@ -128,12 +131,12 @@ static uint32_t batch_index_of(const struct broker_entry_id *id) {
     return id->batch_index;
 }
 
-static void on_piece_found(struct broker_piece_search *search, rt_err err) {
+static void on_split_batch_entry_found(struct broker_piece_search *search, rt_err err) {
     struct piece_request *self = rt_container_of(search, struct piece_request, search);
     struct broker_subscription *subscription = request_find_subscription(&self->store.request);
-    if (!subscription) return refuse_closed(&self->store.request);
+    if (!subscription) return request_refuse_as_closed(&self->store.request);
     if (err && err != RT_ENOTFOUND) {
-        unfence(&self->store);
+        subscription_unfence(&self->store);
         return request_fail(&self->store.request, BROKER_REASON_STORAGE,
                             "Reset subscription to message id error: entries cannot be read");
     }
@@ -141,44 +144,45 @@ static void on_piece_found(struct broker_piece_search *search, rt_err err) {
         self->id = (struct broker_entry_id){
             .position = broker_position_of(managed_ledger_spans(subscription->topic->log),
                                            search->ordinal)};
-    fence(&self->store, subscription);  // in case it was deleted and created again
+    subscription_fence(&self->store, subscription);  // in case it was deleted and created again
     if (subscription->place) broker_subscription_begin_at(subscription, self->id.position);
-    reset_to(subscription, &self->id);
+    subscription_reset_to_id(subscription, &self->id);
     store_position(&self->store, subscription);
 }
 
 // Starts a seek to a piece of a split batch. Returns false if the id needs no translation.
-static bool piece_seek(struct service_consumer *consumer, const struct broker_entry_id *id,
-                       struct service_request *request) {
+static bool split_batch_seek(struct service_consumer *consumer, const struct broker_entry_id *id,
+                             struct service_request *request) {
     struct broker_subscription *subscription = consumer->core.subscription;
     struct broker_topic *topic = subscription->topic;
     uint64_t ordinal = broker_ordinal_of(managed_ledger_spans(topic->log), id->position);
     size_t size = id->unacked_words * sizeof(*id->unacked);
-    if (!ordinal || !(size || id->batch_index) || !broker_topic_splits(topic)) return false;
+    if (!ordinal || !(size || id->batch_index) || !broker_topic_splits_batches(topic)) return false;
     struct piece_request *self = consumer_request_new(sizeof(*self) + size, consumer, request);
     if (size) memcpy(self->unacked, id->unacked, size);
     self->id = *id;
     self->id.unacked = self->unacked;
-    fence(&self->store, subscription);
-    broker_piece_search(topic, &self->search, ordinal, batch_index_of(id), on_piece_found);
+    subscription_fence(&self->store, subscription);
+    broker_piece_search(topic, &self->search, ordinal, batch_index_of(id),
+                        on_split_batch_entry_found);
     request_mark_started(&self->store.request);
     return true;
 }
 
 void service_consumer_seek(struct service_consumer *consumer, const struct broker_entry_id *id,
                            uint64_t time_ms, struct service_request *request) {
-    if (id && piece_seek(consumer, id, request)) return;
+    if (id && split_batch_seek(consumer, id, request)) return;
     struct store_request *self = consumer_request_new(sizeof(*self), consumer, request);
     struct broker_subscription *subscription = consumer->core.subscription;
-    fence(self, subscription);
+    subscription_fence(self, subscription);
     if (subscription->place)
         broker_subscription_begin_at(subscription,
                                      id ? id->position : (struct proto_ml_position){0});
     if (id) {
-        reset_to(subscription, id);
+        subscription_reset_to_id(subscription, id);
         store_position(self, subscription);
     } else {
-        broker_search_time(subscription->topic, &self->search, time_ms, on_time_found);
+        broker_search_time(subscription->topic, &self->search, time_ms, on_seek_position_found);
     }
     request_mark_started(&self->request);
 }
@@ -199,7 +203,7 @@ struct last_request {
     unsigned rejected;
 };
 
-static void last_fini(struct open_request *request) {
+static void last_id_request_fini(struct open_request *request) {
     managed_backward_read_fini(&rt_container_of(request, struct last_request, request)->read);
 }
 
@@ -215,8 +219,8 @@ static void last_id_reply(struct last_request *self, struct proto_ml_position po
     request_finish(&self->request, NULL);
 }
 
-static void on_last_read(struct managed_backward_read *read, const struct managed_entry *entry,
-                         rt_err err);
+static void on_last_entry_read(struct managed_backward_read *read,
+                               const struct managed_entry *entry, rt_err err);
 
 // Finds the last message at or before this ordinal. Readers of compacted messages do not get all
 // that the log still has.
@@ -229,23 +233,23 @@ static void last_entry_read(struct last_request *self, uint64_t ordinal) {
     const struct broker_acks *acks = reader ? broker_subscription_acks(reader) : NULL;
     while (acks && ordinal > acks->done && broker_acks_has(acks, ordinal)) ordinal--;
     if (acks && ordinal <= acks->done) return last_id_reply(self, position, index);
-    bool is_compacted =
-        self->reads_compacted && broker_compaction_last(topic, ordinal, &position, &index);
+    bool is_compacted = self->reads_compacted &&
+                        broker_compaction_find_last_message(topic, ordinal, &position, &index);
     if (is_compacted || ordinal <= broker_ledger_list_first(managed_ledger_spans(topic->log)))
         return last_id_reply(self, position, index);
-    managed_backward_read(topic->log, &self->read, ordinal, on_last_read);
+    managed_backward_read(topic->log, &self->read, ordinal, on_last_entry_read);
 }
 
-static void last_retry_fire(struct rt_timer *timer) {
+static void last_entry_retry_fire(struct rt_timer *timer) {
     struct last_request *self = rt_container_of(timer, struct last_request, retry);
     last_entry_read(self, broker_topic_last_readable(self->request.topic));
 }
 
 // Returns how many messages of the entry the consumer gets. Filters count only if it is the sole
 // receiver.
-static uint32_t messages_delivered(const struct last_request *self,
-                                   const struct managed_entry *entry,
-                                   const struct broker_entry_facts *facts) {
+static uint32_t deliverable_message_count(const struct last_request *self,
+                                          const struct managed_entry *entry,
+                                          const struct broker_entry_facts *facts) {
     const struct broker_subscription *subscription = request_find_subscription(&self->request);
     if (subscription && broker_sent_back_is_for_other(subscription, facts)) return 0;
     if (!subscription || !subscription->is_filtered ||
@@ -257,13 +261,13 @@ static uint32_t messages_delivered(const struct last_request *self,
 // Skips entries that readers never get: markers, messages of aborted transactions, deleted records,
 // dead letters that were sent back, and messages that their filter rejects. Readers would wait for
 // such a last message for ever.
-static void on_last_read(struct managed_backward_read *read, const struct managed_entry *entry,
-                         rt_err err) {
+static void on_last_entry_read(struct managed_backward_read *read,
+                               const struct managed_entry *entry, rt_err err) {
     struct last_request *self = rt_container_of(read, struct last_request, read);
     struct broker_topic *topic = self->request.topic;
     struct broker_entry_facts facts;
     // Another broker may have the topic by now, with later messages.
-    if (topic->state != BROKER_TOPIC_READY) return refuse_closed(&self->request);
+    if (topic->state != BROKER_TOPIC_READY) return request_refuse_as_closed(&self->request);
     if (err && managed_ledger_has_dropped(topic->log, read->ordinal)) {
         const struct broker_ledger_list *spans = managed_ledger_spans(topic->log);
         const struct proto_ml_position start = {broker_position_of(spans, read->ordinal).ledger,
@@ -284,7 +288,7 @@ static void on_last_read(struct managed_backward_read *read, const struct manage
     // If this whole entry is deleted, so are all earlier records.
     if (deleted && deleted == facts.messages)
         return last_id_reply(self, (struct proto_ml_position){-1, -1}, -1);
-    uint32_t messages = messages_delivered(self, entry, &facts);
+    uint32_t messages = deliverable_message_count(self, entry, &facts);
     self->rejected += !messages;
     if (!messages) return last_entry_read(self, read->ordinal - 1);
     last_id_reply(self, entry->position, facts.is_batch ? (int32_t)messages - 1 : -1);
@@ -294,11 +298,11 @@ void service_consumer_find_last(struct service_consumer *consumer,
                                 struct service_last_message *last) {
     struct last_request *self = consumer_request_new(sizeof(*self), consumer, &last->request);
     struct broker_topic *topic = self->request.topic;
-    self->request.fini = last_fini;
+    self->request.fini = last_id_request_fini;
     self->result = last;
     self->reads_compacted = consumer->core.reads_compacted;
     self->reads_backlog = consumer->reads_backlog;
-    rt_timer_init(&self->retry, topic->loop, last_retry_fire, "broker.last_id");
+    rt_timer_init(&self->retry, topic->loop, last_entry_retry_fire, "broker.last_id");
     if (self->reads_compacted && broker_compaction_is_unreadable(topic))
         request_fail(&self->request, BROKER_REASON_STORAGE,
                      "The compacted ledger cannot be read now");
@@ -314,7 +318,7 @@ struct adopt_request {
     struct broker_ending ending;
 };
 
-static void on_adopted(struct broker_ending *ending, rt_err err) {
+static void on_ledger_adopted(struct broker_ending *ending, rt_err err) {
     const struct broker_refusal refusal = {BROKER_REASON_OTHER, rt_err_text(err)};
     request_finish(&rt_container_of(ending, struct adopt_request, ending)->request,
                    err ? &refusal : NULL);
@@ -328,8 +332,8 @@ void service_consumer_adopt_ledger(struct service_consumer *consumer, int64_t le
                                    struct proto_ml_position upto, struct service_request *request) {
     assert(service_consumer_is_ready(consumer));
     struct adopt_request *self = request_new(sizeof(*self), consumer->attachment.service, request);
-    self->ending.done = on_adopted;
+    self->ending.done = on_ledger_adopted;
     rt_err err = broker_compaction_adopt(consumer->core.subscription, ledger, upto, &self->ending);
-    if (err) on_adopted(&self->ending, err);
+    if (err) on_ledger_adopted(&self->ending, err);
     request_mark_started(&self->request);
 }

@@ -39,7 +39,8 @@ static void set_start_position(const struct service_consumer *self,
 
 // Returns the ordinal up to which a new subscription counts as acknowledged. The entry at the
 // requested start is delivered, too, and the client drops messages that it does not want.
-static uint64_t start_of(const struct consumer_joining *joining, const struct broker_topic *topic) {
+static uint64_t initial_acked_ordinal(const struct consumer_joining *joining,
+                                      const struct broker_topic *topic) {
     const struct broker_ledger_list *spans = managed_ledger_spans(topic->log);
     if (joining->begin) return joining->begin - 1;
     if (joining->is_durable || !joining->has_start || joining->start.ledger == INT64_MAX)
@@ -57,7 +58,8 @@ static struct broker_subscription *find_subscription(const struct attachment *at
 static void subscribe(struct attachment *attachment);
 
 // An existing subscription without consumers also moves to the requested start.
-static void roll_back(struct attachment *attachment, const struct broker_search *search) {
+static void rollback_apply_and_subscribe(struct attachment *attachment,
+                                         const struct broker_search *search) {
     if (attachment->topic->state != BROKER_TOPIC_READY)
         return attachment_refuse(attachment, BROKER_REASON_NOT_READY, "The topic is being closed");
     if (search->err)
@@ -73,25 +75,25 @@ static void roll_back(struct attachment *attachment, const struct broker_search 
     subscribe(attachment);
 }
 
-static void on_begin_found(struct broker_search *search) {
+static void on_rollback_position_found(struct broker_search *search) {
     struct attachment *attachment =
         &rt_container_of(search, struct consumer_joining, search)->consumer->attachment;
-    if (attachment->state == ATTACHMENT_ATTACHING) roll_back(attachment, search);
+    if (attachment->state == ATTACHMENT_ATTACHING) rollback_apply_and_subscribe(attachment, search);
     attachment_unref(attachment);
 }
 
-static void search_begin(struct attachment *attachment) {
+static void rollback_position_search(struct attachment *attachment) {
     struct consumer_joining *joining = consumer_of(attachment)->joining;
     struct broker_topic *topic = attachment->topic;
     uint64_t now_ms = rt_machine_wall_ns(rt_loop_machine(topic->loop)) / RT_NS_PER_MS;
     uint64_t rollback_ms =
         joining->rollback_s < now_ms / 1000 ? joining->rollback_s * 1000 : now_ms;
     attachment_ref(attachment);
-    broker_search_time(topic, &joining->search, now_ms - rollback_ms, on_begin_found);
+    broker_search_time(topic, &joining->search, now_ms - rollback_ms, on_rollback_position_found);
 }
 
-static void start_translate(struct attachment *attachment, const struct broker_piece_search *search,
-                            rt_err err) {
+static void start_translate_and_subscribe(struct attachment *attachment,
+                                          const struct broker_piece_search *search, rt_err err) {
     if (attachment->topic->state != BROKER_TOPIC_READY)
         return attachment_refuse(attachment, BROKER_REASON_NOT_READY, "The topic is being closed");
     if (err && err != RT_ENOTFOUND)
@@ -103,31 +105,32 @@ static void start_translate(struct attachment *attachment, const struct broker_p
     subscribe(attachment);
 }
 
-static void on_piece_found(struct broker_piece_search *search, rt_err err) {
+static void on_split_batch_entry_found(struct broker_piece_search *search, rt_err err) {
     struct attachment *attachment =
         &rt_container_of(search, struct consumer_joining, piece)->consumer->attachment;
-    if (attachment->state == ATTACHMENT_ATTACHING) start_translate(attachment, search, err);
+    if (attachment->state == ATTACHMENT_ATTACHING)
+        start_translate_and_subscribe(attachment, search, err);
     attachment_unref(attachment);
 }
 
 // A reader may start at the id that a producer has reported for a message of a split batch. Returns
 // false if the start needs no translation.
-static bool search_piece(struct attachment *attachment) {
+static bool split_batch_start_search(struct attachment *attachment) {
     struct consumer_joining *joining = consumer_of(attachment)->joining;
     struct broker_topic *topic = attachment->topic;
     uint32_t index = joining->start_index;
     joining->start_index = 0;
-    if (!index || !joining->has_start || !broker_topic_splits(topic)) return false;
+    if (!index || !joining->has_start || !broker_topic_splits_batches(topic)) return false;
     uint64_t ordinal = broker_ordinal_of(managed_ledger_spans(topic->log), joining->start);
     if (!ordinal) return false;
     attachment_ref(attachment);
-    broker_piece_search(topic, &joining->piece, ordinal, index, on_piece_found);
+    broker_piece_search(topic, &joining->piece, ordinal, index, on_split_batch_entry_found);
     return true;
 }
 
 // STEPS, in reverse order
 
-static void join_when_opened(struct attachment *attachment) {
+static void join_created_subscription(struct attachment *attachment) {
     struct broker_subscription *subscription = attachment->setup->wait.subscription;
     consumer_of(attachment)->joining->has_created = true;
     set_start_position(consumer_of(attachment), subscription);
@@ -147,7 +150,7 @@ static struct broker_subscription *reader_create(struct service_consumer *self) 
     struct broker_topic *topic = self->attachment.topic;
     const struct rt_bytes name = rt_buf_bytes(&self->attachment.setup->subscription);
     const struct rt_bytes other = rt_buf_bytes(&self->joining->backlog_of);
-    uint64_t done = start_of(self->joining, topic), first = 0;
+    uint64_t done = initial_acked_ordinal(self->joining, topic), first = 0;
     if (!other.size) return broker_topic_subscribe_reader(topic, name, done);
     const struct broker_subscription *model = broker_topic_subscription(topic, other);
     if (!model) return NULL;
@@ -177,9 +180,9 @@ static void subscribe(struct attachment *attachment) {
                                  "Subscription does not exist");
     if (!is_within_topic_limits(self, !subscription, &refusal))
         return attachment_refuse(attachment, refusal.reason, refusal.why);
-    if (joining->rollback_s && !joining->begin) return search_begin(attachment);
+    if (joining->rollback_s && !joining->begin) return rollback_position_search(attachment);
     if (!subscription && !joining->is_durable) {
-        if (search_piece(attachment)) return;
+        if (split_batch_start_search(attachment)) return;
         subscription = reader_create(self);
         if (!subscription)
             return attachment_refuse(attachment, BROKER_REASON_NO_SUBSCRIPTION,
@@ -187,7 +190,8 @@ static void subscribe(struct attachment *attachment) {
         set_start_position(self, subscription);
     }
     if (subscription) return consumer_join(self, subscription);
-    attachment_open_subscription(attachment, start_of(joining, topic), join_when_opened);
+    attachment_open_subscription(attachment, initial_acked_ordinal(joining, topic),
+                                 join_created_subscription);
 }
 
 static void check_schema(struct attachment *attachment) {
@@ -199,7 +203,7 @@ static void check_schema(struct attachment *attachment) {
 
 // Allows only the checkers on a staging topic. Any other consumer would get messages that are not
 // committed, or nothing.
-static const struct broker_refusal *check_half_subscriber(
+static const struct broker_refusal *check_staging_topic_subscriber(
     const struct service_consumer_options *options) {
     static const struct broker_refusal other = {
         BROKER_REASON_NOT_ALLOWED,
@@ -255,7 +259,7 @@ static size_t consumer_bytes(const struct service_consumer_options *options) {
 
 // Returns whether the only property is the request for labels. The brokers' own readers of topic
 // policies send it, whatever maxConsumerMetadataSize is.
-static bool asks_only_for_labels(const struct service_attachment *options) {
+static bool has_only_labels_property(const struct service_attachment *options) {
     return options->property_count == 1 &&
            rt_bytes_equal(options->properties->key, RT_BYTES_LITERAL(BROKER_LABELS_PROPERTY)) &&
            rt_bytes_equal(options->properties->value, RT_BYTES_LITERAL("true"));
@@ -268,8 +272,8 @@ static struct broker_refusal check_properties(struct attachment *attachment,
     struct attachment_setup *setup = attachment->setup;
     struct rt_why why = {{0}};
     size_t max = (size_t)attachment->service->config->consumer_metadata_max;
-    bool is_large = attachment_properties_size(common) > max && !asks_only_for_labels(common);
-    if (is_large && !broker_filters_are_named(common->properties, common->property_count)) {
+    bool is_large = attachment_properties_size(common) > max && !has_only_labels_property(common);
+    if (is_large && !broker_filters_are_requested(common->properties, common->property_count)) {
         snprintf(setup->why, sizeof(setup->why), "metadata has a max size of %zu bytes", max);
         return (struct broker_refusal){BROKER_REASON_CONSUMER_PROPERTIES, setup->why};
     }
@@ -297,7 +301,8 @@ static struct broker_refusal check_request(struct attachment *attachment,
         attachment_parse_topic(attachment->service, common->topic, &setup->full, &setup->name);
     if (refusal.why) return refusal;
     const struct broker_refusal *unfit = check_subscription(attachment, options);
-    if (!unfit && broker_name_is_staging(&setup->name)) unfit = check_half_subscriber(options);
+    if (!unfit && broker_name_is_staging(&setup->name))
+        unfit = check_staging_topic_subscriber(options);
     if (unfit) return *unfit;
     if (broker_name_holds_delays(&setup->name))
         return (struct broker_refusal){BROKER_REASON_NOT_ALLOWED,
@@ -317,7 +322,7 @@ static int range_compare(const void *a, const void *b) {
 }
 
 // Sorts the ranges and joins overlapping ranges. Returns how many are left.
-static uint32_t ranges_join(struct broker_slot_range *ranges, uint32_t count) {
+static uint32_t ranges_sort_and_merge(struct broker_slot_range *ranges, uint32_t count) {
     uint32_t kept = 1;
     qsort(ranges, count, sizeof(*ranges), range_compare);
     for (uint32_t i = 1; i < count; i++) {
@@ -340,7 +345,7 @@ static void copy_ranges(struct service_consumer *self,
     memcpy(self->ranges, options->ranges, options->range_count * sizeof(*self->ranges));
     core->range_count = (uint32_t)options->range_count;
     if (options->type == BROKER_SUB_EXCLUSIVE || options->type == BROKER_SUB_FAILOVER)
-        core->range_count = ranges_join(self->ranges, core->range_count);
+        core->range_count = ranges_sort_and_merge(self->ranges, core->range_count);
 }
 
 static void copy_options(struct service_consumer *self,

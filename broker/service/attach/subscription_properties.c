@@ -31,7 +31,7 @@ rt_err subscription_properties_check(const struct proto_pulsar_property *pairs, 
     return RT_OK;
 }
 
-static bool is_setting(struct rt_bytes key) {
+static bool is_queue_setting(struct rt_bytes key) {
     for (size_t i = 0; i < BROKER_QUEUE_KEY_COUNT; i++) {
         if (rt_bytes_equal(key, rt_bytes_of(broker_queue_settings[i].property))) return true;
     }
@@ -55,7 +55,7 @@ void subscription_properties_copy(struct subscription_properties *self,
         HASH_ADD_KEYPTR(hh, keys, name, pairs[i].key.size, key);
         self->pairs[self->count++] = (struct proto_ml_property){
             rt_bytes_of(name), rt_arena_copy(&self->arena, pairs[i].value)};
-        self->has_setting |= is_setting(pairs[i].key);
+        self->has_setting |= is_queue_setting(pairs[i].key);
     }
     HASH_CLEAR(hh, keys);
 }

@@ -36,21 +36,21 @@ static const struct broker_refusal refusals[] = {
         "Too many topics and subscriptions take part: see "
         "geminga.transactionMaxParticipants and geminga.transactionRoleBytes"}};
 
-static struct service_txn_request *caller_of(const struct txn_request *txn) {
+static struct service_txn_request *service_request_of(const struct txn_request *txn) {
     const struct coordinator_request *self = rt_container_of(txn, struct coordinator_request, txn);
     return rt_container_of(self->request.caller, struct service_txn_request, request);
 }
 
 static void on_coordinator_reply(struct txn_request *txn, enum txn_result result) {
     struct open_request *request = &rt_container_of(txn, struct coordinator_request, txn)->request;
-    caller_of(txn)->txn.least = txn->sequence;
+    service_request_of(txn)->txn.least = txn->sequence;
     request->is_answered = result == TXN_TOO_LATE;
     request_finish(request,
                    result == TXN_DONE || result == TXN_TOO_LATE ? NULL : &refusals[result]);
 }
 
-static bool is_wanted(const struct txn_request *txn) {
-    return caller_of(txn)->is_wanted(caller_of(txn));
+static bool is_request_still_wanted(const struct txn_request *txn) {
+    return service_request_of(txn)->is_wanted(service_request_of(txn));
 }
 
 void service_txn_submit(struct broker_service *service, const struct broker_principal *principal,
@@ -63,7 +63,7 @@ void service_txn_submit(struct broker_service *service, const struct broker_prin
     struct txn_coordinators *coordinators = service->topics->coordinators;
     self->txn = (struct txn_request){.kind = kinds[request->action],
                                      .done = on_coordinator_reply,
-                                     .is_wanted = is_wanted,
+                                     .is_wanted = is_request_still_wanted,
                                      .sequence = request->txn.least,
                                      .client = request->connection,
                                      .role = principal->role,
@@ -109,7 +109,7 @@ static void on_acked(struct broker_txn_ack *ack, rt_err err) {
 
 // Maps the ids to their stored entries, since a filter may have cut batches. Returns false if one
 // cannot be mapped; the transaction must not commit without that acknowledgement.
-static bool ids_map(struct ack_request *self, struct broker_consumer *core) {
+static bool ids_map_to_stored_entries(struct ack_request *self, struct broker_consumer *core) {
     struct broker_txn_ack *ack = &self->ack;
     if (ack->is_cumulative && broker_subscription_is_shared(core->subscription)) return false;
     request_hold_subscription(&self->request, core->subscription);
@@ -133,7 +133,8 @@ void service_consumer_ack_in_txn(struct service_consumer *consumer, struct broke
     self->ack = (struct broker_txn_ack){
         .id = txn, .is_cumulative = is_cumulative, .ids = ids, .count = count, .done = on_acked};
     consumer->core.times.acked = broker_stats_now_ms(consumer->attachment.service->topics);
-    if (!consumer->core.subscription->is_filtered || ids_map(self, &consumer->core))
+    if (!consumer->core.subscription->is_filtered ||
+        ids_map_to_stored_entries(self, &consumer->core))
         broker_txn_ack(consumer->core.subscription, &self->ack);
     else
         request_fail(&self->request, BROKER_REASON_TXN_CONFLICT,
@@ -154,7 +155,7 @@ struct end_request {
 static const struct broker_refusal not_ready = {BROKER_REASON_NOT_READY,
                                                 "The topic cannot end the transaction now"};
 
-static void on_ended(struct broker_txn_end *end, rt_err err) {
+static void on_txn_ended(struct broker_txn_end *end, rt_err err) {
     request_finish(&rt_container_of(end, struct end_request, end)->request,
                    err ? &not_ready : NULL);
 }
@@ -173,8 +174,8 @@ static void on_topic_loaded(struct broker_wait *wait, rt_err err) {
 
 // Returns NULL if the client may end transactions. Other clients get the same refusal as for an
 // unknown transaction, so they do not learn which ones exist.
-static const struct broker_refusal *refusal_of(const struct broker_service *service,
-                                               const struct broker_principal *principal) {
+static const struct broker_refusal *txn_end_refusal(const struct broker_service *service,
+                                                    const struct broker_principal *principal) {
     static const struct broker_refusal off = {BROKER_REASON_NOT_ALLOWED,
                                               "Transactions are not enabled on this broker"};
     static const struct broker_refusal unknown = {BROKER_REASON_NO_TXN,
@@ -185,7 +186,7 @@ static const struct broker_refusal *refusal_of(const struct broker_service *serv
 
 rt_err service_txn_end(struct broker_service *service, const struct broker_principal *principal,
                        const struct service_txn_outcome *outcome, struct service_request *request) {
-    const struct broker_refusal *refusal = refusal_of(service, principal);
+    const struct broker_refusal *refusal = txn_end_refusal(service, principal);
     struct broker_name name;
     struct rt_buf full = {0};
     broker_name_complete(outcome->topic, &full);
@@ -197,7 +198,7 @@ rt_err service_txn_end(struct broker_service *service, const struct broker_princ
     self->end = (struct broker_txn_end){.id = outcome->txn,
                                         .commits = outcome->commits,
                                         .low_watermark = outcome->low_watermark,
-                                        .done = on_ended};
+                                        .done = on_txn_ended};
     self->wait.done = on_topic_loaded;
     self->is_of_subscription = outcome->subscription != NULL;
     if (outcome->subscription) rt_buf_append(&self->request.subscription, *outcome->subscription);

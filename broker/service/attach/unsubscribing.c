@@ -20,7 +20,7 @@ struct unsubscribe_request {
     struct rt_buf topic, subscription;  // the names of a replicated subscription
 };
 
-static void on_deleted(struct broker_ending *ending, rt_err err) {
+static void on_subscription_deleted(struct broker_ending *ending, rt_err err) {
     const struct broker_refusal refusal = {broker_reason_of(err),
                                            "Failed to delete the subscription"};
     struct unsubscribe_request *self = rt_container_of(ending, struct unsubscribe_request, ending);
@@ -33,7 +33,7 @@ static void on_deleted(struct broker_ending *ending, rt_err err) {
     request_finish(&self->request, err ? &refusal : NULL);
 }
 
-static void on_no_metadata(struct broker_deadline *deadline, rt_err err) {
+static void on_metadata_unreachable(struct broker_deadline *deadline, rt_err err) {
     (void)err;  // the deadline has no limit of time
     request_refuse_early(rt_container_of(deadline, struct open_request, deadline),
                          BROKER_REASON_STORAGE, broker_no_metadata);
@@ -53,7 +53,8 @@ static void delete_subscription(struct unsubscribe_request *self) {
     // This also deletes a subscription that is not durable.
     consumer_close(consumer, &(struct service_closure){.cause = SERVICE_CLOSED_UNSUBSCRIBED});
     if (!is_durable) return request_finish(&self->request, NULL);
-    broker_deadline_start(&self->request.deadline, self->request.service, 0, on_no_metadata);
+    broker_deadline_start(&self->request.deadline, self->request.service, 0,
+                          on_metadata_unreachable);
     if (broker_subscription_is_replicated(subscription)) {
         rt_buf_append(&self->topic, subscription->topic->name.full);
         rt_buf_append(&self->subscription, rt_bytes_of(subscription->name));
@@ -62,7 +63,7 @@ static void delete_subscription(struct unsubscribe_request *self) {
     broker_topic_unsubscribe(subscription, &self->ending);
 }
 
-static void on_outage_waited(struct broker_deadline *deadline, rt_err err) {
+static void on_metadata_wait_ended(struct broker_deadline *deadline, rt_err err) {
     struct unsubscribe_request *self =
         rt_container_of(deadline, struct unsubscribe_request, request.deadline);
     struct attachment *attachment = &self->consumer->attachment;
@@ -79,13 +80,13 @@ void service_consumer_unsubscribe(struct service_consumer *consumer, bool is_for
     struct broker_service *service = consumer->attachment.service;
     assert(service_consumer_is_ready(consumer));
     struct unsubscribe_request *self = request_new(sizeof(*self), service, request);
-    self->ending.done = on_deleted;
+    self->ending.done = on_subscription_deleted;
     self->consumer = consumer;
     self->is_forced = is_forced;
     if (consumer->core.subscription->cursor && broker_service_lacks_metadata(service)) {
         attachment_ref(&consumer->attachment);
         broker_deadline_start(&self->request.deadline, service, BROKER_METADATA_CHECK_MS,
-                              on_outage_waited);
+                              on_metadata_wait_ended);
     } else {
         delete_subscription(self);
     }

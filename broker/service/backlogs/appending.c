@@ -42,7 +42,7 @@ static struct broker_backlog *backlog_of(struct broker_producer *producer) {
 
 // Reports the results in order. After a failure all later appends fail, since a duplicate must not
 // succeed if its original has failed.
-static void results_report(struct broker_backlog *self) {
+static void append_results_report(struct broker_backlog *self) {
     struct backlog_appends *appends = &self->appends;
     for (struct append *first; (first = first_of(&appends->submitted)) && first->head.is_over;) {
         rt_err err = appends->has_failed ? RT_ECLOSED : first->head.err;
@@ -67,9 +67,9 @@ static void on_published(struct broker_publish *publish, rt_err err) {
     if (head->is_urgent && !err && self->topic && head->deliver_at_ms <= 0)
         backlog_urgent_add(self, publish->add.ordinal);
     if (!err && self->subscription)
-        backlog_counter_add_own(self, publish->add.ordinal, head->payload_size,
-                                head->deliver_at_ms);
-    results_report(self);
+        backlog_counter_add_appended(self, publish->add.ordinal, head->payload_size,
+                                     head->deliver_at_ms);
+    append_results_report(self);
 }
 
 static void append_mark_submitted(struct broker_backlog *self, struct append *append) {
@@ -87,8 +87,8 @@ static void append_end(struct broker_backlog *self, struct append *append, rt_er
 
 // REPEATS
 
-static void identity_record(struct broker_backlog *self, struct backlog_identities *set,
-                            uint64_t identity) {
+static void identity_remember(struct broker_backlog *self, struct backlog_identities *set,
+                              uint64_t identity) {
     if (!identity) return;
     backlog_identities_add(set, identity);
     if (rt_timer_is_armed(&self->appends.aging)) return;
@@ -96,7 +96,7 @@ static void identity_record(struct broker_backlog *self, struct backlog_identiti
     if (self->subscription) backlog_checkpoint_save(self);
 }
 
-static void aging_fire(struct rt_timer *timer) {
+static void identities_aging_fire(struct rt_timer *timer) {
     struct backlog_appends *appends = rt_container_of(timer, struct backlog_appends, aging);
     bool has_former = backlog_identities_age(&appends->former_identities);
     has_former |= backlog_identities_age(&appends->offloaded.identities);
@@ -133,13 +133,13 @@ static void on_identities_read(void *context, const struct managed_read *read, r
             facts.is_replicated || !backlog_entry_publisher(&facts, &publisher))
             continue;
         backlog_publishers_add(&appends->former, publisher, facts.sequence);
-        identity_record(self, &appends->former_identities, identity_of(&facts));
+        identity_remember(self, &appends->former_identities, identity_of(&facts));
     }
 }
 
 // Returns the last ordinal that is no longer on the bookies. All repeated appends wait for the
 // recall, so the recall must not depend on the object store.
-static uint64_t last_tiered_only(const struct broker_backlog *self) {
+static uint64_t last_offloaded_only_ordinal(const struct broker_backlog *self) {
     const struct proto_ml_info *info = managed_ledger_info(self->topic->log);
     for (size_t i = info->ledger_count; i-- > 0;) {
         if (info->ledgers[i].offload.bookkeeper_deleted)
@@ -157,30 +157,31 @@ static uint64_t last_tiered_only(const struct broker_backlog *self) {
 
 // Returns the ordinal after which the recall begins, and records the offloaded range that this
 // leaves out.
-static uint64_t recall_start(struct broker_backlog *self) {
+static uint64_t dedup_recall_start_ordinal(struct broker_backlog *self) {
     const struct managed_ledger *log = self->topic->log;
     uint64_t last = self->appends.former_last;
     uint64_t count = last < RECALL_ENTRIES_MAX ? last : RECALL_ENTRIES_MAX;
     uint64_t bytes_max = managed_ledger_bytes_behind(log, last) + BROKER_QUEUE_RECALL_BYTES;
     while (count > 1 && managed_ledger_bytes_behind(log, last - count) > bytes_max) count /= 2;
-    uint64_t offloaded = last_tiered_only(self);
+    uint64_t offloaded = last_offloaded_only_ordinal(self);
     self->appends.offloaded.recalled = last - count;
     self->appends.offloaded.last = offloaded < last ? offloaded : last;
     return offloaded > last - count ? offloaded : last - count;
 }
 
 // Returns true when the recall is complete.
-static bool recall_advance(struct broker_backlog *self) {
+static bool dedup_recall_advance(struct broker_backlog *self) {
     struct backlog_appends *appends = &self->appends;
     if (appends->is_recalling) return false;
-    if (!appends->recalled) appends->recalled = recall_start(self);
+    if (!appends->recalled) appends->recalled = dedup_recall_start_ordinal(self);
     if (appends->recalled >= appends->former_last) return true;
     appends->is_recalling = true;
     backlog_read(self, appends->recalled + 1, appends->former_last, on_identities_read, self);
     return false;
 }
 
-static void on_offloaded_read(void *context, const struct managed_read *read, rt_err err) {
+static void on_offloaded_identities_read(void *context, const struct managed_read *read,
+                                         rt_err err) {
     struct broker_backlog *self = context;
     struct backlog_offloaded *offloaded = &self->appends.offloaded;
     offloaded->is_reading = false;
@@ -191,13 +192,13 @@ static void on_offloaded_read(void *context, const struct managed_read *read, rt
         offloaded->recalled = read->entries[i].ordinal;
         if (!broker_entry_facts(rt_slice_bytes(read->entries[i].payload), &facts) &&
             !facts.is_replicated && backlog_entry_publisher(&facts, &publisher))
-            identity_record(self, &offloaded->identities, identity_of(&facts));
+            identity_remember(self, &offloaded->identities, identity_of(&facts));
     }
 }
 
 // Recalls the offloaded entries, which only a repeated append with an identity needs. Appends wait
 // for that only once, and briefly. Returns true when their wait is over.
-static bool offloaded_advance(struct broker_backlog *self) {
+static bool offloaded_recall_advance(struct broker_backlog *self) {
     struct backlog_offloaded *offloaded = &self->appends.offloaded;
     if (offloaded->recalled >= offloaded->last) return true;
     if (!offloaded->has_begun) rt_timer_after(&offloaded->timeout, STORE_TIMEOUT_MS * RT_NS_PER_MS);
@@ -205,11 +206,12 @@ static bool offloaded_advance(struct broker_backlog *self) {
     if (!rt_timer_is_armed(&offloaded->timeout)) return true;
     if (offloaded->is_reading) return false;
     offloaded->is_reading = true;
-    backlog_read(self, offloaded->recalled + 1, offloaded->last, on_offloaded_read, self);
+    backlog_read(self, offloaded->recalled + 1, offloaded->last, on_offloaded_identities_read,
+                 self);
     return false;
 }
 
-static void on_timeout(struct rt_timer *timer) {
+static void on_offloaded_recall_timeout(struct rt_timer *timer) {
     backlog_wake(rt_container_of(timer, struct broker_backlog, appends.offloaded.timeout));
 }
 
@@ -234,8 +236,8 @@ static enum backlog_verdict duplicate_check(const struct backlog_appends *append
     return present == BACKLOG_NEW || is_absent ? former : BACKLOG_UNKNOWN;
 }
 
-static void copy_mark(struct broker_backlog *self, struct rt_slice *entry,
-                      struct broker_entry_facts *facts) {
+static void entry_mark_as_copy(struct broker_backlog *self, struct rt_slice *entry,
+                               struct broker_entry_facts *facts) {
     const struct proto_pulsar_property mark = {.key = RT_BYTES_LITERAL(BACKLOG_COPY_PROPERTY),
                                                .value = RT_BYTES_LITERAL("true")};
     struct rt_buf marked = {0};
@@ -265,7 +267,7 @@ static void append_submit(struct broker_backlog *self, struct append *append) {
         rt_quota_is_reached(self->topic->account, RT_QUOTA_STORED_BYTES))
         return append_end(self, append, RT_EREFUSED);
     if (verdict == BACKLOG_UNKNOWN || head->origin.attempt == BROKER_BACKLOG_COPY)
-        copy_mark(self, &head->entry, &facts);
+        entry_mark_as_copy(self, &head->entry, &facts);
     facts.is_intact = true;
     head->payload_size = facts.parts.payload.size;
     head->deliver_at_ms = facts.deliver_at_ms;
@@ -276,7 +278,7 @@ static void append_submit(struct broker_backlog *self, struct append *append) {
     head->is_noted = !err;
     if (!err) {
         backlog_publishers_add(&appends->present, head->origin.publisher, facts.sequence);
-        identity_record(self, &appends->present_identities, head->origin.identity);
+        identity_remember(self, &appends->present_identities, head->origin.identity);
     }
     if (err && err != RT_EREFUSED && err != RT_ETOOBIG) backlog_fail(self, err);
     append_mark_submitted(self, append);
@@ -285,7 +287,7 @@ static void append_submit(struct broker_backlog *self, struct append *append) {
 static bool may_check_duplicate(struct broker_backlog *self, const struct append *append) {
     const struct broker_backlog_origin *origin = &append->head.origin;
     if (origin->attempt == BROKER_BACKLOG_FIRST) return true;
-    return recall_advance(self) && (!origin->identity || offloaded_advance(self));
+    return dedup_recall_advance(self) && (!origin->identity || offloaded_recall_advance(self));
 }
 
 static bool may_submit(struct broker_backlog *self, const struct append *append) {
@@ -297,7 +299,7 @@ static bool may_submit(struct broker_backlog *self, const struct append *append)
            may_check_duplicate(self, append);
 }
 
-static void waiting_submit(struct broker_backlog *self) {
+static void waiting_appends_submit(struct broker_backlog *self) {
     for (struct append *append; (append = first_of(&self->appends.waiting));) {
         if (!self->topic || self->err)
             append_end(self, append, RT_ECLOSED);
@@ -315,24 +317,25 @@ void broker_backlog_append(struct broker_backlog *backlog, struct rt_slice entry
         (struct append_head){.entry = entry, .origin = origin, .is_urgent = is_urgent, .tag = tag};
     backlog->operations++;
     rt_list_push_back(&backlog->appends.waiting, &append->head.link);
-    waiting_submit(backlog);
+    waiting_appends_submit(backlog);
 }
 
 void backlog_appends_advance(struct broker_backlog *self) {
     broker_producer_lives(&self->appends.producer);
     if (self->appends.recalls_early && self->is_open && self->topic)
-        self->appends.recalls_early = !recall_advance(self);
-    waiting_submit(self);
-    results_report(self);
+        self->appends.recalls_early = !dedup_recall_advance(self);
+    waiting_appends_submit(self);
+    append_results_report(self);
 }
 
 // THE PRODUCER
 
-static void on_state_changed(struct broker_producer *producer) {
+static void on_producer_state_changed(struct broker_producer *producer) {
     backlog_wake(backlog_of(producer));
 }
 
-static bool is_stored(const struct backlog_appends *appends, const struct append_head *head) {
+static bool is_duplicate_of_stored(const struct backlog_appends *appends,
+                                   const struct append_head *head) {
     struct broker_entry_facts facts;
     return !broker_entry_facts(rt_slice_bytes(head->entry), &facts) &&
            duplicate_check(appends, &head->origin, facts.sequence) == BACKLOG_STORED;
@@ -340,7 +343,8 @@ static bool is_stored(const struct backlog_appends *appends, const struct append
 
 // Fails the waiting appends, except repeats that are already stored and so need no producer. If a
 // repeat still waits for the recall, the producer asks for admission again afterwards.
-static void on_refused(struct broker_producer *producer, const struct broker_refusal *refusal) {
+static void on_producer_refused(struct broker_producer *producer,
+                                const struct broker_refusal *refusal) {
     struct broker_backlog *self = backlog_of(producer);
     if (refusal->reason == BROKER_REASON_NOT_READY) return backlog_fail(self, RT_EAGAIN);
     if (rt_log_allows(&self->service->log_limit, "broker"))
@@ -348,7 +352,8 @@ static void on_refused(struct broker_producer *producer, const struct broker_ref
                     self->topic->full, refusal->why);
     for (struct append *next;
          (next = first_of(&self->appends.waiting)) && may_check_duplicate(self, next);)
-        append_end(self, next, is_stored(&self->appends, &next->head) ? RT_OK : RT_EREFUSED);
+        append_end(self, next,
+                   is_duplicate_of_stored(&self->appends, &next->head) ? RT_OK : RT_EREFUSED);
 }
 
 static void on_throttled(struct broker_producer *producer, uint64_t wait_ns) {
@@ -359,11 +364,11 @@ static void on_pause_over(struct rt_timer *timer) {
     backlog_wake(rt_container_of(timer, struct broker_backlog, appends.pause));
 }
 
-static const struct broker_producer_events producer_events = {.ready = on_state_changed,
-                                                              .refused = on_refused,
-                                                              .closed = on_state_changed,
+static const struct broker_producer_events producer_events = {.ready = on_producer_state_changed,
+                                                              .refused = on_producer_refused,
+                                                              .closed = on_producer_state_changed,
                                                               .throttled = on_throttled,
-                                                              .asked = on_state_changed};
+                                                              .asked = on_producer_state_changed};
 
 void backlog_appends_init(struct broker_backlog *self) {
     struct backlog_appends *appends = &self->appends;
@@ -378,8 +383,9 @@ void backlog_appends_init(struct broker_backlog *self) {
     rt_list_init(&appends->waiting);
     rt_list_init(&appends->submitted);
     rt_timer_init(&appends->pause, self->loop, on_pause_over, "backlog.throttle");
-    rt_timer_init(&appends->aging, self->loop, aging_fire, "backlog.identities");
-    rt_timer_init(&appends->offloaded.timeout, self->loop, on_timeout, "backlog.recall");
+    rt_timer_init(&appends->aging, self->loop, identities_aging_fire, "backlog.identities");
+    rt_timer_init(&appends->offloaded.timeout, self->loop, on_offloaded_recall_timeout,
+                  "backlog.recall");
 }
 
 void backlog_appends_end(struct broker_backlog *self) {

@@ -61,7 +61,7 @@ void broker_backlog_close(struct broker_backlog *backlog) {
 
 // ADVANCING
 
-static void opening_advance(struct broker_backlog *self) {
+static void backlog_open_if_ready(struct broker_backlog *self) {
     bool is_counted = self->counter.counted >= broker_topic_last_readable(self->topic) ||
                       backlog_counter_is_paused(self);
     if (!self->may_open || (!is_counted && rt_timer_is_armed(&self->timeout))) return;
@@ -71,7 +71,7 @@ static void opening_advance(struct broker_backlog *self) {
     self->events->opened(self->context, self->checkpoint.note, self->checkpoint.was_exact);
 }
 
-static void on_flush(struct rt_flush *flush) {
+static void on_backlog_woken(struct rt_flush *flush) {
     struct broker_backlog *self = rt_container_of(flush, struct broker_backlog, advance);
     backlog_appends_advance(self);
     if (self->err && self->topic) topic_leave(self);
@@ -84,7 +84,7 @@ static void on_flush(struct rt_flush *flush) {
     if (backlog_is_stream(self)) return backlog_stream_advance(self);
     backlog_counter_advance(self);
     backlog_checkpoint_advance(self);
-    if (!self->is_open) return opening_advance(self);
+    if (!self->is_open) return backlog_open_if_ready(self);
     backlog_horizon_advance(self);
     if (!self->has_changed) return;
     self->has_changed = false;
@@ -122,7 +122,7 @@ static void on_topic_changed(struct broker_watcher *watcher) {
 
 // OPENING
 
-static void on_timeout(struct rt_timer *timer) {
+static void on_open_timeout(struct rt_timer *timer) {
     backlog_wake(rt_container_of(timer, struct broker_backlog, timeout));
 }
 
@@ -148,7 +148,7 @@ static void subscription_join(struct broker_backlog *self, struct broker_subscri
     if (!self->may_open) broker_backlog_flush(self, &self->opening_flush);
 }
 
-static void on_placed(struct backlog_placing *placing, rt_err err) {
+static void on_backlog_placed(struct backlog_placing *placing, rt_err err) {
     struct broker_backlog *self = placing->context;
     backlog_operation_end(self);
     if (self->is_closing) return;
@@ -167,7 +167,7 @@ static void placing_start(struct broker_backlog *self) {
     backlog_placing_start(self->placing);
 }
 
-void broker_backlog_replace(struct broker_backlog *backlog) {
+void broker_backlog_replace_occupant(struct broker_backlog *backlog) {
     backlog->placing->dead_id = backlog->placing->found_id;
     placing_start(backlog);
 }
@@ -193,8 +193,8 @@ struct broker_backlog *broker_backlog_open(struct broker_service *service,
                                     .horizon.is_kept = options->keeps_horizon,
                                     .opening_flush.done = on_opening_flushed};
     broker_service_ref(service);
-    rt_flush_init(&self->advance, on_flush, "backlog.advance");
-    rt_timer_init(&self->timeout, self->loop, on_timeout, "backlog.timeout");
+    rt_flush_init(&self->advance, on_backlog_woken, "backlog.advance");
+    rt_timer_init(&self->timeout, self->loop, on_open_timeout, "backlog.timeout");
     backlog_counter_init(self);
     backlog_checkpoint_init(self);
     backlog_horizon_init(self);
@@ -205,7 +205,7 @@ struct broker_backlog *broker_backlog_open(struct broker_service *service,
     self->placing->queue_id = options->queue_id;
     self->placing->priority_max = options->priority_max;
     rt_buf_append(&self->placing->source, options->source);
-    self->placing->done = on_placed;
+    self->placing->done = on_backlog_placed;
     self->placing->context = self;
     placing_start(self);
     return self;

@@ -51,7 +51,7 @@ struct broker_backlog_events {
     void (*opened)(void *context, int64_t note, bool is_exact);
     // Called while opening if the topic has the id of another queue. The caller finds out, from
     // state that is newer than this event, whether its own queue still exists. It then calls
-    // broker_backlog_replace or closes the backlog.
+    // broker_backlog_replace_occupant or closes the backlog.
     void (*occupied)(void *context);
     // Called once for each append, in their order. RT_EREFUSED means that this entry alone was not
     // stored. After other errors it may be stored, and the backlog is lost.
@@ -93,14 +93,15 @@ struct broker_backlog_options {
 // Creates the topic and the subscription if necessary. `opened` or `lost` follows.
 struct broker_backlog *broker_backlog_open(struct broker_service *service,
                                            const struct broker_backlog_options *options);
-void broker_backlog_replace(struct broker_backlog *backlog);  // deletes the other queue's messages
+void broker_backlog_replace_occupant(
+    struct broker_backlog *backlog);  // deletes the other queue's messages
 void broker_backlog_close(struct broker_backlog *backlog);
 // Changes the limits of a stream. They are stored with the topic, and hold on any broker.
 void broker_backlog_set_limits(struct broker_backlog *backlog, struct broker_stream_limits limits);
 // Sets a number that is stored soon, and again when the backlog ends.
 void broker_backlog_set_note(struct broker_backlog *backlog, int64_t note);
 // How often a seek has brought acknowledged messages back.
-uint32_t broker_backlog_rewinds(const struct broker_backlog *backlog);
+uint32_t broker_backlog_rewind_count(const struct broker_backlog *backlog);
 
 // APPENDING
 
@@ -223,7 +224,8 @@ void broker_backlog_flush(struct broker_backlog *backlog, struct broker_backlog_
 // Stores the topic's current end, before an empty queue is deleted. If the topic has later entries
 // when the queue is removed (removal.h), the topic is kept. The next opening forgets the stored
 // end.
-void broker_backlog_store_end(struct broker_backlog *backlog, struct broker_backlog_op *op);
+void broker_backlog_store_end_position(struct broker_backlog *backlog,
+                                       struct broker_backlog_op *op);
 // Acknowledges all ready messages, and flushes. No message can be taken meanwhile. It fails, and
 // removes nothing, if an entry that may be delayed cannot be read.
 void broker_backlog_purge(struct broker_backlog *backlog, struct broker_backlog_op *op);

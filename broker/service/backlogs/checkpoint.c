@@ -158,7 +158,7 @@ static void position_encode(const struct broker_backlog *self, uint64_t ordinal,
     pair[1] = position.entry;
 }
 
-static void values_fill(const struct broker_backlog *self, int64_t values[FIELDS]) {
+static void checkpoint_values_fill(const struct broker_backlog *self, int64_t values[FIELDS]) {
     const struct backlog_counter *counter = &self->counter;
     if (counter->has_exact_bytes && !self->taken.count && !self->subscription->unacked)
         values[FLAGS] |= EXACT_BYTES;
@@ -201,8 +201,8 @@ static void checkpoint_save(struct broker_backlog *self, bool is_closed) {
     size_t count = failures_encode(self, &arena, numbers);
     if (mark_count) backlog_marks_encode(self, &arena, numbers + count);
     count += mark_count;
-    backlog_counter_check(self);
-    values_fill(self, values);
+    backlog_counter_sync_with_acks(self);
+    checkpoint_values_fill(self, values);
     for (size_t i = 0; i < FIELDS; i++)
         numbers[count++] = (struct proto_ml_number){rt_bytes_of(names[i]), values[i]};
     for (size_t i = 0; i < former_count; i++) {
@@ -231,7 +231,7 @@ void broker_backlog_keep_marks(struct broker_backlog *backlog) {
     save_schedule(backlog);
 }
 
-uint32_t broker_backlog_rewinds(const struct broker_backlog *backlog) {
+uint32_t broker_backlog_rewind_count(const struct broker_backlog *backlog) {
     return backlog->checkpoint.rewinds;
 }
 
@@ -266,7 +266,7 @@ static uint64_t position_decode(const struct broker_backlog *self, const int64_t
     return broker_ordinal_upto(backlog_spans(self), (struct proto_ml_position){pair[0], pair[1]});
 }
 
-static void numbers_decode(struct broker_backlog *self, int64_t values[FIELDS]) {
+static void cursor_numbers_decode(struct broker_backlog *self, int64_t values[FIELDS]) {
     size_t count;
     const struct proto_ml_number *numbers =
         managed_cursor_position_properties(self->subscription->cursor, &count);
@@ -289,7 +289,7 @@ bool backlog_checkpoint_load(struct broker_backlog *self, bool is_new) {
                               [SIFTED_LEDGER] = -1,
                               [SIFTED_ENTRY] = -1,
                               [VAGUENESS] = -1};
-    numbers_decode(self, values);
+    cursor_numbers_decode(self, values);
     bool was_closed = values[FLAGS] & CLOSED;
     counter->counted = checkpoint->counted = position_decode(self, &values[COUNTED_LEDGER]);
     counter->sifted = checkpoint->sifted = position_decode(self, &values[SIFTED_LEDGER]);

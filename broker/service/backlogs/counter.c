@@ -12,18 +12,18 @@
 enum { MEAN_WEIGHT = 8, SIFT_TIERED_BYTES_MAX = 64 << 20, PROGRESS_MS = 10000 };
 
 // The messages at other consumers of the subscription.
-static uint64_t foreign_count(const struct broker_backlog *self) {
+static uint64_t other_consumers_unacked(const struct broker_backlog *self) {
     return self->subscription->unacked - self->consumer.unacked;
 }
 
 // Returns whether others have changed anything since the last call.
-static bool withdrawals_update(struct broker_backlog *self) {
+static bool external_changes_detect(struct broker_backlog *self) {
     const struct broker_acks *acks = backlog_acks(self);
     const struct backlog_withdrawals former = self->counter.known;
     const struct backlog_withdrawals now = {
         .acked = acks->done + acks->behind,
         .partial_acks = self->subscription->partial_acks,
-        .foreign_unacked = foreign_count(self),
+        .foreign_unacked = other_consumers_unacked(self),
         .foreign_entrusted = self->subscription->entrusted - self->consumer.entrusted};
     self->counter.known = now;
     return now.acked != former.acked || now.partial_acks != former.partial_acks ||
@@ -33,7 +33,7 @@ static bool withdrawals_update(struct broker_backlog *self) {
 
 // Drops taken messages whose entry was acknowledged by another region, an operator or dispatch, so
 // that they are not subtracted from the ready count twice.
-static void taken_remove_acked(struct broker_backlog *self) {
+static void acked_taken_messages_withdraw(struct broker_backlog *self) {
     uint64_t at = 1;
     while (at && (at = broker_ordinal_set_next(&self->taken.entries, at))) {
         const uint64_t acked = broker_acks_next_acked(backlog_acks(self), at);
@@ -63,9 +63,9 @@ void backlog_counter_restart(struct broker_backlog *self) {
     recount_target_set(self);
     if (counter->counted > counter->indexed) counter->indexed = counter->counted;
     if (counter->counted > counter->sifted) counter->sifted = counter->counted;
-    taken_remove_acked(self);
+    acked_taken_messages_withdraw(self);
     counter->counted = backlog_acks(self)->done;
-    (void)withdrawals_update(self);
+    (void)external_changes_detect(self);
     counter->txn_changes = self->subscription->txn_changes;
     backlog_chains_clear(&counter->chains);
     backlog_weights_clear(&counter->weights);
@@ -80,7 +80,7 @@ void backlog_counter_restart(struct broker_backlog *self) {
 
 // Discards the count and restarts it. Each claim of a message may cause this, so reading pauses if
 // it happens often.
-static void counter_discard(struct broker_backlog *self) {
+static void counts_discard_and_restart(struct broker_backlog *self) {
     struct backlog_counter *counter = &self->counter;
     uint64_t now_ns = rt_loop_now(self->loop), pause_ns = rt_backoff_max_ns(RT_RETRY_NORMAL, 1);
     if (!rt_timer_is_armed(&counter->pause) && counter->restarted_ns &&
@@ -90,27 +90,27 @@ static void counter_discard(struct broker_backlog *self) {
     backlog_counter_restart(self);
 }
 
-static void bytes_forget(struct broker_backlog *self) {
+static void exact_bytes_invalidate(struct broker_backlog *self) {
     self->counter.has_exact_bytes = false;
-    if (self->counter.needs_bytes) counter_discard(self);
+    if (self->counter.needs_bytes) counts_discard_and_restart(self);
 }
 
 void backlog_counter_claim(struct broker_backlog *self, uint64_t ordinal) {
-    if (!self->counter.keeps_weights) return bytes_forget(self);
+    if (!self->counter.keeps_weights) return exact_bytes_invalidate(self);
     (void)broker_ordinal_set_add(&self->counter.weights.unsettled, ordinal);
     self->counter.is_stale = true;
 }
 
-void backlog_counter_check(struct broker_backlog *self) {
+void backlog_counter_sync_with_acks(struct broker_backlog *self) {
     struct backlog_counter *counter = &self->counter;
     const bool is_stale =
         counter->is_stale || counter->txn_changes != self->subscription->txn_changes;
-    if (!withdrawals_update(self) && !is_stale) return;
+    if (!external_changes_detect(self) && !is_stale) return;
     counter->txn_changes = self->subscription->txn_changes;
     counter->is_stale = false;
-    taken_remove_acked(self);
+    acked_taken_messages_withdraw(self);
     if (counter->keeps_weights) {
-        if (!backlog_weighing_revise(self)) counter_discard(self);
+        if (!backlog_weighing_revise(self)) counts_discard_and_restart(self);
         if (backlog_weights_next_to_read(&counter->weights)) backlog_wake(self);
         return;
     }
@@ -130,7 +130,7 @@ static bool needs_recount(const struct backlog_counter *counter) {
 void backlog_counter_begin(struct broker_backlog *self, bool is_current) {
     struct backlog_counter *counter = &self->counter;
     counter->weights.budget = rt_state_budget(self->loop, self->topic->account);
-    (void)withdrawals_update(self);
+    (void)external_changes_detect(self);
     recount_target_set(self);
     counter->has_exact_bytes &= is_current;
     if (counter->has_delays || (counter->is_irregular && !is_current) || needs_recount(counter) ||
@@ -143,12 +143,12 @@ void broker_backlog_set_needs(struct broker_backlog *backlog, bool needs_bytes, 
     backlog->counter.needs_bytes = needs_bytes;
     backlog->counter.needs_count = needs_count;
     if (backlog->topic && needs_recount(&backlog->counter)) backlog_counter_restart(backlog);
-    if (backlog->topic && !backlog->counter.has_exact_bytes) bytes_forget(backlog);
+    if (backlog->topic && !backlog->counter.has_exact_bytes) exact_bytes_invalidate(backlog);
 }
 
 // COUNTING AN ENTRY
 
-static void mean_update(struct backlog_counter *counter, size_t size) {
+static void mean_size_update(struct backlog_counter *counter, size_t size) {
     uint64_t mean = counter->mean_size ? counter->mean_size : size;
     counter->mean_size = (mean * (MEAN_WEIGHT - 1) + size) / MEAN_WEIGHT;
 }
@@ -171,8 +171,8 @@ uint64_t backlog_counter_next_unindexed(const struct broker_backlog *self, uint6
                                  broker_features_next(self->subscription, ordinal));
 }
 
-void backlog_counter_add_own(struct broker_backlog *self, uint64_t ordinal, size_t size,
-                             int64_t deliver_at_ms) {
+void backlog_counter_add_appended(struct broker_backlog *self, uint64_t ordinal, size_t size,
+                                  int64_t deliver_at_ms) {
     if (deliver_at_ms > 0) backlog_counter_add_delay(self, ordinal, deliver_at_ms);
     if (ordinal == self->counter.sifted + 1) self->counter.sifted = ordinal;
     if (ordinal != self->counter.counted + 1) {
@@ -180,9 +180,9 @@ void backlog_counter_add_own(struct broker_backlog *self, uint64_t ordinal, size
         return;
     }
     self->counter.counted = ordinal;
-    if (deliver_at_ms <= 0) mean_update(&self->counter, size);
+    if (deliver_at_ms <= 0) mean_size_update(&self->counter, size);
     if (self->counter.keeps_weights)
-        backlog_weighing_add(self, backlog_weight_of_own(ordinal, size, deliver_at_ms > 0));
+        backlog_weighing_add(self, backlog_weight_of_appended(ordinal, size, deliver_at_ms > 0));
     else if (deliver_at_ms <= 0)
         self->counter.bytes += size;
 }
@@ -203,7 +203,7 @@ static void entry_drop_if_marker(struct broker_backlog *self, const struct manag
 
 // Counts an entry, unless dispatch will skip it: counting it would make a length limit drop a real
 // message. Returns false if it is not known yet whether the entry will be delivered.
-static bool entry_count(struct broker_backlog *self, const struct managed_entry *entry) {
+static bool entry_add_to_counts(struct broker_backlog *self, const struct managed_entry *entry) {
     struct broker_entry_facts facts;
     if (broker_acks_has(backlog_acks(self), entry->ordinal)) return true;
     if (broker_entry_facts(rt_slice_bytes(entry->payload), &facts)) {
@@ -223,16 +223,17 @@ static bool entry_count(struct broker_backlog *self, const struct managed_entry 
     if (decision == BROKER_DISPATCH_WAIT) return false;
     if (facts.deliver_at_ms > 0)
         backlog_counter_add_delay(self, entry->ordinal, facts.deliver_at_ms);
-    else if (backlog_is_free(self, entry->ordinal))
+    else if (backlog_entry_is_available(self, entry->ordinal))
         backlog_urgent_add_if_marked(self, entry->ordinal, &facts);
     struct backlog_weight *weight = backlog_weight_new(self->loop, entry, &facts);
-    for (uint32_t i = 0; i < weight->size_count; i++) mean_update(&self->counter, weight->sizes[i]);
+    for (uint32_t i = 0; i < weight->size_count; i++)
+        mean_size_update(&self->counter, weight->sizes[i]);
     backlog_weighing_add(self, weight);
     return true;
 }
 
 // Weights are read ahead of the consumers, as memory for them becomes free.
-static void entry_weigh(struct broker_backlog *self, const struct managed_entry *entry) {
+static void entry_weight_supply(struct broker_backlog *self, const struct managed_entry *entry) {
     struct broker_entry_facts facts;
     if (!broker_ordinal_set_has(&self->counter.weights.unweighed, entry->ordinal)) return;
     const rt_err err = broker_entry_facts(rt_slice_bytes(entry->payload), &facts);
@@ -242,21 +243,21 @@ static void entry_weigh(struct broker_backlog *self, const struct managed_entry 
 // READING
 
 // Only retries after a read error: dispatch reports it.
-static void on_read(void *context, const struct managed_read *read, rt_err err) {
+static void on_entries_read(void *context, const struct managed_read *read, rt_err err) {
     struct broker_backlog *self = context;
     struct backlog_counter *counter = &self->counter;
     counter->is_reading = false;
     if (!self->topic) return;
-    backlog_counter_check(self);
+    backlog_counter_sync_with_acks(self);
     if (err == RT_ENOTFOUND && read->gone >= read->first) {
         if (read->first == counter->counted + 1) counter->counted = read->gone;
         if (read->first == counter->sifted + 1) counter->sifted = read->gone;
     }
     for (unsigned i = 0; !err && i < read->count; i++) {
-        entry_weigh(self, &read->entries[i]);
+        entry_weight_supply(self, &read->entries[i]);
         if (read->entries[i].ordinal != counter->counted + 1)
             entry_drop_if_marker(self, &read->entries[i]);
-        else if (entry_count(self, &read->entries[i]))
+        else if (entry_add_to_counts(self, &read->entries[i]))
             counter->counted++;
         else
             err = RT_EAGAIN;
@@ -265,19 +266,19 @@ static void on_read(void *context, const struct managed_read *read, rt_err err) 
     backlog_mark_changed(self);
 }
 
-static bool is_paused_at(const struct broker_backlog *self, uint64_t ordinal) {
+static bool is_counting_paused_at(const struct broker_backlog *self, uint64_t ordinal) {
     const struct backlog_counter *counter = &self->counter;
     return !counter->needs_bytes && !counter->needs_count && !counter->seeks_urgent &&
            managed_ledger_reads_tiered(self->topic->log, ordinal);
 }
 
 bool backlog_counter_is_paused(const struct broker_backlog *self) {
-    return is_paused_at(self, self->counter.counted + 1);
+    return is_counting_paused_at(self, self->counter.counted + 1);
 }
 
 // Skips a large stretch in tiered storage, since a count is not worth the download. Dispatch
 // discards the markers in that stretch later.
-static void sifting_skip_large(struct broker_backlog *self) {
+static void marker_scan_skip_offloaded(struct broker_backlog *self) {
     const struct managed_ledger *log = self->topic->log;
     const uint64_t sifted = self->counter.sifted;
     const uint64_t end = managed_ledger_next_local(log, sifted + 1) - 1;
@@ -291,11 +292,11 @@ static void sifting_skip_large(struct broker_backlog *self) {
 // while the message counter is paused.
 static uint64_t read_start_choose(struct broker_backlog *self, uint64_t last) {
     const uint64_t unweighed = backlog_weights_next_to_read(&self->counter.weights);
-    if (unweighed && !is_paused_at(self, unweighed)) return unweighed - 1;
+    if (unweighed && !is_counting_paused_at(self, unweighed)) return unweighed - 1;
     if (self->counter.counted >= last) return UINT64_MAX;
     if (!backlog_counter_is_paused(self)) return self->counter.counted;
     if (!self->topic->settings.replicates) return UINT64_MAX;
-    sifting_skip_large(self);
+    marker_scan_skip_offloaded(self);
     return self->counter.sifted;
 }
 
@@ -305,20 +306,20 @@ static bool is_count_behind(const struct broker_backlog *self) {
            counter->counted < broker_topic_last_readable(self->topic);
 }
 
-static int64_t counted_ahead(const struct broker_backlog *self) {
+static int64_t counted_lead_over_acks(const struct broker_backlog *self) {
     return (int64_t)self->counter.counted - (int64_t)backlog_acks(self)->done;
 }
 
-static void progress_await(struct broker_backlog *self) {
-    self->counter.furthest = counted_ahead(self);
+static void progress_timer_arm(struct broker_backlog *self) {
+    self->counter.furthest = counted_lead_over_acks(self);
     rt_timer_after(&self->counter.progress, PROGRESS_MS * RT_NS_PER_MS);
 }
 
 // Stops waiting for a count that makes no progress. An unreadable entry, or repeated restarts, must
 // not block publishers for good.
-static void on_progress_due(struct rt_timer *timer) {
+static void on_progress_check_due(struct rt_timer *timer) {
     struct broker_backlog *self = rt_container_of(timer, struct broker_backlog, counter.progress);
-    if (counted_ahead(self) > self->counter.furthest) return progress_await(self);
+    if (counted_lead_over_acks(self) > self->counter.furthest) return progress_timer_arm(self);
     self->counter.is_awaited = false;
     self->counter.is_overdue = true;
     backlog_mark_changed(self);
@@ -326,11 +327,11 @@ static void on_progress_due(struct rt_timer *timer) {
 
 bool broker_backlog_awaits_count(struct broker_backlog *backlog) {
     if (!backlog->topic) return false;
-    backlog_counter_check(backlog);
+    backlog_counter_sync_with_acks(backlog);
     if (!is_count_behind(backlog) || backlog->counter.is_overdue) return false;
     if (backlog->counter.is_awaited) return true;
     backlog->counter.is_awaited = true;
-    progress_await(backlog);
+    progress_timer_arm(backlog);
     backlog_wake(backlog);
     return true;
 }
@@ -339,7 +340,7 @@ bool broker_backlog_awaits_count(struct broker_backlog *backlog) {
 void backlog_counter_advance(struct broker_backlog *self) {
     struct backlog_counter *counter = &self->counter;
     uint64_t last = broker_topic_last_readable(self->topic);
-    backlog_counter_check(self);
+    backlog_counter_sync_with_acks(self);
     bool is_blank = counter->has_exact_bytes && !counter->bytes && !counter->is_irregular &&
                     !counter->has_delays;
     if ((!is_blank || counter->may_be_high) && backlog_acks(self)->done >= counter->counted)
@@ -356,7 +357,7 @@ void backlog_counter_advance(struct broker_backlog *self) {
     const uint64_t passed = read_start_choose(self, last);
     if (passed >= last || (!counter->is_awaited && !backlog_may_read(self))) return;
     counter->is_reading = true;
-    backlog_read(self, passed + 1, last, on_read, self);
+    backlog_read(self, passed + 1, last, on_entries_read, self);
 }
 
 static void on_pause_over(struct rt_timer *timer) {
@@ -365,7 +366,7 @@ static void on_pause_over(struct rt_timer *timer) {
 
 void backlog_counter_init(struct broker_backlog *self) {
     rt_timer_init(&self->counter.pause, self->loop, on_pause_over, "backlog.count");
-    rt_timer_init(&self->counter.progress, self->loop, on_progress_due, "backlog.progress");
+    rt_timer_init(&self->counter.progress, self->loop, on_progress_check_due, "backlog.progress");
 }
 
 // THE RESULT
@@ -385,11 +386,11 @@ static struct broker_backlog_counts stream_counts(struct broker_backlog *self) {
 
 // An uncounted batch counts as one message, yet all its taken messages are subtracted, so the count
 // may be too low.
-static bool has_withheld(const struct broker_backlog *self, uint64_t last) {
+static bool may_have_uncounted_messages(const struct broker_backlog *self, uint64_t last) {
     const uint64_t counted = self->counter.counted;
     if (last < broker_ledger_list_last(backlog_spans(self))) return true;
     if (backlog_counter_is_provisional(&self->counter)) return true;
-    if (counted < last && foreign_count(self)) return true;
+    if (counted < last && other_consumers_unacked(self)) return true;
     return self->taken.batches && broker_ordinal_set_next(&self->taken.entries, counted + 1);
 }
 
@@ -399,7 +400,7 @@ static bool may_count_too_few(const struct broker_backlog *self, uint64_t last) 
 
 // Returns whether there are unread entries, from the state of dispatch and without the message
 // counter.
-static bool has_unread(const struct broker_backlog *self, uint64_t last) {
+static bool has_unread_entries(const struct broker_backlog *self, uint64_t last) {
     const struct broker_subscription *subscription = self->subscription;
     return self->intake.count || subscription->has_entries || subscription->again.count ||
            broker_acks_next_open(backlog_acks(self), subscription->next) <= last;
@@ -409,17 +410,17 @@ struct broker_backlog_counts broker_backlog_counts(struct broker_backlog *backlo
     const struct backlog_counter *counter = &backlog->counter;
     if (!backlog->topic) return (struct broker_backlog_counts){0};
     if (backlog_is_stream(backlog)) return stream_counts(backlog);
-    backlog_counter_check(backlog);
+    backlog_counter_sync_with_acks(backlog);
     const struct broker_acks *acks = backlog_acks(backlog);
     uint64_t last = broker_topic_last_readable(backlog->topic);
     struct broker_backlog_counts counts = {.delayed = broker_delaying_count(backlog->topic),
                                            .withdrawals = backlog->taken.withdrawals};
-    counts.has_withheld = has_withheld(backlog, last);
-    uint64_t others =
-        acks->done + acks->behind + backlog->taken.count + foreign_count(backlog) + counts.delayed;
+    counts.has_withheld = may_have_uncounted_messages(backlog, last);
+    uint64_t others = acks->done + acks->behind + backlog->taken.count +
+                      other_consumers_unacked(backlog) + counts.delayed;
     int64_t ready = (int64_t)last - (int64_t)others + counter->surplus;
     counts.may_have_more =
-        ready <= 0 && may_count_too_few(backlog, last) && has_unread(backlog, last);
+        ready <= 0 && may_count_too_few(backlog, last) && has_unread_entries(backlog, last);
     if (ready <= 0) return counts;
     bool is_known = counter->needs_bytes || (counter->has_exact_bytes && counter->counted >= last);
     counts.ready = (uint64_t)ready;

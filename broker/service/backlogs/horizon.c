@@ -13,7 +13,7 @@ static void horizon_store(struct broker_backlog *self, uint64_t wanted) {
     broker_backlog_flush(self, &self->horizon.flush);
 }
 
-static void on_stored(struct broker_backlog_op *op, rt_err err) {
+static void on_horizon_stored(struct broker_backlog_op *op, rt_err err) {
     struct broker_backlog *self = rt_container_of(op, struct broker_backlog, horizon.flush);
     self->horizon.is_flushing = false;
     if (!err) self->horizon.allowed = self->horizon.wanted;
@@ -34,7 +34,7 @@ bool broker_backlog_may_take(struct broker_backlog *backlog, struct broker_backl
     return false;
 }
 
-static bool horizon_is_too_far(const struct broker_backlog *self) {
+static bool is_horizon_too_far_ahead(const struct broker_backlog *self) {
     const struct backlog_horizon *horizon = &self->horizon;
     return horizon->is_kept && !horizon->is_flushing && horizon->allowed > horizon->furthest &&
            broker_ledger_list_last(backlog_spans(self)) > horizon->furthest;
@@ -43,11 +43,11 @@ static bool horizon_is_too_far(const struct broker_backlog *self) {
 // Lowers a horizon that is too far ahead, but first lets the cursor create its ledger while no
 // horizon is stored. So no take waits for the metadata service. And the cursor's metadata record,
 // the fallback for a lost ledger, never has an outdated horizon.
-static void review_fire(struct rt_timer *timer) {
+static void horizon_lowering_fire(struct rt_timer *timer) {
     struct broker_backlog *self = rt_container_of(timer, struct broker_backlog, horizon.review);
     struct backlog_horizon *horizon = &self->horizon;
     struct managed_cursor_stats cursor;
-    if (!horizon_is_too_far(self)) return;
+    if (!is_horizon_too_far_ahead(self)) return;
     if (horizon->furthest != horizon->reviewed) return backlog_horizon_advance(self);
     managed_cursor_stats(self->subscription->cursor, &cursor);
     if (cursor.ledger < 0 && !horizon->has_flushed) horizon_store(self, BACKLOG_NO_HORIZON);
@@ -58,7 +58,7 @@ static void review_fire(struct rt_timer *timer) {
 
 void backlog_horizon_advance(struct broker_backlog *self) {
     struct backlog_horizon *horizon = &self->horizon;
-    if (!horizon_is_too_far(self) || rt_timer_is_armed(&horizon->review)) return;
+    if (!is_horizon_too_far_ahead(self) || rt_timer_is_armed(&horizon->review)) return;
     horizon->reviewed = horizon->furthest;
     bool has_taken = horizon->furthest > self->checkpoint.delivered;
     rt_timer_after(&horizon->review, (has_taken ? REVIEW_MS : FIRST_REVIEW_MS) * RT_NS_PER_MS);
@@ -66,6 +66,6 @@ void backlog_horizon_advance(struct broker_backlog *self) {
 
 void backlog_horizon_init(struct broker_backlog *self) {
     self->horizon.allowed = self->horizon.wanted = BACKLOG_NO_HORIZON;
-    self->horizon.flush.done = on_stored;
-    rt_timer_init(&self->horizon.review, self->loop, review_fire, "backlog.horizon");
+    self->horizon.flush.done = on_horizon_stored;
+    rt_timer_init(&self->horizon.review, self->loop, horizon_lowering_fire, "backlog.horizon");
 }

@@ -35,7 +35,7 @@ static struct read_entry *first_entry(const struct broker_backlog *self) {
     return self->intake.count ? entry_of(self->intake.entries.next) : NULL;
 }
 
-static void charge_update(struct broker_backlog *self) {
+static void memory_charge_update(struct broker_backlog *self) {
     struct backlog_intake *intake = &self->intake;
     const size_t bytes = intake->uncharged_bytes + intake->unpacked_bytes;
     const size_t rounded = bytes - bytes % SMALL_BYTES;
@@ -57,7 +57,7 @@ static void first_entry_drop(struct broker_backlog *self) {
     struct read_entry *entry = entry_of(rt_list_pop_front(&intake->entries));
     unpacking_close(intake);
     intake->uncharged_bytes -= entry->uncharged_bytes;
-    charge_update(self);
+    memory_charge_update(self);
     intake->count--;
     intake->bytes -= entry->size;
     backlog_chunks_drop(&entry->chunks);
@@ -86,7 +86,7 @@ static bool has_other_consumers(const struct broker_backlog *self) {
     return self->subscription->consumer_count > 1;
 }
 
-static void review_arm(struct broker_backlog *self) {
+static void read_ahead_shrink_arm(struct broker_backlog *self) {
     bool is_urgent = has_other_consumers(self) || self->intake.is_awaited;
     if (!rt_timer_is_armed(&self->intake.review))
         rt_timer_after(&self->intake.review,
@@ -96,7 +96,7 @@ static void review_arm(struct broker_backlog *self) {
 // Shrinks the window, and returns unused entries. Also rechecks an awaited message, which may have
 // gone to another consumer or been skipped without notice. Delayed entries stay, because they would
 // come back in the order of the log.
-static void review_fire(struct rt_timer *timer) {
+static void read_ahead_shrink_fire(struct rt_timer *timer) {
     struct broker_backlog *self = rt_container_of(timer, struct broker_backlog, intake.review);
     struct backlog_intake *intake = &self->intake;
     bool was_used = intake->was_used;
@@ -105,18 +105,18 @@ static void review_fire(struct rt_timer *timer) {
     if (intake->is_awaited) backlog_mark_changed(self);
     intake->is_awaited = false;
     if (!intake->count) return backlog_urgent_release(self);
-    if (was_used) return review_arm(self);
+    if (was_used) return read_ahead_shrink_arm(self);
     if (has_other_consumers(self) || !first_entry(self)->was_delayed ||
         rt_budget_is_tight(backlog_budget(self)))
         return backlog_intake_release(self);
-    if (intake->bytes > SMALL_BYTES) review_arm(self);
+    if (intake->bytes > SMALL_BYTES) read_ahead_shrink_arm(self);
 }
 
 void backlog_intake_init(struct broker_backlog *self) {
     self->intake.window = WINDOW_MIN;
     rt_list_init(&self->intake.entries);
     rt_list_init(&self->urgent.entries);
-    rt_timer_init(&self->intake.review, self->loop, review_fire, "backlog.intake");
+    rt_timer_init(&self->intake.review, self->loop, read_ahead_shrink_fire, "backlog.intake");
 }
 
 void backlog_intake_end(struct broker_backlog *self) {
@@ -163,7 +163,7 @@ static bool chunk_collect(struct broker_backlog *self, const struct broker_deliv
     if (!chunk.index) backlog_chunks_drop(&self->intake.chunks);
     if (!broker_chunked_of(self->subscription, ordinal)) {
         broker_subscription_discard(self->subscription, ordinal);
-        broker_subscription_forget(self->subscription, ordinal);
+        broker_subscription_forget_entry(self->subscription, ordinal);
         return false;
     }
     if (chunk.index + 1 == chunk.key.count) return true;
@@ -195,11 +195,11 @@ static void entry_insert(struct broker_backlog *self, struct read_entry *entry) 
     intake->count++;
     intake->bytes += entry->size;
     intake->uncharged_bytes += entry->uncharged_bytes;
-    charge_update(self);
+    memory_charge_update(self);
 }
 
-static bool may_be_repeated(const struct broker_backlog *self,
-                            const struct broker_delivery *delivery) {
+static bool may_have_been_delivered(const struct broker_backlog *self,
+                                    const struct broker_delivery *delivery) {
     uint64_t ordinal = delivery->entry->ordinal;
     struct rt_bytes value;
     if (ordinal <= self->checkpoint.delivered || delivery->redeliveries ||
@@ -225,7 +225,7 @@ void backlog_intake_add(struct broker_backlog *self, const struct broker_deliver
                                  .is_plain = backlog_entry_is_plain(facts),
                                  .may_expand = facts->is_batch || facts->needs_conversion,
                                  .was_delayed = facts->deliver_at_ms > 0,
-                                 .was_delivered = may_be_repeated(self, delivery)};
+                                 .was_delivered = may_have_been_delivered(self, delivery)};
     if (facts->is_chunk) chunks_attach(self, entry);
     // The count is stale, since it took this delayed batch for one message.
     if (entry->was_delayed && entry->id.batch_size && self->counter.may_be_low)
@@ -233,7 +233,7 @@ void backlog_intake_add(struct broker_backlog *self, const struct broker_deliver
     entry_insert(self, entry);
     self->intake.was_used = true;
     self->intake.is_awaited = false;
-    review_arm(self);
+    read_ahead_shrink_arm(self);
 }
 
 // PEEKING
@@ -253,7 +253,7 @@ static void entry_unpack(struct broker_backlog *self, const struct read_entry *e
     const struct rt_slab *slab = intake->unpacking.message->payload.slab;
     if (slab && slab != entry->payload.slab && !slab->budget)
         intake->unpacked_bytes = slab->capacity;
-    charge_update(self);
+    memory_charge_update(self);
 }
 
 // Returns whether there is memory to unpack the entry. If not, the entries go back to the
@@ -288,7 +288,7 @@ static void permits_raise(struct broker_backlog *self, size_t wanted) {
     broker_consumer_flow(&self->consumer, missing > 0 ? (uint32_t)missing : 0);
 }
 
-static void window_fill(struct broker_backlog *self) {
+static void read_ahead_window_fill(struct broker_backlog *self) {
     const struct backlog_intake *intake = &self->intake;
     bool has_few = (int64_t)intake->count + self->consumer.permits <= (int64_t)intake->window / 2;
     bool is_stalled = !self->consumer.ready_place;  // it has been full
@@ -300,7 +300,7 @@ static void window_fill(struct broker_backlog *self) {
 }
 
 // Returns true if an entry of a higher priority has to be read first, and frees capacity for it.
-static bool priority_yield(struct broker_backlog *self, const struct read_entry *entry) {
+static bool yield_to_higher_priority(struct broker_backlog *self, const struct read_entry *entry) {
     if (!self->subscription->is_ranked ||
         !broker_priorities_have_higher(self->subscription, entry->priority))
         return false;
@@ -319,11 +319,11 @@ const struct broker_backlog_message *broker_backlog_peek(struct broker_backlog *
         if (ready_message_find(backlog, entry)) break;
     }
     intake->was_used |= !has_other_consumers(backlog);
-    window_fill(backlog);
-    if (!entry || priority_yield(backlog, entry)) {
+    read_ahead_window_fill(backlog);
+    if (!entry || yield_to_higher_priority(backlog, entry)) {
         const struct broker_backlog_counts counts = broker_backlog_counts(backlog);
         intake->is_awaited = counts.ready || counts.may_have_more;
-        if (intake->is_awaited) review_arm(backlog);
+        if (intake->is_awaited) read_ahead_shrink_arm(backlog);
         return NULL;
     }
     backlog->urgent.head = NULL;
@@ -341,7 +341,7 @@ const struct broker_backlog_message *broker_backlog_peek(struct broker_backlog *
 }
 
 // The next entry is loaded into the processor's cache while the caller sends this one.
-static void next_prefetch(const struct broker_backlog *self) {
+static void next_entry_prefetch(const struct broker_backlog *self) {
     enum { LINE = 64, BYTES = 2048 };
     const struct read_entry *next = first_entry(self);
     for (size_t at = 0; next && at < next->payload.size && at < BYTES; at += LINE)
@@ -361,5 +361,5 @@ void broker_backlog_take(struct broker_backlog *backlog) {
     if (intake->window < WINDOW_MAX) intake->window++;
     intake->was_used = true;
     if (!entry->id.batch_size || !ready_message_find(backlog, entry)) first_entry_drop(backlog);
-    next_prefetch(backlog);
+    next_entry_prefetch(backlog);
 }

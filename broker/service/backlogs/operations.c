@@ -49,11 +49,11 @@ static void operation_defer(struct operation *self, void (*run)(struct rt_task *
     rt_defer(self->backlog->loop, &self->task);
 }
 
-static void end_as_closed(struct rt_task *task) {
+static void operation_end_as_closed(struct rt_task *task) {
     operation_end(rt_container_of(task, struct operation, task), RT_ECLOSED);
 }
 
-static void end_as_success(struct rt_task *task) {
+static void operation_end_as_success(struct rt_task *task) {
     operation_end(rt_container_of(task, struct operation, task), RT_OK);
 }
 
@@ -66,7 +66,7 @@ static void on_flushed(struct managed_op *op, rt_err err) {
 }
 
 static void flush_start(struct operation *self) {
-    if (!self->backlog->topic) return operation_defer(self, end_as_closed);
+    if (!self->backlog->topic) return operation_defer(self, operation_end_as_closed);
     managed_cursor_flush(self->backlog->subscription->cursor, &self->flush, on_flushed);
 }
 
@@ -74,9 +74,10 @@ void broker_backlog_flush(struct broker_backlog *backlog, struct broker_backlog_
     flush_start(operation_new(backlog, op));
 }
 
-void broker_backlog_store_end(struct broker_backlog *backlog, struct broker_backlog_op *op) {
+void broker_backlog_store_end_position(struct broker_backlog *backlog,
+                                       struct broker_backlog_op *op) {
     struct operation *self = operation_new(backlog, op);
-    if (!backlog->topic) return operation_defer(self, end_as_closed);
+    if (!backlog->topic) return operation_defer(self, operation_end_as_closed);
     struct managed_ledger *log = backlog->topic->log;
     const struct proto_ml_position end = broker_ledger_list_end(managed_ledger_spans(log));
     rt_buf_print(&self->value, "%" PRId64 ":%" PRId64, end.ledger, end.entry);
@@ -91,9 +92,9 @@ struct parked {
     struct operation *operation;
 };
 
-static void on_parked(struct queue_park *park, rt_err err) {
+static void on_message_parked(struct queue_park *park, rt_err err) {
     struct parked *parked = rt_container_of(park, struct parked, park);
-    operation_defer(parked->operation, err ? end_as_closed : end_as_success);
+    operation_defer(parked->operation, err ? operation_end_as_closed : operation_end_as_success);
     rt_free(parked);
 }
 
@@ -103,7 +104,7 @@ bool broker_backlog_park(struct broker_backlog *backlog, struct broker_backlog_i
     struct operation *self = operation_new(backlog, op);
     const struct backlog_key key = backlog_key_of(backlog, id);
     if (!key.ordinal) {
-        operation_defer(self, backlog->topic ? end_as_success : end_as_closed);
+        operation_defer(self, backlog->topic ? operation_end_as_success : operation_end_as_closed);
         return true;
     }
     const uint64_t distance = id.batch_size || id.index >= key.ordinal ? 0 : id.index;
@@ -113,7 +114,7 @@ bool broker_backlog_park(struct broker_backlog *backlog, struct broker_backlog_i
                                        .last = key.ordinal,
                                        .index = key.index,
                                        .cause = {reason, backlog_failures_of(backlog, key)},
-                                       .done = on_parked};
+                                       .done = on_message_parked};
     queue_parking_add(backlog->subscription, &parked->park);
     return true;
 }
@@ -134,7 +135,7 @@ static void entry_purge(struct broker_backlog *backlog, uint64_t ordinal) {
     }
 }
 
-static void delayed_uncount(struct operation *self) {
+static void purge_count_exclude_delayed(struct operation *self) {
     if (self->known_delays)
         self->known_delays--;
     else if (self->op->purged)
@@ -149,7 +150,7 @@ static void purge_continue(struct rt_task *task) {
         if (self->next > self->last) break;
         if (i == PURGE_STEP_ENTRIES) return operation_defer(self, purge_continue);
         if (backlog_is_delayed(backlog, self->next))
-            delayed_uncount(self);
+            purge_count_exclude_delayed(self);
         else
             entry_purge(backlog, self->next);
         self->next++;
@@ -197,7 +198,7 @@ static void on_delays_read(void *context, const struct managed_read *read, rt_er
 
 void broker_backlog_purge(struct broker_backlog *backlog, struct broker_backlog_op *op) {
     struct operation *self = operation_new(backlog, op);
-    if (!backlog->topic) return operation_defer(self, end_as_closed);
+    if (!backlog->topic) return operation_defer(self, operation_end_as_closed);
     op->purged = backlog->purges++ ? 0 : broker_backlog_counts(backlog).ready;
     self->known_delays = broker_delaying_count(backlog->topic);
     self->last = broker_topic_last_readable(backlog->topic);
@@ -246,7 +247,7 @@ static bool fetch_add(struct operation *self, const struct managed_entry *entry,
     return false;
 }
 
-static void on_fetched(void *context, const struct managed_read *read, rt_err err) {
+static void on_fetch_entries_read(void *context, const struct managed_read *read, rt_err err) {
     struct operation *self = context;
     if (err == RT_ENOTFOUND && read->gone >= self->next && read->gone < self->last)
         self->next = read->gone + 1;  // entries between the chunks
@@ -261,10 +262,10 @@ static void on_fetched(void *context, const struct managed_read *read, rt_err er
             return fetch_finish(self, entry->payload, &facts);
     }
     if (self->next > self->last) return operation_end(self, RT_ECORRUPT);
-    backlog_read(self->backlog, self->next, self->last, on_fetched, self);
+    backlog_read(self->backlog, self->next, self->last, on_fetch_entries_read, self);
 }
 
-static void end_as_gone(struct rt_task *task) {
+static void operation_end_as_not_found(struct rt_task *task) {
     operation_end(rt_container_of(task, struct operation, task), RT_ENOTFOUND);
 }
 
@@ -274,9 +275,9 @@ void broker_backlog_fetch(struct broker_backlog *backlog, struct broker_backlog_
     bool is_gone = !key.ordinal || backlog_is_acked(backlog, key);
     if (!is_gone && key.batch_size) return backlog_fetch_in_batch(backlog, key.ordinal, id, op);
     struct operation *self = operation_new(backlog, op);
-    if (!backlog->topic) return operation_defer(self, end_as_closed);
-    if (is_gone) return operation_defer(self, end_as_gone);
+    if (!backlog->topic) return operation_defer(self, operation_end_as_closed);
+    if (is_gone) return operation_defer(self, operation_end_as_not_found);
     self->id = id;
     self->next = self->last = key.ordinal;
-    backlog_read(backlog, self->next, self->last, on_fetched, self);
+    backlog_read(backlog, self->next, self->last, on_fetch_entries_read, self);
 }

@@ -27,18 +27,19 @@ static void placing_end(struct backlog_placing *self, rt_err err) {
     if (topic) broker_topic_drop(topic);
 }
 
-static bool is_adopted(const struct broker_topic *topic) {
+static bool is_topic_adopted_by_queue(const struct broker_topic *topic) {
     return managed_ledger_property(topic->log, BROKER_QUEUE_ADOPTED_PROPERTY).size > 0;
 }
 
-bool backlog_topic_is_of_queues(const struct broker_topic *topic) {
-    return broker_topic_is_stream(topic) || (broker_topic_is_queue(topic) && !is_adopted(topic)) ||
+bool backlog_topic_is_made_for_queue(const struct broker_topic *topic) {
+    return broker_topic_is_stream(topic) ||
+           (broker_topic_is_queue(topic) && !is_topic_adopted_by_queue(topic)) ||
            managed_ledger_property(topic->log, FORMER_PROPERTY).size;
 }
 
 // LOADING
 
-static void on_loaded(struct broker_wait *wait, rt_err err) {
+static void on_topic_loaded(struct broker_wait *wait, rt_err err) {
     struct backlog_placing *self = rt_container_of(wait, struct backlog_placing, wait);
     if (err == RT_EAGAIN) return backlog_placing_start(self);
     if (err == RT_ENOTFOUND && !self->queue_id) return placing_end(self, RT_OK);
@@ -64,7 +65,7 @@ static void topic_load(struct rt_task *task) {
     self->ending.done = on_topic_ended;
     if (topic && topic->state == BROKER_TOPIC_CLOSING)
         return broker_topic_end(topic, &self->ending, false);
-    self->wait = (struct broker_wait){.done = on_loaded, .is_explicit = true};
+    self->wait = (struct broker_wait){.done = on_topic_loaded, .is_explicit = true};
     broker_topic_get(self->service->topics, &name, &self->wait, self->queue_id != 0);
 }
 
@@ -75,12 +76,12 @@ void backlog_placing_start(struct backlog_placing *self) {
 
 // THE MARK
 
-static void on_marked(struct managed_op *op, rt_err err) {
+static void on_queue_mark_stored(struct managed_op *op, rt_err err) {
     struct backlog_placing *self = rt_container_of(op, struct backlog_placing, op);
     struct broker_topic *topic = self->topic;
     if (!err && topic->state == BROKER_TOPIC_READY) {
         struct broker_settings settings = topic->settings;
-        broker_topic_override(topic, &settings);
+        broker_topic_override_settings(topic, &settings);
         broker_topic_configure(topic, &settings);
         if (!broker_topic_is_queue(topic) || topic->overrides)
             broker_topics_reload_overrides(topic->topics, &topic->name);
@@ -88,12 +89,13 @@ static void on_marked(struct managed_op *op, rt_err err) {
     placing_continue(self, err);
 }
 
-static struct proto_ml_property property_if(bool is_set, const char *key, const char *value) {
+static struct proto_ml_property property_with_value_if(bool is_set, const char *key,
+                                                       const char *value) {
     return (struct proto_ml_property){rt_bytes_of(key),
                                       is_set ? rt_bytes_of(value) : (struct rt_bytes){0}};
 }
 
-static bool mark_has_key(const struct backlog_placing *self, struct rt_bytes key) {
+static bool is_queue_mark_property(const struct backlog_placing *self, struct rt_bytes key) {
     for (size_t i = 0; i < BACKLOG_PLACING_PROPERTIES; i++) {
         if (rt_bytes_equal(self->properties[i].key, key)) return true;
     }
@@ -102,7 +104,7 @@ static bool mark_has_key(const struct backlog_placing *self, struct rt_bytes key
 
 // Replaces the topic's queue id and related properties only if the id is unchanged, since a deleted
 // queue and its successor may both be editing them.
-static bool mark_edit(struct managed_op *op, struct managed_draft *draft) {
+static bool queue_mark_replace(struct managed_op *op, struct managed_draft *draft) {
     const struct backlog_placing *self = rt_container_of(op, struct backlog_placing, op);
     struct proto_ml_info *record = &draft->next;
     size_t count = 0;
@@ -110,7 +112,8 @@ static bool mark_edit(struct managed_op *op, struct managed_draft *draft) {
     struct proto_ml_property *all = rt_arena_zero(
         draft->arena, record->property_count + BACKLOG_PLACING_PROPERTIES, sizeof(*all));
     for (size_t i = 0; i < record->property_count; i++) {
-        if (!mark_has_key(self, record->properties[i].key)) all[count++] = record->properties[i];
+        if (!is_queue_mark_property(self, record->properties[i].key))
+            all[count++] = record->properties[i];
     }
     for (size_t i = 0; i < BACKLOG_PLACING_PROPERTIES; i++) {
         if (self->properties[i].value.size) all[count++] = self->properties[i];
@@ -128,7 +131,7 @@ static const char *wide_priority_text(struct backlog_placing *self) {
 }
 
 // The id 0 removes the queue's mark.
-static void mark_store(struct backlog_placing *self, uint64_t id) {
+static void queue_mark_store(struct backlog_placing *self, uint64_t id) {
     const struct broker_topic *topic = self->topic;
     const bool is_restored = rt_bytes_equal(managed_ledger_property(topic->log, FORMER_PROPERTY),
                                             RT_BYTES_LITERAL(FORMER_RESTORED));
@@ -138,22 +141,25 @@ static void mark_store(struct backlog_placing *self, uint64_t id) {
     snprintf(self->id_text, sizeof(self->id_text), "%llu", (unsigned long long)id);
     snprintf(self->priority_text, sizeof(self->priority_text), "%d",
              self->priority_max < PRIORITY_MAX ? self->priority_max : PRIORITY_MAX);
-    self->properties[0] = property_if(id, BROKER_QUEUE_ID_PROPERTY, self->id_text);
-    self->properties[1] = property_if(id && is_used, BROKER_QUEUE_ADOPTED_PROPERTY, "true");
-    self->properties[2] = property_if(
+    self->properties[0] = property_with_value_if(id, BROKER_QUEUE_ID_PROPERTY, self->id_text);
+    self->properties[1] =
+        property_with_value_if(id && is_used, BROKER_QUEUE_ADOPTED_PROPERTY, "true");
+    self->properties[2] = property_with_value_if(
         ranks, broker_queue_settings[BROKER_QUEUE_PRIORITY_MAX].property, self->priority_text);
-    self->properties[3] =
-        property_if(ranks, broker_queue_settings[BROKER_QUEUE_PRIORITY_DEFAULT].property, "0");
-    self->properties[4] = property_if(false, BROKER_QUEUE_STREAM_PROPERTY, "");
+    self->properties[3] = property_with_value_if(
+        ranks, broker_queue_settings[BROKER_QUEUE_PRIORITY_DEFAULT].property, "0");
+    self->properties[4] = property_with_value_if(false, BROKER_QUEUE_STREAM_PROPERTY, "");
     self->properties[5] = self->properties[4];
     // Geminga 0.4 set this property to -1 on new streams. It is removed with the stream.
-    if (!id && broker_topic_is_stream(topic) && !is_adopted(topic))
-        self->properties[5] = property_if(false, BROKER_LOG_SOURCE_RETENTION, "");
-    self->properties[6] = property_if(backlog_topic_is_of_queues(topic), FORMER_PROPERTY, "true");
-    self->properties[7] = property_if(id, BROKER_WIDE_PRIORITY_PROPERTY, wide_priority_text(self));
-    self->properties[8] = property_if(false, BACKLOG_END_PROPERTY, "");
+    if (!id && broker_topic_is_stream(topic) && !is_topic_adopted_by_queue(topic))
+        self->properties[5] = property_with_value_if(false, BROKER_LOG_SOURCE_RETENTION, "");
+    self->properties[6] =
+        property_with_value_if(backlog_topic_is_made_for_queue(topic), FORMER_PROPERTY, "true");
+    self->properties[7] =
+        property_with_value_if(id, BROKER_WIDE_PRIORITY_PROPERTY, wide_priority_text(self));
+    self->properties[8] = property_with_value_if(false, BACKLOG_END_PROPERTY, "");
     if (id) self->properties[4].value = rt_buf_bytes(&self->limits);
-    managed_ledger_change(topic->log, &self->op, mark_edit, on_marked);
+    managed_ledger_change(topic->log, &self->op, queue_mark_replace, on_queue_mark_stored);
 }
 
 // Starts to change a property, or returns false if the topic has this value already. An empty value
@@ -161,9 +167,9 @@ static void mark_store(struct backlog_placing *self, uint64_t id) {
 static bool property_change(struct backlog_placing *self, const char *key, struct rt_bytes value) {
     if (rt_bytes_equal(value, managed_ledger_property(self->topic->log, key))) return false;
     for (size_t i = 0; i < BACKLOG_PLACING_PROPERTIES; i++)
-        self->properties[i] = property_if(false, key, "");
+        self->properties[i] = property_with_value_if(false, key, "");
     self->properties[0].value = value;
-    managed_ledger_change(self->topic->log, &self->op, mark_edit, on_marked);
+    managed_ledger_change(self->topic->log, &self->op, queue_mark_replace, on_queue_mark_stored);
     return true;
 }
 
@@ -178,8 +184,8 @@ static void subscription_create(struct backlog_placing *self) {
     self->is_new = true;
     self->wait = (struct broker_wait){.done = on_subscribed};
     broker_topic_subscribe(self->topic, RT_BYTES_LITERAL(BROKER_QUEUE_SUBSCRIPTION),
-                           is_adopted(self->topic) ? broker_ledger_list_last(spans)
-                                                   : broker_ledger_list_first(spans),
+                           is_topic_adopted_by_queue(self->topic) ? broker_ledger_list_last(spans)
+                                                                  : broker_ledger_list_first(spans),
                            &self->wait);
 }
 
@@ -238,7 +244,7 @@ static bool has_other_subscriptions(const struct broker_topic *topic) {
 }
 
 // Whether messages have arrived since the queue was found empty, or are being stored.
-static bool has_late_messages(const struct broker_topic *topic) {
+static bool has_messages_after_stored_end(const struct broker_topic *topic) {
     struct rt_bytes end = managed_ledger_property(topic->log, BACKLOG_END_PROPERTY);
     if (!end.size) return false;
     const struct broker_ledger_list *spans = managed_ledger_spans(topic->log);
@@ -253,8 +259,9 @@ static bool has_late_messages(const struct broker_topic *topic) {
 
 static void dead_queue_remove(struct backlog_placing *self) {
     struct broker_topic *topic = self->topic;
-    if (is_adopted(topic) || has_other_subscriptions(topic) || has_late_messages(topic))
-        return self->subscription ? subscription_delete(self) : mark_store(self, 0);
+    if (is_topic_adopted_by_queue(topic) || has_other_subscriptions(topic) ||
+        has_messages_after_stored_end(topic))
+        return self->subscription ? subscription_delete(self) : queue_mark_store(self, 0);
     if (self->cleaned_id != self->dead_id) return records_delete(self);
     self->topic = NULL;
     self->ending.done = on_topic_deleted;
@@ -271,7 +278,7 @@ static void placing_continue(struct backlog_placing *self, rt_err err) {
     if (self->found_id && self->found_id == self->dead_id) return dead_queue_remove(self);
     if (!self->queue_id) return placing_end(self, RT_OK);
     if (managed_ledger_is_shadow(topic->log)) return placing_end(self, RT_EUNSUPPORTED);
-    if (!self->found_id) return mark_store(self, self->queue_id);
+    if (!self->found_id) return queue_mark_store(self, self->queue_id);
     if (self->found_id != self->queue_id) return placing_end(self, RT_EEXIST);
     if (property_change(self, BACKLOG_END_PROPERTY, RT_BYTES(NULL, 0))) return;
     // The source property stays even after the queue id is removed, since the copied messages may

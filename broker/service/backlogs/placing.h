@@ -44,7 +44,7 @@ struct backlog_placing {
 };
 
 // Whether the messages of the topic are or were those of a queue, so that a stream may remove them.
-bool backlog_topic_is_of_queues(const struct broker_topic *topic);
+bool backlog_topic_is_made_for_queue(const struct broker_topic *topic);
 
 struct backlog_placing *backlog_placing_new(struct broker_service *service, struct rt_bytes topic);
 void backlog_placing_start(struct backlog_placing *self);  // also again, after `done`

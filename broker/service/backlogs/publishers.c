@@ -6,7 +6,7 @@ static struct backlog_publisher *publisher_find(struct backlog_publisher *table,
     return found;
 }
 
-static void oldest_forget(struct backlog_publisher **table) {
+static void oldest_publisher_forget(struct backlog_publisher **table) {
     struct backlog_publisher *oldest = *table;
     HASH_DEL(*table, oldest);
     rt_free(oldest);
@@ -15,7 +15,7 @@ static void oldest_forget(struct backlog_publisher **table) {
 void backlog_publishers_add(struct backlog_publisher **table, uint64_t id, uint64_t sequence) {
     struct backlog_publisher *publisher = publisher_find(*table, id);
     if (!publisher) {
-        if (HASH_COUNT(*table) == BACKLOG_PUBLISHERS_MAX) oldest_forget(table);
+        if (HASH_COUNT(*table) == BACKLOG_PUBLISHERS_MAX) oldest_publisher_forget(table);
         publisher = RT_NEW(struct backlog_publisher);
         *publisher = (struct backlog_publisher){.id = id, .first = sequence, .last = sequence};
         HASH_ADD(hh, *table, id, sizeof(id), publisher);
@@ -37,5 +37,5 @@ bool backlog_publishers_have(struct backlog_publisher *table, uint64_t id) {
 }
 
 void backlog_publishers_clear(struct backlog_publisher **table) {
-    while (*table) oldest_forget(table);
+    while (*table) oldest_publisher_forget(table);
 }

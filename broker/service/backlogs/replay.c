@@ -62,7 +62,7 @@ static void entries_release(struct broker_replay *self) {
 }
 
 // A consumer that is slow or stuck must not keep memory that others wait for.
-static void review_fire(struct rt_timer *timer) {
+static void idle_entries_release_fire(struct rt_timer *timer) {
     struct broker_replay *self = rt_container_of(timer, struct broker_replay, review);
     if (!self->was_used || rt_budget_is_scarce(rt_flight_budget(timer->loop, self->account)))
         return entries_release(self);
@@ -70,7 +70,7 @@ static void review_fire(struct rt_timer *timer) {
     rt_timer_after(timer, IDLE_MS * RT_NS_PER_MS);
 }
 
-static void omission_log(struct broker_replay *self, int64_t offset) {
+static void oversized_message_skip_log(struct broker_replay *self, int64_t offset) {
     if (offset >= self->place.value && rt_log_allows(&self->service->log_limit, "broker"))
         rt_log_warn("broker",
                     "a stream leaves out a chunked message that is above %d MiB "
@@ -87,7 +87,7 @@ static void unpacking_begin(struct broker_replay *self, const struct broker_poll
     if (self->facts.is_chunk &&
         (!entry->chunks.size ||
          broker_entry_join_chunks(self->facts.parts, rt_buf_bytes(&entry->chunks), &joined)))
-        return omission_log(self, entry->offset);
+        return oversized_message_skip_log(self, entry->offset);
     self->entry = joined.size ? rt_slice_copy(pool, NULL, rt_buf_bytes(&joined))
                               : rt_slice_hold(entry->bytes);
     rt_buf_fini(&joined);
@@ -132,7 +132,8 @@ static void replay_free(struct broker_replay *self) {
     rt_free(self);
 }
 
-static void on_found(struct broker_offset_lookup *lookup, enum broker_offset_outcome outcome) {
+static void on_start_offset_found(struct broker_offset_lookup *lookup,
+                                  enum broker_offset_outcome outcome) {
     struct broker_replay *self = rt_container_of(lookup, struct broker_replay, lookup);
     const struct broker_offset_answer *answer = &lookup->answer;
     self->is_busy = false;
@@ -145,12 +146,12 @@ static void on_found(struct broker_offset_lookup *lookup, enum broker_offset_out
     self->changed(self->context);
 }
 
-static void search_start(struct broker_replay *self) {
+static void start_offset_lookup(struct broker_replay *self) {
     enum broker_offset_subject subject = BROKER_OFFSET_END;
     if (self->place.origin == BROKER_REPLAY_FIRST) subject = BROKER_OFFSET_START;
     if (self->place.origin == BROKER_REPLAY_TIME) subject = BROKER_OFFSET_AT_TIME;
     self->lookup = (struct broker_offset_lookup){
-        .query = {.subject = subject, .value = self->place.value}, .done = on_found};
+        .query = {.subject = subject, .value = self->place.value}, .done = on_start_offset_found};
     self->is_busy = true;
     broker_offset_lookup_start(self->service, &self->name, &self->lookup);
 }
@@ -190,7 +191,7 @@ static void on_polled(struct broker_poll_round *round) {
     self->changed(self->context);
 }
 
-static void round_start(struct broker_replay *self) {
+static void poll_round_start(struct broker_replay *self) {
     if (!self->item) self->item = broker_poll_item_add(self->poll, &self->name, NULL);
     broker_poll_item_seek(self->item, self->polled_from, READ_BYTES);
     self->round = (struct broker_poll_round){
@@ -202,7 +203,7 @@ static void round_start(struct broker_replay *self) {
 static void on_pause_over(struct rt_timer *timer) {
     struct broker_replay *self = rt_container_of(timer, struct broker_replay, pause);
     if (has_position(self)) return self->changed(self->context);
-    search_start(self);
+    start_offset_lookup(self);
 }
 
 // CALLS
@@ -224,12 +225,13 @@ struct broker_replay *broker_replay_open(struct broker_service *service, struct 
         rt_panic("a replay has an invalid topic");
     self->account = rt_account_get(rt_loop_machine(service->loop), self->name.tenant);
     rt_timer_init(&self->pause, service->loop, on_pause_over, "backlog.replay_pause");
-    rt_timer_init(&self->review, service->loop, review_fire, "backlog.replay_review");
-    if (!has_position(self)) search_start(self);
+    rt_timer_init(&self->review, service->loop, idle_entries_release_fire, "backlog.replay_review");
+    if (!has_position(self)) start_offset_lookup(self);
     return self;
 }
 
-bool broker_replay_place(const struct broker_replay *replay, struct broker_replay_start *place) {
+bool broker_replay_get_position(const struct broker_replay *replay,
+                                struct broker_replay_start *place) {
     *place = replay->place;
     return has_position(replay);
 }
@@ -244,7 +246,7 @@ const struct broker_backlog_message *broker_replay_next(struct broker_replay *re
         return &replay->message;
     }
     entries_release(replay);
-    if (!replay->is_busy && !rt_timer_is_armed(&replay->pause)) round_start(replay);
+    if (!replay->is_busy && !rt_timer_is_armed(&replay->pause)) poll_round_start(replay);
     return NULL;
 }
 

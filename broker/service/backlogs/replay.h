@@ -34,7 +34,8 @@ struct broker_replay *broker_replay_open(struct broker_service *service, struct 
                                          void (*changed)(void *context), void *context);
 // Returns false while it is searching. Otherwise `place` has an offset, from which another replay
 // would go on with the same messages.
-bool broker_replay_place(const struct broker_replay *replay, struct broker_replay_start *place);
+bool broker_replay_get_position(const struct broker_replay *replay,
+                                struct broker_replay_start *place);
 // Takes the next message, which is valid until the next call and has no `id`. Returns NULL if one
 // has to be read first.
 const struct broker_backlog_message *broker_replay_next(struct broker_replay *replay,

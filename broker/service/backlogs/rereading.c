@@ -148,7 +148,7 @@ static void fetch_complete(const struct backlog_section *section, const struct f
     fetch->op->done(fetch->op, message.decoded ? RT_OK : RT_ENOTFOUND);
 }
 
-static void section_serve(struct backlog_section *section, rt_err err) {
+static void section_fetches_complete(struct backlog_section *section, rt_err err) {
     struct broker_backlog *self = section->backlog;
     while (!rt_list_is_empty(&section->fetches)) {
         struct fetch *fetch = rt_container_of(section->fetches.next, struct fetch, link);
@@ -163,15 +163,18 @@ static void section_serve(struct backlog_section *section, rt_err err) {
     sections_trim(&self->cache->expiry);
 }
 
-static void deferred_serve(struct rt_task *task) {
-    section_serve(rt_container_of(task, struct backlog_section, serving), RT_OK);
+static void section_complete_deferred(struct rt_task *task) {
+    section_fetches_complete(rt_container_of(task, struct backlog_section, serving), RT_OK);
 }
 
-static void on_read(void *context, const struct managed_read *read, rt_err err) {
+static void on_batch_entry_read(void *context, const struct managed_read *read, rt_err err) {
     struct backlog_section *section = context;
-    if (err) return section_serve(section, err == RT_ENOTFOUND && !read->gone ? RT_EAGAIN : err);
+    if (err)
+        return section_fetches_complete(section,
+                                        err == RT_ENOTFOUND && !read->gone ? RT_EAGAIN : err);
     bool is_found = read->count && read->entries[0].ordinal == section->key.ordinal;
-    section_serve(section, is_found ? section_fill(section, read->entries[0].payload) : RT_EAGAIN);
+    section_fetches_complete(section, is_found ? section_fill(section, read->entries[0].payload)
+                                               : RT_EAGAIN);
 }
 
 static struct backlog_section *section_read(struct broker_backlog *self, struct section_key key) {
@@ -180,9 +183,9 @@ static struct backlog_section *section_read(struct broker_backlog *self, struct 
     section->backlog = self;
     rt_list_init(&section->fetches);
     rt_list_init(&section->link);
-    rt_task_init(&section->serving, deferred_serve, "backlog.section");
+    rt_task_init(&section->serving, section_complete_deferred, "backlog.section");
     HASH_ADD(hh, self->sections, key, sizeof(key), section);
-    backlog_read(self, key.ordinal, key.ordinal, on_read, section);
+    backlog_read(self, key.ordinal, key.ordinal, on_batch_entry_read, section);
     return section;
 }
 

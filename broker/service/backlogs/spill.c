@@ -87,7 +87,7 @@ static void on_ledger_closed(struct ledger_op *op, rt_err err) {
     cleanup_schedule(ledger->spill);
 }
 
-static void current_retire(struct broker_spill *self) {
+static void current_ledger_retire(struct broker_spill *self) {
     struct spill_ledger *ledger = self->current;
     self->current = NULL;
     cleanup_schedule(self);
@@ -116,7 +116,7 @@ static void ledger_discard(struct broker_spill *self, struct spill_ledger *ledge
     ledger_delete(client_of(self), &ledger->op, id, on_ledger_deleted);
 }
 
-static void cleanup_flush(struct rt_flush *flush) {
+static void unused_ledgers_discard(struct rt_flush *flush) {
     struct broker_spill *self = rt_container_of(flush, struct broker_spill, tidy);
     struct broker_service *service = self->service;
     if (self->is_closed && (self->is_writing || self->is_reading)) return;
@@ -134,7 +134,7 @@ static void cleanup_flush(struct rt_flush *flush) {
 
 static void on_idle(struct rt_timer *timer) {
     struct broker_spill *self = rt_container_of(timer, struct broker_spill, idle);
-    if (self->current && !self->current->pages && !self->is_writing) current_retire(self);
+    if (self->current && !self->current->pages && !self->is_writing) current_ledger_retire(self);
 }
 
 void broker_spill_free_page(struct broker_spill *spill, const struct broker_spill_page *page) {
@@ -157,11 +157,11 @@ static void write_end(struct broker_spill *self, rt_err err) {
     if (!err) ledger->pages++;
     bool is_spent = ledger && (err || ledger->bytes >= LEDGER_BYTES ||
                                ledger->bytes >= self->limit_bytes / LEDGERS_MIN);
-    if (is_spent || (self->current && !self->current->pages)) current_retire(self);
+    if (is_spent || (self->current && !self->current->pages)) current_ledger_retire(self);
     self->events->written(self->context, self->write.page, err);
 }
 
-static void on_added(struct ledger_add *op, rt_err err);
+static void on_entry_added(struct ledger_add *op, rt_err err);
 
 static rt_err entry_add(struct broker_spill *self, struct rt_slice *part) {
     struct broker_spill_page *page = &self->write.page;
@@ -169,7 +169,7 @@ static rt_err entry_add(struct broker_spill *self, struct rt_slice *part) {
     struct spill_add *add = RT_NEW(struct spill_add);
     add->spill = self;
     rt_err err = ledger_append(page->ledger->handle, &add->add,
-                               (struct rt_slice){part->slab, part->data, size}, on_added);
+                               (struct rt_slice){part->slab, part->data, size}, on_entry_added);
     if (err) {
         rt_free(add);
         return err;
@@ -195,7 +195,7 @@ static void entries_add(struct broker_spill *self) {
     if (!self->write.adds) write_end(self, self->write.err);
 }
 
-static void on_added(struct ledger_add *op, rt_err err) {
+static void on_entry_added(struct ledger_add *op, rt_err err) {
     struct spill_add *add = rt_container_of(op, struct spill_add, add);
     struct broker_spill *self = add->spill;
     rt_free(add);
@@ -208,7 +208,7 @@ static void on_pause_over(struct rt_timer *timer) {
     entries_add(rt_container_of(timer, struct broker_spill, write.pause));
 }
 
-static void on_created(struct ledger_open *open, rt_err err) {
+static void on_ledger_created(struct ledger_open *open, rt_err err) {
     struct broker_spill *self = rt_container_of(open, struct broker_spill, write.open);
     if (err) return write_end(self, err);
     struct spill_ledger *ledger = RT_NEW(struct spill_ledger);
@@ -219,7 +219,7 @@ static void on_created(struct ledger_open *open, rt_err err) {
     entries_add(self);
 }
 
-static void ledger_begin(struct broker_spill *self, const struct broker_settings *settings) {
+static void spill_ledger_create(struct broker_spill *self, const struct broker_settings *settings) {
     const struct proto_ledger_custom custom[] = {
         {RT_BYTES_LITERAL("application"), RT_BYTES_LITERAL("geminga")},
         {RT_BYTES_LITERAL("component"), RT_BYTES_LITERAL("spilled-queue")}};
@@ -231,26 +231,27 @@ static void ledger_begin(struct broker_spill *self, const struct broker_settings
     recipe.isolation = broker_namespace_isolation(&topics->spaces, &self->name);
     managed_origin_create(
         client_of(self), &self->write.open, recipe, custom, sizeof(custom) / sizeof(custom[0]),
-        (struct managed_origin){self->record_path, MANAGED_ORIGIN_ANY_VERSION}, on_created);
+        (struct managed_origin){self->record_path, MANAGED_ORIGIN_ANY_VERSION}, on_ledger_created);
 }
 
 // As for a stored queue, a quota that evicts has no effect.
-static uint64_t limit_of(const struct broker_spill *self, const struct broker_settings *settings) {
+static uint64_t spill_bytes_limit(const struct broker_spill *self,
+                                  const struct broker_settings *settings) {
     bool has_quota = !settings->ignores_quotas && settings->quota_bytes >= 0 &&
                      settings->quota_bytes_policy != BROKER_QUOTA_EVICT;
     const uint64_t quota = has_quota ? (uint64_t)settings->quota_bytes : UINT64_MAX;
     return quota < self->bytes_max ? quota : self->bytes_max;
 }
 
-static void on_policies(struct broker_namespace_wait *wait, const struct broker_namespace *space,
-                        rt_err err) {
+static void on_policies_read(struct broker_namespace_wait *wait,
+                             const struct broker_namespace *space, rt_err err) {
     struct broker_spill *self = rt_container_of(wait, struct broker_spill, write.policies);
     if (err || self->is_closed) return write_end(self, err);
-    self->limit_bytes = limit_of(self, &space->settings);
+    self->limit_bytes = spill_bytes_limit(self, &space->settings);
     if (self->bytes >= self->limit_bytes ||
         rt_quota_is_reached(self->account, RT_QUOTA_STORED_BYTES))
         return write_end(self, RT_EREFUSED);
-    if (!self->current) return ledger_begin(self, &space->settings);
+    if (!self->current) return spill_ledger_create(self, &space->settings);
     self->write.page.ledger = self->current;
     entries_add(self);
 }
@@ -262,20 +263,20 @@ void broker_spill_write(struct broker_spill *spill, struct rt_slice head, struct
     spill->write.parts[1] = rt_slice_hold(tail);
     spill->write.page = (struct broker_spill_page){.size = head.size + tail.size};
     spill->write.err = RT_OK;
-    spill->write.policies = (struct broker_namespace_wait){.done = on_policies};
+    spill->write.policies = (struct broker_namespace_wait){.done = on_policies_read};
     broker_namespace_get(&spill->service->topics->spaces, spill->name.tenant, spill->name.space,
                          &spill->write.policies);
 }
 
 // READING
 
-static void on_read(struct ledger_read *range, rt_err err);
+static void on_ledger_range_read(struct ledger_read *range, rt_err err);
 
 static void range_read(struct broker_spill *self) {
     const struct broker_spill_page *page = &self->read.page;
     self->read.range = (struct ledger_read){
         .first = page->first_entry, .count_max = page->entry_count, .size_max = READ_BYTES};
-    ledger_read(page->ledger->handle, &self->read.range, on_read);
+    ledger_read(page->ledger->handle, &self->read.range, on_ledger_range_read);
 }
 
 static rt_err entries_copy(struct broker_spill *self, const struct ledger_read *range) {
@@ -291,7 +292,7 @@ static rt_err entries_copy(struct broker_spill *self, const struct ledger_read *
     return page->entry_count || self->read.filled == page->size ? RT_OK : RT_ECORRUPT;
 }
 
-static void on_read(struct ledger_read *range, rt_err err) {
+static void on_ledger_range_read(struct ledger_read *range, rt_err err) {
     struct broker_spill *self = rt_container_of(range, struct broker_spill, read.range);
     if (!err) err = entries_copy(self, range);
     ledger_read_fini(range);
@@ -332,7 +333,7 @@ struct broker_spill *broker_spill_open(struct broker_service *service,
     rt_list_init(&self->ledgers);
     rt_timer_init(&self->idle, service->loop, on_idle, "spill.idle");
     rt_timer_init(&self->write.pause, service->loop, on_pause_over, "spill.busy");
-    rt_flush_init(&self->tidy, cleanup_flush, "spill.tidy");
+    rt_flush_init(&self->tidy, unused_ledgers_discard, "spill.tidy");
     broker_service_ref(service);
     return self;
 }

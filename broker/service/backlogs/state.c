@@ -65,7 +65,7 @@ bool backlog_may_read(struct broker_backlog *self) {
     return false;
 }
 
-static void on_read(struct managed_read *read, rt_err err) {
+static void on_entries_read(struct managed_read *read, rt_err err) {
     struct reading *reading = rt_container_of(read, struct reading, read);
     reading->done(reading->context, read, reading->backlog->topic ? err : RT_ECLOSED);
     managed_read_fini(read);
@@ -87,5 +87,5 @@ void backlog_read(struct broker_backlog *self, uint64_t first, uint64_t last, ba
         .context = context};
     self->operations++;
     broker_topic_hold(self->topic);
-    managed_ledger_read(self->topic->log, &reading->read, on_read);
+    managed_ledger_read(self->topic->log, &reading->read, on_entries_read);
 }

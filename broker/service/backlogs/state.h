@@ -213,7 +213,8 @@ void backlog_counter_begin(struct broker_backlog *self, bool is_current);
 bool backlog_counter_is_paused(const struct broker_backlog *self);
 void backlog_counter_advance(struct broker_backlog *self);
 void backlog_counter_restart(struct broker_backlog *self);
-void backlog_counter_check(struct broker_backlog *self);  // notices what others have withdrawn
+void backlog_counter_sync_with_acks(
+    struct broker_backlog *self);  // notices what others have withdrawn
 // Called when a message of the entry was taken without being read.
 void backlog_counter_claim(struct broker_backlog *self, uint64_t ordinal);
 // Enters the entry into the index of delayed entries, unless it is due.
@@ -221,8 +222,8 @@ void backlog_counter_add_delay(struct broker_backlog *self, uint64_t ordinal,
                                int64_t deliver_at_ms);
 // Returns the first unacknowledged entry from `ordinal` on that may have an unknown delay.
 uint64_t backlog_counter_next_unindexed(const struct broker_backlog *self, uint64_t ordinal);
-void backlog_counter_add_own(struct broker_backlog *self, uint64_t ordinal, size_t size,
-                             int64_t deliver_at_ms);
+void backlog_counter_add_appended(struct broker_backlog *self, uint64_t ordinal, size_t size,
+                                  int64_t deliver_at_ms);
 // Whether entries may turn out to have another number of messages than was counted.
 static inline bool backlog_counter_is_provisional(const struct backlog_counter *counter) {
     return counter->may_be_low || counter->chains;
@@ -230,7 +231,7 @@ static inline bool backlog_counter_is_provisional(const struct backlog_counter *
 
 // weighing.c
 // Whether the entry is ready, and neither another consumer nor a transaction holds it.
-bool backlog_is_free(const struct broker_backlog *self, uint64_t ordinal);
+bool backlog_entry_is_available(const struct broker_backlog *self, uint64_t ordinal);
 // Counts the next entry, and takes its weight over.
 void backlog_weighing_add(struct broker_backlog *self, struct backlog_weight *weight);
 // Takes over the weight of an unweighed entry, which is counted already.

@@ -25,7 +25,7 @@ void broker_backlog_set_limits(struct broker_backlog *backlog, struct broker_str
 }
 
 // After an error the backlog fails, and the next owner of the topic stores the limits.
-static void on_saved(struct managed_op *op, rt_err err) {
+static void on_limits_saved(struct managed_op *op, rt_err err) {
     struct limits_save *save = rt_container_of(op, struct limits_save, op);
     if (err) backlog_fail(save->backlog, RT_EAGAIN);
     if (!err && save->topic->state == BROKER_TOPIC_READY) broker_topic_log_rules_apply(save->topic);
@@ -50,11 +50,11 @@ static void limits_save(struct broker_backlog *self) {
     broker_topic_hold(topic);
     managed_ledger_set_property(topic->log, &save->op,
                                 RT_BYTES_LITERAL(BROKER_QUEUE_STREAM_PROPERTY),
-                                rt_bytes_of(save->text), on_saved);
+                                rt_bytes_of(save->text), on_limits_saved);
 }
 
 // After an error the count stays too high until the log start rises again.
-static void on_located(struct broker_offset_query *query, rt_err err) {
+static void on_log_start_located(struct broker_offset_query *query, rt_err err) {
     struct start_search *search = rt_container_of(query, struct start_search, query);
     if (!err) search->backlog->stream.below_start = query->answer.ordinal;
     search->backlog->stream.is_locating = false;
@@ -73,7 +73,7 @@ void backlog_stream_locate_start(struct broker_backlog *self) {
                                                          .value = bounds.start,
                                                          .reads_uncommitted = true,
                                                          .avoids_store = true};
-    search->query.done = on_located;
+    search->query.done = on_log_start_located;
     self->stream.start = bounds.start;
     self->stream.is_locating = true;
     self->operations++;

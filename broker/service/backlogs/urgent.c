@@ -33,7 +33,7 @@ void backlog_urgent_add_if_marked(struct broker_backlog *self, uint64_t ordinal,
 }
 
 // Returns the next urgent entry that is ready, or 0.
-static uint64_t ready_next(struct broker_backlog *self, uint64_t from) {
+static uint64_t next_ready_urgent_ordinal(struct broker_backlog *self, uint64_t from) {
     struct broker_ordinal_set *set = &self->urgent.ordinals;
     while ((from = broker_ordinal_set_next(set, from)) &&
            !backlog_is_ready(self, (struct backlog_key){.ordinal = from}))
@@ -55,7 +55,7 @@ void backlog_urgent_release(struct broker_backlog *self) {
 }
 
 // An entry that cannot be read now loses its urgency, and comes in the order of the log.
-static void on_read(void *context, const struct managed_read *read, rt_err err) {
+static void on_urgent_entry_read(void *context, const struct managed_read *read, rt_err err) {
     struct urgent_entry *entry = context;
     struct broker_backlog *self = entry->backlog;
     struct broker_entry_facts facts;
@@ -86,12 +86,12 @@ static void entries_read(struct broker_backlog *self, uint64_t ordinal) {
     urgent->largest = 0;
     backlog_urgent_release(self);
     for (; ordinal && urgent->reads < count && urgent->reads < READS_MAX;
-         ordinal = ready_next(self, ordinal + 1)) {
+         ordinal = next_ready_urgent_ordinal(self, ordinal + 1)) {
         struct urgent_entry *entry = RT_NEW(struct urgent_entry);
         entry->backlog = self;
         entry->ordinal = ordinal;
         urgent->reads++;
-        backlog_read(self, ordinal, ordinal, on_read, entry);
+        backlog_read(self, ordinal, ordinal, on_urgent_entry_read, entry);
     }
 }
 
@@ -100,7 +100,7 @@ static void entries_read(struct broker_backlog *self, uint64_t ordinal) {
 // Nothing overtakes while the subscription has another consumer, which could get the same entry.
 bool backlog_urgent_overtakes(struct broker_backlog *self, uint64_t oldest) {
     struct backlog_urgent *urgent = &self->urgent;
-    uint64_t ordinal = ready_next(self, 1);
+    uint64_t ordinal = next_ready_urgent_ordinal(self, 1);
     if (ordinal <= oldest || urgent->turn % TURNS == TURNS - 1 ||
         self->subscription->consumer_count > 1)
         return false;

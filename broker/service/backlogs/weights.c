@@ -56,7 +56,7 @@ struct backlog_weight *backlog_weight_new(struct rt_loop *loop, const struct man
     return weight;
 }
 
-struct backlog_weight *backlog_weight_of_own(uint64_t ordinal, size_t size, bool is_delayed) {
+struct backlog_weight *backlog_weight_of_appended(uint64_t ordinal, size_t size, bool is_delayed) {
     struct backlog_weight *weight = rt_alloc_zero(1, sizeof(*weight) + sizeof(*weight->sizes));
     weight->ordinal = ordinal;
     weight->size_count = !is_delayed;

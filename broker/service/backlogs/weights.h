@@ -34,7 +34,7 @@ struct backlog_weight *backlog_weight_new(struct rt_loop *loop, const struct man
                                           const struct broker_entry_facts *facts);
 
 // Like backlog_weight_new, for a message that the backlog has appended.
-struct backlog_weight *backlog_weight_of_own(uint64_t ordinal, size_t size, bool is_delayed);
+struct backlog_weight *backlog_weight_of_appended(uint64_t ordinal, size_t size, bool is_delayed);
 
 // Takes over the weight. An unsettled one, which may still change, is kept even beyond the budget;
 // others are kept in the order of the log.

@@ -42,8 +42,8 @@ struct note {
     struct rt_arena arena;
 };
 
-static void change_deliver(struct broker_service *service, struct rt_bytes name, const char *kind,
-                           const char *key, bool is_explicit) {
+static void change_notify_namespace(struct broker_service *service, struct rt_bytes name,
+                                    const char *kind, const char *key, bool is_explicit) {
     struct definitions_space *space = definitions_space_find(definitions_of(service), name);
     if (space) definitions_space_notify(space, kind, key, is_explicit);
 }
@@ -58,7 +58,7 @@ static void on_change_returned(struct rt_task *task) {
 
 static void on_change_posted(struct rt_task *task) {
     struct note *note = rt_container_of(task, struct note, task);
-    change_deliver(note->caller, note->space, note->kind, note->key, note->is_explicit);
+    change_notify_namespace(note->caller, note->space, note->kind, note->key, note->is_explicit);
     rt_task_init(task, on_change_returned, "definitions.note_returned");
     rt_post(note->caller->loop, task);
 }
@@ -66,7 +66,7 @@ static void on_change_posted(struct rt_task *task) {
 void broker_definitions_notify(struct broker_service *service, struct rt_bytes space,
                                const char *kind, const char *key, bool is_explicit) {
     if (!service->management || !definitions_of(service)) return;
-    if (!service->index) return change_deliver(service, space, kind, key, is_explicit);
+    if (!service->index) return change_notify_namespace(service, space, kind, key, is_explicit);
     struct note *note = RT_NEW(struct note);
     note->caller = service;
     note->space = rt_arena_copy(&note->arena, space);
@@ -93,8 +93,8 @@ bool broker_definitions_are_comparing(const struct broker_service *service) {
 }
 
 // The keeper of the first replicated namespace reports the users, so that they count once.
-static void user_gaps_report(const struct broker_definitions *self,
-                             struct broker_gap_report *report) {
+static void unreplicated_users_report(const struct broker_definitions *self,
+                                      struct broker_gap_report *report) {
     const struct definitions_space *first = NULL;
     const struct broker_table *users = NULL;
     for (const struct definitions_space *at = self->spaces; at; at = at->hh.next) {
@@ -110,7 +110,8 @@ static void user_gaps_report(const struct broker_definitions *self,
     if (gap.count) report->add(report, &gap);
 }
 
-static void gaps_report(struct broker_gap_source *source, struct broker_gap_report *report) {
+static void replication_gaps_report(struct broker_gap_source *source,
+                                    struct broker_gap_report *report) {
     const struct broker_definitions *self =
         rt_container_of(source, struct broker_definitions, gaps);
     for (const struct definitions_space *at = self->spaces; at; at = at->hh.next) {
@@ -123,7 +124,7 @@ static void gaps_report(struct broker_gap_source *source, struct broker_gap_repo
         definitions_workers_report_gaps(at, report);
         definitions_peers_report_gaps(at, report);
     }
-    user_gaps_report(self, report);
+    unreplicated_users_report(self, report);
 }
 
 // OPENING AND CLOSING
@@ -136,7 +137,7 @@ void broker_definitions_open(struct broker_service *first) {
     struct broker_definitions *self = RT_NEW(struct broker_definitions);
     self->service = first;
     self->clusters = json_object();
-    self->gaps.tell = gaps_report;
+    self->gaps.tell = replication_gaps_report;
     for (; self->kind_count < sizeof(kinds) / sizeof(kinds[0]); self->kind_count++)
         self->kinds[self->kind_count].kind = kinds[self->kind_count];
     first->management->definitions = self;

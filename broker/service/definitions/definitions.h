@@ -61,7 +61,7 @@ struct broker_definition_kind {
     // in flight still has to end, and the worker is valid until then. May be NULL.
     void (*close)(struct broker_definition_worker *worker);
 
-    // Each operation ends with broker_definition_done, perhaps before it returns.
+    // Each operation ends with broker_definition_operation_done, perhaps before it returns.
 
     // Calls broker_definition_found for each local key. Runs at the start, and then periodically.
     void (*list)(struct broker_definition_worker *worker);
@@ -80,7 +80,8 @@ void broker_definitions_register(struct broker_service *service,
                                  const struct broker_definition_kind *kind, void *context);
 
 // `why` is for the operator, and may be NULL. It is copied.
-void broker_definition_done(struct broker_definition_worker *worker, rt_err err, const char *why);
+void broker_definition_operation_done(struct broker_definition_worker *worker, rt_err err,
+                                      const char *why);
 void broker_definition_found(struct broker_definition_worker *worker, const char *key);
 // Reports that the key may have been created, changed or deleted here, also by `apply`. May be
 // called at any time.

@@ -12,20 +12,20 @@ struct taking {
     size_t added;
 };
 
-static bool is_listed(const struct taking *self) {
+static bool is_sender_listed_in_namespace(const struct taking *self) {
     return rt_json_has_text(self->space->clusters, self->intake->cluster);
 }
 
 // Returns why a record of this kind is refused, or NULL. A kind that this broker lacks is stored,
 // since the keeper or a third cluster may have it.
-static const char *refusal_of(const struct taking *self, const char *name) {
+static const char *kind_refusal_reason(const struct taking *self, const char *name) {
     const struct broker_definitions *all = self->space->all;
     struct broker_definition_kind kind = {.name = name};
     for (size_t i = 0; i < all->kind_count; i++) {
         if (strcmp(all->kinds[i].kind->name, name) == 0) kind = *all->kinds[i].kind;
     }
     if (!definitions_kind_travels(self->space, &kind)) return "it is not switched on there";
-    if (!kind.is_one_way && !is_listed(self))
+    if (!kind.is_one_way && !is_sender_listed_in_namespace(self))
         return "the namespace there does not list this cluster";
     return NULL;
 }
@@ -34,7 +34,7 @@ static void record_merge(struct taking *self, struct broker_definition *record,
                          struct definitions_write *write) {
     const struct definitions_table *table = &self->space->table;
     const struct broker_definition *stored = definitions_find(table, record->kind, record->key);
-    const char *refusal = refusal_of(self, record->kind);
+    const char *refusal = kind_refusal_reason(self, record->kind);
     if (stored ? !broker_definition_is_newer(record, stored)
                : definitions_has_expired(table, record))
         return;
@@ -88,11 +88,11 @@ static json_t *reply_build(const struct taking *self) {
         json_array_append_new(buckets, json_integer(table->buckets[i]));
     int64_t options = broker_definition_digest(definitions_json(table, BROKER_DEFINITION_OPTIONS));
     return json_pack("{so sO s[bIbb]}", "buckets", buckets, "refused", self->refused, "terms",
-                     is_listed(self), (json_int_t)options, table->count >= DEFINITIONS_MAX,
-                     definitions_are_inherited(self->space));
+                     is_sender_listed_in_namespace(self), (json_int_t)options,
+                     table->count >= DEFINITIONS_MAX, definitions_are_inherited(self->space));
 }
 
-static void on_stored(void *owner, rt_err err) {
+static void on_records_stored(void *owner, rt_err err) {
     struct taking *self = owner;
     self->intake->done(self->intake, err ? RT_EAGAIN : RT_OK, err ? NULL : reply_build(self));
     json_decref(self->refused);
@@ -106,7 +106,7 @@ void broker_definitions_receive(struct broker_service *service,
     const json_t *records = intake->records;
     if (records && (!json_is_array(records) || json_array_size(records) > DEFINITIONS_BATCH_MAX))
         return intake->done(intake, RT_EINVAL, NULL);
-    if (!space && all->survey) definitions_survey_admit(all, intake->space);
+    if (!space && all->survey) definitions_survey_include_namespace(all, intake->space);
     if (!space || !space->table.is_loaded || !space->regions.region.is_known)
         return intake->done(intake, RT_EAGAIN, NULL);
     struct taking *self = RT_NEW(struct taking);
@@ -116,5 +116,5 @@ void broker_definitions_receive(struct broker_service *service,
     for (size_t i = 0; i < json_array_size(records); i++)
         json_record_merge(self, json_array_get(records, i), names, write);
     json_decref(names);
-    definitions_write_start(write, on_stored, self);
+    definitions_write_start(write, on_records_stored, self);
 }

@@ -39,17 +39,17 @@ static void view_free(struct view *self) {
 
 static void operation_end(struct view *self, rt_err err, const char *why) {
     self->then = NULL;
-    broker_definition_done(self->worker, err, why);
+    broker_definition_operation_done(self->worker, err, why);
     if (self->is_closed) view_free(self);
 }
 
-static void on_refused(struct broker_steps *steps, enum broker_manage_error error,
-                       const char *why) {
+static void on_record_access_failed(struct broker_steps *steps, enum broker_manage_error error,
+                                    const char *why) {
     (void)error;
     operation_end(rt_container_of(steps, struct view, steps), RT_EFAILED, why);
 }
 
-static void differences_report(struct view *self, json_t *some, const json_t *others) {
+static void changed_keys_report(struct view *self, json_t *some, const json_t *others) {
     const char *key;
     json_t *value;
     json_object_foreach(some, key, value) {
@@ -58,21 +58,21 @@ static void differences_report(struct view *self, json_t *some, const json_t *ot
     }
 }
 
-static void on_changed(void *owner, const struct meta_record_op *op) {
+static void on_namespace_record_changed(void *owner, const struct meta_record_op *op) {
     struct view *self = owner;
     json_t *record = NULL;
     if (!op || rt_json_parse(op->data, &record, NULL)) return;
     json_t *flat = self->layout->flatten(record);
     self->is_outdated = true;
-    differences_report(self, flat, self->reported);
-    differences_report(self, self->reported, flat);
+    changed_keys_report(self, flat, self->reported);
+    changed_keys_report(self, self->reported, flat);
     json_decref(self->reported);
     self->reported = flat;
     json_decref(record);
 }
 
 // A missing namespace is an error. It must not look like a removal of each of its definitions.
-static void on_record(struct broker_steps *steps, rt_err err) {
+static void on_namespace_record_read(struct broker_steps *steps, rt_err err) {
     struct view *self = rt_container_of(steps, struct view, steps);
     if (err) return broker_steps_refuse_err(steps, err, "Namespace does not exist");
     json_t *record = broker_steps_record(steps);
@@ -82,7 +82,7 @@ static void on_record(struct broker_steps *steps, rt_err err) {
     self->then(self);
 }
 
-static void steps_begin(struct view *self, void (*then)(struct view *self)) {
+static void record_access_prepare(struct view *self, void (*then)(struct view *self)) {
     rt_arena_clear(&self->arena);
     self->steps.path = rt_arena_print(&self->arena, "/admin/policies/%s", self->worker->space);
     self->then = then;
@@ -91,10 +91,10 @@ static void steps_begin(struct view *self, void (*then)(struct view *self)) {
     self->flat = NULL;
 }
 
-static void flat_record_load(struct view *self, void (*then)(struct view *self)) {
+static void flattened_record_load(struct view *self, void (*then)(struct view *self)) {
     if (self->flat && !self->is_outdated) return then(self);
-    steps_begin(self, then);
-    broker_steps_read_current(&self->steps, on_record);
+    record_access_prepare(self, then);
+    broker_steps_read_current(&self->steps, on_namespace_record_read);
 }
 
 // THE OPERATIONS
@@ -106,8 +106,8 @@ static void keys_report(struct view *self) {
     operation_end(self, RT_OK, NULL);
 }
 
-static void view_list(struct broker_definition_worker *worker) {
-    flat_record_load(worker->state, keys_report);
+static void definition_keys_list(struct broker_definition_worker *worker) {
+    flattened_record_load(worker->state, keys_report);
 }
 
 static void value_report(struct view *self) {
@@ -115,11 +115,11 @@ static void value_report(struct view *self) {
     operation_end(self, RT_OK, NULL);
 }
 
-static void view_read(struct broker_definition_worker *worker) {
-    flat_record_load(worker->state, value_report);
+static void definition_read(struct broker_definition_worker *worker) {
+    flattened_record_load(worker->state, value_report);
 }
 
-static bool record_change(struct broker_steps *steps, json_t *record) {
+static bool definition_put_into_record(struct broker_steps *steps, json_t *record) {
     struct view *self = rt_container_of(steps, struct view, steps);
     struct rt_why why = {{0}};
     rt_err err = self->layout->put(record, self->worker, &why);
@@ -127,15 +127,16 @@ static bool record_change(struct broker_steps *steps, json_t *record) {
     return !err;
 }
 
-static void on_written(struct broker_steps *steps, rt_err err) {
+static void on_namespace_record_written(struct broker_steps *steps, rt_err err) {
     if (err) return broker_steps_refuse_err(steps, err, "Namespace does not exist");
     operation_end(rt_container_of(steps, struct view, steps), RT_OK, NULL);
 }
 
-static void view_apply(struct broker_definition_worker *worker) {
+static void definition_apply(struct broker_definition_worker *worker) {
     struct view *self = worker->state;
-    steps_begin(self, value_report);
-    broker_steps_update(&self->steps, record_change, false, on_written);
+    record_access_prepare(self, value_report);
+    broker_steps_update(&self->steps, definition_put_into_record, false,
+                        on_namespace_record_written);
 }
 
 static void view_open(struct broker_definition_worker *worker, const struct layout *layout) {
@@ -145,14 +146,14 @@ static void view_open(struct broker_definition_worker *worker, const struct layo
     self->steps = (struct broker_steps){.service = worker->service,
                                         .arena = &self->arena,
                                         .is_stopping = &self->is_closed,
-                                        .refused = on_refused};
-    steps_begin(self, NULL);
+                                        .refused = on_record_access_failed};
+    record_access_prepare(self, NULL);
     const struct broker_follower_options options = {.loop = worker->service->loop,
                                                     .records =
                                                         broker_service_records(worker->service),
                                                     .retry = RT_RETRY_NORMAL,
                                                     .owner = self,
-                                                    .changed = on_changed};
+                                                    .changed = on_namespace_record_changed};
     self->follower = broker_follower_start(&options, self->steps.path, "");
 }
 
@@ -210,9 +211,9 @@ const struct broker_definition_kind definitions_of_namespaces = {.name = "settin
                                                                  .is_in_shared_store = true,
                                                                  .open = settings_open,
                                                                  .close = view_close,
-                                                                 .list = view_list,
-                                                                 .read = view_read,
-                                                                 .apply = view_apply};
+                                                                 .list = definition_keys_list,
+                                                                 .read = definition_read,
+                                                                 .apply = definition_apply};
 
 // GRANTS. Each is a definition of its own, so that a revocation is not undone by a grant to the
 // same role elsewhere. The key is a JSON array of texts, and the value is true:
@@ -294,6 +295,6 @@ const struct broker_definition_kind definitions_of_grants = {.name = BROKER_KIND
                                                              .is_in_shared_store = true,
                                                              .open = grants_open,
                                                              .close = view_close,
-                                                             .list = view_list,
-                                                             .read = view_read,
-                                                             .apply = view_apply};
+                                                             .list = definition_keys_list,
+                                                             .read = definition_read,
+                                                             .apply = definition_apply};

@@ -40,7 +40,7 @@ struct peer {
     int64_t repaired[DEFINITIONS_BUCKETS];  // both digests when a bucket was last sent whole
 };
 
-static void on_reply(struct replication_web_request *request);
+static void on_sync_reply(struct replication_web_request *request);
 
 static uint64_t pause_ms(const struct peer *self) {
     return COMPARE_MS + (uint64_t)SPACE_MS * HASH_COUNT(self->space->all->spaces);
@@ -70,7 +70,7 @@ static json_t *batch_build(struct peer *self) {
     return records;
 }
 
-static void failure_record(struct peer *self, const char *why) {
+static void failure_note_and_retry(struct peer *self, const char *why) {
     const struct rt_backoff retries = {RT_RETRY_SHORT.first_ms, pause_ms(self)};
     bool is_lasting = ++self->failures == FAILURES_LOGGED;
     json_object_update(self->unsent, self->flying);
@@ -83,14 +83,14 @@ static void failure_record(struct peer *self, const char *why) {
     rt_timer_backoff(&self->timer, retries, self->failures);
 }
 
-static void on_timer(struct rt_timer *timer) {
+static void sync_request_send_fire(struct rt_timer *timer) {
     struct peer *self = rt_container_of(timer, struct peer, timer);
     struct rt_buf path = {0}, body = {0};
     enum offload_custody_state custody =
         offload_custody_state(self->service->topics->storage->offload);
     if (custody != OFFLOAD_CUSTODY_HELD)
-        return failure_record(self, "this cluster may be a copy, and has not been adopted");
-    if (!self->cluster.web_url) return failure_record(self, self->flaw.text);
+        return failure_note_and_retry(self, "this cluster may be a copy, and has not been adopted");
+    if (!self->cluster.web_url) return failure_note_and_retry(self, self->flaw.text);
     json_t *records = self->is_compared ? batch_build(self) : json_array();
     bool has_records = json_array_size(records) > 0;
     if (has_records) rt_json_print(records, &body);
@@ -99,7 +99,7 @@ static void on_timer(struct rt_timer *timer) {
     broker_name_encode(rt_bytes_of(definitions_cluster(self->space)), &path);
     rt_buf_append(&path, RT_BYTES("", 1));
     self->is_requesting = true;
-    self->request.done = on_reply;
+    self->request.done = on_sync_reply;
     replication_web_request(&self->request, self->service->loop, &self->cluster,
                             has_records ? "POST" : "GET", (const char *)path.data,
                             (const char *)body.data);
@@ -111,7 +111,7 @@ static void on_timer(struct rt_timer *timer) {
 // COMPARING
 
 // Whether the peer's "terms" have changed, so that it may now accept records that it has refused.
-static bool terms_update(struct peer *self, const json_t *answer) {
+static bool peer_terms_update(struct peer *self, const json_t *answer) {
     json_t *terms = json_object_get(answer, "terms");
     bool have_changed = !json_equal(terms, self->terms);
     json_decref(self->terms);
@@ -127,7 +127,7 @@ static bool terms_update(struct peer *self, const json_t *answer) {
 // A bucket keeps differing if the other cluster refuses records or does not send its own. So a
 // bucket is sent again only once one of the two digests has changed. Every reply is checked for
 // such a change, since a restore may bring a former digest back.
-static void buckets_compare(struct peer *self, const json_t *buckets, bool repairs) {
+static void differing_buckets_queue(struct peer *self, const json_t *buckets, bool repairs) {
     const struct definitions_table *table = &self->space->table;
     uint64_t differing = 0;
     for (size_t i = 0; i < DEFINITIONS_BUCKETS; i++) {
@@ -149,9 +149,9 @@ static void buckets_compare(struct peer *self, const json_t *buckets, bool repai
 // show that records are accepted.
 static void reply_apply(struct peer *self, const json_t *answer) {
     bool was_comparison = !json_object_size(self->flying);
-    bool repairs = terms_update(self, answer) || was_comparison;
+    bool repairs = peer_terms_update(self, answer) || was_comparison;
     json_object_clear(self->flying);
-    buckets_compare(self, json_object_get(answer, "buckets"), repairs);
+    differing_buckets_queue(self, json_object_get(answer, "buckets"), repairs);
     bool has_more = json_object_size(self->unsent) > 0;
     if (!was_comparison || !has_more) {
         if (self->failures >= FAILURES_LOGGED)
@@ -163,22 +163,23 @@ static void reply_apply(struct peer *self, const json_t *answer) {
     rt_timer_after(&self->timer, has_more ? 0 : pause_ms(self) * RT_NS_PER_MS);
 }
 
-static void refusal_record(struct peer *self, const json_t *answer) {
+static void error_reply_handle(struct peer *self, const json_t *answer) {
     const char *reason = json_string_value(json_object_get(answer, "reason"));
     const int status = self->request.status;
     char why[DEFINITIONS_WHY_SIZE];
     self->lacks_route =
         status == 405 || (status == 404 && (!reason || strcmp(reason, BROKER_NO_ROUTE) == 0));
-    if (self->lacks_route) return failure_record(self, "it runs Apache Pulsar or an older Geminga");
-    if (self->request.lacks_token) return failure_record(self, "there is no token for it");
-    if (!status) return failure_record(self, "its admin API does not answer");
+    if (self->lacks_route)
+        return failure_note_and_retry(self, "it runs Apache Pulsar or an older Geminga");
+    if (self->request.lacks_token) return failure_note_and_retry(self, "there is no token for it");
+    if (!status) return failure_note_and_retry(self, "its admin API does not answer");
     snprintf(why, sizeof(why), "its admin API answered %d: %s", status, reason ? reason : "");
-    failure_record(self, why);
+    failure_note_and_retry(self, why);
 }
 
 // THE LIFE OF A PEER
 
-static void on_closed(struct rt_task *task) {
+static void on_peer_closed(struct rt_task *task) {
     struct peer *self = rt_container_of(task, struct peer, closed);
     struct broker_service *service = self->service;
     json_decref(self->unsent);
@@ -192,13 +193,13 @@ static void on_closed(struct rt_task *task) {
 
 static void peer_maybe_free(struct peer *self) {
     if (self->is_requesting) return;
-    rt_task_init(&self->closed, on_closed, "definitions.peer_closed");
+    rt_task_init(&self->closed, on_peer_closed, "definitions.peer_closed");
     if (self->cluster.credentials)
         return client_credentials_close(self->cluster.credentials, &self->closed);
     rt_defer(self->service->loop, &self->closed);
 }
 
-static void on_reply(struct replication_web_request *request) {
+static void on_sync_reply(struct replication_web_request *request) {
     struct peer *self = rt_container_of(request, struct peer, request);
     json_t *answer = NULL;
     RT_IGNORE(rt_json_parse(rt_buf_bytes(&request->answer), &answer, NULL));  // it is refused
@@ -210,7 +211,7 @@ static void on_reply(struct replication_web_request *request) {
              json_array_size(json_object_get(answer, "buckets")) == DEFINITIONS_BUCKETS)
         reply_apply(self, answer);
     else
-        refusal_record(self, answer);
+        error_reply_handle(self, answer);
     json_decref(answer);
 }
 
@@ -242,7 +243,7 @@ static void peer_open(struct definitions_space *space, const char *name) {
     cluster_read(self);
     broker_service_ref(self->service);
     rt_list_push_back(&space->peers, &self->link);
-    rt_timer_init(&self->timer, self->service->loop, on_timer, "definitions.peer");
+    rt_timer_init(&self->timer, self->service->loop, sync_request_send_fire, "definitions.peer");
     rt_timer_after(&self->timer, 0);
 }
 

@@ -11,7 +11,8 @@ struct comparison {
     bool has_arrived;
 };
 
-static enum definition_step publish(const struct comparison *c, enum broker_definition_form form) {
+static enum definition_step local_value_publish(const struct comparison *c,
+                                                enum broker_definition_form form) {
     const struct definition_view *view = c->view;
     bool is_change = form == BROKER_DEFINITION_SET || form == BROKER_DEFINITION_REMOVED;
     if (!view->publishes) return DEFINITION_REST;
@@ -21,7 +22,7 @@ static enum definition_step publish(const struct comparison *c, enum broker_defi
     return DEFINITION_REST;
 }
 
-static enum definition_step apply_request(const struct comparison *c) {
+static enum definition_step record_mark_for_apply(const struct comparison *c) {
     struct broker_definition_here *here = &c->record->here;
     here->is_pending = true;
     here->is_own = false;
@@ -29,7 +30,7 @@ static enum definition_step apply_request(const struct comparison *c) {
     return DEFINITION_APPLY;
 }
 
-static enum definition_step keep_own(const struct comparison *c) {
+static enum definition_step local_value_keep(const struct comparison *c) {
     c->record->here.is_own = true;
     return DEFINITION_REST;
 }
@@ -42,20 +43,20 @@ static enum definition_step missing_subject_handle(const struct comparison *c) {
     bool has_lost = record->here.base && !record->here.is_pending && c->view->publishes;
     record->here = (struct broker_definition_here){0};
     if (!record->value) return DEFINITION_REST;
-    if (has_lost) return publish(c, BROKER_DEFINITION_MISSING);
+    if (has_lost) return local_value_publish(c, BROKER_DEFINITION_MISSING);
     record->here.is_pending = true;
     return DEFINITION_WAIT;
 }
 
 // Republishes a value as SET if a user has set it but it went out as FOUND, as can happen right
 // after its subject's creation. FOUND does not reach copies made in between.
-static enum definition_step match_handle(const struct comparison *c) {
+static enum definition_step equal_values_handle(const struct comparison *c) {
     struct broker_definition *record = c->record;
     record->here.is_shared |= c->has_arrived || record->here.is_own;
     record->here.is_own = false;
     if (c->view->is_explicit && record->form == BROKER_DEFINITION_FOUND &&
         strcmp(record->origin, c->view->cluster) == 0)
-        return publish(c, BROKER_DEFINITION_SET);
+        return local_value_publish(c, BROKER_DEFINITION_SET);
     return DEFINITION_REST;
 }
 
@@ -73,45 +74,47 @@ static bool may_replace_local(const struct comparison *c) {
 
 // Undoes a late removal. The clusters that have removed the value get it back, as if it dated from
 // before they shared it.
-static enum definition_step removal_revert(const struct comparison *c) {
-    const enum definition_step step = publish(c, BROKER_DEFINITION_FOUND);
+static enum definition_step late_removal_revert(const struct comparison *c) {
+    const enum definition_step step = local_value_publish(c, BROKER_DEFINITION_FOUND);
     c->record->local_ms = 0;
     return step;
 }
 
 // Called when there is a local value, and the record is missing or a tombstone.
-static enum definition_step value_announce(const struct comparison *c) {
+static enum definition_step unrecorded_value_reconcile(const struct comparison *c) {
     enum broker_definition_form form = c->record->form;
     if (c->has_arrived && form == BROKER_DEFINITION_REMOVED && c->view->is_late)
-        return removal_revert(c);
+        return late_removal_revert(c);
     if (c->has_arrived && form == BROKER_DEFINITION_REMOVED)
-        return may_replace_local(c) ? apply_request(c) : keep_own(c);
+        return may_replace_local(c) ? record_mark_for_apply(c) : local_value_keep(c);
     if (c->has_arrived && form == BROKER_DEFINITION_ENDED) return DEFINITION_REST;
     if (c->is_fresh ? c->view->is_copy : !c->has_arrived) return DEFINITION_REST;
-    return publish(c, BROKER_DEFINITION_FOUND);
+    return local_value_publish(c, BROKER_DEFINITION_FOUND);
 }
 
 // Called when the local value and the record's differ. A subject that was created here, or whose
 // value was only found elsewhere, may not be the one that the record means.
-static enum definition_step values_reconcile(const struct comparison *c) {
+static enum definition_step differing_values_reconcile(const struct comparison *c) {
     bool is_found = c->record->form == BROKER_DEFINITION_FOUND && c->view->made_ms;
-    if (is_found || !c->has_arrived) return c->view->is_copy ? DEFINITION_REST : keep_own(c);
-    return may_replace_local(c) ? apply_request(c) : keep_own(c);
+    if (is_found || !c->has_arrived)
+        return c->view->is_copy ? DEFINITION_REST : local_value_keep(c);
+    return may_replace_local(c) ? record_mark_for_apply(c) : local_value_keep(c);
 }
 
 static enum definition_step difference_resolve(const struct comparison *c) {
     const struct definition_view *view = c->view;
-    if (c->record->here.is_own) return view->value ? DEFINITION_REST : apply_request(c);
-    if (c->is_changed && !view->publishes) return keep_own(c);
+    if (c->record->here.is_own) return view->value ? DEFINITION_REST : record_mark_for_apply(c);
+    if (c->is_changed && !view->publishes) return local_value_keep(c);
     if (c->is_changed)
-        return publish(c, view->value ? BROKER_DEFINITION_SET : BROKER_DEFINITION_REMOVED);
-    if (!view->value) return apply_request(c);
-    return c->record->value ? values_reconcile(c) : value_announce(c);
+        return local_value_publish(c,
+                                   view->value ? BROKER_DEFINITION_SET : BROKER_DEFINITION_REMOVED);
+    if (!view->value) return record_mark_for_apply(c);
+    return c->record->value ? differing_values_reconcile(c) : unrecorded_value_reconcile(c);
 }
 
 // If a kind translates values, its translation counts as equal to the record, even if `apply` was
 // interrupted.
-static bool translation_reconcile(const struct comparison *c) {
+static bool translated_value_reconcile(const struct comparison *c) {
     struct broker_definition_here *here = &c->record->here;
     if (here->next) here->base = c->local;
     if (c->view->is_applied)
@@ -135,7 +138,8 @@ enum definition_step definition_reconcile(struct broker_definition *record,
         here->made_ms = view->made_ms;
         c.is_fresh = false;
     }
-    if (view->is_translated && !c.is_fresh && translation_reconcile(&c)) return DEFINITION_REST;
+    if (view->is_translated && !c.is_fresh && translated_value_reconcile(&c))
+        return DEFINITION_REST;
     if (c.is_fresh) *here = (struct broker_definition_here){.made_ms = view->made_ms};
     c.is_changed = c.is_fresh ? view->is_explicit && view->value
                               : c.local != here->base && c.local != here->next;
@@ -143,7 +147,7 @@ enum definition_step definition_reconcile(struct broker_definition *record,
     here->base = c.local;
     here->next = 0;
     here->is_pending = false;
-    return c.local == record->digest ? match_handle(&c) : difference_resolve(&c);
+    return c.local == record->digest ? equal_values_handle(&c) : difference_resolve(&c);
 }
 
 bool definition_is_in_conflict(const struct broker_definition *record) {

@@ -20,7 +20,7 @@ struct definitions_space *definitions_space_find(const struct broker_definitions
 
 // Uses the latest of all times, since the list of clusters and the queue property come from two
 // reads that may finish in either order.
-int64_t definitions_period_ms(const struct definitions_space *self, bool since_adoption) {
+int64_t definitions_sharing_since_ms(const struct definitions_space *self, bool since_adoption) {
     const json_t *options = definitions_json(&self->table, BROKER_DEFINITION_OPTIONS);
     const struct offload_storage *storage = self->all->service->topics->storage->offload;
     const int64_t times[] = {self->changed_ms, self->regions.region.sharing.changed_ms,
@@ -33,7 +33,7 @@ int64_t definitions_period_ms(const struct definitions_space *self, bool since_a
     return latest;
 }
 
-static void review_schedule(struct definitions_space *self) {
+static void keeper_review_schedule(struct definitions_space *self) {
     rt_flush_later(self->all->service->loop, &self->review);
 }
 
@@ -46,31 +46,31 @@ static bool holds_lock(const struct definitions_space *self) {
     return json_integer_value(json_object_get(lock, "token")) == self->token;
 }
 
-static void on_written(void *owner, rt_err err) {
+static void on_table_written(void *owner, rt_err err) {
     struct definitions_space *self = owner;
     self->is_writing = false;
-    if (!err) review_schedule(self);
+    if (!err) keeper_review_schedule(self);
 }
 
-static void lock_write(struct definitions_space *self, json_t *lock) {
+static void keeper_lock_write(struct definitions_space *self, json_t *lock) {
     struct definitions_write *write = definitions_write_new(&self->table);
     self->is_writing = true;
     definitions_write_add(write, DEFINITIONS_LOCK, lock);
-    definitions_write_start(write, on_written, self);
+    definitions_write_start(write, on_table_written, self);
 }
 
-static void lock_try(struct definitions_space *self) {
+static void keeper_lock_try(struct definitions_space *self) {
     const struct definitions_entry *lock = definitions_entry(&self->table, DEFINITIONS_LOCK);
     struct rt_buf text = {0};
     broker_remote_own_name(self->all->service, &text);
     json_t *name = rt_json_text(rt_buf_bytes(&text));
     const json_int_t kinds = (json_int_t)self->all->kind_count;
     if (!lock)
-        lock_write(self, json_pack("{sO sI sI}", "broker", name, "token", (json_int_t)self->token,
-                                   "kinds", kinds));
+        keeper_lock_write(self, json_pack("{sO sI sI}", "broker", name, "token",
+                                          (json_int_t)self->token, "kinds", kinds));
     else if (json_equal(json_object_get(lock->json, "broker"), name) ||
              json_integer_value(json_object_get(lock->json, "kinds")) < kinds)
-        lock_write(self, NULL);
+        keeper_lock_write(self, NULL);
     json_decref(name);
     rt_buf_fini(&text);
 }
@@ -88,7 +88,7 @@ static void change_enqueue(struct definitions_space *self, const struct definiti
 
 // The notes stay until the workers have read their keys, so that the next keeper finds unfinished
 // work.
-static void notes_delete(struct definitions_space *self) {
+static void change_notes_delete(struct definitions_space *self) {
     if (!self->table.note_count || self->is_writing || !definitions_workers_are_idle(self)) return;
     struct definitions_write *write = definitions_write_new(&self->table);
     size_t count = 0;
@@ -99,7 +99,7 @@ static void notes_delete(struct definitions_space *self) {
         if (++count == DEFINITIONS_BATCH_MAX) break;
     }
     self->is_writing = true;
-    definitions_write_start(write, on_written, self);
+    definitions_write_start(write, on_table_written, self);
 }
 
 void definitions_space_notify(struct definitions_space *self, const char *kind, const char *key,
@@ -117,7 +117,7 @@ void definitions_space_notify(struct definitions_space *self, const char *kind, 
 
 // THE KEEPER
 
-static void writer_role_set(struct definitions_space *self, bool is_keeper) {
+static void keeper_role_set(struct definitions_space *self, bool is_keeper) {
     bool is_new = is_keeper && !self->is_keeper;
     self->is_keeper = is_keeper;
     definitions_workers_update(self);
@@ -126,18 +126,18 @@ static void writer_role_set(struct definitions_space *self, bool is_keeper) {
         change_enqueue(self, at);
 }
 
-static void on_review(struct rt_flush *flush) {
+static void on_keeper_review_due(struct rt_flush *flush) {
     struct definitions_space *self = rt_container_of(flush, struct definitions_space, review);
     if (!self->table.is_loaded || !self->regions.region.is_known) return;
-    writer_role_set(self, holds_lock(self));
-    if (!self->is_keeper && !self->is_writing) return lock_try(self);
-    if (self->is_keeper) notes_delete(self);
+    keeper_role_set(self, holds_lock(self));
+    if (!self->is_keeper && !self->is_writing) return keeper_lock_try(self);
+    if (self->is_keeper) change_notes_delete(self);
 }
 
-static void on_entry(struct definitions_table *table, const struct definitions_entry *entry,
-                     bool is_new) {
+static void on_table_entry_changed(struct definitions_table *table,
+                                   const struct definitions_entry *entry, bool is_new) {
     struct definitions_space *self = rt_container_of(table, struct definitions_space, table);
-    review_schedule(self);
+    keeper_review_schedule(self);
     if (!entry || !self->is_keeper) return;
     const struct broker_definition *record = &entry->record;
     if (!record->version) return change_enqueue(self, entry);
@@ -165,7 +165,7 @@ static void on_tick(struct rt_timer *timer) {
     struct definitions_space *self = rt_container_of(timer, struct definitions_space, tick);
     uint64_t now_ns = rt_loop_now(self->all->service->loop);
     rt_timer_after(timer, TICK_MS * RT_NS_PER_MS);
-    review_schedule(self);
+    keeper_review_schedule(self);
     if (!self->is_keeper || now_ns - self->scanned_ns < SCAN_MS * RT_NS_PER_MS) return;
     self->scanned_ns = now_ns;
     definitions_workers_rescan(self);
@@ -183,10 +183,10 @@ static struct definitions_space *space_open(struct broker_definitions *all, cons
     self->clusters = json_array();
     self->token = (int64_t)(rt_random_u64(rt_loop_random(loop)) >> 1 | 1);
     self->scanned_ns = rt_loop_now(loop);
-    self->table.changed = on_entry;
+    self->table.changed = on_table_entry_changed;
     rt_list_init(&self->workers);
     rt_list_init(&self->peers);
-    rt_flush_init(&self->review, on_review, "definitions.review");
+    rt_flush_init(&self->review, on_keeper_review_due, "definitions.review");
     rt_timer_init(&self->tick, loop, on_tick, "definitions.tick");
     rt_timer_after(&self->tick, TICK_MS * RT_NS_PER_MS);
     definitions_table_open(&self->table, all->service, name);
@@ -203,12 +203,12 @@ void definitions_space_set(struct broker_definitions *all, const char *name, jso
     json_array_clear(self->clusters);
     json_array_extend(self->clusters, clusters);
     json_decref(clusters);
-    review_schedule(self);
+    keeper_review_schedule(self);
 }
 
 void definitions_space_close(struct definitions_space *self) {
-    writer_role_set(self, false);
-    if (holds_lock(self)) lock_write(self, NULL);
+    keeper_role_set(self, false);
+    if (holds_lock(self)) keeper_lock_write(self, NULL);
     definitions_table_close(&self->table);
     broker_region_watch_end(&self->regions);
     rt_timer_cancel(&self->tick);

@@ -144,7 +144,7 @@ void definitions_space_set(struct broker_definitions *all, const char *name, jso
                            int64_t changed_ms);
 // Returns when the list of clusters or the choice of what is shared last changed; at least 1. With
 // `since_adoption`, returns when this cluster was adopted, if that is later.
-int64_t definitions_period_ms(const struct definitions_space *self, bool since_adoption);
+int64_t definitions_sharing_since_ms(const struct definitions_space *self, bool since_adoption);
 void definitions_space_close(struct definitions_space *self);
 void definitions_space_notify(struct definitions_space *self, const char *kind, const char *key,
                               bool is_explicit);
@@ -154,7 +154,7 @@ void definitions_space_notify(struct definitions_space *self, const char *kind, 
 void definitions_survey_start(struct broker_definitions *all);
 void definitions_survey_stop(struct broker_definitions *all);
 // Opens the namespace if it exists, even if it lists no other cluster.
-void definitions_survey_admit(struct broker_definitions *all, const char *space);
+void definitions_survey_include_namespace(struct broker_definitions *all, const char *space);
 // Returns whether it is known yet if this existing namespace is replicated.
 bool definitions_survey_has_read(const struct broker_definitions *all, const char *space);
 

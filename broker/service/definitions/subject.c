@@ -3,8 +3,8 @@
 #include "broker/service/queue_names.h"
 #include "broker/topic/topic.h"
 
-static void on_refused(struct broker_steps *steps, enum broker_manage_error error,
-                       const char *why) {
+static void on_record_access_failed(struct broker_steps *steps, enum broker_manage_error error,
+                                    const char *why) {
     (void)error;
     subject_end(rt_container_of(steps, struct subject, steps), RT_EFAILED, why);
 }
@@ -15,7 +15,7 @@ struct subject *subject_new(struct broker_definition_worker *worker) {
     self->steps = (struct broker_steps){.service = worker->service,
                                         .arena = &self->arena,
                                         .is_stopping = &self->is_canceled,
-                                        .refused = on_refused};
+                                        .refused = on_record_access_failed};
     broker_principal_init(&self->principal, worker->service, NULL);
     broker_principal_assume_broker(&self->principal);
     return self;
@@ -23,7 +23,7 @@ struct subject *subject_new(struct broker_definition_worker *worker) {
 
 void subject_end(struct subject *self, rt_err err, const char *why) {
     self->worker->state = NULL;
-    broker_definition_done(self->worker, err, why);
+    broker_definition_operation_done(self->worker, err, why);
     broker_manage_fini(&self->request);
     broker_principal_fini(&self->principal);
     json_decref(self->record.properties);
@@ -43,13 +43,13 @@ void subject_cancel(struct broker_definition_worker *worker) {
 
 // MANAGING
 
-static void on_managed(struct broker_manage_request *request) {
+static void on_manage_request_done(struct broker_manage_request *request) {
     struct subject *self = rt_container_of(request, struct subject, request);
     self->next(self);
 }
 
-static void request_start(struct subject *self, struct broker_manage_request request,
-                          void (*done)(struct broker_manage_request *request)) {
+static void manage_request_start(struct subject *self, struct broker_manage_request request,
+                                 void (*done)(struct broker_manage_request *request)) {
     broker_manage_fini(&self->request);
     self->request = request;
     self->request.topic = self->name.full;
@@ -59,9 +59,10 @@ static void request_start(struct subject *self, struct broker_manage_request req
     broker_manage_start(&self->request, &self->principal);
 }
 
-void subject_manage(struct subject *self, struct broker_manage_request request, subject_fn *next) {
+void subject_start_manage_request(struct subject *self, struct broker_manage_request request,
+                                  subject_fn *next) {
     self->next = next;
-    request_start(self, request, on_managed);
+    manage_request_start(self, request, on_manage_request_done);
 }
 
 // LISTING
@@ -77,7 +78,7 @@ static void on_topics_listed(struct broker_wholes_query *query, rt_err err,
     self->next(self);
 }
 
-void subject_list(struct subject *self, subject_fn *next) {
+void subject_list_topics(struct subject *self, subject_fn *next) {
     self->next = next;
     self->wholes.done = on_topics_listed;
     broker_survey_topic_names(self->worker->service, self->worker->space, &self->wholes);
@@ -85,7 +86,7 @@ void subject_list(struct subject *self, subject_fn *next) {
 
 // READING: the record, then the list of clusters in the topic's local or else global policies
 
-bool subject_name(struct subject *self, struct rt_bytes local) {
+bool subject_set_topic_name(struct subject *self, struct rt_bytes local) {
     const char *full = rt_arena_print(&self->arena, "persistent://%s/%.*s", self->worker->space,
                                       (int)local.size, (const char *)local.data);
     return !broker_name_parse(rt_bytes_of(full), &self->name) &&
@@ -95,7 +96,7 @@ bool subject_name(struct subject *self, struct rt_bytes local) {
 
 static void policies_read(struct subject *self, bool is_global);
 
-static void on_policies(struct broker_manage_request *request) {
+static void on_topic_policies_read(struct broker_manage_request *request) {
     struct subject *self = rt_container_of(request, struct subject, request);
     const json_t *listed = json_object_get(request->result.value, "replicationClusters");
     if (request->result.error) return subject_end(self, RT_EFAILED, request->result.why);
@@ -107,11 +108,11 @@ static void on_policies(struct broker_manage_request *request) {
 static void policies_read(struct subject *self, bool is_global) {
     const struct broker_manage_request request = {.action = BROKER_MANAGE_READ_POLICIES,
                                                   .is_global = is_global};
-    request_start(self, request, on_policies);
+    manage_request_start(self, request, on_topic_policies_read);
 }
 
-static void on_record(struct broker_record_watch *watch, rt_err err,
-                      const struct broker_topic_record *record) {
+static void on_topic_record_read(struct broker_record_watch *watch, rt_err err,
+                                 const struct broker_topic_record *record) {
     struct subject *self = rt_container_of(watch, struct subject, watch);
     broker_record_watch_end(watch);
     if (err && err != RT_ENOTFOUND) return subject_end(self, err, NULL);
@@ -124,8 +125,8 @@ static void on_record(struct broker_record_watch *watch, rt_err err,
     policies_read(self, false);
 }
 
-void subject_read(struct subject *self, subject_fn *next) {
+void subject_read_topic(struct subject *self, subject_fn *next) {
     self->next = next;
-    self->watch.read = on_record;
+    self->watch.read = on_topic_record_read;
     broker_record_watch_start(&self->watch, self->worker->service, &self->name);
 }

@@ -19,13 +19,13 @@ struct subject {
     struct rt_arena arena;
     bool is_canceled, applies;
 
-    struct broker_name name;  // results of subject_read
+    struct broker_name name;  // results of subject_read_topic
     bool exists;
     struct broker_topic_record record;
     // The topic has no definitions: it is a queue's, or has a shorter list of clusters than its
     // namespace.
     bool is_apart;
-    json_t *names;  // result of subject_list: the local names of the topics
+    json_t *names;  // result of subject_list_topics: the local names of the topics
 
     struct broker_manage_request request;
     struct broker_peer_request http;
@@ -46,11 +46,12 @@ void subject_cancel(struct broker_definition_worker *worker);         // the `cl
 
 // These call `next`, or end the operation with an error.
 
-void subject_list(struct subject *self, subject_fn *next);
+void subject_list_topics(struct subject *self, subject_fn *next);
 // Sets `name`. Returns false if no topic with definitions can have this local name.
-bool subject_name(struct subject *self, struct rt_bytes local);
-void subject_read(struct subject *self, subject_fn *next);
+bool subject_set_topic_name(struct subject *self, struct rt_bytes local);
+void subject_read_topic(struct subject *self, subject_fn *next);
 // Runs the request for the topic with the broker's rights. `next` gets any result.
-void subject_manage(struct subject *self, struct broker_manage_request request, subject_fn *next);
+void subject_start_manage_request(struct subject *self, struct broker_manage_request request,
+                                  subject_fn *next);
 
 #endif

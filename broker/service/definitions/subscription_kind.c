@@ -54,32 +54,33 @@ static bool has_setting(struct rt_bytes stored) {
     return has;
 }
 
-static const char *last_cursor(const struct subject *self) {
+static const char *last_listed_cursor_name(const struct subject *self) {
     return json_string_value(json_array_get(self->scratch, json_array_size(self->scratch) - 1));
 }
 
-static void on_listed_cursor(struct broker_steps *steps, rt_err err) {
+static void on_listed_cursor_read(struct broker_steps *steps, rt_err err) {
     struct subject *self = subject_of(steps);
     if (err && err != RT_ENOTFOUND) return subject_end(self, err, NULL);
     if (!err && has_setting(steps->record.data))
-        broker_definition_found(
-            self->worker, rt_arena_print(&self->arena, "%.*s/%s", (int)self->name.local.size,
-                                         (const char *)self->name.local.data, last_cursor(self)));
+        broker_definition_found(self->worker,
+                                rt_arena_print(&self->arena, "%.*s/%s", (int)self->name.local.size,
+                                               (const char *)self->name.local.data,
+                                               last_listed_cursor_name(self)));
     json_array_remove(self->scratch, json_array_size(self->scratch) - 1);
     next_cursor_read(self);
 }
 
 static void next_cursor_read(struct subject *self) {
-    if (!last_cursor(self)) return next_topic_list(self);
+    if (!last_listed_cursor_name(self)) return next_topic_list(self);
     self->steps.path =
         rt_arena_print(&self->arena, "%s/%s", log_path(self, self->record.partitions),
-                       name_encode(self, rt_bytes_of(last_cursor(self))));
-    broker_steps_read(&self->steps, on_listed_cursor);
+                       name_encode(self, rt_bytes_of(last_listed_cursor_name(self))));
+    broker_steps_read(&self->steps, on_listed_cursor_read);
 }
 
 static void cursors_list(struct subject *self, bool is_partitioned);
 
-static void on_cursors(struct broker_steps *steps, rt_err err) {
+static void on_cursors_listed(struct broker_steps *steps, rt_err err) {
     struct subject *self = subject_of(steps);
     if (err == RT_ENOTFOUND && !self->record.partitions) return cursors_list(self, true);
     if (err && err != RT_ENOTFOUND) return subject_end(self, err, NULL);
@@ -91,20 +92,20 @@ static void on_cursors(struct broker_steps *steps, rt_err err) {
 static void cursors_list(struct subject *self, bool is_partitioned) {
     self->record.partitions = is_partitioned;
     self->steps.path = rt_arena_print(&self->arena, "%s", log_path(self, is_partitioned));
-    broker_steps_list(&self->steps, on_cursors);
+    broker_steps_list(&self->steps, on_cursors_listed);
 }
 
 static void next_topic_list(struct subject *self) {
     const char *local;
     rt_arena_clear(&self->arena);
     while ((local = json_string_value(json_array_get(self->names, self->at++)))) {
-        if (subject_name(self, rt_bytes_of(local))) return cursors_list(self, false);
+        if (subject_set_topic_name(self, rt_bytes_of(local))) return cursors_list(self, false);
     }
     subject_end(self, RT_OK, NULL);
 }
 
 static void subscriptions_list(struct broker_definition_worker *worker) {
-    subject_list(subject_new(worker), next_topic_list);
+    subject_list_topics(subject_new(worker), next_topic_list);
 }
 
 // REQUESTS
@@ -164,7 +165,7 @@ static json_t *settings_of(json_t *properties) {
     return NULL;
 }
 
-static void on_set(struct broker_peer_request *request) {
+static void on_settings_set(struct broker_peer_request *request) {
     struct subject *self = reply_parse(request);
     if (self) subject_end(self, RT_OK, NULL);
 }
@@ -177,10 +178,10 @@ static void settings_set(struct subject *self) {
     for (size_t i = 0; i < BROKER_QUEUE_KEY_COUNT; i++)
         json_object_del(self->scratch, broker_queue_settings[i].property);
     json_object_update(self->scratch, wanted);
-    admin_call(self, "PUT", "properties", self->scratch, on_set);
+    admin_call(self, "PUT", "properties", self->scratch, on_settings_set);
 }
 
-static void on_properties(struct broker_peer_request *request) {
+static void on_properties_read(struct broker_peer_request *request) {
     struct subject *self = reply_parse(request);
     if (!self) return;
     if (!json_is_object(self->scratch)) return subject_end(self, RT_EPROTO, NULL);
@@ -190,7 +191,7 @@ static void on_properties(struct broker_peer_request *request) {
 }
 
 // Waits until every partition has the subscription, or settings would be missing on some.
-static void on_status(struct broker_peer_request *request) {
+static void on_replication_status_read(struct broker_peer_request *request) {
     struct subject *self = reply_parse(request);
     size_t count = 0;
     const char *partition;
@@ -199,10 +200,10 @@ static void on_status(struct broker_peer_request *request) {
     json_object_foreach(self->scratch, partition, is_replicated) count +=
         json_is_true(is_replicated);
     if (!count || count < self->record.partitions) return subject_end(self, RT_ENOTFOUND, NULL);
-    admin_call(self, "GET", "properties", NULL, on_properties);
+    admin_call(self, "GET", "properties", NULL, on_properties_read);
 }
 
-static void on_cursor(struct broker_steps *steps, rt_err err) {
+static void on_cursor_record_read(struct broker_steps *steps, rt_err err) {
     struct subject *self = subject_of(steps);
     if (err) return subject_end(self, err, NULL);
     self->worker->made_ms = steps->record.made_ms;
@@ -211,14 +212,14 @@ static void on_cursor(struct broker_steps *steps, rt_err err) {
     admin_call(self, "GET",
                self->applies ? "replicatedSubscriptionStatus?confirmed=true"
                              : "replicatedSubscriptionStatus",
-               NULL, on_status);
+               NULL, on_replication_status_read);
 }
 
 static void cursor_read(struct subject *self) {
     if (!self->exists || self->is_apart) return subject_end(self, RT_ENOTFOUND, NULL);
     if (broker_steps_path(&self->steps, "%s/%s", log_path(self, self->record.partitions),
                           name_encode(self, subscription_of(self))))
-        broker_steps_read(&self->steps, on_cursor);
+        broker_steps_read(&self->steps, on_cursor_record_read);
 }
 
 static void subscription_find(struct broker_definition_worker *worker, bool applies) {
@@ -226,8 +227,8 @@ static void subscription_find(struct broker_definition_worker *worker, bool appl
     const char *slash = strchr(worker->key, '/');
     self->applies = applies;
     if (slash && slash[1] &&
-        subject_name(self, RT_BYTES(worker->key, (size_t)(slash - worker->key))))
-        return subject_read(self, cursor_read);
+        subject_set_topic_name(self, RT_BYTES(worker->key, (size_t)(slash - worker->key))))
+        return subject_read_topic(self, cursor_read);
     subject_end(self, RT_ENOTFOUND, NULL);
 }
 

@@ -77,7 +77,7 @@ static void item_free(struct item **items, struct item *item) {
 
 // NAMESPACES
 
-static void on_namespace(void *owner, const struct meta_record_op *op) {
+static void on_namespace_record_changed(void *owner, const struct meta_record_op *op) {
     struct item *self = owner;
     if (!op) return item_free(&self->tenant->spaces, self);
     if (!self->tenant->allowed) return;
@@ -100,15 +100,15 @@ static void on_namespace(void *owner, const struct meta_record_op *op) {
 }
 
 static struct item *namespace_get_or_add(struct item *tenant, struct rt_bytes name) {
-    struct item *item =
-        item_get_or_add(tenant->all, &tenant->spaces, POLICIES "/", name, on_namespace);
+    struct item *item = item_get_or_add(tenant->all, &tenant->spaces, POLICIES "/", name,
+                                        on_namespace_record_changed);
     item->tenant = tenant;
     return item;
 }
 
 // TENANTS
 
-static void on_namespaces(void *owner, const struct meta_record_op *op) {
+static void on_namespace_list_changed(void *owner, const struct meta_record_op *op) {
     struct item *self = owner;
     struct rt_buf name = {0};
     for (size_t i = 0; op && i < op->name_count; i++) {
@@ -120,7 +120,7 @@ static void on_namespaces(void *owner, const struct meta_record_op *op) {
     rt_buf_fini(&name);
 }
 
-static void on_tenant(void *owner, const struct meta_record_op *op) {
+static void on_tenant_record_changed(void *owner, const struct meta_record_op *op) {
     struct item *self = owner;
     if (!op) return item_free(&self->all->survey->tenants, self);
     json_t *record = record_parse(op), *allowed = json_array();
@@ -132,20 +132,21 @@ static void on_tenant(void *owner, const struct meta_record_op *op) {
     for (struct item *at = self->spaces; has_changed && at; at = at->hh.next)
         broker_follower_refresh(at->record);
     if (self->list || json_array_size(allowed) < 2) return;
-    self->list = follow(self->all, POLICIES "/", self->name, true, on_namespaces, self);
+    self->list = follow(self->all, POLICIES "/", self->name, true, on_namespace_list_changed, self);
 }
 
 static struct item *tenant_get_or_add(struct broker_definitions *all, struct rt_bytes name) {
-    return item_get_or_add(all, &all->survey->tenants, POLICIES "/", name, on_tenant);
+    return item_get_or_add(all, &all->survey->tenants, POLICIES "/", name,
+                           on_tenant_record_changed);
 }
 
-static void on_tenants(void *owner, const struct meta_record_op *op) {
+static void on_tenant_list_changed(void *owner, const struct meta_record_op *op) {
     for (size_t i = 0; op && i < op->name_count; i++) (void)tenant_get_or_add(owner, op->names[i]);
 }
 
 // CLUSTERS. Peers notice a changed record within a second.
 
-static void on_cluster(void *owner, const struct meta_record_op *op) {
+static void on_cluster_record_changed(void *owner, const struct meta_record_op *op) {
     struct item *self = owner;
     struct broker_definitions *all = self->all;
     if (op) {
@@ -156,27 +157,28 @@ static void on_cluster(void *owner, const struct meta_record_op *op) {
     item_free(&all->survey->clusters, self);
 }
 
-static void on_clusters(void *owner, const struct meta_record_op *op) {
+static void on_cluster_list_changed(void *owner, const struct meta_record_op *op) {
     struct broker_definitions *all = owner;
     struct definitions_survey *self = all->survey;
     for (size_t i = 0; op && i < op->name_count; i++) {
         if (rt_bytes_equal(op->names[i], RT_BYTES_LITERAL("global")) ||
             rt_bytes_equal(op->names[i], rt_bytes_of(own_cluster(all))))
             continue;
-        (void)item_get_or_add(all, &self->clusters, CLUSTERS "/", op->names[i], on_cluster);
+        (void)item_get_or_add(all, &self->clusters, CLUSTERS "/", op->names[i],
+                              on_cluster_record_changed);
     }
     if (self->clusters && !self->tenant_list)
-        self->tenant_list = follow(all, POLICIES, "", true, on_tenants, all);
+        self->tenant_list = follow(all, POLICIES, "", true, on_tenant_list_changed, all);
 }
 
 // STARTING AND STOPPING
 
 void definitions_survey_start(struct broker_definitions *all) {
     all->survey = RT_NEW(struct definitions_survey);
-    all->survey->cluster_list = follow(all, CLUSTERS, "", true, on_clusters, all);
+    all->survey->cluster_list = follow(all, CLUSTERS, "", true, on_cluster_list_changed, all);
 }
 
-void definitions_survey_admit(struct broker_definitions *all, const char *space) {
+void definitions_survey_include_namespace(struct broker_definitions *all, const char *space) {
     struct item *tenant = tenant_get_or_add(all, RT_BYTES(space, strcspn(space, "/")));
     struct item *item = namespace_get_or_add(tenant, rt_bytes_of(space));
     item->is_admitted = true;

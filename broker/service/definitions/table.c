@@ -103,7 +103,7 @@ static void entry_fill(struct definitions_table *self, struct definitions_entry 
     json_decref(json);
 }
 
-static void on_record(void *context, const struct broker_folder_record *stored) {
+static void on_folder_record_changed(void *context, const struct broker_folder_record *stored) {
     struct definitions_table *self = context;
     struct definitions_entry *entry = NULL;
     HASH_FIND(hh, self->entries, stored->key.data, stored->key.size, entry);
@@ -123,7 +123,7 @@ static void on_record(void *context, const struct broker_folder_record *stored) 
     if (!stored->exists) rt_free(entry);
 }
 
-static void on_synced(void *context, uint64_t ticket) {
+static void on_folder_synced(void *context, uint64_t ticket) {
     struct definitions_table *self = context;
     (void)ticket;
     if (self->is_loaded) return;
@@ -173,7 +173,7 @@ static void write_end(struct definitions_write *write, rt_err err) {
     if (done) done(owner, err);
 }
 
-static void on_written(struct broker_folder_write *written, rt_err err) {
+static void on_folder_written(struct broker_folder_write *written, rt_err err) {
     struct definitions_write *write = rt_container_of(written, struct definitions_write, write);
     if (err) (void)broker_folder_sync(write->table->folder);
     write_end(write, err);
@@ -186,7 +186,7 @@ void definitions_write_start(struct definitions_write *write, definitions_writte
     write->write =
         (struct broker_folder_write){.edits = (const void *)write->edits.data,
                                      .count = write->edits.size / sizeof(struct broker_folder_edit),
-                                     .done = on_written};
+                                     .done = on_folder_written};
     if (!write->write.count) return write_end(write, RT_OK);
     if (!broker_folder_write_start(write->table->folder, &write->write))
         write_end(write, RT_EAGAIN);
@@ -196,7 +196,7 @@ void definitions_write_start(struct definitions_write *write, definitions_writte
 
 void definitions_table_open(struct definitions_table *self, struct broker_service *service,
                             const char *space) {
-    static const struct broker_folder_events events = {on_record, on_synced};
+    static const struct broker_folder_events events = {on_folder_record_changed, on_folder_synced};
     self->service = service;
     rt_list_init(&self->writes);
     self->folder =

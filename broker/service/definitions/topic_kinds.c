@@ -8,11 +8,12 @@
 
 static void topic_read(struct broker_definition_worker *worker, subject_fn *next) {
     struct subject *self = subject_new(worker);
-    if (subject_name(self, rt_bytes_of(worker->key))) return subject_read(self, next);
+    if (subject_set_topic_name(self, rt_bytes_of(worker->key)))
+        return subject_read_topic(self, next);
     subject_end(self, RT_ENOTFOUND, NULL);
 }
 
-static void on_managed(struct subject *self) {
+static void on_manage_request_done(struct subject *self) {
     const struct broker_manage_result *result = &self->request.result;
     rt_err err = result->error == BROKER_MANAGE_NOT_FOUND ? RT_ENOTFOUND : RT_EFAILED;
     subject_end(self, result->error ? err : RT_OK, result->why);
@@ -27,14 +28,14 @@ static bool has_own_configs(const struct subject *self) {
            !(self->record.partitions && self->worker->service->config->locations.shared);
 }
 
-static void on_listed(struct subject *self) {
+static void on_topics_listed(struct subject *self) {
     for (size_t i = 0; i < json_array_size(self->names); i++)
         broker_definition_found(self->worker, json_string_value(json_array_get(self->names, i)));
     subject_end(self, RT_OK, NULL);
 }
 
 static void topics_list(struct broker_definition_worker *worker) {
-    subject_list(subject_new(worker), on_listed);
+    subject_list_topics(subject_new(worker), on_topics_listed);
 }
 
 static void configs_report(struct subject *self) {
@@ -63,7 +64,7 @@ static void configs_set(struct subject *self) {
     const struct broker_manage_request request = {.action = BROKER_MANAGE_SET_PROPERTIES,
                                                   .value = json_deep_copy(changes)};
     json_decref(changes);
-    subject_manage(self, request, on_managed);
+    subject_start_manage_request(self, request, on_manage_request_done);
 }
 
 static void configs_apply(struct broker_definition_worker *worker) {
@@ -79,14 +80,14 @@ const struct broker_definition_kind definitions_of_topics = {.name = BROKER_KIND
 
 // DELETIONS
 
-static void on_deleted(struct subject *self) {
+static void on_topic_deleted(struct subject *self) {
     enum broker_manage_error error = self->request.result.error;
     if (error != BROKER_MANAGE_NOT_FOUND && error != BROKER_MANAGE_WRONG_KIND &&
         error != BROKER_MANAGE_EXISTS) {
         if (!error)
             rt_log_info("broker", "deleted a topic that another cluster has deleted topic=%.*s",
                         (int)self->name.full.size, (const char *)self->name.full.data);
-        return on_managed(self);
+        return on_manage_request_done(self);
     }
     subject_end(self, RT_OK, NULL);
 }
@@ -120,19 +121,19 @@ static void topic_delete(struct subject *self) {
         .action = is_plain ? BROKER_MANAGE_DELETE_PLAIN : BROKER_MANAGE_DELETE_PARTITIONED,
         .value = json_deep_copy(self->worker->value),
         .is_forced = true};
-    subject_manage(self, request, on_deleted);
+    subject_start_manage_request(self, request, on_topic_deleted);
 }
 
 static void deletion_apply(struct broker_definition_worker *worker) {
     topic_read(worker, topic_delete);
 }
 
-static bool has_messages(const char *key) {
+static bool always_has_messages(const char *key) {
     (void)key;
     return true;
 }
 
 const struct broker_definition_kind definitions_of_deletions = {.name = BROKER_KIND_DELETIONS,
-                                                                .has_messages = has_messages,
+                                                                .has_messages = always_has_messages,
                                                                 .close = subject_cancel,
                                                                 .apply = deletion_apply};

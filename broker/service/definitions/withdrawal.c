@@ -15,8 +15,8 @@ static bool has_worker(const struct definitions_space *space, const char *kind) 
     return false;
 }
 
-static void record_replace(struct definitions_space *space, const struct broker_definition *stored,
-                           json_t *rest) {
+static void definition_replace_locally(struct definitions_space *space,
+                                       const struct broker_definition *stored, json_t *rest) {
     struct definitions_write *write = definitions_write_new(&space->table);
     struct broker_definition record;
     broker_definition_copy(&record, stored);
@@ -45,6 +45,6 @@ rt_err definitions_withdraw(struct broker_service *service,
     if (stored->changed_ms >= withdrawal->removal_ms &&
         strcmp(stored->origin, definitions_cluster(space)) != 0)
         return RT_EEXIST;
-    record_replace(space, stored, withdrawal->rest);
+    definition_replace_locally(space, stored, withdrawal->rest);
     return RT_EAGAIN;
 }

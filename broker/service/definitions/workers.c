@@ -116,7 +116,7 @@ static void apply_start(struct worker *self) {
     self->kind->apply(&self->face);
 }
 
-static void on_stored(void *owner, rt_err err) {
+static void on_record_stored(void *owner, rt_err err) {
     struct worker *self = owner;
     if (err || !self->space) return key_end(self, true, err == RT_EAGAIN ? NULL : rt_err_text(err));
     self->is_explicit = false;
@@ -131,19 +131,19 @@ static bool records_equal(const struct broker_definition *a, const struct broker
            x->is_pending == y->is_pending && x->is_shared == y->is_shared && x->is_own == y->is_own;
 }
 
-static bool is_translated(const struct worker *self, const char *key) {
+static bool is_key_translated(const struct worker *self, const char *key) {
     return self->kind->is_translated && self->kind->is_translated(key);
 }
 
 static bool is_in_conflict(const struct worker *self, const struct broker_definition *record) {
     return record && definition_is_in_conflict(record) &&
-           (!is_translated(self, record->key) || record->here.is_own);
+           (!is_key_translated(self, record->key) || record->here.is_own);
 }
 
 static void record_store(struct worker *self, const struct broker_definition *former) {
     struct definitions_table *table = &self->space->table;
     if (!self->record.version || (former && records_equal(former, &self->record)))
-        return on_stored(self, RT_OK);
+        return on_record_stored(self, RT_OK);
     if (!former && table->count >= DEFINITIONS_MAX)
         return key_end(self, true, "the namespace has too many definitions");
     if (is_in_conflict(self, &self->record) && !is_in_conflict(self, former))
@@ -154,7 +154,7 @@ static void record_store(struct worker *self, const struct broker_definition *fo
     struct definitions_write *write = definitions_write_new(table);
     self->phase = STORING;
     definitions_write_record(write, &self->record);
-    definitions_write_start(write, on_stored, self);
+    definitions_write_start(write, on_record_stored, self);
 }
 
 // READING
@@ -210,31 +210,32 @@ static void read_start(struct worker *self) {
     event_record_update(self);
 }
 
-static bool is_late(const struct worker *self, const struct broker_definition *record) {
+static bool is_record_from_before_sharing(const struct worker *self,
+                                          const struct broker_definition *record) {
     return self->kind->has_messages &&
            record->local_ms <
-               definitions_period_ms(self->space, self->kind->has_messages(record->key));
+               definitions_sharing_since_ms(self->space, self->kind->has_messages(record->key));
 }
 
 // Whether the namespace's keeper has read all keys of the kind in this period.
 static bool is_listing_stored(const struct worker *self) {
     const json_t *listing = definitions_json(&self->space->table, self->listing_name);
     return json_integer_value(json_object_get(listing, "periodMs")) ==
-           definitions_period_ms(self->space, true);
+           definitions_sharing_since_ms(self->space, true);
 }
 
 // Stores that all keys were read, so that the namespace's next keeper knows it. A failed write is
 // retried when the worker is idle again.
-static void listing_store(struct worker *self) {
+static void listing_complete_mark_store(struct worker *self) {
     if (!self->knows_all || self->kind->has_messages || is_listing_stored(self)) return;
-    const json_int_t period_ms = definitions_period_ms(self->space, true);
+    const json_int_t period_ms = definitions_sharing_since_ms(self->space, true);
     struct definitions_write *write = definitions_write_new(&self->space->table);
     definitions_write_add(write, self->listing_name, json_pack("{sI}", "periodMs", period_ms));
     definitions_write_start(write, NULL, NULL);
 }
 
 // Whether the value that has been read is new, and counts as a change.
-static bool is_creation(const struct worker *self, const json_t *value) {
+static bool is_newly_created_value(const struct worker *self, const json_t *value) {
     const bool is_plain = !self->kind->has_messages && !self->face.made_ms;
     return value && is_plain && !self->record.here.base &&
            (self->knows_all || is_listing_stored(self));
@@ -246,26 +247,27 @@ static void value_reconcile(struct worker *self, json_t *value, bool lacks_subje
     const struct broker_definition *stored = record_load(self);
     const struct broker_definition_here former = self->record.here;
     const int64_t period_ms =
-        self->kind->has_messages ? definitions_period_ms(self->space, true) : 0;
+        self->kind->has_messages ? definitions_sharing_since_ms(self->space, true) : 0;
     const bool is_first = former.period_ms != period_ms;
     const bool is_reported = self->is_noted && self->noted_ms >= period_ms;
-    const bool is_recent = self->record.local_ms >= definitions_period_ms(self->space, false);
-    const bool is_created = is_creation(self, value);
-    const struct definition_view view = {.value = value,
-                                         .made_ms = self->face.made_ms,
-                                         .lacks_subject = lacks_subject,
-                                         .is_copy = self->face.is_copy,
-                                         .is_explicit = self->is_explicit || is_created,
-                                         .overwrites = self->kind->is_optional,
-                                         .is_translated = is_translated(self, self->key),
-                                         .is_applied = stored && stored->digest == self->applied,
-                                         .publishes = json_array_size(self->face.clusters) > 0,
-                                         .is_late = is_late(self, &self->record),
-                                         .is_recent = is_recent,
-                                         .may_be_old =
-                                             is_first && (!is_reported || former.is_pending),
-                                         .cluster = definitions_cluster(self->space),
-                                         .now_ms = definitions_now_ms(self->face.service)};
+    const bool is_recent =
+        self->record.local_ms >= definitions_sharing_since_ms(self->space, false);
+    const bool is_created = is_newly_created_value(self, value);
+    const struct definition_view view = {
+        .value = value,
+        .made_ms = self->face.made_ms,
+        .lacks_subject = lacks_subject,
+        .is_copy = self->face.is_copy,
+        .is_explicit = self->is_explicit || is_created,
+        .overwrites = self->kind->is_optional,
+        .is_translated = is_key_translated(self, self->key),
+        .is_applied = stored && stored->digest == self->applied,
+        .publishes = json_array_size(self->face.clusters) > 0,
+        .is_late = is_record_from_before_sharing(self, &self->record),
+        .is_recent = is_recent,
+        .may_be_old = is_first && (!is_reported || former.is_pending),
+        .cluster = definitions_cluster(self->space),
+        .now_ms = definitions_now_ms(self->face.service)};
     if (value &&
         json_dumpb(value, NULL, 0, JSON_COMPACT | JSON_ENCODE_ANY) > BROKER_DEFINITION_BYTES_MAX)
         return key_end(self, true, "its value is larger than 320 KiB");
@@ -339,7 +341,8 @@ static void list_start(struct worker *self) {
 
 // WHAT KINDS CALL
 
-void broker_definition_done(struct broker_definition_worker *worker, rt_err err, const char *why) {
+void broker_definition_operation_done(struct broker_definition_worker *worker, rt_err err,
+                                      const char *why) {
     struct worker *self = worker_of(worker);
     if (err && !why) why = rt_err_text(err);
     if (self->phase == LISTING) return list_end(self, err);
@@ -374,9 +377,10 @@ struct broker_definition_state broker_definition_state(struct broker_definition_
     const struct broker_definition *record =
         definitions_find(&self->space->table, self->kind->name, key);
     if (!record || !record->value) return (struct broker_definition_state){0};
-    const bool is_copied = !record->here.is_original &&
-                           record->here.period_ms == definitions_period_ms(self->space, true);
-    return (struct broker_definition_state){true, is_late(self, record),
+    const bool is_copied =
+        !record->here.is_original &&
+        record->here.period_ms == definitions_sharing_since_ms(self->space, true);
+    return (struct broker_definition_state){true, is_record_from_before_sharing(self, record),
                                             is_copied ? record->origin : NULL};
 }
 
@@ -415,7 +419,7 @@ static void worker_continue(struct rt_task *task) {
     if (!next_key_pop(self)) {
         self->has_rested = true;
         self->knows_all |= !self->has_list_failed && !json_object_size(self->failed);
-        listing_store(self);
+        listing_complete_mark_store(self);
         return rt_flush_later(self->face.service->loop, &self->space->review);
     }
     if (!*self->key || strlen(self->key) > BROKER_DEFINITION_KEY_MAX)

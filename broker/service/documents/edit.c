@@ -17,7 +17,7 @@ static void editor_end(struct broker_steps *steps, enum broker_manage_error erro
     broker_steps_end(steps);
 }
 
-static void on_written(struct broker_steps *steps, rt_err err) {
+static void on_document_written(struct broker_steps *steps, rt_err err) {
     if (err) return broker_steps_refuse_err(steps, err, "Namespace does not exist");
     editor_end(steps, BROKER_MANAGE_OK, "");
 }
@@ -40,7 +40,7 @@ void broker_document_edit_start(struct broker_document_edit *edit, struct broker
     broker_steps_open(&self->steps, service, &self->arena, NULL);
     self->steps.refused = editor_end;
     self->steps.path = rt_arena_print(&self->arena, BROKER_DOCUMENTS_PATH "/%s/%s", space, name);
-    broker_steps_update(&self->steps, document_change, true, on_written);
+    broker_steps_update(&self->steps, document_change, true, on_document_written);
 }
 
 void broker_document_edit_abandon(struct broker_document_edit *edit) {

@@ -182,7 +182,7 @@ static void entry_update(const struct request *request, struct entry *entry, str
     rt_free(entry);
 }
 
-static void on_read(const struct request *request, rt_err err) {
+static void on_key_read(const struct request *request, rt_err err) {
     request->folder->reads--;
     request->folder->reads_ended++;
     request->entry->reads--;
@@ -193,7 +193,7 @@ static void on_read(const struct request *request, rt_err err) {
 
 static void stale_entries_read(struct broker_folder *self) {
     for (; self->reads < READS_MAX && !rt_list_is_empty(&self->stale); self->reads++) {
-        struct request *request = request_new(self, on_read);
+        struct request *request = request_new(self, on_key_read);
         request->entry = rt_container_of(rt_list_pop_front(&self->stale), struct entry, stale);
         request->entry->reads++;
         meta_client_get(client_of(self), &request->op,
@@ -201,7 +201,7 @@ static void stale_entries_read(struct broker_folder *self) {
     }
 }
 
-static void on_event(struct meta_client_watch *watch, const struct proto_zk_event *event) {
+static void on_watch_event(struct meta_client_watch *watch, const struct proto_zk_event *event) {
     struct broker_folder *self = rt_container_of(watch, struct broker_folder, watch);
     if (event->path.size > self->path_size)
         entry_mark_stale(self,
@@ -213,7 +213,7 @@ static void on_event(struct meta_client_watch *watch, const struct proto_zk_even
 
 // Marks the listed keys as stale first, then the keys already known. So a record is not reported as
 // gone before its replacement is known.
-static void listed_keys_mark(struct broker_folder *self) {
+static void listed_keys_mark_stale(struct broker_folder *self) {
     struct meta_record_op *list = &self->listing;
     for (unsigned i = 0; i < MARKS_PER_TURN && list->name_count; i++, list->name_count--)
         entry_mark_stale(self, entry_get_or_add(self, *list->names++));
@@ -225,7 +225,7 @@ static void listed_keys_mark(struct broker_folder *self) {
     self->phase = IDLE;
 }
 
-static void on_listed(struct meta_record_op *op, rt_err err) {
+static void on_keys_listed(struct meta_record_op *op, rt_err err) {
     struct broker_folder *self = rt_container_of(op, struct broker_folder, listing);
     if (err) op->name_count = 0;
     if (err && err != RT_ENOTFOUND) reload_schedule(self, err);
@@ -233,28 +233,29 @@ static void on_listed(struct meta_record_op *op, rt_err err) {
     work_schedule(self);
 }
 
-static void on_watching(const struct request *request, rt_err err) {
+static void on_watch_registered(const struct request *request, rt_err err) {
     struct broker_folder *self = request->folder;
     self->phase = IDLE;
     if (err) return reload_schedule(self, err);
     self->phase = LISTING;
     meta_record_list(broker_service_records(self->service), &self->listing, folder_path(self),
-                     &self->names, NULL, on_listed);
+                     &self->names, NULL, on_keys_listed);
 }
 
 static void load_begin(struct broker_folder *self, struct connection connection) {
     self->loaded = connection;
     self->needs_load = false;
     self->phase = WATCHING;
-    meta_client_add_watch(client_of(self), &request_new(self, on_watching)->op, folder_path(self),
-                          PROTO_ZK_ADD_PERSISTENT_RECURSIVE, &self->watch, on_reply);
+    meta_client_add_watch(client_of(self), &request_new(self, on_watch_registered)->op,
+                          folder_path(self), PROTO_ZK_ADD_PERSISTENT_RECURSIVE, &self->watch,
+                          on_reply);
 }
 
-static void on_synced(const struct request *request, rt_err err) {
+static void on_sync_reply(const struct request *request, rt_err err) {
     if (err) reload_schedule(request->folder, err);
 }
 
-static void on_probed(const struct request *request, rt_err err) {
+static void on_folder_existence_checked(const struct request *request, rt_err err) {
     struct broker_folder *self = request->folder;
     if (err && err != RT_ENOTFOUND) reload_schedule(self, err);
     self->exists = !err;
@@ -267,10 +268,10 @@ static void on_probed(const struct request *request, rt_err err) {
 static void sync_begin(struct broker_folder *self) {
     self->ticket_started = self->ticket_wanted;
     self->phase = SYNCING;
-    meta_client_sync(client_of(self), &request_new(self, on_synced)->op, folder_path(self),
+    meta_client_sync(client_of(self), &request_new(self, on_sync_reply)->op, folder_path(self),
                      on_reply);
-    meta_client_exists(client_of(self), &request_new(self, on_probed)->op, folder_path(self), NULL,
-                       on_reply);
+    meta_client_exists(client_of(self), &request_new(self, on_folder_existence_checked)->op,
+                       folder_path(self), NULL, on_reply);
 }
 
 uint64_t broker_folder_sync(struct broker_folder *self) {
@@ -319,7 +320,7 @@ static void edit_report(const struct request *request, const struct broker_folde
         entry_update(request, entry, edit->data, edit->verb == BROKER_FOLDER_DELETE ? NULL : &stat);
 }
 
-static void on_written(const struct request *request, rt_err err) {
+static void on_edits_written(const struct request *request, rt_err err) {
     struct broker_folder *self = request->folder;
     struct broker_folder_write *write = request->write;
     if (request->op.zk_err == PROTO_ZK_ERR_NOAUTH) return write->done(write, RT_EACCESS);
@@ -353,7 +354,7 @@ bool broker_folder_write_start(struct broker_folder *self, struct broker_folder_
         const struct broker_folder_edit *edit = &write->edits[i];
         ops[i] = operation_of(edit, rt_arena_copy(&arena, key_path(self, edit->key)));
     }
-    struct request *request = request_new(self, on_written);
+    struct request *request = request_new(self, on_edits_written);
     request->write = write;
     meta_client_multi(client_of(self), &request->op, ops, write->count, on_reply);
     rt_arena_fini(&arena);
@@ -390,7 +391,7 @@ static void folder_continue(struct rt_flush *flush) {
     struct broker_folder *self = rt_container_of(flush, struct broker_folder, step);
     struct connection now;
     if (!self->events) return folder_end(self);
-    if (self->phase == MARKING) return listed_keys_mark(self);
+    if (self->phase == MARKING) return listed_keys_mark_stale(self);
     if (self->is_pausing) return;
     if (!connection_find(self, &now)) {
         self->is_pausing = true;
@@ -411,7 +412,7 @@ static void folder_continue(struct rt_flush *flush) {
 }
 
 // Polls for a new connection, since the metadata client does not announce one.
-static void check_fire(struct rt_timer *timer) {
+static void connection_check_fire(struct rt_timer *timer) {
     struct broker_folder *self = rt_container_of(timer, struct broker_folder, check);
     self->is_pausing = false;
     rt_timer_at_tick(timer, CHECK_MS * RT_NS_PER_MS);
@@ -428,16 +429,16 @@ struct broker_folder *broker_folder_open(struct broker_service *service, struct 
                                    .prefix = rt_bytes_of(prefix),
                                    .secret = rt_random_u64(rt_loop_random(service->loop)),
                                    .needs_load = true,
-                                   .watch.fired = on_event};
+                                   .watch.fired = on_watch_event};
     rt_buf_print(&self->path, BROKER_FOLDERS_PATH "/%.*s/", (int)space.size,
                  (const char *)space.data);
     self->path_size = self->path.size - 1;
     rt_list_init(&self->stale);
     rt_list_init(&self->requests);
     rt_flush_init(&self->step, folder_continue, "broker.folder");
-    rt_timer_init(&self->check, service->loop, check_fire, "broker.folder_check");
+    rt_timer_init(&self->check, service->loop, connection_check_fire, "broker.folder_check");
     broker_service_ref(service);
-    check_fire(&self->check);
+    connection_check_fire(&self->check);
     return self;
 }
 

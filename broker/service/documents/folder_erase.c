@@ -17,9 +17,9 @@ struct eraser {
     } batch[BATCH_MAX];
 };
 
-static void batch_start(struct eraser *self);
+static void deletion_batch_start(struct eraser *self);
 
-static void on_deleted(struct meta_record_op *op, rt_err err) {
+static void on_record_deleted(struct meta_record_op *op, rt_err err) {
     struct deletion *deletion = rt_container_of(op, struct deletion, op);
     struct eraser *self = deletion->eraser;
     struct broker_service *service = self->service;
@@ -27,7 +27,7 @@ static void on_deleted(struct meta_record_op *op, rt_err err) {
     if (!self->err && err != RT_ENOTFOUND) self->err = err;
     if (--self->awaited) return;
     if (broker_service_is_stopping(service)) self->err = RT_ECANCELED;
-    if (!self->err && self->left) return batch_start(self);
+    if (!self->err && self->left) return deletion_batch_start(self);
     broker_deadline_stop(&self->deadline);
     self->erasing->done(self->erasing, self->err);
     rt_free(self);
@@ -43,14 +43,14 @@ static void on_deadline(struct broker_deadline *deadline, rt_err err) {
     }
 }
 
-static void batch_start(struct eraser *self) {
+static void deletion_batch_start(struct eraser *self) {
     broker_deadline_start(&self->deadline, self->service, BATCH_LIMIT_MS, on_deadline);
     while (self->left && self->awaited < BATCH_MAX) {
         struct deletion *deletion = &self->batch[self->awaited++];
         deletion->eraser = self;
         meta_record_delete(broker_service_records(self->service), &deletion->op,
                            rt_bytes_of(self->erasing->paths[--self->left]),
-                           BROKER_FOLDER_ANY_VERSION, on_deleted);
+                           BROKER_FOLDER_ANY_VERSION, on_record_deleted);
     }
 }
 
@@ -61,5 +61,5 @@ void broker_folder_erase(struct broker_folder_erasing *erasing, struct broker_se
     self->service = service;
     self->left = erasing->count;
     broker_service_ref(service);
-    batch_start(self);
+    deletion_batch_start(self);
 }

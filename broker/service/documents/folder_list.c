@@ -24,7 +24,7 @@ static void search_end(struct folder_search *search, rt_err err) {
     broker_service_unref(service);
 }
 
-static void on_names(struct meta_record_op *op, rt_err err) {
+static void on_tenants_or_spaces_listed(struct meta_record_op *op, rt_err err) {
     struct folder_search *search = rt_container_of(op, struct folder_search, op);
     struct broker_tree_walk *tree = &search->tree;
     if (!search->list || (err && err != RT_ENOTFOUND)) return search_end(search, err);
@@ -32,7 +32,8 @@ static void on_names(struct meta_record_op *op, rt_err err) {
     while (broker_tree_walk_next(tree)) {
         if (tree->depth < NAMESPACE_DEPTH)
             return meta_record_list(broker_service_records(search->service), op,
-                                    rt_bytes_of(tree->path), &search->arena, NULL, on_names);
+                                    rt_bytes_of(tree->path), &search->arena, NULL,
+                                    on_tenants_or_spaces_listed);
         search->list->found(search->list,
                             rt_bytes_of(tree->path + strlen(BROKER_FOLDERS_PATH "/")));
     }
@@ -46,7 +47,8 @@ void broker_folder_list_start(struct broker_folder_list *list, struct broker_ser
     broker_service_ref(service);
     broker_tree_walk_begin(&search->tree, BROKER_FOLDERS_PATH);
     meta_record_list(broker_service_records(service), &search->op,
-                     RT_BYTES_LITERAL(BROKER_FOLDERS_PATH), &search->arena, NULL, on_names);
+                     RT_BYTES_LITERAL(BROKER_FOLDERS_PATH), &search->arena, NULL,
+                     on_tenants_or_spaces_listed);
 }
 
 void broker_folder_list_abandon(struct broker_folder_list *list) {

@@ -54,10 +54,10 @@ bool broker_document_snapshot_is_superuser(const struct broker_document_snapshot
     return false;
 }
 
-rt_err broker_document_snapshot_overrule(const struct broker_document_snapshot *snapshot,
-                                         struct broker_role_names names,
-                                         const struct broker_access_cache *access_cache,
-                                         rt_err err) {
+rt_err broker_document_snapshot_allow_superuser(const struct broker_document_snapshot *snapshot,
+                                                struct broker_role_names names,
+                                                const struct broker_access_cache *access_cache,
+                                                rt_err err) {
     if (!err || broker_document_snapshot_is_superuser(snapshot, names)) return RT_OK;
     if (!snapshot->service || !access_cache) return err;
     for (struct rt_bytes role; broker_role_names_next(&names, &role);) {

@@ -85,10 +85,10 @@ bool broker_document_snapshot_is_superuser(const struct broker_document_snapshot
                                            struct broker_role_names names);
 // Returns RT_OK for a superuser, RT_EAGAIN if the users cannot be read, and otherwise `err`, the
 // result of a check.
-rt_err broker_document_snapshot_overrule(const struct broker_document_snapshot *snapshot,
-                                         struct broker_role_names names,
-                                         const struct broker_access_cache *access_cache,
-                                         rt_err err);
+rt_err broker_document_snapshot_allow_superuser(const struct broker_document_snapshot *snapshot,
+                                                struct broker_role_names names,
+                                                const struct broker_access_cache *access_cache,
+                                                rt_err err);
 // Returns the verdict of the rules alone.
 enum broker_verdict broker_document_snapshot_verdict(
     const struct broker_document_snapshot *snapshot, struct broker_role_names names,

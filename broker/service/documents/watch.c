@@ -39,7 +39,7 @@ static void work_schedule(struct document_follower *self) {
     rt_timer_after(&self->step, 0);
 }
 
-static bool is_unwanted(const struct document_follower *self) {
+static bool is_follower_unneeded(const struct document_follower *self) {
     return self->service->is_closing ||
            (rt_list_is_empty(&self->served) && rt_list_is_empty(&self->waiting));
 }
@@ -62,7 +62,7 @@ static void value_build(struct document_follower *self) {
 
 // Makes the draft the current snapshot, unless a record changed during the read: the draft may then
 // show a state that never existed. DISCARDS_MAX keeps constant changes from delaying a revocation.
-static void draft_adopt(struct document_follower *self) {
+static void draft_adopt_as_snapshot(struct document_follower *self) {
     if (self->is_stale && ++self->discards < DISCARDS_MAX) return;
     self->discards = 0;
     if (json_equal(self->snapshot, self->draft)) return;
@@ -72,7 +72,7 @@ static void draft_adopt(struct document_follower *self) {
 }
 
 static void read_end(struct document_follower *self, rt_err err) {
-    if (!err) draft_adopt(self);
+    if (!err) draft_adopt_as_snapshot(self);
     // A corrupt record has a watch, so it is read again when it changes.
     if (err && err != RT_ECORRUPT) rt_timer_retry(&self->retry, RT_RETRY_NORMAL);
     json_decref(self->draft);
@@ -100,7 +100,7 @@ static json_t *grants_of(const struct document_follower *self, json_t *record) {
 
 static void policies_read_next(struct document_follower *self);
 
-static void on_policies(struct meta_record_op *op, rt_err err) {
+static void on_policies_read(struct meta_record_op *op, rt_err err) {
     struct document_follower *self = rt_container_of(op, struct document_follower, op);
     const char *name = json_object_iter_key(json_object_iter(self->unread));
     json_t *record = NULL;
@@ -118,13 +118,13 @@ static void on_policies(struct meta_record_op *op, rt_err err) {
 
 static void policies_read_next(struct document_follower *self) {
     const char *name = json_object_iter_key(json_object_iter(self->unread));
-    if (is_unwanted(self)) return read_end(self, RT_ECANCELED);
+    if (is_follower_unneeded(self)) return read_end(self, RT_ECANCELED);
     if (!name) return read_end(self, RT_OK);
     rt_arena_clear(&self->arena);
-    record_follow(self, rt_arena_print(&self->arena, "/admin/policies/%s", name), on_policies);
+    record_follow(self, rt_arena_print(&self->arena, "/admin/policies/%s", name), on_policies_read);
 }
 
-static void unread_fill(struct document_follower *self, const json_t *document) {
+static void records_to_read_collect(struct document_follower *self, const json_t *document) {
     json_t *spaces = json_pack("{s:n}", self->space);
     bool authorizes = broker_service_authorizes(self->service);
     if (document && authorizes) self->kind->list_spaces(document, rt_bytes_of(self->space), spaces);
@@ -137,13 +137,13 @@ static void unread_fill(struct document_follower *self, const json_t *document) 
     json_decref(spaces);
 }
 
-static void on_document(struct meta_record_op *op, rt_err err) {
+static void on_document_read(struct meta_record_op *op, rt_err err) {
     struct document_follower *self = rt_container_of(op, struct document_follower, op);
     json_t *document = NULL;
     if (!err) err = broker_auth_record_parse(op->data, &document);
     if (err && err != RT_ENOTFOUND) return read_end(self, err);
     if (document) json_object_set_new(self->draft, "document", document);
-    unread_fill(self, document);
+    records_to_read_collect(self, document);
     policies_read_next(self);
 }
 
@@ -159,7 +159,7 @@ static void read_begin(struct document_follower *self) {
     record_follow(
         self,
         rt_arena_print(&self->arena, BROKER_DOCUMENTS_PATH "/%s/%s", self->space, self->kind->name),
-        on_document);
+        on_document_read);
 }
 
 // THE LIFE OF A FOLLOWER. Only its `step` timer notifies watches and frees the follower.
@@ -189,7 +189,7 @@ static void follower_end(struct document_follower *self) {
 
 static void work_fire(struct rt_timer *timer) {
     struct document_follower *self = rt_container_of(timer, struct document_follower, step);
-    if (is_unwanted(self)) return follower_end(self);
+    if (is_follower_unneeded(self)) return follower_end(self);
     if (self->is_stale && !self->draft) read_begin(self);
     if (self->has_new_tables &&
         (self->awaits_tables || (self->value && self->kind->is_outdated(self->value))))
@@ -209,7 +209,8 @@ static void retry_fire(struct rt_timer *timer) {
     work_schedule(self);
 }
 
-static void on_change(struct meta_client_watch *change, const struct proto_zk_event *event) {
+static void on_watched_record_changed(struct meta_client_watch *change,
+                                      const struct proto_zk_event *event) {
     (void)event;  // After the end of a session, changes may have been missed, too.
     retry_fire(&rt_container_of(change, struct document_follower, change)->retry);
 }
@@ -233,7 +234,7 @@ static struct document_follower *follower_new(struct broker_service *service,
     self->service = service;
     self->kind = kind;
     self->hook.close = on_service_close;
-    self->change.fired = on_change;
+    self->change.fired = on_watched_record_changed;
     self->is_stale = true;
     memcpy(self->space, space.data, space.size);
     rt_list_init(&self->link);
@@ -250,9 +251,9 @@ static struct document_follower *follower_new(struct broker_service *service,
 }
 
 // A linear search is enough, since a loop follows only the few namespaces that have a port.
-static struct document_follower *follower_shared(struct broker_service *service,
-                                                 const struct broker_document_kind *kind,
-                                                 struct rt_bytes space) {
+static struct document_follower *follower_get_or_add(struct broker_service *service,
+                                                     const struct broker_document_kind *kind,
+                                                     struct rt_bytes space) {
     rt_list_each (node, &service->document_followers) {
         struct document_follower *self = rt_container_of(node, struct document_follower, link);
         if (self->kind == kind && rt_bytes_equal(rt_bytes_of(self->space), space)) return self;
@@ -270,7 +271,7 @@ void broker_document_watch_start(struct broker_document_watch *watch,
     // document.
     if (service->is_closing || !broker_label_is_valid(space)) return;
     watch->follower = watch->is_fresh ? follower_new(service, kind, space)
-                                      : follower_shared(service, kind, space);
+                                      : follower_get_or_add(service, kind, space);
     rt_list_push_back(&watch->follower->waiting, &watch->link);
     work_schedule(watch->follower);
 }

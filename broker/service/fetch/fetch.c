@@ -53,22 +53,22 @@ static void run_maybe_free(struct broker_fetch_run *run) {
 
 // ON THE TOPIC'S LOOP
 
-static void on_result(struct rt_task *task);
+static void on_read_result_arrived(struct rt_task *task);
 
-static void visit_end(struct broker_topic_read *read) {
+static void read_result_post(struct broker_topic_read *read) {
     struct broker_fetch_run *run = rt_container_of(read, struct broker_fetch_run, visit.read);
     run->visit.is_reading = false;
-    rt_task_init(&run->result, on_result, "broker.fetched");
+    rt_task_init(&run->result, on_read_result_arrived, "broker.fetched");
     rt_post(run->service->loop, &run->result);
 }
 
-static void visit_refuse(struct visit *visit, rt_err err, const char *why) {
+static void read_refusal_post(struct visit *visit, rt_err err, const char *why) {
     RT_IGNORE(rt_why_set(&visit->why, err, "%s", why));  // the topic's text does not last
     visit->read.refusal = (struct broker_refusal){broker_reason_of(err), visit->why.text};
-    visit_end(&visit->read);
+    read_result_post(&visit->read);
 }
 
-static void on_proved(struct managed_op *op, rt_err err) {
+static void on_ownership_checked(struct managed_op *op, rt_err err) {
     struct visit *visit = rt_container_of(op, struct visit, proof);
     struct broker_topic *topic = visit->read.topic;
     if (err) {
@@ -76,71 +76,71 @@ static void on_proved(struct managed_op *op, rt_err err) {
         visit->read.refusal =
             (struct broker_refusal){BROKER_REASON_NOT_READY, "The topic may have another owner"};
     }
-    visit_end(&visit->read);
+    read_result_post(&visit->read);
     broker_topic_drop(topic);
 }
 
 // A caller resets a position that is out of range, so this broker first proves that it still owns
 // the topic, by writing the topic's record. A broker that was paused may not know yet that the
 // topic has a new owner.
-static void on_read(struct broker_topic_read *read) {
+static void on_topic_read_done(struct broker_topic_read *read) {
     struct visit *visit = rt_container_of(read, struct visit, read);
     if (read->is_out_of_range && broker_service_lacks_metadata(visit->service)) {
         read->is_out_of_range = false;
         read->refusal = (struct broker_refusal){BROKER_REASON_NO_METADATA, broker_no_metadata};
     }
     if (!read->is_out_of_range || managed_ledger_is_shadow(read->topic->log))
-        return visit_end(read);
+        return read_result_post(read);
     visit->is_reading = false;
     broker_topic_hold(read->topic);
-    managed_ledger_prove_ownership(read->topic->log, &visit->proof, on_proved);
+    managed_ledger_prove_ownership(read->topic->log, &visit->proof, on_ownership_checked);
 }
 
 static void on_topic_loaded(struct broker_wait *wait, rt_err err) {
     struct visit *visit = rt_container_of(wait, struct visit, wait);
-    if (err) return visit_refuse(visit, err, wait->why);
-    if (visit->is_cancelled) return visit_refuse(visit, RT_ECANCELED, "The fetch has ended");
+    if (err) return read_refusal_post(visit, err, wait->why);
+    if (visit->is_cancelled) return read_refusal_post(visit, RT_ECANCELED, "The fetch has ended");
     visit->is_reading = true;
-    visit->read.done = on_read;
+    visit->read.done = on_topic_read_done;
     broker_topic_read_start(wait->topic, &visit->read);
 }
 
-static void visit_begin(struct rt_task *task) {
+static void topic_loop_read_start(struct rt_task *task) {
     struct broker_fetch_run *run = rt_container_of(task, struct broker_fetch_run, start);
     struct visit *visit = &run->visit;
     if (broker_service_is_stopping(visit->service))
-        return visit_refuse(visit, RT_EAGAIN, "The broker is stopping");
+        return read_refusal_post(visit, RT_EAGAIN, "The broker is stopping");
     visit->wait.done = on_topic_loaded;
     broker_topic_get(visit->service->topics, &run->name, &visit->wait, false);
 }
 
-static void on_hurried(struct rt_task *task) {
+static void on_hurry_task_returned(struct rt_task *task) {
     struct broker_fetch_run *run = rt_container_of(task, struct broker_fetch_run, hurry);
     run->tasks--;
     run_maybe_free(run);
 }
 
-static void visit_hurry(struct rt_task *task) {
+static void topic_loop_read_hurry(struct rt_task *task) {
     struct broker_fetch_run *run = rt_container_of(task, struct broker_fetch_run, hurry);
     if (run->visit.is_reading)
         broker_topic_read_hurry(&run->visit.read);
     else
         run->visit.read.range.wait_ms = 0;
-    rt_task_init(&run->hurry, on_hurried, "broker.fetch_hurried");
+    rt_task_init(&run->hurry, on_hurry_task_returned, "broker.fetch_hurried");
     rt_post(run->service->loop, &run->hurry);
 }
 
-static void on_cancelled(struct rt_task *task) {
+static void on_cancel_task_returned(struct rt_task *task) {
     struct broker_fetch_run *run = rt_container_of(task, struct broker_fetch_run, cancel);
     run->tasks--;
     run_maybe_free(run);
 }
 
-static void visit_cancel(struct rt_task *task) {
+static void topic_loop_read_cancel(struct rt_task *task) {
     struct broker_fetch_run *run = rt_container_of(task, struct broker_fetch_run, cancel);
     run->visit.is_cancelled = true;
     if (run->visit.is_reading) broker_topic_read_cancel(&run->visit.read);
-    rt_task_init(&run->cancel, on_cancelled, "broker.fetch_cancelled");
+    rt_task_init(&run->cancel, on_cancel_task_returned, "broker.fetch_cancelled");
     rt_post(run->service->loop, &run->cancel);
 }
 
@@ -151,7 +151,8 @@ void broker_fetch_place_fini(struct broker_fetch_place *place) {
     rt_buf_fini(&place->urls);
 }
 
-static void place_remember(struct broker_fetch_place *place, const struct broker_location *owner) {
+static void owner_location_remember(struct broker_fetch_place *place,
+                                    const struct broker_location *owner) {
     broker_fetch_place_fini(place);
     place->is_here = owner->kind == BROKER_LOCATION_HERE;
     if (place->is_here) return;
@@ -161,26 +162,26 @@ static void place_remember(struct broker_fetch_place *place, const struct broker
 
 // COMPLETING
 
-static void run_hurry(struct broker_fetch_run *run) {
+static void fetch_stop_waiting(struct broker_fetch_run *run) {
     if (run->is_hurried) return;
     run->is_hurried = true;
     run->range.wait_ms = 0;
     if (run->remote) broker_remote_read_hurry(run->remote);
     if (!run->is_visiting) return;
     run->tasks++;
-    rt_task_init(&run->hurry, visit_hurry, "broker.fetch_hurry");
+    rt_task_init(&run->hurry, topic_loop_read_hurry, "broker.fetch_hurry");
     rt_post(run->visit.service->loop, &run->hurry);
 }
 
 // Separates the run from the caller's fetch, and ends its work.
-static void run_detach(struct broker_fetch_run *run) {
+static void run_detach_from_caller(struct broker_fetch_run *run) {
     struct broker_fetch *fetch = run->fetch;
     if (run->remote) broker_remote_read_close(run->remote);
     run->remote = NULL;
     if (run->visit.service == run->service) broker_topic_read_release(&run->visit.read);
     if (run->is_visiting) {
         run->tasks++;
-        rt_task_init(&run->cancel, visit_cancel, "broker.fetch_cancel");
+        rt_task_init(&run->cancel, topic_loop_read_cancel, "broker.fetch_cancel");
         rt_post(run->visit.service->loop, &run->cancel);
     }
     broker_permission_abandon(&run->permission);
@@ -199,7 +200,7 @@ static void run_complete(struct broker_fetch_run *run, const struct broker_refus
     // other owner could be found.
     if (refusal && fetch->place && !broker_service_lacks_metadata(run->service))
         broker_fetch_place_fini(fetch->place);
-    run_detach(run);
+    run_detach_from_caller(run);
     fetch->done(fetch, refusal);
     run_maybe_free(run);
 }
@@ -208,7 +209,7 @@ static void run_refuse(struct broker_fetch_run *run, enum broker_reason reason, 
     run_complete(run, &(struct broker_refusal){reason, why});
 }
 
-static void on_result(struct rt_task *task) {
+static void on_read_result_arrived(struct rt_task *task) {
     struct broker_fetch_run *run = rt_container_of(task, struct broker_fetch_run, result);
     struct broker_topic_read *read = &run->visit.read;
     run->tasks--;
@@ -251,10 +252,11 @@ static void on_service_close(struct broker_service_hook *hook) {
 // STARTING
 
 // Delivers the refusal in a later turn, like a refusal from the topic's loop.
-static void start_refuse(struct broker_fetch_run *run, enum broker_reason reason, const char *why) {
+static void run_refuse_deferred(struct broker_fetch_run *run, enum broker_reason reason,
+                                const char *why) {
     run->tasks++;
     run->visit.read.refusal = (struct broker_refusal){reason, why};
-    visit_end(&run->visit.read);
+    read_result_post(&run->visit.read);
 }
 
 static void read_locally(struct broker_fetch_run *run) {
@@ -266,13 +268,14 @@ static void read_locally(struct broker_fetch_run *run) {
     if (run->fetch->principal && run->visit.service == run->service)
         run->visit.read.allowance = broker_principal_allowance(run->fetch->principal);
     broker_deadline_start(&run->deadline, run->service, 0, on_deadline);
-    rt_task_init(&run->start, visit_begin, "broker.fetch");
+    rt_task_init(&run->start, topic_loop_read_start, "broker.fetch");
     rt_post(run->visit.service->loop, &run->start);
 }
 
 static void read_from_owner(struct broker_fetch_run *run, const struct broker_location *owner) {
     if (!run->fetch->user)
-        return start_refuse(run, BROKER_REASON_NOT_READY, "This broker does not own the topic");
+        return run_refuse_deferred(run, BROKER_REASON_NOT_READY,
+                                   "This broker does not own the topic");
     const struct broker_remote_read_options options = {.user = run->fetch->user,
                                                        .owner = owner,
                                                        .topic = run->name.full,
@@ -283,16 +286,16 @@ static void read_from_owner(struct broker_fetch_run *run, const struct broker_lo
                                                        .context = run};
     run->remote = broker_remote_read_open(run->service, &options);
     if (!run->remote)
-        start_refuse(run, BROKER_REASON_NOT_READY, "The broker is starting or stopping");
+        run_refuse_deferred(run, BROKER_REASON_NOT_READY, "The broker is starting or stopping");
 }
 
-static void on_owner(struct broker_owner_query *query, rt_err err) {
+static void on_owner_found(struct broker_owner_query *query, rt_err err) {
     struct broker_fetch_run *run = rt_container_of(query, struct broker_fetch_run, owner);
     if (err)
         return run_refuse(
             run, err == RT_EUNREACHABLE ? BROKER_REASON_NO_METADATA : BROKER_REASON_NOT_READY,
             query->why);
-    if (run->fetch->place) place_remember(run->fetch->place, &query->location);
+    if (run->fetch->place) owner_location_remember(run->fetch->place, &query->location);
     if (query->location.kind == BROKER_LOCATION_HERE) return read_locally(run);
     read_from_owner(run, &query->location);
 }
@@ -310,7 +313,7 @@ static void owner_find(struct broker_fetch_run *run) {
             run, &(struct broker_location){.url = url, .url_tls = url + strlen(url) + 1});
     }
     run->owner.follows = true;
-    run->owner.done = on_owner;
+    run->owner.done = on_owner_found;
     broker_resolve_owner(run->service, &run->name, &run->owner);
 }
 
@@ -320,7 +323,7 @@ static struct broker_access access_of(const struct broker_fetch_run *run) {
                                   .subscription = rt_buf_bytes(&run->subscription)};
 }
 
-static void on_permission(struct broker_permission *permission, rt_err err) {
+static void on_permission_checked(struct broker_permission *permission, rt_err err) {
     struct broker_fetch_run *run = rt_container_of(permission, struct broker_fetch_run, permission);
     const struct broker_access access = access_of(run);
     if (err == RT_EACCESS || err == RT_ENOTFOUND)
@@ -346,28 +349,29 @@ void broker_fetch_start(struct broker_service *service, struct broker_fetch *fet
     rt_list_init(&run->hook.link);
     broker_service_ref(service);
     if (broker_service_is_stopping(service))
-        return start_refuse(run, BROKER_REASON_NOT_READY, "The broker is stopping");
+        return run_refuse_deferred(run, BROKER_REASON_NOT_READY, "The broker is stopping");
     run->hook.close = on_service_close;
     broker_service_hook_add(service, &run->hook);
     if (broker_resolve_name(fetch->topic, &run->full, &run->name, &why))
-        return start_refuse(run, BROKER_REASON_TOPIC_NAME, why);
+        return run_refuse_deferred(run, BROKER_REASON_TOPIC_NAME, why);
     if (!fetch->principal) return owner_find(run);
     size_t bytes = sizeof(*run) + run->range.bytes_min;  // what it may hold while it waits
     if (!broker_principal_admits(fetch->principal, bytes, "fetch"))
-        return start_refuse(run, BROKER_REASON_TOO_MANY_REQUESTS, broker_role_memory_used_up);
+        return run_refuse_deferred(run, BROKER_REASON_TOO_MANY_REQUESTS,
+                                   broker_role_memory_used_up);
     run->charged_bytes = bytes;
     broker_principal_charge(fetch->principal, bytes);
     const struct broker_access access = access_of(run);
-    broker_permission_check(&run->permission, fetch->principal, &access, on_permission);
+    broker_permission_check(&run->permission, fetch->principal, &access, on_permission_checked);
 }
 
 void broker_fetch_hurry(struct broker_fetch *fetch) {
-    if (fetch->run) run_hurry(fetch->run);
+    if (fetch->run) fetch_stop_waiting(fetch->run);
 }
 
 void broker_fetch_abandon(struct broker_fetch *fetch) {
     struct broker_fetch_run *run = fetch->run;
     if (!run) return;
-    run_detach(run);
+    run_detach_from_caller(run);
     run_maybe_free(run);
 }

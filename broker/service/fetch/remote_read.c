@@ -36,8 +36,8 @@ static void reply_reject(struct broker_remote_read *self) {
     read_refuse(self, BROKER_REASON_OTHER, "The answer of the topic's owner is invalid");
 }
 
-static void on_arrived(struct client_fetch_owner *owner, int64_t ledger, int64_t entry,
-                       struct rt_slice bytes) {
+static void on_entry_received(struct client_fetch_owner *owner, int64_t ledger, int64_t entry,
+                              struct rt_slice bytes) {
     struct broker_remote_read *self = read_of(owner);
     struct broker_entry_facts facts;
     if (!broker_fetched_has_capacity(&self->fetched, &self->range, bytes.size) ||
@@ -49,7 +49,7 @@ static void on_arrived(struct client_fetch_owner *owner, int64_t ledger, int64_t
     broker_fetched_add(&self->fetched, (struct proto_ml_position){ledger, entry}, bytes, &facts);
 }
 
-static void on_finished(struct client_fetch_owner *owner, struct rt_bytes bytes) {
+static void on_summary_received(struct client_fetch_owner *owner, struct rt_bytes bytes) {
     struct broker_remote_read *self = read_of(owner);
     struct broker_fetched *fetched = &self->fetched;
     struct broker_fetch_summary summary;
@@ -63,7 +63,7 @@ static void on_finished(struct client_fetch_owner *owner, struct rt_bytes bytes)
                summary.is_out_of_range);
 }
 
-static void on_unsupported(struct client_fetch_owner *owner) {
+static void on_fetch_unsupported(struct client_fetch_owner *owner) {
     read_refuse(read_of(owner), BROKER_REASON_NOT_ALLOWED,
                 "The owner of the topic does not serve fetches: it runs Apache Pulsar or an "
                 "earlier release of Geminga");
@@ -99,9 +99,9 @@ struct broker_remote_read *broker_remote_read_open(
     struct rt_buf range = {0};
     *self = (struct broker_remote_read){.service = service,
                                         .link = link,
-                                        .owner = {.arrived = on_arrived,
-                                                  .finished = on_finished,
-                                                  .unsupported = on_unsupported,
+                                        .owner = {.arrived = on_entry_received,
+                                                  .finished = on_summary_received,
+                                                  .unsupported = on_fetch_unsupported,
                                                   .failed = on_failed},
                                         .range = options->range,
                                         .done = options->done,

@@ -18,12 +18,12 @@ static struct broker_topic_read *read_of(struct broker_reader *reader) {
     return rt_container_of(reader, struct broker_topic_read, reader);
 }
 
-static const struct broker_ledger_list *spans_of(const struct broker_topic_read *self) {
+static const struct broker_ledger_list *ledger_list_of(const struct broker_topic_read *self) {
     return managed_ledger_spans(self->topic->log);
 }
 
 static uint64_t last_readable(const struct broker_topic_read *self) {
-    return self->range.reads_uncommitted ? broker_ledger_list_last(spans_of(self))
+    return self->range.reads_uncommitted ? broker_ledger_list_last(ledger_list_of(self))
                                          : broker_topic_last_readable(self->topic);
 }
 
@@ -32,7 +32,7 @@ static void work_schedule(struct broker_topic_read *self) {
 }
 
 // Charges the entries of the result, and `coming` bytes that are being read.
-static void allowance_charge(struct broker_topic_read *self, size_t coming) {
+static void memory_allowance_charge(struct broker_topic_read *self, size_t coming) {
     if (!self->allowance) return;
     self->allowance->used_bytes -= self->charged_bytes;
     self->charged_bytes = broker_fetched_memory(&self->fetched) + coming;
@@ -63,7 +63,7 @@ static void storage_fail(struct broker_topic_read *self, rt_err err) {
                                  : "The entries cannot be read now");
 }
 
-static void on_closing(struct broker_reader *reader) {
+static void on_topic_closing(struct broker_reader *reader) {
     read_fail(read_of(reader), BROKER_REASON_NOT_READY, "The topic is being closed");
 }
 
@@ -73,7 +73,7 @@ static void start_set(struct broker_topic_read *self, struct proto_ml_position a
     self->has_start = true;
     self->fetched.last = after;
     self->place.next = broker_position_next(after);
-    self->reader.next = broker_ordinal_upto(spans_of(self), after) + 1;
+    self->reader.next = broker_ordinal_upto(ledger_list_of(self), after) + 1;
 }
 
 struct broker_compacted *broker_topic_compacted(const struct broker_topic *topic) {
@@ -85,14 +85,14 @@ struct broker_compacted *broker_topic_compacted(const struct broker_topic *topic
 // The log may have no ledgers left while the compacted ledger has entries.
 static struct proto_ml_position latest_of(const struct broker_topic_read *self) {
     const struct broker_compacted *compacted = broker_topic_compacted(self->topic);
-    struct proto_ml_position last = broker_position_of(spans_of(self), last_readable(self));
+    struct proto_ml_position last = broker_position_of(ledger_list_of(self), last_readable(self));
     return compacted && broker_position_compare(compacted->last, last) > 0 ? compacted->last : last;
 }
 
 // Returns whether the position lies past the end of the log. A reader that waited there would miss
 // the entries up to it.
 static bool is_past_end(const struct broker_topic_read *self, struct proto_ml_position after) {
-    const struct broker_ledger_list *spans = spans_of(self);
+    const struct broker_ledger_list *spans = ledger_list_of(self);
     if (after.entry == INT64_MAX) return true;
     if (after.entry < 0 || !spans->count) return false;
     const struct broker_ledger_span *last = broker_ledger_list_at(spans, spans->count - 1);
@@ -127,8 +127,8 @@ static void position_advance(struct broker_topic_read *self, const struct manage
 }
 
 // Returns false if the read cannot go past the entry now.
-static bool entry_examine(struct broker_topic_read *self, struct broker_subscription *view,
-                          const struct managed_entry *entry) {
+static bool entry_filter_and_add(struct broker_topic_read *self, struct broker_subscription *view,
+                                 const struct managed_entry *entry) {
     struct broker_entry_facts facts;
     rt_err err = broker_entry_facts(rt_slice_bytes(entry->payload), &facts);
     if (err && self->is_replay) {
@@ -151,26 +151,26 @@ static bool entry_examine(struct broker_topic_read *self, struct broker_subscrip
 }
 
 // The entries up to this ordinal were trimmed, or are lost and the operator permits to skip them.
-static void gone_skip(struct broker_topic_read *self, uint64_t gone) {
-    if (self->is_replay && gone > broker_ledger_list_first(spans_of(self)))
+static void missing_entries_skip(struct broker_topic_read *self, uint64_t gone) {
+    if (self->is_replay && gone > broker_ledger_list_first(ledger_list_of(self)))
         return read_fail(self, BROKER_REASON_STORAGE, "Entries of the topic are lost");
     self->reader.next = gone + 1;
 }
 
-static void on_entries(struct managed_read *storage, rt_err err) {
+static void on_entries_read(struct managed_read *storage, rt_err err) {
     struct broker_topic_read *self = rt_container_of(storage, struct broker_topic_read, storage);
     bool is_wanted = self->topic->state == BROKER_TOPIC_READY && !self->is_over;
     struct broker_subscription view;
     broker_reader_view_init(&self->reader, &view);
     if (err == RT_ENOTFOUND && storage->gone >= storage->first)
-        gone_skip(self, storage->gone);
+        missing_entries_skip(self, storage->gone);
     else if (err)
         storage_fail(self, err);
     for (unsigned i = 0; !err && is_wanted && i < storage->count; i++) {
-        if (!entry_examine(self, &view, &storage->entries[i])) break;
+        if (!entry_filter_and_add(self, &view, &storage->entries[i])) break;
     }
     managed_read_fini(storage);
-    allowance_charge(self, 0);
+    memory_allowance_charge(self, 0);
     broker_reader_work_end(&self->reader);
 }
 
@@ -188,7 +188,8 @@ static bool entries_read(struct broker_reader *reader) {
     self->is_from_feature = false;
     for (struct broker_feature *feature = self->topic->features; feature; feature = feature->next) {
         if (!feature->kind->override_read) continue;
-        self->is_from_feature = feature->kind->override_read(feature, &view, storage, on_entries);
+        self->is_from_feature =
+            feature->kind->override_read(feature, &view, storage, on_entries_read);
         if (self->is_from_feature) return true;
     }
     self->fetched.is_at_end = storage->first > last;
@@ -197,7 +198,7 @@ static bool entries_read(struct broker_reader *reader) {
         storage->count_max = TAIL_COUNT_MAX;
     if (last - storage->first < storage->count_max)
         storage->count_max = (unsigned)(last - storage->first + 1);
-    managed_ledger_read(self->topic->log, storage, on_entries);
+    managed_ledger_read(self->topic->log, storage, on_entries_read);
     return true;
 }
 
@@ -225,7 +226,7 @@ static enum broker_reader_state read_prepare(struct broker_reader *reader) {
     return self->fetched.is_at_end ? BROKER_READER_IDLE : BROKER_READER_READABLE;
 }
 
-static bool has_enough(const struct broker_topic_read *self) {
+static bool has_fetched_enough(const struct broker_topic_read *self) {
     const struct broker_topic *topic = self->topic;
     return broker_fetched_is_enough(&self->fetched, &self->range) ||
            (self->fetched.count &&
@@ -242,17 +243,17 @@ static void read_continue(struct rt_flush *flush) {
     size_t room =
         self->range.bytes_max > fetched->bytes ? self->range.bytes_max - fetched->bytes : 0;
     if (broker_reader_advance(reader, room, !fetched->count) == BROKER_READER_BUSY)
-        return allowance_charge(self, self->storage.size_max);
+        return memory_allowance_charge(self, self->storage.size_max);
     uint64_t now_ns = rt_loop_now(self->topic->loop);
     if (self->is_over || (fetched->is_at_end && self->is_replay)) return read_finish(self);
     // Waits for a running scan for chunks, as for a read, since the next fetch might have to
     // restart the scan.
     rt_err err = RT_OK;
-    if (reader->is_blocked && !fetched->count && broker_cut_chunks_are_sought(self->topic, &err))
+    if (reader->is_blocked && !fetched->count && broker_cut_chunks_is_searching(self->topic, &err))
         return;
     bool checks = fetched->count || rt_account_is_waiting(&reader->memory_wait);
     uint64_t check_ns = checks ? now_ns + MEMORY_POLL_MS * RT_NS_PER_MS : UINT64_MAX;
-    if (now_ns < self->deadline_ns && !has_enough(self))
+    if (now_ns < self->deadline_ns && !has_fetched_enough(self))
         return rt_timer_at(&self->timer,
                            check_ns < self->deadline_ns ? check_ns : self->deadline_ns);
     if (reader->throttled_until_ns > now_ns)
@@ -263,7 +264,7 @@ static void read_continue(struct rt_flush *flush) {
     read_finish(self);
 }
 
-static void on_changed(struct broker_reader *reader) {
+static void on_reader_changed(struct broker_reader *reader) {
     work_schedule(read_of(reader));
 }
 
@@ -273,7 +274,7 @@ static void on_timer(struct rt_timer *timer) {
 
 void broker_topic_read_start(struct broker_topic *topic, struct broker_topic_read *read) {
     static const struct broker_reader_kind from_position = {
-        .prepare = read_prepare, .read = entries_read, .fail_closed = on_closing};
+        .prepare = read_prepare, .read = entries_read, .fail_closed = on_topic_closing};
     broker_fetch_range_limit(&read->range);
     read->topic = topic;
     read->deadline_ns = rt_loop_now(topic->loop) + read->range.wait_ms * RT_NS_PER_MS;
@@ -282,8 +283,8 @@ void broker_topic_read_start(struct broker_topic *topic, struct broker_topic_rea
         (struct broker_reader){.reads_uncommitted = read->range.reads_uncommitted,
                                .is_replay = read->is_replay,
                                .allowance = read->allowance,
-                               .changed = on_changed,
-                               .next = broker_ledger_list_last(spans_of(read)) + 1,
+                               .changed = on_reader_changed,
+                               .next = broker_ledger_list_last(ledger_list_of(read)) + 1,
                                .place = read->range.reads_compacted ? &read->place : NULL};
     broker_topic_hold(topic);
     broker_reader_init(&read->reader, &from_position, topic->loop);

@@ -32,7 +32,8 @@ static void arrival_free(struct arrival *self) {
     rt_free(self);
 }
 
-static void arrival_end(struct broker_machine_write *write, const struct broker_refusal *refusal) {
+static void mirror_commit_reply(struct broker_machine_write *write,
+                                const struct broker_refusal *refusal) {
     struct arrival *self = rt_container_of(write, struct arrival, write);
     const uint8_t verdict = (uint8_t)self->verdict;
     if (self->writes_for) {
@@ -44,8 +45,8 @@ static void arrival_end(struct broker_machine_write *write, const struct broker_
 }
 
 // `former` is NULL if the group has no offset for this partition.
-static void offset_change(struct arrival *self, struct coord_group *group,
-                          struct coord_offset offset, const struct coord_offset *former) {
+static void mirror_commit_apply(struct arrival *self, struct coord_group *group,
+                                struct coord_offset offset, const struct coord_offset *former) {
     enum broker_mirror_act act = self->commit.act;
     uint64_t now_ms = coord_wall_ms(group->groups);
     bool is_young = !former || former->committed_ms + RENEWAL_MS > now_ms;
@@ -53,16 +54,16 @@ static void offset_change(struct arrival *self, struct coord_group *group,
     if (act == BROKER_MIRROR_CHECKS || (act == BROKER_MIRROR_RENEWS && is_young) ||
         (coord_group_has_members(group) && !is_restored) ||
         (group->kind && !group->kind->has_offsets))
-        return arrival_end(&self->write, NULL);
+        return mirror_commit_reply(&self->write, NULL);
     if (act == BROKER_MIRROR_REMOVES && !former) {
         self->verdict = BROKER_MIRROR_ABSENT;
-        return arrival_end(&self->write, NULL);
+        return mirror_commit_reply(&self->write, NULL);
     }
     // Must not overwrite a client's commit that is still in flight.
     if (group->records[COORD_SECTION_PENDING] || group->appends > group->arrivals ||
         (!former &&
          !coord_group_has_memory(group, COORD_OFFSET_BYTES + group->key.size + offset.topic.size)))
-        return arrival_end(&self->write, &busy);
+        return mirror_commit_reply(&self->write, &busy);
     struct coord_changes *changes = coord_changes_begin(group, COORD_CHANGES_EXCLUSIVE);
     if (act == BROKER_MIRROR_RENEWS)
         offset = *former;
@@ -70,7 +71,8 @@ static void offset_change(struct arrival *self, struct coord_group *group,
         self->verdict = BROKER_MIRROR_CHANGED;
     offset.committed_ms = now_ms;
     const uint64_t born_min_ms = (uint64_t)self->commit.born_min_ms;
-    offset.order = coord_group_next_order(group, now_ms > born_min_ms ? now_ms : born_min_ms);
+    offset.order =
+        coord_group_next_commit_order(group, now_ms > born_min_ms ? now_ms : born_min_ms);
     if (act == BROKER_MIRROR_REMOVES)
         coord_changes_remove_offset(changes, former, COORD_REMOVAL_STAYS_HERE);
     else
@@ -78,7 +80,7 @@ static void offset_change(struct arrival *self, struct coord_group *group,
     self->writes_for = group;
     group->arrivals++;
     coord_group_hold(group);
-    if (coord_changes_store(changes, &self->write)) arrival_end(&self->write, &busy);
+    if (coord_changes_store(changes, &self->write)) mirror_commit_reply(&self->write, &busy);
 }
 
 static void last_offset_reply(struct arrival *self, struct coord_group *group,
@@ -86,8 +88,8 @@ static void last_offset_reply(struct arrival *self, struct coord_group *group,
     const struct coord_offset wanted = {.topic = self->commit.topic,
                                         .partition = (int32_t)self->commit.partition};
     struct coord_offset last;
-    if (!coord_group_offset(group, &wanted, &last)) return arrival_end(&self->write, NULL);
-    if (topic->presence == COORD_TOPIC_UNDECIDED) return arrival_end(&self->write, &busy);
+    if (!coord_group_offset(group, &wanted, &last)) return mirror_commit_reply(&self->write, NULL);
+    if (topic->presence == COORD_TOPIC_UNDECIDED) return mirror_commit_reply(&self->write, &busy);
     uint8_t answer[1 + 2 * sizeof(uint64_t)];
     struct rt_writer writer = rt_writer_over(answer, sizeof(answer));
     rt_write_u8(&writer, (uint8_t)self->verdict);
@@ -105,11 +107,11 @@ static void on_topic_found(struct coord_lookup *lookup) {
     struct coord_group *group = coord_group_open(self->request->state, self->request->key);
     rt_list_remove(&self->link);
     if (commit->act == BROKER_MIRROR_RECALLS) return last_offset_reply(self, group, topic);
-    if (topic->presence == COORD_TOPIC_UNDECIDED || coord_group_is_former(group))
-        return arrival_end(&self->write, &busy);
+    if (topic->presence == COORD_TOPIC_UNDECIDED || coord_group_is_of_deleted_namespace(group))
+        return mirror_commit_reply(&self->write, &busy);
     if (topic->presence != COORD_TOPIC_EXISTS || commit->partition >= topic->partitions ||
         !group->groups->protocol.has_mirrors)
-        return arrival_end(&self->write, NULL);
+        return mirror_commit_reply(&self->write, NULL);
     struct coord_offset former, offset = {.topic = commit->topic,
                                           .partition = (int32_t)commit->partition,
                                           .topic_id = topic->id,
@@ -119,33 +121,33 @@ static void on_topic_found(struct coord_lookup *lookup) {
                       coord_topic_has_id(topic, &former.topic_id) && former.offset >= 0;
     if (has_former && former.offset != commit->shown) {
         self->verdict = BROKER_MIRROR_OUTDATED;
-        coord_group_mirror_later(group, former.committed_ms);
+        coord_group_queue_for_mirroring(group, former.committed_ms);
         coord_mirroring_hurry(group->coordinator);
-        return arrival_end(&self->write, NULL);
+        return mirror_commit_reply(&self->write, NULL);
     }
     if (coord_group_born_ms(group) < commit->born_min_ms &&
         (has_former || commit->act != BROKER_MIRROR_REMOVES)) {
         self->verdict = BROKER_MIRROR_SEPARATE;
-        return arrival_end(&self->write, NULL);
+        return mirror_commit_reply(&self->write, NULL);
     }
-    offset_change(self, group, offset, has_former ? &former : NULL);
+    mirror_commit_apply(self, group, offset, has_former ? &former : NULL);
 }
 
-static void arrival_serve(struct broker_remote_request *request) {
+static void mirror_commit_serve(struct broker_remote_request *request) {
     static const struct broker_refusal malformed = {BROKER_REASON_NOT_ALLOWED,
                                                     "The commit of a mirror is malformed"};
     struct coord_machine *coordinator = request->state;
     struct arrival *self = RT_NEW(struct arrival);
     self->request = request;
-    self->write.done = arrival_end;
+    self->write.done = mirror_commit_reply;
     self->verdict = BROKER_MIRROR_UNCHANGED;
     rt_list_push_back(&coordinator->arrivals, &self->link);
     if (!broker_mirror_commit_decode(request->bytes, &self->commit) ||
         (self->commit.shown != BROKER_MIRROR_SHOWN_RESTORED &&
          memchr(self->commit.topic.data, '/', self->commit.topic.size)))
-        return arrival_end(&self->write, &malformed);
+        return mirror_commit_reply(&self->write, &malformed);
     const struct coord_group *group = coord_group_open(coordinator, request->key);
-    if (!group) return arrival_end(&self->write, NULL);  // no group can have this name
+    if (!group) return mirror_commit_reply(&self->write, NULL);  // no group can have this name
     self->key = (struct coord_topic_key){.name = self->commit.topic,
                                          .partitions_min = self->commit.partition + 1};
     // Sets an id that no topic has, so that the lookup bypasses a cache that may still have the
@@ -164,7 +166,7 @@ void coord_arrivals_handler_add(struct coord_groups *groups) {
     const struct broker_remote_handler handler = {
         .name = broker_mirror_traits(groups->protocol.family)->commit_handler,
         .machines = groups->machines,
-        .run = arrival_serve};
+        .run = mirror_commit_serve};
     broker_remote_handler_add(groups->service, &handler);
 }
 

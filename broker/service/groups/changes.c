@@ -30,7 +30,8 @@ static void changes_free(struct coord_changes *changes) {
     rt_free(changes);
 }
 
-static void on_appended(struct broker_machine_write *write, const struct broker_refusal *refusal) {
+static void on_changes_appended(struct broker_machine_write *write,
+                                const struct broker_refusal *refusal) {
     struct coord_changes *changes = rt_container_of(write, struct coord_changes, each);
     if (refusal)
         changes->refusal =
@@ -51,7 +52,7 @@ struct coord_changes *coord_changes_begin(struct coord_group *group,
     changes->group = group;
     changes->busy_key =
         isolation == COORD_CHANGES_EXCLUSIVE ? group->key : RT_BYTES_LITERAL("none");
-    changes->each.done = on_appended;
+    changes->each.done = on_changes_appended;
     group->appends++;
     return changes;
 }
@@ -148,7 +149,7 @@ static void section_remove(struct coord_changes *changes, enum coord_section sec
     }
 }
 
-void coord_changes_remove_kinds(struct coord_changes *changes) {
+void coord_changes_remove_kind_records(struct coord_changes *changes) {
     for (enum coord_section section = COORD_SECTION_KINDS; section < COORD_SECTIONS; section++)
         section_remove(changes, section, UINT64_MAX);
 }
@@ -156,7 +157,7 @@ void coord_changes_remove_kinds(struct coord_changes *changes) {
 static void group_remove(struct coord_changes *changes, uint64_t until_ms) {
     section_remove(changes, COORD_SECTION_OFFSETS, until_ms);
     section_remove(changes, COORD_SECTION_PENDING, until_ms);
-    coord_changes_remove_kinds(changes);
+    coord_changes_remove_kind_records(changes);
     section_remove(changes, COORD_SECTION_EMPTINESS, UINT64_MAX);
 }
 
@@ -215,9 +216,9 @@ rt_err coord_group_configs_append(struct coord_group *group, const struct broker
 // Removes the group's records that predate the deletion of its namespace; newer ones belong to the
 // recreated namespace. Old members cannot be told from new ones, so all join again. Mirrors in
 // other namespaces are removed as usual.
-void coord_group_end_former(struct coord_group *group) {
+void coord_group_purge_former_records(struct coord_group *group) {
     if (group->appends || group->holds) return;
-    uint64_t end_ms = broker_space_end_ms(group->groups->service, group->space);
+    uint64_t end_ms = broker_space_deleted_ms(group->groups->service, group->space);
     coord_group_set_kind(group, NULL);
     if (group->groups->protocol.fail_calls) group->groups->protocol.fail_calls(group);
     struct coord_changes *changes = coord_changes_begin(group, COORD_CHANGES_EXCLUSIVE);

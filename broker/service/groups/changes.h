@@ -35,7 +35,7 @@ void coord_changes_remove_offset(struct coord_changes *changes, const struct coo
 // Releases the ownership of the group's name once the changes are stored.
 void coord_changes_release_name(struct coord_changes *changes);
 void coord_changes_remove_group(struct coord_changes *changes);  // all but its configs
-void coord_changes_remove_kinds(struct coord_changes *changes);  // the records of all kinds
+void coord_changes_remove_kind_records(struct coord_changes *changes);  // the records of all kinds
 // Appends the remaining changes, like broker_machine_append(), and ends their use. `write` may be
 // NULL.
 rt_err coord_changes_store(struct coord_changes *changes, struct broker_machine_write *write);

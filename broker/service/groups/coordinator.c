@@ -9,7 +9,8 @@
 enum { GROUP_BYTES = 1024 };  // what a group and its tables count for in the budget
 enum { ORDERS_PER_MS_BITS = 20 };
 
-static void namespace_recharge(struct coord_group_space *space, size_t former, size_t now) {
+static void namespace_memory_charge_update(struct coord_group_space *space, size_t former,
+                                           size_t now) {
     rt_charge_set(&space->charge, space->budget, space->charge.bytes - former + now);
 }
 
@@ -18,7 +19,7 @@ static void namespace_recharge(struct coord_group_space *space, size_t former, s
 void coord_group_set_kind(struct coord_group *group, const struct coord_group_kind *kind) {
     if (group->kind == kind) return;
     if (group->kind) group->kind->close(group);
-    namespace_recharge(group->tenancy, group->kind_bytes, 0);
+    namespace_memory_charge_update(group->tenancy, group->kind_bytes, 0);
     group->kind_bytes = 0;
     group->kind = kind;
     group->state = kind ? kind->open(group) : NULL;
@@ -43,7 +44,7 @@ static bool group_is_in_use(const struct coord_group *group) {
     return group->appends || group->holds || !rt_list_is_empty(&group->calls);
 }
 
-static void unused_kind_close(struct coord_group *group) {
+static void kind_clear_if_unused(struct coord_group *group) {
     if (!group_is_in_use(group) && !coord_group_has_kind_records(group) &&
         !coord_group_has_members(group))
         coord_group_set_kind(group, NULL);
@@ -52,25 +53,25 @@ static void unused_kind_close(struct coord_group *group) {
 // MIRRORS. After a replay all offsets are sent to their mirrors. If mirroring is off, this removes
 // the mirrors.
 
-void coord_stored_mirror_later(struct coord_stored *stored) {
+void coord_stored_queue_for_mirroring(struct coord_stored *stored) {
     if (!rt_list_is_linked(&stored->mirror_link))
         rt_list_push_back(&stored->group->coordinator->unmirrored, &stored->mirror_link);
 }
 
-void coord_group_mirror_later(struct coord_group *group, uint64_t since_ms) {
+void coord_group_queue_for_mirroring(struct coord_group *group, uint64_t since_ms) {
     struct coord_stored *each;
     for (each = group->records[COORD_SECTION_UNMIRRORED]; each; each = each->hh.next)
-        coord_stored_mirror_later(each);
+        coord_stored_queue_for_mirroring(each);
     if (!group->groups->protocol.has_mirrors) return;
     for (each = group->records[COORD_SECTION_OFFSETS]; each; each = each->hh.next) {
         if (coord_stored_offset(each, COORD_SECTION_OFFSETS).committed_ms >= since_ms)
-            coord_stored_mirror_later(each);
+            coord_stored_queue_for_mirroring(each);
     }
 }
 
 // Queues the record for mirroring. It inherits the queue position of the record that it replaces,
 // so frequent commits do not starve it.
-static void mirror_if_changed(struct coord_stored *stored, struct coord_stored *former) {
+static void offset_mirror_if_changed(struct coord_stored *stored, struct coord_stored *former) {
     const struct coord_group *group = stored->group;
     const int64_t offset = coord_stored_offset(stored, COORD_SECTION_OFFSETS).offset;
     const int64_t before = former ? coord_stored_offset(former, COORD_SECTION_OFFSETS).offset : -1;
@@ -82,7 +83,7 @@ static void mirror_if_changed(struct coord_stored *stored, struct coord_stored *
     if (former && rt_list_is_linked(&former->mirror_link))
         return rt_list_insert_before(&former->mirror_link, &stored->mirror_link);
     if (group->coordinator->is_started && !group->groups->protocol.has_mirrors) return;
-    if (!former || offset != before) coord_stored_mirror_later(stored);
+    if (!former || offset != before) coord_stored_queue_for_mirroring(stored);
 }
 
 // RECORDS
@@ -101,7 +102,7 @@ static size_t record_bytes(const struct coord_stored *stored) {
 
 static void record_free(struct coord_group *group, enum coord_section section,
                         struct coord_stored *stored) {
-    namespace_recharge(group->tenancy, record_bytes(stored), 0);
+    namespace_memory_charge_update(group->tenancy, record_bytes(stored), 0);
     rt_list_remove(&stored->mirror_link);
     HASH_DEL(group->records[section], stored);
     rt_free(stored);
@@ -119,7 +120,7 @@ static struct coord_stored *record_add(struct coord_group *group,
     stored->name = RT_BYTES(stored->bytes, key->name.size);
     stored->value = RT_BYTES(kept ? stored->bytes + key->name.size : NULL, value.size);
     HASH_ADD_KEYPTR(hh, group->records[key->section], stored->bytes, key->name.size, stored);
-    namespace_recharge(group->tenancy, 0, record_bytes(stored));
+    namespace_memory_charge_update(group->tenancy, 0, record_bytes(stored));
     return stored;
 }
 
@@ -132,13 +133,13 @@ static rt_err kind_record_apply(struct coord_group *group, const struct coord_re
     return kind->apply(group, &(struct broker_record){key->name, value});
 }
 
-static rt_err own_record_check(struct coord_group *group, const struct coord_record_key *key,
-                               struct rt_bytes value) {
+static rt_err common_record_check(struct coord_group *group, const struct coord_record_key *key,
+                                  struct rt_bytes value) {
     struct coord_offset offset;
     uint64_t since_ms;
     if (!value.size || key->section == COORD_SECTION_CONFIGS) return RT_OK;
     if (key->section == COORD_SECTION_EMPTINESS)
-        return coord_emptiness_decode(value, &since_ms) ? RT_OK : RT_ECORRUPT;
+        return coord_empty_since_decode(value, &since_ms) ? RT_OK : RT_ECORRUPT;
     if (!coord_offset_decode(key->section, key->name, value, &offset)) return RT_ECORRUPT;
     if (offset.order > group->commits) group->commits = offset.order;
     return RT_OK;
@@ -150,16 +151,16 @@ rt_err coord_machine_apply(struct coord_machine *coordinator, const struct broke
     struct coord_group *group = coord_group_open(
         coordinator, RT_BYTES(key.space.data, key.space.size + 1 + key.group.size));
     assert(group);
-    rt_err err = key.section < COORD_SECTION_KINDS ? own_record_check(group, &key, record->value)
+    rt_err err = key.section < COORD_SECTION_KINDS ? common_record_check(group, &key, record->value)
                                                    : kind_record_apply(group, &key, record->value);
     if (err) return err;
     struct coord_stored *former = coord_group_record(group, key.section, key.name);
     struct coord_stored *stored =
         record->value.size ? record_add(group, &key, record->value) : NULL;
-    if (stored && key.section == COORD_SECTION_OFFSETS) mirror_if_changed(stored, former);
-    if (stored && key.section == COORD_SECTION_UNMIRRORED) coord_stored_mirror_later(stored);
+    if (stored && key.section == COORD_SECTION_OFFSETS) offset_mirror_if_changed(stored, former);
+    if (stored && key.section == COORD_SECTION_UNMIRRORED) coord_stored_queue_for_mirroring(stored);
     if (key.section == COORD_SECTION_EMPTINESS && coordinator->is_started) {
-        coord_group_mirror_later(group, 0);
+        coord_group_queue_for_mirroring(group, 0);
         coord_mirroring_hurry(coordinator);
     }
     if (former) record_free(group, key.section, former);
@@ -189,7 +190,7 @@ static bool has_offsets(const struct coord_group *group) {
     return group->records[COORD_SECTION_OFFSETS] || group->records[COORD_SECTION_PENDING];
 }
 
-uint64_t coord_group_next_order(struct coord_group *group, uint64_t now_ms) {
+uint64_t coord_group_next_commit_order(struct coord_group *group, uint64_t now_ms) {
     const uint64_t first = now_ms << ORDERS_PER_MS_BITS;
     if (!has_offsets(group) && group->commits < first) group->commits = first;
     return ++group->commits;
@@ -249,7 +250,7 @@ bool coord_group_has_memory(struct coord_group *group, size_t more_bytes) {
 }
 
 void coord_group_set_memory(struct coord_group *group, size_t bytes) {
-    namespace_recharge(group->tenancy, group->kind_bytes, bytes);
+    namespace_memory_charge_update(group->tenancy, group->kind_bytes, bytes);
     group->kind_bytes = bytes;
     coord_group_check_later(group);
 }
@@ -279,7 +280,7 @@ static struct coord_group *group_new(struct coord_machine *coordinator,
     rt_list_init(&group->unsettled_link);
     rt_list_push_back(&coordinator->reviews, &group->review_link);
     HASH_ADD_KEYPTR(hh, space->groups, group->key.data, key.size, group);
-    namespace_recharge(space, 0, GROUP_BYTES + key.size);
+    namespace_memory_charge_update(space, 0, GROUP_BYTES + key.size);
     return group;
 }
 
@@ -290,7 +291,7 @@ struct coord_group *coord_group_open(struct coord_machine *coordinator, struct r
     struct coord_group_space *space = namespace_open(coordinator, space_name);
     HASH_FIND(hh, space->groups, key.data, key.size, group);
     if (!group) group = group_new(coordinator, space, key);
-    unused_kind_close(group);
+    kind_clear_if_unused(group);
     coord_group_check_later(group);
     return group;
 }
@@ -299,8 +300,8 @@ bool coord_group_exists(const struct coord_group *group) {
     return group->kind || has_offsets(group);
 }
 
-bool coord_group_is_former(struct coord_group *group) {
-    uint64_t end_ms = broker_space_end_ms(group->groups->service, group->space);
+bool coord_group_is_of_deleted_namespace(struct coord_group *group) {
+    uint64_t end_ms = broker_space_deleted_ms(group->groups->service, group->space);
     if (end_ms <= group->outlived_ms) return false;
     if (coord_wall_ms(group->groups) <= end_ms) {
         const char *tag = broker_mirror_traits(group->groups->protocol.family)->listener;
@@ -339,7 +340,7 @@ static bool has_recent_member(const struct coord_group *group) {
 }
 
 void coord_group_free_if_unused(struct coord_group *group) {
-    unused_kind_close(group);
+    kind_clear_if_unused(group);
     for (size_t i = 0; i < COORD_SECTIONS; i++) {
         if (group->records[i]) return;
     }
@@ -362,7 +363,7 @@ void coord_group_free(struct coord_group *group) {
     while (!rt_list_is_empty(&group->calls)) rt_list_remove(group->calls.next);
     rt_list_remove(&group->review_link);
     rt_list_remove(&group->unsettled_link);
-    namespace_recharge(space, GROUP_BYTES + group->key.size, 0);
+    namespace_memory_charge_update(space, GROUP_BYTES + group->key.size, 0);
     HASH_DEL(space->groups, group);
     rt_free(group);
     if (space->groups) return;

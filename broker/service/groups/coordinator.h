@@ -82,10 +82,10 @@ struct coord_offset coord_stored_offset(const struct coord_stored *stored,
 bool coord_group_offset(struct coord_group *group, const struct coord_offset *wanted,
                         struct coord_offset *found);
 
-void coord_stored_mirror_later(struct coord_stored *stored);
-// Like coord_stored_mirror_later, for the group's removals and for its offsets that were committed
-// at `since_ms` or later.
-void coord_group_mirror_later(struct coord_group *group, uint64_t since_ms);
+void coord_stored_queue_for_mirroring(struct coord_stored *stored);
+// Like coord_stored_queue_for_mirroring, for the group's removals and for its offsets that were
+// committed at `since_ms` or later.
+void coord_group_queue_for_mirroring(struct coord_group *group, uint64_t since_ms);
 
 bool coord_group_has_kind_records(const struct coord_group *group);
 void coord_group_check_later(struct coord_group *group);
@@ -95,6 +95,6 @@ void coord_group_free(struct coord_group *group);
 
 // Returns the `order` of a new commit. A group's orders count up from the time of its first offset,
 // shifted left, so they also tell its age. The error is a millisecond per million commits.
-uint64_t coord_group_next_order(struct coord_group *group, uint64_t now_ms);
+uint64_t coord_group_next_commit_order(struct coord_group *group, uint64_t now_ms);
 
 #endif

@@ -118,13 +118,13 @@ bool coord_offset_decode(enum coord_section section, struct rt_bytes name, struc
 
 // EMPTINESS
 
-void coord_emptiness_encode(uint64_t since_ms, struct rt_buf *out) {
+void coord_empty_since_encode(uint64_t since_ms, struct rt_buf *out) {
     struct rt_writer writer = rt_writer_into(out);
     rt_write_u8(&writer, VERSION);
     rt_write_be64(&writer, since_ms);
 }
 
-bool coord_emptiness_decode(struct rt_bytes value, uint64_t *since_ms) {
+bool coord_empty_since_decode(struct rt_bytes value, uint64_t *since_ms) {
     struct rt_reader reader = rt_reader_over(value);
     if (rt_read_u8(&reader) != VERSION) return false;
     *since_ms = rt_read_be64(&reader);

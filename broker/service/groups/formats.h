@@ -65,7 +65,7 @@ void coord_offset_name_decode(struct rt_bytes name, struct coord_offset *offset)
 bool coord_offset_decode(enum coord_section section, struct rt_bytes name, struct rt_bytes value,
                          struct coord_offset *offset);
 
-void coord_emptiness_encode(uint64_t since_ms, struct rt_buf *out);
-bool coord_emptiness_decode(struct rt_bytes value, uint64_t *since_ms);
+void coord_empty_since_encode(uint64_t since_ms, struct rt_buf *out);
+bool coord_empty_since_decode(struct rt_bytes value, uint64_t *since_ms);
 
 #endif

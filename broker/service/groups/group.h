@@ -114,10 +114,10 @@ int64_t coord_group_born_ms(const struct coord_group *group);
 // Whether the group has records from a deleted namespace (service/space_end.h). Clients must not
 // see the group until they are removed. Also true while the clock is still before the time of the
 // deletion.
-bool coord_group_is_former(struct coord_group *group);
-// Begins to remove a group of a deleted namespace (coord_group_is_former), unless it has appends or
-// holds.
-void coord_group_end_former(struct coord_group *group);
+bool coord_group_is_of_deleted_namespace(struct coord_group *group);
+// Begins to remove a group of a deleted namespace (coord_group_is_of_deleted_namespace), unless it
+// has appends or holds.
+void coord_group_purge_former_records(struct coord_group *group);
 // Gives the group this kind unless it has it. The group must have no records of another kind.
 void coord_group_set_kind(struct coord_group *group, const struct coord_group_kind *kind);
 // Called when a member or committer has made a request.

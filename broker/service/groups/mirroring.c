@@ -33,7 +33,7 @@ struct sending {
     struct broker_remote_call call;
 };
 
-static void sending_free(struct sending *sending) {
+static void mirror_update_free(struct sending *sending) {
     sending->mirroring->sending_count--;
     rt_list_remove(&sending->link);
     rt_arena_fini(&sending->arena);
@@ -42,7 +42,7 @@ static void sending_free(struct sending *sending) {
 
 // Deletes the record of a mirrored removal, unless a newer removal with the same name may be in
 // flight to the log. If the record stays, the group's periodic review sends it again.
-static void removal_forget(const struct coord_stored *removal) {
+static void removal_record_delete(const struct coord_stored *removal) {
     struct coord_group *group = removal->group;
     if (group->removals) return;
     struct coord_changes *changes = coord_changes_begin(group, COORD_CHANGES_OVERLAPPING);
@@ -52,22 +52,22 @@ static void removal_forget(const struct coord_stored *removal) {
 
 static void round_continue(struct coord_mirroring *mirroring);
 
-static void sending_end(struct sending *sending, bool is_done) {
+static void mirror_update_end(struct sending *sending, bool is_done) {
     struct coord_mirroring *mirroring = sending->mirroring;
     const struct coord_group *group = coord_group_open(mirroring->coordinator, sending->group_key);
     struct coord_stored *stored = coord_group_record(group, sending->section, sending->name);
-    if (stored && !is_done) coord_stored_mirror_later(stored);
+    if (stored && !is_done) coord_stored_queue_for_mirroring(stored);
     if (stored && sending->section == COORD_SECTION_UNMIRRORED &&
         !rt_list_is_linked(&stored->mirror_link))
-        removal_forget(stored);
-    sending_free(sending);
+        removal_record_delete(stored);
+    mirror_update_free(sending);
     round_continue(mirroring);
 }
 
-static void on_moved(struct broker_remote_call *call, const struct broker_refusal *refusal,
-                     struct rt_bytes answer) {
+static void on_mirror_moved(struct broker_remote_call *call, const struct broker_refusal *refusal,
+                            struct rt_bytes answer) {
     (void)answer;
-    sending_end(rt_container_of(call, struct sending, call), !refusal);
+    mirror_update_end(rt_container_of(call, struct sending, call), !refusal);
 }
 
 // The mirrors of a deleted topic have gone with it.
@@ -75,15 +75,15 @@ static void on_topic_found(struct coord_lookup *lookup) {
     struct sending *sending = rt_container_of(lookup, struct sending, lookup);
     const struct coord_topic *topic = lookup->topics;
     if (!coord_topic_has_id(topic, &sending->key.id) || sending->partition >= topic->partitions)
-        return sending_end(sending, topic->presence != COORD_TOPIC_UNDECIDED);
+        return mirror_update_end(sending, topic->presence != COORD_TOPIC_UNDECIDED);
     sending->move.topic = coord_topic_partition_name(topic, sending->partition, &sending->arena);
-    sending->call.done = on_moved;
+    sending->call.done = on_mirror_moved;
     broker_mirror_move_start(sending->mirroring->coordinator->groups->service, &sending->move,
                              &sending->call);
 }
 
-static void sending_start(struct coord_mirroring *mirroring, const struct coord_stored *stored,
-                          enum coord_section section) {
+static void mirror_update_start(struct coord_mirroring *mirroring,
+                                const struct coord_stored *stored, enum coord_section section) {
     const struct coord_offset offset = coord_stored_offset(stored, section);
     const struct coord_group *group = stored->group;
     struct sending *sending = RT_NEW(struct sending);
@@ -133,10 +133,10 @@ static void round_continue(struct coord_mirroring *mirroring) {
         const struct coord_stored *offset =
             coord_group_record(stored->group, COORD_SECTION_OFFSETS, stored->name);
         if (offset && offset != stored)
-            removal_forget(stored);  // the offset was committed again
+            removal_record_delete(stored);  // the offset was committed again
         else
-            sending_start(mirroring, stored,
-                          offset ? COORD_SECTION_OFFSETS : COORD_SECTION_UNMIRRORED);
+            mirror_update_start(mirroring, stored,
+                                offset ? COORD_SECTION_OFFSETS : COORD_SECTION_UNMIRRORED);
     }
     if (mirroring->sending_count) return;
     if (mirroring->round_moves)
@@ -176,7 +176,7 @@ void coord_mirroring_stop(struct coord_machine *coordinator) {
         struct sending *sending = rt_container_of(node, struct sending, link);
         coord_lookup_abandon(&sending->lookup);
         broker_remote_call_abandon(&sending->call);
-        sending_free(sending);
+        mirror_update_free(sending);
     }
     rt_list_splice(&coordinator->unmirrored, &mirroring->due);
     rt_timer_cancel(&mirroring->timer);

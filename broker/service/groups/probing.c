@@ -133,7 +133,7 @@ static void all_partitions_add(struct coord_probing *self) {
 
 // Each round reserves the time slot of the next. The first round has no slot, so it sends no probes
 // if other groups are waiting.
-static void on_topics(struct coord_lookup *lookup) {
+static void on_topics_found(struct coord_lookup *lookup) {
     struct coord_probing *self = rt_container_of(lookup, struct coord_probing, lookup);
     struct coord_group *group = self->group;
     const uint64_t now_ms = coord_now_ms(group->groups);
@@ -168,7 +168,7 @@ static void round_start(struct coord_probing *self) {
                                          .keys = keys_of(self),
                                          .count = key_count(self),
                                          .arena = &self->round_arena,
-                                         .done = on_topics};
+                                         .done = on_topics_found};
     self->is_busy = true;
     coord_lookup_start(group->groups, &self->lookup);
 }
@@ -195,7 +195,7 @@ static bool has_offset(struct coord_group *group, const struct coord_offset *wan
 
 // Skips topics of other namespaces, since a group's leader can assign any topic without a
 // permission.
-static void assigned_add(void *context, const struct coord_assigned *assigned) {
+static void assigned_partition_target_add(void *context, const struct coord_assigned *assigned) {
     struct coord_probing *self = context;
     const struct coord_offset wanted = {
         .topic = coord_offset_topic_name(self->group->space, assigned->topic),
@@ -241,7 +241,7 @@ static struct rt_bytes target_key(const struct coord_probing *self, size_t index
 
 // Carries stalls over from the former round: a stall goes on while the same client has the
 // partition.
-static void stalls_carry(struct coord_probing *self, const struct coord_probing *former) {
+static void stalls_carry_over(struct coord_probing *self, const struct coord_probing *former) {
     json_t *indexes = json_object();
     for (size_t i = 0; i < target_count(former); i++) {
         const struct broker_probe_evidence *evidence = &targets_of(former)[i].evidence;
@@ -272,8 +272,8 @@ static size_t targets_find(struct coord_group *group) {
     if (self->is_shared)
         shared_topics_add(self);
     else
-        group->kind->list_assigned(group, assigned_add, self);
-    if (former) stalls_carry(self, former);
+        group->kind->list_assigned(group, assigned_partition_target_add, self);
+    if (former) stalls_carry_over(self, former);
     probing_free(former);
     const size_t seen = self->seen;
     if (!key_count(self)) coord_probing_end(group);
@@ -329,7 +329,7 @@ static void targets_store(struct coord_group *group) {
 
 size_t coord_probing_review(struct coord_group *group, uint64_t now_ms) {
     const bool has_members = coord_group_has_members(group);
-    if (!group->kind || coord_group_is_former(group) ||
+    if (!group->kind || coord_group_is_of_deleted_namespace(group) ||
         (group->kind->has_offsets
              ? !group->groups->protocol.has_mirrors || !group->kind->list_assigned
              : has_members)) {

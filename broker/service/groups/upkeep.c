@@ -24,18 +24,18 @@ static void changes_try_store(struct coord_changes *changes) {
 // EMPTINESS. The time when a group became empty is stored, so that moves of the coordinator do not
 // postpone the expiry.
 
-static bool emptiness_is_wrong(const struct coord_group *group) {
+static bool is_empty_since_record_stale(const struct coord_group *group) {
     if (coord_group_has_members(group)) return group->records[COORD_SECTION_EMPTINESS] != NULL;
     if (group->records[COORD_SECTION_EMPTINESS]) return false;
     if (group->groups->protocol.presence_ms && group->records[COORD_SECTION_OFFSETS]) return true;
     return coord_group_has_kind_records(group) && group->kind->has_offsets;
 }
 
-static void emptiness_store(struct coord_group *group) {
+static void empty_since_record_store(struct coord_group *group) {
     struct coord_changes *changes = coord_changes_begin(group, COORD_CHANGES_EXCLUSIVE);
     struct rt_buf value = {0};
     if (!coord_group_has_members(group))
-        coord_emptiness_encode(coord_wall_ms(group->groups), &value);
+        coord_empty_since_encode(coord_wall_ms(group->groups), &value);
     coord_changes_put(changes, COORD_SECTION_EMPTINESS, RT_BYTES_LITERAL(""), rt_buf_bytes(&value));
     rt_buf_fini(&value);
     changes_try_store(changes);
@@ -44,15 +44,15 @@ static void emptiness_store(struct coord_group *group) {
 static uint64_t empty_since_ms(const struct coord_group *group) {
     const struct coord_stored *stored = group->records[COORD_SECTION_EMPTINESS];
     uint64_t since_ms = 0;
-    return stored && coord_emptiness_decode(stored->value, &since_ms) ? since_ms : 0;
+    return stored && coord_empty_since_decode(stored->value, &since_ms) ? since_ms : 0;
 }
 
 static void group_check_fire(struct rt_timer *timer) {
     struct coord_machine *coordinator = rt_container_of(timer, struct coord_machine, settle);
     for (struct rt_list *node; (node = rt_list_pop_front(&coordinator->unsettled));) {
         struct coord_group *group = rt_container_of(node, struct coord_group, unsettled_link);
-        if (!group->appends && !group->was_refused && emptiness_is_wrong(group))
-            emptiness_store(group);
+        if (!group->appends && !group->was_refused && is_empty_since_record_stale(group))
+            empty_since_record_store(group);
         coord_group_free_if_unused(group);
     }
 }
@@ -79,13 +79,13 @@ void coord_retention_extend(struct coord_changes *changes, const struct coord_gr
     rt_buf_fini(&text);
 }
 
-static void retention_forget(struct coord_group *group) {
+static void requested_retention_remove(struct coord_group *group) {
     struct coord_changes *changes = coord_changes_begin(group, COORD_CHANGES_EXCLUSIVE);
     coord_changes_remove(changes, COORD_SECTION_CONFIGS, RT_BYTES_LITERAL(ASKED_RETENTION));
     changes_try_store(changes);
 }
 
-static bool is_older(const struct coord_group *group, uint64_t time_ms, uint64_t age_ms) {
+static bool is_older_than(const struct coord_group *group, uint64_t time_ms, uint64_t age_ms) {
     uint64_t now_ms = coord_wall_ms(group->groups);
     return now_ms > time_ms && now_ms - time_ms >= age_ms;
 }
@@ -105,11 +105,11 @@ bool coord_group_reads_topic(struct coord_group *group, struct rt_bytes topic) {
 
 static void offsets_expire(struct coord_group *group, uint64_t retention_ms) {
     struct coord_changes *changes = NULL;
-    if (!is_older(group, empty_since_ms(group), retention_ms)) return;
+    if (!is_older_than(group, empty_since_ms(group), retention_ms)) return;
     for (struct coord_stored *each = group->records[COORD_SECTION_OFFSETS]; each;
          each = each->hh.next) {
         const struct coord_offset offset = coord_stored_offset(each, COORD_SECTION_OFFSETS);
-        if (!is_older(group, offset.committed_ms, retention_ms) ||
+        if (!is_older_than(group, offset.committed_ms, retention_ms) ||
             coord_group_reads_topic(group, offset.topic))
             continue;
         if (!changes) changes = coord_changes_begin(group, COORD_CHANGES_EXCLUSIVE);
@@ -121,11 +121,11 @@ static void offsets_expire(struct coord_group *group, uint64_t retention_ms) {
 static void group_expire(struct coord_group *group) {
     uint64_t retention_ms = (uint64_t)retention_ms_of(group);
     if (group->records[COORD_SECTION_OFFSETS]) return offsets_expire(group, retention_ms);
-    if (coord_group_config(group, ASKED_RETENTION).size) return retention_forget(group);
+    if (coord_group_config(group, ASKED_RETENTION).size) return requested_retention_remove(group);
     if (retention_ms > BARE_GROUP_MS && !coord_group_is_abandoned(group))
         retention_ms = BARE_GROUP_MS;
     if (!group->records[COORD_SECTION_EMPTINESS] ||
-        !is_older(group, empty_since_ms(group), retention_ms))
+        !is_older_than(group, empty_since_ms(group), retention_ms))
         return;
     struct coord_changes *changes = coord_changes_begin(group, COORD_CHANGES_EXCLUSIVE);
     coord_changes_remove_group(changes);
@@ -136,14 +136,14 @@ static void group_expire(struct coord_group *group) {
 
 // Resends the offsets of a group without members. That loads their partitions, which have no
 // metrics after a move until they are loaded. The rate is low, so that commits need not wait.
-static void mirrors_refresh(struct coord_group *group, uint64_t now_ms) {
+static void empty_group_offsets_resend(struct coord_group *group, uint64_t now_ms) {
     // Keeps the reserved time slot. Otherwise a group whose members come and go would reserve ever
     // later slots.
     if (now_ms < group->refresh_ms) return;
     if (coord_group_has_members(group)) {
         group->refresh_ms = 0;
     } else {
-        if (group->refresh_ms) coord_group_mirror_later(group, 0);
+        if (group->refresh_ms) coord_group_queue_for_mirroring(group, 0);
         group->refresh_ms =
             coord_turn_reserve(&group->coordinator->refreshed_ms, now_ms,
                                HASH_COUNT(group->records[COORD_SECTION_OFFSETS]), COORD_REFRESH_MS);
@@ -151,18 +151,19 @@ static void mirrors_refresh(struct coord_group *group, uint64_t now_ms) {
 }
 
 // Returns about the number of records that it has looked at.
-static size_t group_review(struct coord_group *group, uint64_t now_ms) {
+static size_t group_upkeep_run(struct coord_group *group, uint64_t now_ms) {
     group->was_refused = false;
     coord_group_check_later(group);
-    if (coord_group_is_former(group)) coord_group_end_former(group);
+    if (coord_group_is_of_deleted_namespace(group)) coord_group_purge_former_records(group);
     if (group->groups->protocol.review) group->groups->protocol.review(group);
-    mirrors_refresh(group, now_ms);
+    empty_group_offsets_resend(group, now_ms);
     size_t pending = HASH_COUNT(group->records[COORD_SECTION_PENDING]);
     size_t seen = 1 + pending + coord_probing_review(group, now_ms);
     if (now_ms < group->expiry_ms) return seen;
     group->expiry_ms = now_ms + EXPIRY_CHECK_MS;
-    coord_group_mirror_later(group, coord_wall_ms(group->groups) - MIRROR_REPEAT_MS);
-    bool is_changing = pending || group->appends || group->holds || emptiness_is_wrong(group);
+    coord_group_queue_for_mirroring(group, coord_wall_ms(group->groups) - MIRROR_REPEAT_MS);
+    bool is_changing =
+        pending || group->appends || group->holds || is_empty_since_record_stale(group);
     if (!is_changing && (!group->kind || group->kind->has_offsets)) group_expire(group);
     return seen + HASH_COUNT(group->records[COORD_SECTION_OFFSETS]);
 }
@@ -183,7 +184,7 @@ static enum broker_name_state group_state_of(void *context, const char *space, s
     return group ? BROKER_NAME_LIVES : BROKER_NAME_HAS_ENDED;
 }
 
-static void review_fire(struct rt_timer *timer) {
+static void groups_upkeep_fire(struct rt_timer *timer) {
     struct coord_machine *coordinator = rt_container_of(timer, struct coord_machine, review);
     uint64_t now_ms = coord_now_ms(coordinator->groups);
     size_t records = 0;
@@ -194,7 +195,7 @@ static void review_fire(struct rt_timer *timer) {
         group->review_ms = now_ms + COORD_REVIEW_MS;
         rt_list_remove(&group->review_link);
         rt_list_push_back(&coordinator->reviews, &group->review_link);
-        records += group_review(group, now_ms);
+        records += group_upkeep_run(group, now_ms);
     }
     if (now_ms >= coordinator->sweep_ms) {
         coordinator->sweep_ms = now_ms + COORD_REVIEW_MS;
@@ -212,7 +213,8 @@ void coord_upkeep_init(struct coord_machine *coordinator) {
                                                       .context = coordinator};
     rt_list_init(&coordinator->reviews);
     rt_list_init(&coordinator->unsettled);
-    rt_timer_init(&coordinator->review, coordinator->groups->loop, review_fire, "groups.review");
+    rt_timer_init(&coordinator->review, coordinator->groups->loop, groups_upkeep_fire,
+                  "groups.review");
     rt_timer_init(&coordinator->settle, coordinator->groups->loop, group_check_fire,
                   "groups.settle");
 }

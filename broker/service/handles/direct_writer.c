@@ -42,8 +42,9 @@ static void writer_free(struct broker_direct_writer *writer) {
     rt_free(writer);
 }
 
-static void relay_end(struct broker_direct_writer *writer, const struct broker_handle_result *why,
-                      bool may_be_stored) {
+static void relay_detach_and_fail_writes(struct broker_direct_writer *writer,
+                                         const struct broker_handle_result *why,
+                                         bool may_be_stored) {
     const struct broker_write_result result = {
         .result = *why, .may_be_stored = may_be_stored, .id = {.ledger = -1, .entry = -1}};
     if (writer->relay) broker_relay_detach(writer->relay);
@@ -55,7 +56,7 @@ static void relay_end(struct broker_direct_writer *writer, const struct broker_h
 
 static void writer_fail(struct broker_direct_writer *writer, struct broker_handle_result why,
                         bool may_be_stored) {
-    relay_end(writer, &why, may_be_stored);
+    relay_detach_and_fail_writes(writer, &why, may_be_stored);
     struct broker_writer_owner *owner = writer->owner;
     if (owner && !writer->name)
         owner->opened(owner, &why);
@@ -72,7 +73,7 @@ void broker_direct_writer_close(struct broker_direct_writer *writer, struct rt_t
     const struct broker_handle_result why = broker_handle_result_of(CLIENT_CLOSED, NULL);
     assert(writer->owner);
     writer->owner = NULL;
-    relay_end(writer, &why, true);
+    relay_detach_and_fail_writes(writer, &why, true);
     rt_defer(writer->loop, closed);
     if (writer->is_released) writer_free(writer);  // otherwise the release of the relay does
 }

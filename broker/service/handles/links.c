@@ -76,24 +76,25 @@ static void links_unref(struct broker_links *links) {
     broker_service_unref(service);
 }
 
-static void key_append(struct rt_buf *key, const char *text) {
+static void link_key_append(struct rt_buf *key, const char *text) {
     if (text)
         rt_buf_print(key, "%zu:%s", strlen(text), text);
     else
         rt_buf_print(key, "-");
 }
 
-static void key_print(const struct broker_handle_user *user, bool is_remote, struct rt_buf *key) {
+static void link_key_build(const struct broker_handle_user *user, bool is_remote,
+                           struct rt_buf *key) {
     rt_buf_print(key, "%d %d %d %" PRIu64 " ", is_remote, user->is_broker, user->is_permitted,
                  user->expires_s);
-    key_append(key, user->role);
-    key_append(key, user->proxy);
-    key_append(key, user->lists.client);
-    key_append(key, user->lists.proxy);
+    link_key_append(key, user->role);
+    link_key_append(key, user->proxy);
+    link_key_append(key, user->lists.client);
+    link_key_append(key, user->lists.proxy);
     rt_buf_append(key, RT_BYTES(&user->lists.host, sizeof(user->lists.host)));
-    key_append(key, user->auth_method);
-    key_append(key, user->auth_data);
-    key_append(key, user->client);
+    link_key_append(key, user->auth_method);
+    link_key_append(key, user->auth_data);
+    link_key_append(key, user->client);
 }
 
 // LINKS
@@ -125,21 +126,21 @@ static void on_client_closed(struct rt_task *task) {
 }
 
 // A user's link presents neither the credentials nor the certificate of this broker.
-static rt_err access_read(struct broker_link *link, const struct broker_handle_user *user,
-                          struct rt_why *why) {
+static rt_err link_access_configure(struct broker_link *link, const struct broker_handle_user *user,
+                                    struct rt_why *why) {
     const struct broker_service *service = link->links->service;
     const struct broker_address *own = broker_service_address(service, "pulsar");
     if (user->is_broker)
         return replication_cluster_data_own(own->url, own->url_tls, service->config, &link->arena,
                                             &link->access, why);
-    link->access.tls = broker_client_trust(service->config);
+    link->access.tls = broker_client_tls_verify_options(service->config);
     link->access.only_address = service->config->process.own_address;
     return RT_OK;
 }
 
 static rt_err link_client_open(struct broker_link *link, const struct broker_handle_user *user,
                                const char *url, struct rt_why *why) {
-    rt_err err = access_read(link, user, why);
+    rt_err err = link_access_configure(link, user, why);
     if (err) return err;
     struct client_options options = replication_own_client_options(&link->access);
     options.service_url = url;
@@ -188,7 +189,7 @@ static struct broker_link *link_ref(struct broker_service *service,
     struct rt_buf key = {0};
     if (!own || service->is_closing) return NULL;
     bool uses_tls = own->url_tls && (service->config->client_tls || !own->url);
-    key_print(user, is_remote, &key);
+    link_key_build(user, is_remote, &key);
     if (service->links) HASH_FIND(hh, service->links->by_user, key.data, key.size, link);
     if (link)
         rt_buf_fini(&key);

@@ -17,8 +17,9 @@ static void entry_publish(struct broker_local *local, const struct proto_pulsar_
     if (member) broker_relay_publish(member->relay, entry, send->sequence_id, highest);
 }
 
-static void order_send(struct broker_local *local, uint64_t consumer,
-                       struct broker_relay_order order, const struct proto_pulsar_id *ids) {
+static void consumer_relay_order_send(struct broker_local *local, uint64_t consumer,
+                                      struct broker_relay_order order,
+                                      const struct proto_pulsar_id *ids) {
     struct broker_local_member *member = broker_local_member_find(local, consumer);
     if (!member) return;
     if (order.kind == RELAY_UNSUBSCRIBE && !member->is_unsubscribed)
@@ -38,7 +39,7 @@ static void ack_send(struct broker_local *local, const struct proto_pulsar_ack *
     assert(!ack->has_txnid_least_bits);
     if (ack->ack_type == PROTO_PULSAR_ACK_CUMULATIVE) order.kind = RELAY_ACK_UP_TO;
     if (ack->has_request_id) order.kind = RELAY_ACK_AND_STORE;
-    order_send(local, ack->consumer_id, order, ack->message_id);
+    consumer_relay_order_send(local, ack->consumer_id, order, ack->message_id);
 }
 
 static void member_close(struct broker_local *local, uint64_t id, uint64_t request) {
@@ -54,14 +55,14 @@ static void redeliver_send(struct broker_local *local,
                                                                         : RELAY_REDELIVER,
                                              .number = redeliver->consumer_epoch,
                                              .id_count = redeliver->message_ids_count};
-    order_send(local, redeliver->consumer_id, order, redeliver->message_ids);
+    consumer_relay_order_send(local, redeliver->consumer_id, order, redeliver->message_ids);
 }
 
 static void consumer_close(struct broker_local *local,
                            const struct proto_pulsar_close_consumer *request) {
     if (request->is_lost)
-        order_send(local, request->consumer_id, (struct broker_relay_order){.kind = RELAY_ABANDON},
-                   NULL);
+        consumer_relay_order_send(local, request->consumer_id,
+                                  (struct broker_relay_order){.kind = RELAY_ABANDON}, NULL);
     member_close(local, request->consumer_id, request->request_id);
 }
 
@@ -72,22 +73,25 @@ static void command_execute(struct client_local *interface,
     case PROTO_PULSAR_SEND: return entry_publish(local, &command->send, entry);
     case PROTO_PULSAR_ACK: return ack_send(local, &command->ack);
     case PROTO_PULSAR_FLOW:
-        return order_send(local, command->flow.consumer_id,
-                          (struct broker_relay_order){.kind = RELAY_ADD_CREDITS,
-                                                      .number = command->flow.message_permits},
-                          NULL);
+        return consumer_relay_order_send(
+            local, command->flow.consumer_id,
+            (struct broker_relay_order){.kind = RELAY_ADD_CREDITS,
+                                        .number = command->flow.message_permits},
+            NULL);
     case PROTO_PULSAR_REDELIVER_UNACKNOWLEDGED_MESSAGES:
         return redeliver_send(local, &command->redeliver);
     case PROTO_PULSAR_UNSUBSCRIBE:
-        return order_send(local, command->unsubscribe.consumer_id,
-                          (struct broker_relay_order){.kind = RELAY_UNSUBSCRIBE,
-                                                      .number = command->unsubscribe.request_id},
-                          NULL);
+        return consumer_relay_order_send(
+            local, command->unsubscribe.consumer_id,
+            (struct broker_relay_order){.kind = RELAY_UNSUBSCRIBE,
+                                        .number = command->unsubscribe.request_id},
+            NULL);
     case PROTO_PULSAR_GET_LAST_MESSAGE_ID:
-        return order_send(local, command->last_id.consumer_id,
-                          (struct broker_relay_order){.kind = RELAY_FIND_LAST,
-                                                      .number = command->last_id.request_id},
-                          NULL);
+        return consumer_relay_order_send(
+            local, command->last_id.consumer_id,
+            (struct broker_relay_order){.kind = RELAY_FIND_LAST,
+                                        .number = command->last_id.request_id},
+            NULL);
     case PROTO_PULSAR_PARTITIONED_METADATA:
         return broker_local_find_partitions(local, &command->partitions);
     case PROTO_PULSAR_LOOKUP: return broker_local_find_owner(local, &command->lookup);

@@ -20,7 +20,8 @@ void broker_local_member_detach(struct broker_local_member *member) {
 
 // `destination` is the broker that has the topic now. If it is empty, the client looks the topic
 // up.
-static void close_send(struct broker_local_member *member, struct service_destination destination) {
+static void close_command_send(struct broker_local_member *member,
+                               struct service_destination destination) {
     const struct proto_pulsar_command
         producer = {.type = PROTO_PULSAR_CLOSE_PRODUCER,
                     .close_producer = {.producer_id = member->id,
@@ -40,7 +41,8 @@ static void end_of_topic_send(const struct broker_local_member *member) {
     broker_local_send(member->local, &command);
 }
 
-static void on_refused(struct broker_local_member *member, const struct broker_refusal *refusal) {
+static void on_attach_refused(struct broker_local_member *member,
+                              const struct broker_refusal *refusal) {
     broker_local_member_detach(member);
     broker_local_send_error(member->local, member->request, refusal);
 }
@@ -59,22 +61,23 @@ static void on_migrated(struct broker_local_member *member, struct service_desti
     else if (!member->is_producer)
         return end_of_topic_send(member);
     else if (member->request)
-        return on_refused(member, &terminated);
-    close_send(member, (struct service_destination){0});
+        return on_attach_refused(member, &terminated);
+    close_command_send(member, (struct service_destination){0});
 }
 
 // A consumer that has unsubscribed must not subscribe again, which would make a new subscription.
-static void on_closed(struct broker_local_member *member, const struct service_closure *closure) {
+static void on_closed_by_broker(struct broker_local_member *member,
+                                const struct service_closure *closure) {
     if (closure->cause == SERVICE_CLOSED_UNSUBSCRIBED)
         member->is_unsubscribed = true;
     else if (closure->cause == SERVICE_CLOSED_MIGRATED)
         on_migrated(member, closure->destination);
     else
-        close_send(member, member->local->reaches_others ? closure->destination
-                                                         : (struct service_destination){0});
+        close_command_send(member, member->local->reaches_others ? closure->destination
+                                                                 : (struct service_destination){0});
 }
 
-static void on_released(struct broker_local_member *member) {
+static void on_relay_released(struct broker_local_member *member) {
     struct broker_local *local = member->local;
     if (member->close_request) broker_local_send_success(local, member->close_request);
     rt_free(member);
@@ -146,7 +149,7 @@ static void on_delivered(const struct broker_local_member *member,
     client_local_receive(member->local->client, &command, delivery->entry);
 }
 
-static void on_activated(const struct broker_local_member *member, bool is_active) {
+static void on_active_consumer_changed(const struct broker_local_member *member, bool is_active) {
     const struct proto_pulsar_command command = {
         .type = PROTO_PULSAR_ACTIVE_CONSUMER_CHANGE,
         .active_change = {.consumer_id = member->id, .is_active = is_active}};
@@ -162,11 +165,11 @@ static void on_reply(struct broker_local_member *member, const struct broker_rel
     broker_local_send_error(member->local, event->request, &event->refusal);
     // The deletion of the subscription has failed after it had closed the consumer.
     if (member->relay && member->is_unsubscribed && event->request == member->unsubscribe_request)
-        close_send(member, (struct service_destination){0});
+        close_command_send(member, (struct service_destination){0});
 }
 
-static void on_last_found(struct broker_local_member *member,
-                          const struct broker_relay_last *last) {
+static void on_last_message_id_found(struct broker_local_member *member,
+                                     const struct broker_relay_last *last) {
     const struct proto_pulsar_command command = {
         .type = PROTO_PULSAR_GET_LAST_MESSAGE_ID_RESPONSE,
         .last_id_response = {
@@ -190,15 +193,15 @@ static void on_event(struct broker_relay_owner *owner, const struct broker_relay
         if (member->is_producer) return producer_success_send(member, &event->producer);
         return broker_local_send_success(member->local, member->request);
     case RELAY_QUEUED: return producer_success_send(member, NULL);
-    case RELAY_REFUSED: return on_refused(member, &event->refusal);
-    case RELAY_CLOSED: return on_closed(member, &event->closure);
+    case RELAY_REFUSED: return on_attach_refused(member, &event->refusal);
+    case RELAY_CLOSED: return on_closed_by_broker(member, &event->closure);
     case RELAY_PUBLISHED: return on_published(member, event);
     case RELAY_DELIVERED: return on_delivered(member, &event->delivery);
-    case RELAY_ACTIVATED: return on_activated(member, event->is_active);
+    case RELAY_ACTIVATED: return on_active_consumer_changed(member, event->is_active);
     case RELAY_ENDED: return end_of_topic_send(member);
     case RELAY_ANSWERED: return on_reply(member, event);
-    case RELAY_FOUND_LAST: return on_last_found(member, &event->last);
-    case RELAY_RELEASED: return on_released(member);
+    case RELAY_FOUND_LAST: return on_last_message_id_found(member, &event->last);
+    case RELAY_RELEASED: return on_relay_released(member);
     case RELAY_THROTTLED: rt_panic("the relay holds entries back itself");
     }
 }

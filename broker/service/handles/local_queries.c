@@ -46,7 +46,7 @@ static void query_refuse(struct query *query, enum broker_reason reason, const c
 
 // RESULTS
 
-static void on_partitions(struct broker_partitions_query *partitions, rt_err err) {
+static void on_partition_count_read(struct broker_partitions_query *partitions, rt_err err) {
     struct query *query = rt_container_of(partitions, struct query, partitions);
     const struct proto_pulsar_command answer = {
         .type = PROTO_PULSAR_PARTITIONED_METADATA_RESPONSE,
@@ -61,7 +61,7 @@ static void on_partitions(struct broker_partitions_query *partitions, rt_err err
     query_reply(query, &answer);
 }
 
-static void on_owner(struct broker_owner_query *owner, rt_err err) {
+static void on_owner_found(struct broker_owner_query *owner, rt_err err) {
     struct query *query = rt_container_of(owner, struct query, owner);
     const struct broker_local *local = query->local;
     const struct broker_location *found = &owner->location;
@@ -94,7 +94,7 @@ static void query_resolve(struct query *query) {
 }
 
 // The error texts are those of Pulsar's listener.
-static void on_permission(struct broker_permission *permission, rt_err err) {
+static void on_permission_checked(struct broker_permission *permission, rt_err err) {
     struct query *query = rt_container_of(permission, struct query, permission);
     if (!err) return query_resolve(query);
     if (err == RT_ENOTFOUND && !query->finds_owner)
@@ -124,7 +124,7 @@ static void query_start(struct query *query, struct rt_bytes topic) {
     if (local->user.is_permitted || broker_principal_is_superuser(&local->principal))
         return query_resolve(query);
     const struct broker_access access = {.action = BROKER_LOOKUP, .topic = &query->name};
-    broker_permission_check(&query->permission, &local->principal, &access, on_permission);
+    broker_permission_check(&query->permission, &local->principal, &access, on_permission_checked);
 }
 
 void broker_local_find_partitions(struct broker_local *local,
@@ -133,7 +133,7 @@ void broker_local_find_partitions(struct broker_local *local,
     query->local = local;
     query->request = request->request_id;
     query->partitions.creates = request->metadata_auto_creation_enabled;
-    query->partitions.done = on_partitions;
+    query->partitions.done = on_partition_count_read;
     query_start(query, request->topic);
 }
 
@@ -144,6 +144,6 @@ void broker_local_find_owner(struct broker_local *local,
     query->request = request->request_id;
     query->finds_owner = true;
     query->owner.is_authoritative = request->authoritative;
-    query->owner.done = on_owner;
+    query->owner.done = on_owner_found;
     query_start(query, request->topic);
 }

@@ -101,7 +101,8 @@ void broker_relay_release(struct broker_relay *relay) {
 
 // Returns the service on the topic's loop. For an invalid name it returns `near`, since any loop
 // can refuse the name.
-static struct broker_service *far_service_of(struct broker_service *near, struct rt_bytes topic) {
+static struct broker_service *topic_loop_service_of(struct broker_service *near,
+                                                    struct rt_bytes topic) {
     struct rt_buf full = {0};
     struct broker_name name;
     const char *why;
@@ -117,7 +118,7 @@ void broker_relay_start(struct broker_relay *relay, struct broker_service *servi
                         struct service_attachment *attachment, struct broker_relay_owner *owner) {
     struct rt_arena *arena = &relay->arena;
     relay->near = service;
-    relay->far = far_service_of(service, attachment->topic);
+    relay->far = topic_loop_service_of(service, attachment->topic);
     relay->owner = owner;
     relay->attachment = attachment;
     relay->role = rt_arena_optional_text(arena, user->role);

@@ -30,7 +30,7 @@ static void consumer_unref(struct relay_consumer *self) {
 
 // EVENTS OF THE CONSUMER
 
-static void on_ready(void *context) {
+static void on_consumer_ready(void *context) {
     broker_relay_event_post(broker_relay_event_new(context, RELAY_READY));
 }
 
@@ -56,17 +56,17 @@ static void on_deliver(void *context, const struct service_delivery *delivery) {
     broker_relay_event_post(event);
 }
 
-static void on_activated(void *context, bool is_active) {
+static void on_active_consumer_changed(void *context, bool is_active) {
     struct broker_relay_event *event = broker_relay_event_new(context, RELAY_ACTIVATED);
     event->is_active = is_active;
     broker_relay_event_post(event);
 }
 
-static void on_ended(void *context) {
+static void on_end_of_topic(void *context) {
     broker_relay_event_post(broker_relay_event_new(context, RELAY_ENDED));
 }
 
-static void on_released(void *context) {
+static void on_consumer_released(void *context) {
     consumer_unref(context);
 }
 
@@ -199,13 +199,13 @@ struct broker_relay *broker_relay_consume(struct broker_service *service,
                                           const struct service_consumer_options *options,
                                           uint64_t epoch, struct broker_relay_owner *owner) {
     static const struct broker_relay_kind kind = {consumer_attach, consumer_detach};
-    static const struct service_consumer_events events = {.ready = on_ready,
+    static const struct service_consumer_events events = {.ready = on_consumer_ready,
                                                           .refused = broker_relay_post_refusal,
                                                           .closed = on_closed,
                                                           .deliver = on_deliver,
-                                                          .released = on_released,
-                                                          .activated = on_activated,
-                                                          .ended = on_ended};
+                                                          .released = on_consumer_released,
+                                                          .activated = on_active_consumer_changed,
+                                                          .ended = on_end_of_topic};
     struct relay_consumer *self = RT_NEW(struct relay_consumer);
     assert(!options->window && !options->range_count);
     self->relay.kind = &kind;

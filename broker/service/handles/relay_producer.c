@@ -58,7 +58,7 @@ static void publish_submit(struct relay_producer *self, struct publish *publish)
         broker_relay_event_set_refusal(&publish->event, err == RT_EPROTO ? &malformed : &refusal);
 }
 
-static bool must_hold_back(const struct relay_producer *self) {
+static bool must_hold_entries_back(const struct relay_producer *self) {
     if (!self->producer || !service_producer_is_ready(self->producer)) return false;
     return rt_timer_is_armed(&self->throttle) || self->under_way_bytes >= WINDOW_BYTES;
 }
@@ -73,7 +73,7 @@ static void publishes_advance(struct relay_producer *self) {
             publish_return(publish);
         }
         publish = publish_first(&self->held);
-        if (!publish || must_hold_back(self)) break;
+        if (!publish || must_hold_entries_back(self)) break;
         rt_list_remove(&publish->link);
         publish_submit(self, publish);
     }
@@ -110,7 +110,7 @@ void broker_relay_publish(struct broker_relay *relay, struct rt_slice entry, uin
 
 // EVENTS OF THE PRODUCER
 
-static void on_ready(void *context) {
+static void on_producer_ready(void *context) {
     struct relay_producer *self = context;
     struct broker_relay_event *event = broker_relay_event_new(&self->relay, RELAY_READY);
     struct service_producer_info *info = &event->producer;
@@ -120,7 +120,7 @@ static void on_ready(void *context) {
     broker_relay_event_post(event);
 }
 
-static void on_queued(void *context) {
+static void on_producer_queued(void *context) {
     broker_relay_event_post(broker_relay_event_new(context, RELAY_QUEUED));
 }
 
@@ -159,7 +159,7 @@ static void throttle_fire(struct rt_timer *timer) {
     publishes_advance(rt_container_of(timer, struct relay_producer, throttle));
 }
 
-static void on_released(void *context) {
+static void on_producer_released(void *context) {
     struct relay_producer *self = context;
     assert(rt_list_is_empty(&self->under_way) && rt_list_is_empty(&self->held) && !self->closed);
     broker_relay_release(&self->relay);
@@ -187,13 +187,13 @@ struct broker_relay *broker_relay_produce(struct broker_service *service,
                                           bool reports_throttling,
                                           struct broker_relay_owner *owner) {
     static const struct broker_relay_kind kind = {producer_attach, producer_detach};
-    static const struct service_producer_events events = {.ready = on_ready,
+    static const struct service_producer_events events = {.ready = on_producer_ready,
                                                           .refused = broker_relay_post_refusal,
                                                           .closed = on_closed,
                                                           .published = on_published,
                                                           .throttled = on_throttled,
-                                                          .released = on_released,
-                                                          .queued = on_queued};
+                                                          .released = on_producer_released,
+                                                          .queued = on_producer_queued};
     struct relay_producer *self = RT_NEW(struct relay_producer);
     assert(!options->note_size);
     self->relay.kind = &kind;

@@ -37,17 +37,19 @@ static void on_opened(struct client_consumer_owner *owner, client_result result,
     self->owner->opened(self->owner, &converted);
 }
 
-static void on_arrived(struct client_consumer_owner *owner) {
+static void on_messages_arrived(struct client_consumer_owner *owner) {
     struct broker_subscriber *self = subscriber_of(owner);
     if (self->is_open) self->owner->arrived(self->owner);
 }
 
-static void on_activated(struct client_consumer_owner *owner, const char *topic, bool is_active) {
+static void on_active_consumer_changed(struct client_consumer_owner *owner, const char *topic,
+                                       bool is_active) {
     struct broker_subscriber *self = subscriber_of(owner);
     if (self->owner->activated) self->owner->activated(self->owner, topic, is_active);
 }
 
-static void on_ended(struct client_consumer_owner *owner, client_result result, const char *why) {
+static void on_consumer_ended(struct client_consumer_owner *owner, client_result result,
+                              const char *why) {
     struct broker_subscriber *self = subscriber_of(owner);
     const struct broker_handle_result converted = broker_handle_result_of(result, why);
     if (!self->is_open || self->has_ended) return;
@@ -57,8 +59,8 @@ static void on_ended(struct client_consumer_owner *owner, client_result result, 
 
 // OPENING AND CLOSING
 
-static void on_refused(struct broker_handle_lifetime *lifetime,
-                       const struct broker_handle_result *result) {
+static void on_open_refused(struct broker_handle_lifetime *lifetime,
+                            const struct broker_handle_result *result) {
     struct broker_subscriber *self = rt_container_of(lifetime, struct broker_subscriber, lifetime);
     self->owner->opened(self->owner, result);
 }
@@ -129,10 +131,13 @@ struct broker_subscriber *broker_subscriber_open(struct broker_service *service,
     struct broker_subscriber *subscriber = RT_NEW(struct broker_subscriber);
     struct client_consumer_options converted = options_convert(options);
     subscriber->owner = owner;
-    subscriber->lifetime.refused = on_refused;
+    subscriber->lifetime.refused = on_open_refused;
     subscriber->lifetime.destroy = subscriber_free;
-    subscriber->consumer_owner = (struct client_consumer_owner){
-        .opened = on_opened, .arrived = on_arrived, .activated = on_activated, .ended = on_ended};
+    subscriber->consumer_owner =
+        (struct client_consumer_owner){.opened = on_opened,
+                                       .arrived = on_messages_arrived,
+                                       .activated = on_active_consumer_changed,
+                                       .ended = on_consumer_ended};
     subscriber->holding = (struct client_holding){
         .account = rt_account_get(rt_loop_machine(service->loop), tenant_of(options)),
         .message_bytes_max =

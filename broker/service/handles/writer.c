@@ -34,7 +34,7 @@ static void on_opened(struct client_producer_owner *owner, client_result result,
     writer->owner->opened(writer->owner, &converted);
 }
 
-static void on_capacity(struct client_producer_owner *owner) {
+static void on_capacity_available(struct client_producer_owner *owner) {
     struct broker_writer *writer = writer_of(owner);
     if (writer->owner->has_room) writer->owner->has_room(writer->owner);
 }
@@ -44,7 +44,8 @@ static void on_interrupted(struct client_producer_owner *owner, const char *why)
     if (writer->owner->interrupted) writer->owner->interrupted(writer->owner, why);
 }
 
-static void on_ended(struct client_producer_owner *owner, client_result result, const char *why) {
+static void on_producer_ended(struct client_producer_owner *owner, client_result result,
+                              const char *why) {
     struct broker_writer *writer = writer_of(owner);
     const struct broker_handle_result converted = broker_handle_result_of(result, why);
     if (writer->has_ended) return;
@@ -54,8 +55,8 @@ static void on_ended(struct client_producer_owner *owner, client_result result, 
 
 // OPENING AND CLOSING
 
-static void on_refused(struct broker_handle_lifetime *lifetime,
-                       const struct broker_handle_result *result) {
+static void on_open_refused(struct broker_handle_lifetime *lifetime,
+                            const struct broker_handle_result *result) {
     struct broker_writer *writer = rt_container_of(lifetime, struct broker_writer, lifetime);
     writer->owner->opened(writer->owner, result);
 }
@@ -118,11 +119,11 @@ struct broker_writer *broker_writer_open(struct broker_service *service,
         return writer;
     }
     writer->owner = owner;
-    writer->lifetime.refused = on_refused;
+    writer->lifetime.refused = on_open_refused;
     writer->lifetime.destroy = writer_free;
     writer->producer_owner = (struct client_producer_owner){.opened = on_opened,
-                                                            .has_room = on_capacity,
-                                                            .ended = on_ended,
+                                                            .has_room = on_capacity_available,
+                                                            .ended = on_producer_ended,
                                                             .interrupted = on_interrupted};
     if (options->needs_index) true_property_add(&converted, "geminga.receiptIndex", &arena);
     if (options->needs_offsets) true_property_add(&converted, BROKER_OFFSET_RECEIPTS, &arena);

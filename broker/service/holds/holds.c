@@ -19,7 +19,7 @@ struct visit {
     bool has_flushed;
 };
 
-static const struct broker_ledger_list *spans_of(const struct visit *visit) {
+static const struct broker_ledger_list *ledger_list_of(const struct visit *visit) {
     return managed_ledger_spans(visit->topic->log);
 }
 
@@ -46,29 +46,29 @@ static void visit_reply(struct visit *visit, struct broker_hold_answer answer) {
 
 // CREATING AND DELETING
 
-static void visit_continue(struct visit *visit);
+static void hold_report_apply_step(struct visit *visit);
 
-static void on_created(struct broker_wait *wait, rt_err err) {
+static void on_subscription_created(struct broker_wait *wait, rt_err err) {
     struct visit *visit = rt_container_of(wait, struct visit, wait);
     if (err) return visit_refuse(visit, BROKER_REASON_STORAGE, "A subscription was not created");
-    visit_continue(visit);
+    hold_report_apply_step(visit);
 }
 
 static void subscription_create(struct visit *visit, struct rt_bytes name, uint64_t start) {
-    visit->wait = (struct broker_wait){.done = on_created};
+    visit->wait = (struct broker_wait){.done = on_subscription_created};
     broker_topic_cursor_open(visit->topic, name, start, &visit->wait);
 }
 
-static void on_deleted(struct broker_ending *ending, rt_err err) {
+static void on_subscription_deleted(struct broker_ending *ending, rt_err err) {
     struct visit *visit = rt_container_of(ending, struct visit, ending);
     if (err) return visit_refuse(visit, BROKER_REASON_STORAGE, "A subscription was not deleted");
-    visit_continue(visit);
+    hold_report_apply_step(visit);
 }
 
 static void subscription_delete(struct visit *visit, struct broker_subscription *subscription) {
     if (subscription->is_fenced)
         return visit_refuse(visit, BROKER_REASON_NOT_READY, "A subscription is being changed");
-    visit->ending.done = on_deleted;
+    visit->ending.done = on_subscription_deleted;
     broker_subscription_disconnect(subscription);
     broker_topic_unsubscribe(subscription, &visit->ending);
 }
@@ -76,8 +76,8 @@ static void subscription_delete(struct visit *visit, struct broker_subscription 
 // DEPENDENTS
 
 // Returns the first dependent at or after `at` in the table, or NULL.
-static struct broker_subscription *dependent_next(const struct visit *visit,
-                                                  struct broker_subscription *at) {
+static struct broker_subscription *next_dependent_subscription(const struct visit *visit,
+                                                               struct broker_subscription *at) {
     const struct rt_bytes hold = visit->report.name;
     for (; at; at = at->hh.next) {
         if (rt_bytes_starts_with(rt_bytes_of(at->name), hold) &&
@@ -93,10 +93,10 @@ static int number_compare(const void *number, const void *dependent) {
     return (a > b) - (a < b);
 }
 
-static struct broker_subscription *unlisted_find(const struct visit *visit) {
+static struct broker_subscription *unlisted_dependent_find(const struct visit *visit) {
     const struct broker_hold_report *report = &visit->report;
     struct broker_subscription *at = report->dependent_limit ? visit->topic->subscriptions : NULL;
-    for (; (at = dependent_next(visit, at)) != NULL; at = at->hh.next) {
+    for (; (at = next_dependent_subscription(visit, at)) != NULL; at = at->hh.next) {
         uint64_t number = strtoull(at->name + report->name.size + 1, NULL, 10);
         bool is_listed =
             report->dependent_count && bsearch(&number, report->dependents, report->dependent_count,
@@ -115,7 +115,8 @@ static bool missing_dependent_create(struct visit *visit, uint64_t held_from) {
         rt_buf_clear(&name);
         broker_dependent_name(visit->report.name, item, &name);
         is_missing = !broker_topic_subscription(visit->topic, rt_buf_bytes(&name));
-        uint64_t start = item->starts_at_end ? broker_ledger_list_last(spans_of(visit)) : held_from;
+        uint64_t start =
+            item->starts_at_end ? broker_ledger_list_last(ledger_list_of(visit)) : held_from;
         if (is_missing) subscription_create(visit, rt_buf_bytes(&name), start);
     }
     rt_buf_fini(&name);
@@ -124,7 +125,7 @@ static bool missing_dependent_create(struct visit *visit, uint64_t held_from) {
 
 static bool dependents_have_passed(const struct visit *visit, uint64_t ordinal) {
     struct broker_subscription *at = visit->topic->subscriptions;
-    for (; (at = dependent_next(visit, at)) != NULL; at = at->hh.next) {
+    for (; (at = next_dependent_subscription(visit, at)) != NULL; at = at->hh.next) {
         if (broker_subscription_acks(at)->done < ordinal) return false;
     }
     return true;
@@ -135,7 +136,7 @@ static bool dependents_have_passed(const struct visit *visit, uint64_t ordinal) 
 // After a restore a holder may report a ledger beyond the topic's last one. Such a position
 // releases no entry.
 static uint64_t reported_ordinal(const struct visit *visit) {
-    const struct broker_ledger_list *spans = spans_of(visit);
+    const struct broker_ledger_list *spans = ledger_list_of(visit);
     const struct proto_ml_position position = visit->report.position;
     bool is_unknown = spans->count && position.entry >= 0 &&
                       position.ledger > broker_ledger_list_at(spans, spans->count - 1)->ledger;
@@ -157,22 +158,22 @@ static void hold_move(const struct visit *visit, struct broker_subscription *sub
     }
     if (!subscription->is_fenced && lowest > broker_subscription_acks(subscription)->done)
         (void)broker_subscription_pass(subscription, lowest);
-    if (!hold->has_end) hold->end = broker_ledger_list_last(spans_of(visit));
+    if (!hold->has_end) hold->end = broker_ledger_list_last(ledger_list_of(visit));
     hold->has_end = are_all_leaving;
     hold->is_over =
         hold->has_end && lowest >= hold->end && dependents_have_passed(visit, hold->end);
 }
 
-static void on_flushed(struct managed_op *op, rt_err err) {
+static void on_hold_cursor_flushed(struct managed_op *op, rt_err err) {
     struct visit *visit = rt_container_of(op, struct visit, flush);
     if (err) return visit_refuse(visit, BROKER_REASON_STORAGE, "The hold was not stored");
     visit->has_flushed = true;
-    visit_continue(visit);
+    hold_report_apply_step(visit);
 }
 
 static void hold_create(struct visit *visit) {
     const struct broker_hold_report *report = &visit->report;
-    const struct broker_ledger_list *spans = spans_of(visit);
+    const struct broker_ledger_list *spans = ledger_list_of(visit);
     if (report->is_leaving) return visit_reply(visit, (struct broker_hold_answer){0});
     uint64_t start = report->starts_at_position ? broker_ordinal_upto(spans, report->position)
                                                 : broker_ledger_list_last(spans);
@@ -184,7 +185,7 @@ static void hold_create(struct visit *visit) {
 
 // Creates missing dependents before it applies the report, so the hold cannot move past entries
 // that they need.
-static void visit_continue(struct visit *visit) {
+static void hold_report_apply_step(struct visit *visit) {
     const struct broker_hold_report *report = &visit->report;
     if (visit->topic->state != BROKER_TOPIC_READY)
         return visit_refuse(visit, BROKER_REASON_NOT_READY, "The topic is being closed");
@@ -198,14 +199,15 @@ static void visit_continue(struct visit *visit) {
     // Stores the cursor before deleting the hold. Holders forget their positions once the deletion
     // has begun, and a crash may undo the deletion.
     if (hold->is_over && !visit->has_flushed)
-        return managed_cursor_flush(own->cursor, &visit->flush, on_flushed);
+        return managed_cursor_flush(own->cursor, &visit->flush, on_hold_cursor_flushed);
     struct broker_subscription *spare =
-        hold->is_over ? dependent_next(visit, visit->topic->subscriptions) : unlisted_find(visit);
+        hold->is_over ? next_dependent_subscription(visit, visit->topic->subscriptions)
+                      : unlisted_dependent_find(visit);
     if (spare || hold->is_over) return subscription_delete(visit, spare ? spare : own);
     const struct broker_hold_answer answer = {
         .exists = true,
         .is_next_silent = !hold->holders[(report->holder + 1) % hold->count].has_reported,
-        .position = broker_position_of(spans_of(visit), broker_subscription_acks(own)->done)};
+        .position = broker_position_of(ledger_list_of(visit), broker_subscription_acks(own)->done)};
     visit_reply(visit, answer);
 }
 
@@ -216,11 +218,11 @@ static void on_topic_loaded(struct broker_wait *wait, rt_err err) {
     visit->topic = wait->topic;
     broker_topic_hold(visit->topic);
     if (visit->report.is_leaving) broker_holds_end_ticket(visit->topic);
-    visit_continue(visit);
+    hold_report_apply_step(visit);
 }
 
 // A missing topic is created only if it is a partition that its partitioned topic includes.
-static void report_serve(struct broker_remote_request *request) {
+static void hold_report_serve(struct broker_remote_request *request) {
     struct visit *visit = RT_NEW(struct visit);
     visit->request = request;
     if (!broker_hold_report_decode(request->bytes, &visit->arena, &visit->report) ||
@@ -234,5 +236,5 @@ static void report_serve(struct broker_remote_request *request) {
 
 void broker_holds_serve(struct broker_service *service) {
     broker_remote_handler_add(service, &(struct broker_remote_handler){.name = BROKER_HOLDS_HANDLER,
-                                                                       .run = report_serve});
+                                                                       .run = hold_report_serve});
 }

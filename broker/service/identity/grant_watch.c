@@ -76,8 +76,8 @@ static struct broker_access access_of(const struct broker_grant_entry *entry,
 }
 
 // Rules that cannot be read revoke nothing.
-static bool is_refused(const struct broker_grant_watch *watch,
-                       const struct broker_grant_entry *entry) {
+static bool is_grant_now_denied(const struct broker_grant_watch *watch,
+                                const struct broker_grant_entry *entry) {
     struct broker_name name;
     const struct broker_authority by = broker_auth_authority(watch->service->auth);
     const struct broker_access access = access_of(entry, &name);
@@ -105,7 +105,7 @@ static void sweep_schedule(struct broker_rule_changes *changes, uint64_t delay_m
         rt_timer_after(&changes->sweep, rest_ns + delay_ms * RT_NS_PER_MS);
 }
 
-static void on_source_checked(struct broker_permission *permission, rt_err err) {
+static void on_shadow_source_checked(struct broker_permission *permission, rt_err err) {
     struct broker_grant_entry *entry =
         rt_container_of(permission, struct broker_grant_entry, source);
     struct broker_service *service = entry->principal->service;
@@ -118,7 +118,7 @@ static void on_source_checked(struct broker_permission *permission, rt_err err) 
 
 // Starts a permission check if the topic could be a shadow of a denied topic, since only a check
 // can tell. Returns whether it started one.
-static bool source_check(struct broker_grant_entry *entry) {
+static bool shadow_source_check_start(struct broker_grant_entry *entry) {
     struct broker_name name;
     const struct broker_tables *tables = broker_auth_tables(entry->principal->service->auth);
     entry->needs_source_check = false;
@@ -127,7 +127,7 @@ static bool source_check(struct broker_grant_entry *entry) {
     const struct broker_access access = access_of(entry, &name);
     broker_permission_abandon(&entry->source);
     if (broker_permission_covers(entry->principal, &access)) return false;
-    broker_permission_check(&entry->source, entry->principal, &access, on_source_checked);
+    broker_permission_check(&entry->source, entry->principal, &access, on_shadow_source_checked);
     return true;
 }
 
@@ -135,7 +135,7 @@ static bool is_in_change_set(const struct change_set *set, struct rt_bytes name)
     return json_object_getn(set->names, (const char *)name.data, name.size) != NULL;
 }
 
-static bool has_changed(const struct change_set *set, const char *role, const char *list) {
+static bool has_any_role_changed(const struct change_set *set, const char *role, const char *list) {
     if (role && is_in_change_set(set, rt_bytes_of(role))) return true;
     for (struct rt_bytes item; broker_role_list_next(&list, &item);) {
         if (is_in_change_set(set, item)) return true;
@@ -143,22 +143,23 @@ static bool has_changed(const struct change_set *set, const char *role, const ch
     return false;
 }
 
-static bool can_be_claimed(const struct broker_grant_entry *entry) {
+static bool is_name_claimable(const struct broker_grant_entry *entry) {
     struct broker_name name;
     struct broker_owned owned;
     const struct broker_access access = access_of(entry, &name);
     const struct broker_access_request access_request = permission_access_of(&access);
     return broker_label_is_of_leases(access.subscription) ||
-           access.query.resource == BROKER_ON_GROUP || broker_owned_of(&access_request, &owned);
+           access.query.resource == BROKER_ON_GROUP ||
+           broker_owned_name_of(&access_request, &owned);
 }
 
 // A new owner, or a new ACL for any principal, can take a group or transactional id away from other
 // roles.
 static bool is_affected(const struct broker_grant_entry *entry, const struct change_set *set) {
     const struct broker_principal *principal = entry->principal;
-    return (set->has_claims && can_be_claimed(entry)) ||
-           has_changed(set, principal->role, principal->lists.client) ||
-           has_changed(set, principal->proxy, principal->lists.proxy);
+    return (set->has_claims && is_name_claimable(entry)) ||
+           has_any_role_changed(set, principal->role, principal->lists.client) ||
+           has_any_role_changed(set, principal->proxy, principal->lists.proxy);
 }
 
 // Checks the grants that `set` affects, or all if it is NULL. Revoked grants are first moved to a
@@ -170,14 +171,14 @@ static void grants_check(struct broker_grant_watch *watch, struct change_set *se
     rt_list_each_safe (node, &watch->grants) {
         struct broker_grant_entry *entry = rt_container_of(node, struct broker_grant_entry, link);
         const bool is_due = concerns_all || is_affected(entry, set);
-        if (is_due && watch->is_known && is_refused(watch, entry)) {
+        if (is_due && watch->is_known && is_grant_now_denied(watch, entry)) {
             rt_list_remove(node);
             rt_list_push_back(&revoked, node);
         } else if (set) {
             set->grant_count++;
             entry->needs_source_check |= is_due;
             if (entry->needs_source_check && set->permit_count < PERMITS_MAX)
-                set->permit_count += source_check(entry);
+                set->permit_count += shadow_source_check_start(entry);
         }
     }
     while (!rt_list_is_empty(&revoked))
@@ -187,7 +188,7 @@ static void grants_check(struct broker_grant_watch *watch, struct change_set *se
 // CHANGES OF USERS AND RULES. If the records of a namespace are being read, its grants are checked
 // after that.
 
-static void changes_sweep(struct rt_timer *timer) {
+static void changed_grants_recheck_fire(struct rt_timer *timer) {
     struct broker_rule_changes *changes = rt_container_of(timer, struct broker_rule_changes, sweep);
     struct change_set set = changes->noted;
     changes->noted = (struct change_set){0};
@@ -232,7 +233,8 @@ static void rule_changes_watch(struct broker_service *service) {
         RT_NEW(struct broker_rule_changes);
     changes->service = service;
     changes->watch.changed = on_table_change;
-    rt_timer_init(&changes->sweep, service->loop, changes_sweep, "broker.rule_changes");
+    rt_timer_init(&changes->sweep, service->loop, changed_grants_recheck_fire,
+                  "broker.rule_changes");
     broker_tables_watch(broker_auth_tables(service->auth), &changes->watch);
 }
 
@@ -248,7 +250,7 @@ static void changes_end(struct broker_service *service) {
 // READING
 
 // Returns early while the metadata session is being replaced: the old session refers to `change`
-// until it has reported its end to on_change.
+// until it has reported its end to on_watched_record_changed.
 static void watch_free(struct broker_grant_watch *watch) {
     struct broker_service *service = watch->service;
     const struct rt_list *registrations = &watch->change.registrations;
@@ -319,7 +321,8 @@ static void records_read(struct rt_timer *again) {
 }
 
 // Also called when the session ends: changes may have been missed.
-static void on_change(struct meta_client_watch *change, const struct proto_zk_event *event) {
+static void on_watched_record_changed(struct meta_client_watch *change,
+                                      const struct proto_zk_event *event) {
     struct broker_grant_watch *watch = rt_container_of(change, struct broker_grant_watch, change);
     (void)event;
     watch->is_known = false;
@@ -359,7 +362,7 @@ static struct broker_grant_watch *watch_get_or_add(struct broker_service *servic
     if (!service->grant_watches) rule_changes_watch(service);
     watch = rt_alloc_zero(1, sizeof(*watch) + name.size + 1);
     watch->service = service;
-    watch->change.fired = on_change;
+    watch->change.fired = on_watched_record_changed;
     watch->hook.close = on_service_close;
     rt_list_init(&watch->grants);
     memcpy(watch->name, name.data, name.size);
@@ -408,8 +411,8 @@ void broker_grant_watch(struct broker_grant *grant, struct broker_principal *pri
     grant->entry = entry;
     principal->has_grants = true;
     rt_list_push_back(&watch->grants, &entry->link);
-    if (watch->is_known && is_refused(watch, entry)) records_read(&watch->again);
-    source_check(entry);
+    if (watch->is_known && is_grant_now_denied(watch, entry)) records_read(&watch->again);
+    shadow_source_check_start(entry);
 }
 
 void broker_grant_end(struct broker_grant *grant) {

@@ -37,7 +37,7 @@ static void turn_end(struct guess_turn *turn, rt_err err) {
 }
 
 // Returns the password key that most logins have, or 0 if no two have the same.
-static uint64_t commonest_key(struct line *line) {
+static uint64_t most_common_password_key(struct line *line) {
     size_t count = 0, most = 1;
     uint64_t commonest = 0;
     rt_list_each (link, &line->waiting) count++;
@@ -56,8 +56,8 @@ static uint64_t commonest_key(struct line *line) {
 }
 
 // Lets the next waiting logins be judged. Returns whether one of them may have been a wrong guess.
-static bool turns_grant(struct line *line) {
-    const uint64_t key = commonest_key(line);
+static bool waiting_logins_admit(struct line *line) {
+    const uint64_t key = most_common_password_key(line);
     bool is_guess = false;
     for (struct rt_list *link = line->waiting.next, *next; key && link != &line->waiting;
          link = next) {
@@ -80,11 +80,11 @@ static void line_free(struct line *line) {
     rt_free(line);
 }
 
-static void line_serve(struct rt_timer *timer) {
+static void waiting_logins_serve_fire(struct rt_timer *timer) {
     struct line *line = rt_container_of(timer, struct line, timer);
     struct guess_queue *queue = line->queue;
     const uint64_t now_ns = rt_loop_now(queue->loop);
-    if (!turns_grant(line)) return line_free(line);
+    if (!waiting_logins_admit(line)) return line_free(line);
     while (!rt_list_is_empty(&line->waiting) &&
            now_ns - turn_of(line->waiting.next)->began_ns > WAIT_MAX_S * RT_NS_PER_S) {
         if (rt_log_allows(&queue->log_limit, "auth"))
@@ -107,7 +107,7 @@ static struct line *line_get_or_add(struct guess_queue *queue, uint64_t pair_key
     line->pair_key = pair_key;
     rt_list_init(&line->waiting);
     rt_list_push_back(slot, &line->link);
-    rt_timer_init(&line->timer, queue->loop, line_serve, "broker.guesses");
+    rt_timer_init(&line->timer, queue->loop, waiting_logins_serve_fire, "broker.guesses");
     rt_timer_after(&line->timer, 0);
     return line;
 }

@@ -56,7 +56,8 @@ struct broker_login_check {
 // PROOFS
 
 // The providers answer at once for all methods but "basic".
-static rt_err method_prove(struct proof *proof, struct rt_bytes method, struct rt_bytes data) {
+static rt_err auth_method_verify(struct proof *proof, struct rt_bytes method,
+                                 struct rt_bytes data) {
     const char *certificate = proof->login->certificate;
     if (rt_bytes_equal(method, RT_BYTES_LITERAL("token"))) (void)rt_bytes_strip(&data, "token:");
     const struct broker_credentials given = {method, data, certificate ? certificate : "",
@@ -68,7 +69,7 @@ static rt_err method_prove(struct proof *proof, struct rt_bytes method, struct r
     return err;
 }
 
-static rt_err password_conclude(struct proof *proof, rt_err err) {
+static rt_err password_result_apply(struct proof *proof, rt_err err) {
     const struct password_check *check = &proof->password;
     if (err == RT_EBUSY)
         return rt_why_set(proof->why, err, "too many passwords wait to be checked");
@@ -95,7 +96,7 @@ static rt_err password_conclude(struct proof *proof, rt_err err) {
 static rt_err password_prepare(struct proof *proof, struct rt_bytes user,
                                struct rt_bytes password) {
     struct broker_logins *logins = proof->logins;
-    if (password.size > BROKER_PASSWORD_BYTES_MAX) return password_conclude(proof, RT_EACCESS);
+    if (password.size > BROKER_PASSWORD_BYTES_MAX) return password_result_apply(proof, RT_EACCESS);
     if (broker_known_password_find(broker_auth_known_users(logins->auth), user, NULL, proof->arena,
                                    &proof->known))
         return proof->is_token_refused
@@ -116,17 +117,17 @@ static rt_err password_prove(struct proof *proof, struct rt_bytes user, struct r
     const struct broker_login *login = proof->login;
     const bool is_basic = login->method.size > 0;
     if (broker_auth_takes_tokens(auth)) {
-        rt_err err = method_prove(proof, RT_BYTES_LITERAL("token"), password);
+        rt_err err = auth_method_verify(proof, RT_BYTES_LITERAL("token"), password);
         if (err != RT_EACCESS) return err;
         if (!is_basic && (!user.size || !broker_auth_takes_passwords(auth))) return err;
         proof->is_token_refused = rt_bytes_starts_with(proof->token, RT_BYTES_LITERAL("eyJ"));
     }
     if (broker_auth_takes_passwords(auth) && (is_basic || user.size))
         return password_prepare(proof, user, password);
-    return method_prove(proof, login->method, login->data);
+    return auth_method_verify(proof, login->method, login->data);
 }
 
-static rt_err proof_begin(struct proof *proof) {
+static rt_err credentials_verify_begin(struct proof *proof) {
     const struct broker_login *login = proof->login;
     struct rt_bytes password = login->data;
     proof->is_by_password = false;
@@ -134,7 +135,7 @@ static rt_err proof_begin(struct proof *proof) {
     if (!login->method.size && login->password.size)
         return password_prove(proof, login->user, login->password);
     if (!rt_bytes_equal(login->method, RT_BYTES_LITERAL("basic")))
-        return method_prove(proof, login->method, login->data);
+        return auth_method_verify(proof, login->method, login->data);
     const struct rt_bytes user = proto_text_take(&password, ':');
     return password_prove(proof, user, password);
 }
@@ -181,10 +182,10 @@ rt_err broker_login_try(struct broker_logins *logins, const struct broker_login 
     struct proof proof = {
         .logins = logins, .login = login, .arena = arena, .identity = identity, .why = why};
     *identity = (struct broker_identity){0};
-    rt_err err = proof_begin(&proof);
+    rt_err err = credentials_verify_begin(&proof);
     if (proof.is_by_password && !login->scram &&
         !password_queue_recall(logins->passwords, &proof.password) && !proof.password.needs_turn)
-        err = password_conclude(&proof, RT_OK);
+        err = password_result_apply(&proof, RT_OK);
     return proof_end(&proof, err);
 }
 
@@ -212,7 +213,7 @@ static void check_queue(struct broker_login_check *check) {
     if (!rt_timer_is_armed(&logins->turn)) rt_timer_after(&logins->turn, 0);
 }
 
-static void on_keys(struct broker_key_wait *keys) {
+static void on_keys_wait_ended(struct broker_key_wait *keys) {
     struct broker_login_check *check = rt_container_of(keys, struct broker_login_check, keys);
     check->login.uses_known_keys = true;
     check_queue(check);
@@ -220,10 +221,10 @@ static void on_keys(struct broker_key_wait *keys) {
 
 static void on_refusal_due(struct rt_timer *timer) {
     struct broker_login_check *check = rt_container_of(timer, struct broker_login_check, delay);
-    check_end(check, password_conclude(&check->proof, RT_EACCESS));
+    check_end(check, password_result_apply(&check->proof, RT_EACCESS));
 }
 
-static void on_guess_due(struct rt_timer *timer) {
+static void on_guess_delay_over(struct rt_timer *timer) {
     check_queue(rt_container_of(timer, struct broker_login_check, delay));
 }
 
@@ -238,12 +239,12 @@ static void check_delay(struct broker_login_check *check, uint64_t delay_ms,
 
 static void guess_delay(struct broker_login_check *check) {
     if (check->delays++ == GUESS_DELAYS_MAX)
-        return check_end(check, password_conclude(&check->proof, RT_EBUSY));
-    check_delay(check, GUESS_DELAY_MS, on_guess_due);
+        return check_end(check, password_result_apply(&check->proof, RT_EBUSY));
+    check_delay(check, GUESS_DELAY_MS, on_guess_delay_over);
 }
 
 // The password may have changed while it waited, or during the exchange of SCRAM.
-static void on_password(struct password_check *password, rt_err err) {
+static void on_password_checked(struct password_check *password, rt_err err) {
     struct broker_login_check *check =
         rt_container_of(password, struct broker_login_check, proof.password);
     struct proof *proof = &check->proof;
@@ -255,22 +256,22 @@ static void on_password(struct password_check *password, rt_err err) {
         err = RT_EACCESS;
     }
     if (err == RT_EACCESS) return check_delay(check, REFUSAL_DELAY_MS, on_refusal_due);
-    check_end(check, password_conclude(proof, err));
+    check_end(check, password_result_apply(proof, err));
 }
 
-static void on_turn(struct guess_turn *turn, rt_err err) {
+static void on_guess_queue_wait_ended(struct guess_turn *turn, rt_err err) {
     struct broker_login_check *check = rt_container_of(turn, struct broker_login_check, turn);
     check->has_had_turn = !err;
     check->has_missed_turn = err != RT_OK;
     check_queue(check);
 }
 
-static void turn_await(struct broker_login_check *check, bool is_right) {
+static void guess_queue_enter(struct broker_login_check *check, bool is_right) {
     struct broker_logins *logins = check->proof.logins;
     const struct password_check *password = &check->proof.password;
     if (!logins->guesses) logins->guesses = guess_queue_open(logins->loop);
-    check->turn =
-        (struct guess_turn){password->pair_key, password->password_key, is_right, .done = on_turn};
+    check->turn = (struct guess_turn){password->pair_key, password->password_key, is_right,
+                                      .done = on_guess_queue_wait_ended};
     guess_queue_add(logins->guesses, &check->turn);
 }
 
@@ -287,13 +288,13 @@ static void password_verify(struct broker_login_check *check) {
         err = password_queue_recall(queue, &proof->password);
     }
     if (proof->password.needs_turn && !check->has_had_turn)
-        return turn_await(check, !err || check->login.proven_password_id);
+        return guess_queue_enter(check, !err || check->login.proven_password_id);
     check->began_ns = rt_loop_now(proof->logins->loop);
     if ((proof->password.is_guess && !check->delays) ||
         (err == RT_EAGAIN && password_queue_is_paused(queue, &proof->password)))
         return guess_delay(check);
-    if (err != RT_EAGAIN) return on_password(&proof->password, err);
-    proof->password.done = on_password;
+    if (err != RT_EAGAIN) return on_password_checked(&proof->password, err);
+    proof->password.done = on_password_checked;
     password_queue_add(queue, &proof->password);
 }
 
@@ -303,13 +304,13 @@ static void check_continue(struct broker_login_check *check) {
         return check_end(check, rt_why_set(&check->why, RT_EBUSY,
                                            "this host has sent too many wrong passwords for the "
                                            "user; try again later"));
-    rt_err err = proof_begin(proof);
+    rt_err err = credentials_verify_begin(proof);
     if (err != RT_EAGAIN) return check_end(check, err);
     if (proof->is_by_password) return password_verify(check);
-    broker_auth_await_keys(proof->logins->auth, &check->keys, proof->token, on_keys);
+    broker_auth_await_keys(proof->logins->auth, &check->keys, proof->token, on_keys_wait_ended);
 }
 
-static void checks_fire(struct rt_timer *timer) {
+static void queued_checks_run_fire(struct rt_timer *timer) {
     struct broker_logins *logins = rt_container_of(timer, struct broker_logins, turn);
     for (unsigned i = 0; i < CHECKS_A_TURN && !rt_list_is_empty(&logins->fresh); i++)
         check_continue(
@@ -343,7 +344,7 @@ struct broker_login_check *broker_login_check_start(struct broker_logins *logins
                                   .arena = arena,
                                   .identity = &check->identity,
                                   .why = &check->why};
-    rt_timer_init(&check->delay, logins->loop, on_guess_due, "broker.login_delay");
+    rt_timer_init(&check->delay, logins->loop, on_guess_delay_over, "broker.login_delay");
     check_queue(check);
     return check;
 }
@@ -366,7 +367,7 @@ struct broker_logins *broker_logins_open(struct rt_loop *loop, const struct brok
     logins->loop = loop;
     logins->auth = auth;
     rt_list_init(&logins->fresh);
-    rt_timer_init(&logins->turn, loop, checks_fire, "broker.logins");
+    rt_timer_init(&logins->turn, loop, queued_checks_run_fire, "broker.logins");
     return logins;
 }
 

@@ -78,7 +78,7 @@ static bool should_evict(const struct broker_table *table, const struct broker_e
 
 // Checks that the role has capacity for the name. An unreadable table is ignored here, since the
 // edit reports it.
-static rt_err capacity_check(const struct errand *self, struct rt_why *why) {
+static rt_err role_name_capacity_check(const struct errand *self, struct rt_why *why) {
     const struct rt_bytes key = self->edit.items->key, role = rt_bytes_of(self->role);
     const struct broker_table *table = NULL;
     RT_IGNORE(broker_tables_get(broker_auth_tables(self->service->auth), BROKER_TABLE_OWNERS,
@@ -102,7 +102,7 @@ static rt_err owner_merge(struct broker_table_edit *edit, size_t item, json_t **
     }
     if (role)
         return strcmp(role, self->role) ? rt_why_set(why, RT_EAGAIN, "It has an owner") : RT_OK;
-    const rt_err err = capacity_check(self, why);
+    const rt_err err = role_name_capacity_check(self, why);
     if (!err) broker_owner_claim_set(value, cluster, self->role, wall_ms(self->service));
     return err;
 }
@@ -188,10 +188,10 @@ bool broker_access_lacks_owner(const struct broker_principal *principal,
         !broker_service_authorizes(principal->service))
         return false;
     const struct broker_access_request access_request = permission_access_of(access);
-    if (!broker_owned_of(&access_request, &owned)) return false;
+    if (!broker_owned_name_of(&access_request, &owned)) return false;
     const struct broker_authority by = broker_auth_authority(principal->service->auth);
     return broker_owner_find(by.tables, &owned, &owner) == RT_ENOTFOUND &&
-           broker_rule_index_claim(by.index, owned.space, &owned.query).verdict ==
+           broker_rule_index_find_claim(by.index, owned.space, &owned.query).verdict ==
                BROKER_RULES_SILENT &&
            can_store(principal->service);
 }
@@ -207,7 +207,7 @@ bool broker_owner_claim(const struct broker_permission *permission,
     const struct broker_decision decision = broker_decide(&by, &asking);
     struct broker_owned owned;
     if (decision.err || (!joins && decision.ground != BROKER_BY_GRANT) ||
-        !broker_owned_of(&access_request, &owned))
+        !broker_owned_name_of(&access_request, &owned))
         return false;
     struct errand *self = edit_new_for_name(principal->service, &owned);
     self->role = rt_arena_text(&self->arena, decision.role);

@@ -45,7 +45,7 @@ struct password_queue {
 
 // KEYS. They are secret, so that a client cannot choose the slot of another one.
 
-static uint64_t number_of(const uint8_t digest[RT_SHA256_SIZE]) {
+static uint64_t digest_to_u64(const uint8_t digest[RT_SHA256_SIZE]) {
     uint64_t number;
     memcpy(&number, digest, sizeof(number));
     return number;
@@ -62,25 +62,25 @@ static void keys_derive(const struct password_queue *queue, struct password_chec
     const struct rt_bytes secret = RT_BYTES(queue->key, sizeof(queue->key));
     const char *peer = check->peer ? check->peer : "", *port = strrchr(peer, ':');
     rt_hmac_sha256_of(secret, check->user, check->digest);
-    check->user_key = number_of(check->digest);
+    check->user_key = digest_to_u64(check->digest);
     rt_hmac_sha256_of(secret, RT_BYTES(peer, port ? (size_t)(port - peer) : strlen(peer)),
                       check->digest);
-    check->host_key = number_of(check->digest);
+    check->host_key = digest_to_u64(check->digest);
     digest_extend(check->digest, check->user);
-    check->pair_key = number_of(check->digest);
+    check->pair_key = digest_to_u64(check->digest);
 }
 
 // GUESSING
 
-static bool misses_too_often(const struct password_queue *queue, const struct tally *tallies,
-                             uint64_t key) {
+static bool has_too_many_wrong_passwords(const struct password_queue *queue,
+                                         const struct tally *tallies, uint64_t key) {
     const struct tally *tally = &tallies[key % TALLIES];
     return tally->key == key &&
            tally->empty_ns > rt_loop_now(queue->loop) + FREE_MISSES * (MISS_S * RT_NS_PER_S);
 }
 
-static void miss_count(const struct password_queue *queue, struct tally *tallies, uint64_t key,
-                       uint64_t miss) {
+static void wrong_password_record(const struct password_queue *queue, struct tally *tallies,
+                                  uint64_t key, uint64_t miss) {
     struct tally *tally = &tallies[key % TALLIES];
     const uint64_t now_ns = rt_loop_now(queue->loop), miss_ns = MISS_S * RT_NS_PER_S;
     if (tally->key != key || tally->empty_ns < now_ns)
@@ -89,7 +89,7 @@ static void miss_count(const struct password_queue *queue, struct tally *tallies
         return;
     tally->last_miss = miss;
     if (tally->empty_ns - now_ns < MISSES_MAX * miss_ns) tally->empty_ns += miss_ns;
-    if (misses_too_often(queue, tallies, key))
+    if (has_too_many_wrong_passwords(queue, tallies, key))
         tally->pause_end_ns = now_ns + LOCKOUT_S * RT_NS_PER_S;
 }
 
@@ -101,33 +101,36 @@ bool password_queue_is_paused(const struct password_queue *queue,
 
 // Host-user pairs with the same slot share one tally, so that other names cannot evict it. Sharing
 // costs a pair little, since each has its own queue.
-static uint64_t pair_slot(const struct password_check *check) {
+static uint64_t user_host_tally_slot(const struct password_check *check) {
     return check->pair_key % TALLIES;
 }
 
-static void guess_classify(const struct password_queue *queue, struct password_check *check,
-                           bool is_remembered) {
-    check->needs_turn = misses_too_often(queue, queue->pairs, pair_slot(check));
-    check->is_guess = !is_remembered && misses_too_often(queue, queue->hosts, check->host_key);
+static void guess_throttle_flags_set(const struct password_queue *queue,
+                                     struct password_check *check, bool is_remembered) {
+    check->needs_turn =
+        has_too_many_wrong_passwords(queue, queue->pairs, user_host_tally_slot(check));
+    check->is_guess =
+        !is_remembered && has_too_many_wrong_passwords(queue, queue->hosts, check->host_key);
 }
 
 // RESULTS
 
-static rt_err result_find(const struct password_queue *queue, const struct password_check *check) {
-    const size_t slot = number_of(check->digest) % SLOTS;
+static rt_err cached_result_find(const struct password_queue *queue,
+                                 const struct password_check *check) {
+    const size_t slot = digest_to_u64(check->digest) % SLOTS;
     if (memcmp(queue->right[slot], check->digest, RT_SHA256_SIZE) == 0) return RT_OK;
     return memcmp(queue->wrong[slot], check->digest, RT_SHA256_SIZE) == 0 ? RT_EACCESS : RT_EAGAIN;
 }
 
 static void result_remember(struct password_queue *queue, const struct password_check *check,
                             rt_err err) {
-    memcpy((err ? queue->wrong : queue->right)[number_of(check->digest) % SLOTS], check->digest,
+    memcpy((err ? queue->wrong : queue->right)[digest_to_u64(check->digest) % SLOTS], check->digest,
            RT_SHA256_SIZE);
     if (!err) return;
     queue->host_suspect_ns[check->host_key % SLOTS] =
         queue->user_suspect_ns[check->user_key % SLOTS] =
             rt_loop_now(queue->loop) + SUSPICION_S * RT_NS_PER_S;
-    miss_count(queue, queue->hosts, check->host_key, number_of(check->digest));
+    wrong_password_record(queue, queue->hosts, check->host_key, digest_to_u64(check->digest));
 }
 
 // An uncached password counts as a miss for its user at once. A client that knows that the right
@@ -136,10 +139,12 @@ rt_err password_queue_recall(struct password_queue *queue, struct password_check
     keys_derive(queue, check);
     digest_extend(check->digest, check->hash);
     digest_extend(check->digest, check->password);
-    const rt_err err = result_find(queue, check);
-    check->password_key = number_of(check->digest);
-    if (err == RT_EAGAIN) miss_count(queue, queue->pairs, pair_slot(check), check->password_key);
-    guess_classify(queue, check, !err);
+    const rt_err err = cached_result_find(queue, check);
+    check->password_key = digest_to_u64(check->digest);
+    if (err == RT_EAGAIN)
+        wrong_password_record(queue, queue->pairs, user_host_tally_slot(check),
+                              check->password_key);
+    guess_throttle_flags_set(queue, check, !err);
     check->needs_turn &= err != RT_EACCESS;  // That password has been judged before.
     return err;
 }
@@ -149,18 +154,19 @@ rt_err password_queue_record_proof(struct password_queue *queue, struct password
     keys_derive(queue, check);
     const uint64_t miss = rt_random_u64(rt_loop_random(queue->loop));
     digest_extend(check->digest, RT_BYTES(&proven_id, sizeof(proven_id)));
-    const bool is_remembered = result_find(queue, check) == RT_OK;
+    const bool is_remembered = cached_result_find(queue, check) == RT_OK;
     const bool waits = !is_remembered && password_queue_is_paused(queue, check);
-    if (!proven_id) miss_count(queue, queue->pairs, pair_slot(check), miss);
-    if (!proven_id && !waits) miss_count(queue, queue->hosts, check->host_key, miss);
+    if (!proven_id) wrong_password_record(queue, queue->pairs, user_host_tally_slot(check), miss);
+    if (!proven_id && !waits) wrong_password_record(queue, queue->hosts, check->host_key, miss);
     if (proven_id && !waits) result_remember(queue, check, RT_OK);
-    guess_classify(queue, check, is_remembered);
+    guess_throttle_flags_set(queue, check, is_remembered);
     return waits ? RT_EAGAIN : proven_id ? RT_OK : RT_EACCESS;
 }
 
 // THE ORDER
 
-static unsigned rank_of(const struct password_queue *queue, const struct password_check *check) {
+static unsigned suspicion_rank_of(const struct password_queue *queue,
+                                  const struct password_check *check) {
     const uint64_t now_ns = rt_loop_now(queue->loop);
     return (unsigned)(queue->host_suspect_ns[check->host_key % SLOTS] > now_ns) +
            (unsigned)(queue->user_suspect_ns[check->user_key % SLOTS] > now_ns);
@@ -168,18 +174,18 @@ static unsigned rank_of(const struct password_queue *queue, const struct passwor
 
 // Completes the checks at the front of a rank that no longer need a hash, and demotes those that
 // have become suspect.
-static void rank_review(struct password_queue *queue, unsigned rank) {
+static void rank_front_resolve_or_demote(struct password_queue *queue, unsigned rank) {
     const uint64_t wait_max_ns = (rank ? SUSPECT_WAIT_MAX_S : WAIT_MAX_S) * RT_NS_PER_S;
     while (!rt_list_is_empty(&queue->waiting[rank])) {
         struct password_check *check =
             rt_container_of(queue->waiting[rank].next, struct password_check, link);
-        rt_err err = result_find(queue, check);
+        rt_err err = cached_result_find(queue, check);
         if (err == RT_EAGAIN && rt_loop_now(queue->loop) - check->began_ns > wait_max_ns)
             err = RT_EBUSY;
-        if (err == RT_EAGAIN && rank_of(queue, check) <= rank) return;
+        if (err == RT_EAGAIN && suspicion_rank_of(queue, check) <= rank) return;
         rt_list_remove(&check->link);
         if (err == RT_EAGAIN)
-            rt_list_push_back(&queue->waiting[rank_of(queue, check)], &check->link);
+            rt_list_push_back(&queue->waiting[suspicion_rank_of(queue, check)], &check->link);
         else
             check->done(check, err);
     }
@@ -187,7 +193,7 @@ static void rank_review(struct password_queue *queue, unsigned rank) {
 
 // Refuses the oldest checks of the last rank beyond LAST_RANK_MAX. Each waiting check holds a
 // connection, even if its client has gone.
-static void last_rank_shed(struct password_queue *queue) {
+static void last_rank_overflow_refuse(struct password_queue *queue) {
     struct rt_list *waiting = &queue->waiting[RANKS - 1];
     size_t count = 0;
     rt_list_each (node, waiting) count++;
@@ -246,8 +252,8 @@ static void on_hashed(struct rt_work *work) {
     rt_buf_fini(&queue->password);
     result_remember(queue, &queue->hashed, err);
     if (check) check->done(check, err);
-    for (unsigned rank = 0; rank < RANKS; rank++) rank_review(queue, rank);
-    last_rank_shed(queue);
+    for (unsigned rank = 0; rank < RANKS; rank++) rank_front_resolve_or_demote(queue, rank);
+    last_rank_overflow_refuse(queue);
     while ((check = next_check_pop(queue)) && password_queue_is_paused(queue, check))
         check->done(check, RT_EAGAIN);
     queue->is_hashing = false;
@@ -259,7 +265,7 @@ static void on_hashed(struct rt_work *work) {
 void password_queue_add(struct password_queue *queue, struct password_check *check) {
     check->began_ns = rt_loop_now(queue->loop);
     if (!queue->is_hashing) return hash_start(queue, check);
-    rt_list_push_back(&queue->waiting[rank_of(queue, check)], &check->link);
+    rt_list_push_back(&queue->waiting[suspicion_rank_of(queue, check)], &check->link);
 }
 
 void password_queue_remove(struct password_queue *queue, struct password_check *check) {

@@ -28,7 +28,7 @@ struct broker_permission_check {
 // wrongly decide in place of the rules.
 static bool login_has_ended(const struct broker_principal *principal) {
     return principal->has_expired ||
-           broker_user_watch_has_no_login(principal->expiry.users[BROKER_EXPIRY_CLIENT]);
+           broker_user_watch_has_lost_password(principal->expiry.users[BROKER_EXPIRY_CLIENT]);
 }
 
 static void check_finish(struct broker_permission_check *check, rt_err err) {
@@ -46,13 +46,13 @@ static void check_finish(struct broker_permission_check *check, rt_err err) {
     broker_service_unref(service);
 }
 
-static void on_decided(struct rt_task *task) {
+static void on_deferred_decision(struct rt_task *task) {
     struct broker_permission_check *check =
         rt_container_of(task, struct broker_permission_check, task);
     check_finish(check, check->err);
 }
 
-static void on_permit(struct broker_permit *permit, rt_err err) {
+static void on_permit_decided(struct broker_permit *permit, rt_err err) {
     struct broker_permission_check *check =
         rt_container_of(permit, struct broker_permission_check, permit);
     check_finish(check, err == RT_ECANCELED && check->err ? check->err : err);
@@ -65,7 +65,8 @@ static void on_deadline(struct broker_deadline *deadline, rt_err err) {
     broker_permit_cancel(&check->permit);
 }
 
-static void object_copy(struct broker_permission_check *check, const struct broker_access *access) {
+static void access_request_copy(struct broker_permission_check *check,
+                                const struct broker_access *access) {
     struct broker_permit *permit = &check->permit;
     permit->access_request = permission_access_of(access);
     permit->access_request.query = broker_request_copy(&permit->arena, &access->query);
@@ -97,10 +98,10 @@ static void permit_start(struct broker_permission_check *check,
     permit->lists = broker_role_lists_copy(&permit->arena, principal->lists);
     permit->is_audited = !access->is_quiet;
     permit->protocol = principal->protocol;
-    object_copy(check, access);
+    access_request_copy(check, access);
     check->reads = true;
     broker_deadline_start(&check->deadline, check->service, 0, on_deadline);
-    broker_permit_ask(permit, broker_service_records(check->service), on_permit);
+    broker_permit_ask(permit, broker_service_records(check->service), on_permit_decided);
 }
 
 void broker_permission_check(struct broker_permission *permission,
@@ -122,7 +123,7 @@ void broker_permission_check(struct broker_permission *permission,
         check->err = RT_ECANCELED;
     else
         return permit_start(check, principal, access);
-    rt_task_init(&check->task, on_decided, "broker.permission");
+    rt_task_init(&check->task, on_deferred_decision, "broker.permission");
     rt_defer(check->service->loop, &check->task);
 }
 

@@ -183,8 +183,8 @@ static void attempt_end(struct broker_principal *principal) {
     principal->attempt = NULL;
 }
 
-static void on_checked(void *owner, rt_err err, const struct broker_identity *identity,
-                       const char *refusal) {
+static void on_login_checked(void *owner, rt_err err, const struct broker_identity *identity,
+                             const char *refusal) {
     struct broker_login_attempt *attempt = owner;
     struct broker_principal *principal = attempt->principal;
     const struct broker_login login = attempt->login;
@@ -206,7 +206,7 @@ static rt_err credentials_check(struct broker_login_attempt *attempt, struct bro
     if (!err) return identity_apply(attempt, &identity, why);
     if (err != RT_EAGAIN) return err;
     if (!attempt->login.done) return rt_why_set(why, RT_EBUSY, "a password cannot be checked here");
-    attempt->check = broker_login_check_start(logins, &given, attempt, on_checked);
+    attempt->check = broker_login_check_start(logins, &given, attempt, on_login_checked);
     return RT_EAGAIN;
 }
 

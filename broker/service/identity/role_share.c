@@ -124,7 +124,7 @@ bool broker_principal_admits(struct broker_principal *principal, size_t bytes, c
     return false;
 }
 
-void broker_principal_count_flight(struct broker_principal *principal, ptrdiff_t more) {
+void broker_principal_add_flight_bytes(struct broker_principal *principal, ptrdiff_t more) {
     if (share_get_or_add(principal)) principal->share->allowance.used_bytes += (size_t)more;
 }
 

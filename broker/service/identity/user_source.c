@@ -5,7 +5,7 @@
 #include "broker/service/rpc/remote.h"
 #include "broker/service/service.h"
 
-static void call_serve(struct broker_remote_request *request) {
+static void user_mirror_call_serve(struct broker_remote_request *request) {
     static const struct broker_refusal refusal = {
         BROKER_REASON_NOT_READY, "The call is malformed, or the broker does not know the users"};
     struct rt_buf answer = {0};
@@ -17,6 +17,6 @@ static void call_serve(struct broker_remote_request *request) {
 
 void broker_user_source_serve(struct broker_service *service) {
     static const struct broker_remote_handler handler = {.name = BROKER_USER_MIRROR_HANDLER,
-                                                         .run = call_serve};
+                                                         .run = user_mirror_call_serve};
     broker_remote_handler_add(service, &handler);
 }

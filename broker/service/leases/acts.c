@@ -26,7 +26,7 @@ static struct broker_subscription *subscription_find(const struct lease_act *sel
     return broker_topic_subscription(self->wait.topic, self->order.subscription);
 }
 
-static const struct broker_ledger_list *spans_of(const struct lease_act *self) {
+static const struct broker_ledger_list *ledger_list_of(const struct lease_act *self) {
     return managed_ledger_spans(self->wait.topic->log);
 }
 
@@ -41,9 +41,11 @@ static void offsets_query(struct lease_act *self, struct broker_offset_request q
     broker_offsets_query(self->wait.topic, &self->query);
 }
 
-static struct broker_offset_request query_behind(const struct lease_act *self, uint64_t ordinal) {
+static struct broker_offset_request offset_request_after_ordinal(const struct lease_act *self,
+                                                                 uint64_t ordinal) {
     return (struct broker_offset_request){.subject = BROKER_OFFSET_BEHIND_POSITION,
-                                          .position = broker_position_of(spans_of(self), ordinal)};
+                                          .position =
+                                              broker_position_of(ledger_list_of(self), ordinal)};
 }
 
 // THE END
@@ -59,13 +61,13 @@ static void act_end(struct lease_act *self, rt_err err) {
     act_refuse(self, BROKER_REASON_NOT_READY, rt_err_text(err));
 }
 
-static void on_stored(struct managed_op *op, rt_err err) {
+static void on_cursor_stored(struct managed_op *op, rt_err err) {
     act_end(rt_container_of(op, struct lease_act, flush), err);
 }
 
 // OTHER CLUSTERS
 
-static void share_group_mark(struct broker_subscription *subscription) {
+static void replicated_share_group_mark(struct broker_subscription *subscription) {
     static const int64_t yes = 1;
     int64_t start = 0;
     if (!subscription->topic->settings.replicates) return;
@@ -82,7 +84,7 @@ static void lag_update(struct lease_act *self, const struct lease_queue *queue) 
     self->lag = lease_table_may_lease(&queue->table) ? (int64_t)queue->table.counts[LEASE_FREE] : 0;
 }
 
-static void on_woken(struct lease_waiter *waiter, bool is_closed) {
+static void on_waiter_woken(struct lease_waiter *waiter, bool is_closed) {
     struct lease_act *self = rt_container_of(waiter, struct lease_act, waiter);
     rt_timer_cancel(&self->timer);
     if (!is_closed) lag_update(self, self->queue);
@@ -95,7 +97,7 @@ static void on_wait_ended(struct rt_timer *timer) {
         self->steps++ < STEPS_MAX)
         return rt_timer_after(timer, READ_POLL_MS * RT_NS_PER_MS);
     rt_list_remove(&self->waiter.link);
-    on_woken(&self->waiter, false);
+    on_waiter_woken(&self->waiter, false);
 }
 
 static void messages_await(struct lease_act *self, struct broker_subscription *subscription) {
@@ -151,12 +153,12 @@ static void messages_lease(struct lease_act *self, struct lease_queue *queue) {
 
 static void settlement_store(struct lease_act *self, struct lease_queue *queue) {
     lease_queue_advance(queue);
-    share_group_mark(queue->consumer.subscription);
-    replication_group_moved(queue->consumer.subscription, false);
-    broker_txn_cursor_flush(queue->consumer.subscription, &self->flush, on_stored);
+    replicated_share_group_mark(queue->consumer.subscription);
+    replication_on_group_moved(queue->consumer.subscription, false);
+    broker_txn_cursor_flush(queue->consumer.subscription, &self->flush, on_cursor_stored);
 }
 
-static void lease_refuse(struct lease_act *self) {
+static void act_refuse_as_not_leased(struct lease_act *self) {
     act_refuse(self, BROKER_REASON_NO_CONSUMER,
                "A message is not locked for this consumer, or not any more");
 }
@@ -167,19 +169,19 @@ static void messages_settle(struct lease_act *self, struct lease_queue *queue) {
     if (queue) queue->table.terms = order->terms;
     if (!queue || !lease_table_settle(&queue->table, order->holder, order->settlements,
                                       order->settlement_count, now_ns))
-        return lease_refuse(self);
+        return act_refuse_as_not_leased(self);
     settlement_store(self, queue);
 }
 
 // Settles a durable lease. After the topic has moved, the message must first be read again. If the
 // read does not deliver it, it was already finished.
-static void single_settle(struct lease_act *self, struct broker_subscription *subscription,
-                          struct lease_queue *queue) {
+static void durable_lease_settle(struct lease_act *self, struct broker_subscription *subscription,
+                                 struct lease_queue *queue) {
     const struct broker_lease_order *order = &self->order;
     struct lease_claim claim = {order->settlements->first, order->holder, 0};
     struct broker_refusal refusal;
     if (!subscription || !lease_stored_admits(subscription->cursor, order->holder))
-        return lease_refuse(self);
+        return act_refuse_as_not_leased(self);
     if (!queue) {
         queue = lease_queue_open(self->service, subscription, &refusal);
         if (!queue) return act_refuse(self, refusal.reason, refusal.why);
@@ -188,7 +190,7 @@ static void single_settle(struct lease_act *self, struct broker_subscription *su
     if (order->settlements->verdict == BROKER_LEASE_RENEW)
         claim.end_ns = rt_loop_now(self->service->loop) + order->terms.duration_ms * RT_NS_PER_MS;
     rt_err err = lease_table_settle_single(&queue->table, &claim);
-    if (err == RT_EACCESS) return lease_refuse(self);
+    if (err == RT_EACCESS) return act_refuse_as_not_leased(self);
     if (!err || lease_queue_reaches(queue, claim.offset)) return settlement_store(self, queue);
     if (self->is_canceled || self->steps++ == STEPS_MAX)
         return act_refuse(self, BROKER_REASON_STORAGE, "The message has not been read again yet");
@@ -207,7 +209,7 @@ static bool starts_in_compacted(const struct lease_act *self) {
 static void subscription_move(struct lease_act *self, struct broker_subscription *subscription) {
     managed_cursor_set_number(subscription->cursor, LEASE_COMPACTED_OFFSET,
                               starts_in_compacted(self) ? &self->order.start.value : NULL);
-    uint64_t first = broker_ledger_list_first(spans_of(self));
+    uint64_t first = broker_ledger_list_first(ledger_list_of(self));
     if (self->start_ordinal < first) return broker_subscription_reset(subscription, first);
     broker_subscription_reset_at(subscription, self->start_ordinal + 1, self->skipped,
                                  self->messages);
@@ -217,19 +219,19 @@ static void start_position_apply(struct lease_act *self, struct broker_subscript
     if (!subscription->cursor || subscription->is_fenced) return act_end(self, RT_EAGAIN);
     const bool awaits = self->order.act == BROKER_LEASE_AWAIT;
     const bool is_taken = replication_group_claim(subscription, self->order.born_ms);
-    share_group_mark(subscription);
+    replicated_share_group_mark(subscription);
     if (awaits && !is_taken) return messages_await(self, subscription);
     broker_subscription_disconnect(subscription);
     subscription_move(self, subscription);
     lease_failures_erase(subscription->cursor);
     lease_stored_erase(subscription->cursor);
-    share_group_mark(subscription);
-    replication_group_moved(subscription, true);
+    replicated_share_group_mark(subscription);
+    replication_on_group_moved(subscription, true);
     if (awaits) return messages_await(self, subscription);
-    broker_txn_cursor_flush(subscription, &self->flush, on_stored);
+    broker_txn_cursor_flush(subscription, &self->flush, on_cursor_stored);
 }
 
-static void on_created(struct broker_wait *wait, rt_err err) {
+static void on_subscription_created(struct broker_wait *wait, rt_err err) {
     struct lease_act *self = rt_container_of(wait, struct lease_act, wait);
     if (err || wait->topic->state != BROKER_TOPIC_READY)
         return act_end(self, err ? err : RT_EAGAIN);
@@ -248,9 +250,10 @@ static void subscription_open(struct lease_act *self) {
     if (!broker_limits_type(topic, BROKER_SUB_SHARED, &refusal) ||
         !broker_limits_subscription(topic, &refusal))
         return act_refuse(self, refusal.reason, refusal.why);
-    uint64_t first = broker_ledger_list_first(spans_of(self));
-    self->wait = (struct broker_wait){
-        .done = on_created, .mark = starts_in_compacted(self) ? LEASE_COMPACTED_OFFSET : NULL};
+    uint64_t first = broker_ledger_list_first(ledger_list_of(self));
+    self->wait =
+        (struct broker_wait){.done = on_subscription_created,
+                             .mark = starts_in_compacted(self) ? LEASE_COMPACTED_OFFSET : NULL};
     broker_topic_subscribe(topic, self->order.subscription,
                            self->start_ordinal > first ? self->start_ordinal : first, &self->wait);
 }
@@ -270,19 +273,20 @@ static void on_entry_found(struct broker_offset_query *query, rt_err err) {
     if (err) return act_end(self, err);
     self->start_ordinal = answer->ordinal;
     if (wanted <= answer->offset || wanted >= answer->bounds.end ||
-        answer->ordinal >= broker_ledger_list_last(spans_of(self)))
+        answer->ordinal >= broker_ledger_list_last(ledger_list_of(self)))
         return subscription_open(self);
     self->skipped = (uint32_t)(wanted - answer->offset);
-    offsets_query(self, query_behind(self, answer->ordinal + 1), on_entry_end_found);
+    offsets_query(self, offset_request_after_ordinal(self, answer->ordinal + 1),
+                  on_entry_end_found);
 }
 
-static void entry_find(struct lease_act *self) {
+static void start_entry_find(struct lease_act *self) {
     int64_t wanted = self->order.start.value;
     if (wanted > 0 && wanted < INT64_MAX)
         return offsets_query(
             self, (struct broker_offset_request){BROKER_OFFSET_TO_POSITION, .value = wanted},
             on_entry_found);
-    if (wanted > 0) self->start_ordinal = broker_ledger_list_last(spans_of(self));
+    if (wanted > 0) self->start_ordinal = broker_ledger_list_last(ledger_list_of(self));
     subscription_open(self);
 }
 
@@ -291,7 +295,7 @@ static void on_time_found(struct broker_offset_query *query, rt_err err) {
     if (err) return act_end(self, err);
     self->order.start.value =
         query->answer.offset < 0 ? query->answer.bounds.end : query->answer.offset;
-    entry_find(self);
+    start_entry_find(self);
 }
 
 static void on_bounds_found(struct broker_offset_query *query, rt_err err) {
@@ -299,31 +303,32 @@ static void on_bounds_found(struct broker_offset_query *query, rt_err err) {
     if (err) return act_end(self, err);
     bool is_small = broker_log_is_small(&query->answer, self->order.start.small_max);
     self->order.start.value = is_small ? 0 : query->answer.bounds.end - 1;
-    entry_find(self);
+    start_entry_find(self);
 }
 
 static void on_inherited_start_found(struct broker_offset_query *query, rt_err err) {
     struct lease_act *self = act_of_query(query);
     if (err) return act_end(self, err);
     self->order.start.value = query->answer.offset;
-    entry_find(self);
+    start_entry_find(self);
 }
 
-static void start_find(struct lease_act *self) {
+static void start_position_find(struct lease_act *self) {
     const struct broker_lease_start *start = &self->order.start;
     const struct broker_subscription *former =
         start->heir_of.size ? broker_topic_subscription(self->wait.topic, start->heir_of) : NULL;
     if (former && former->is_mirror && broker_mirror_state(former).offset >= 0) {
         self->order.start.value = broker_mirror_state(former).offset;
-        return entry_find(self);
+        return start_entry_find(self);
     }
     if (former)
-        return offsets_query(self, query_behind(self, broker_subscription_acks(former)->done),
-                             on_inherited_start_found);
+        return offsets_query(
+            self, offset_request_after_ordinal(self, broker_subscription_acks(former)->done),
+            on_inherited_start_found);
     if (start->small_max && start->value == INT64_MAX)
         return offsets_query(self, (struct broker_offset_request){.subject = BROKER_OFFSET_START},
                              on_bounds_found);
-    if (!self->order.start.is_time) return entry_find(self);
+    if (!self->order.start.is_time) return start_entry_find(self);
     offsets_query(
         self,
         (struct broker_offset_request){BROKER_OFFSET_AT_TIME, .value = self->order.start.value},
@@ -332,7 +337,7 @@ static void start_find(struct lease_act *self) {
 
 // DESCRIBING AND DELETING
 
-static void on_mark_found(struct broker_offset_query *query, rt_err err) {
+static void on_acked_offset_found(struct broker_offset_query *query, rt_err err) {
     struct lease_act *self = act_of_query(query);
     const struct broker_offset_answer *answer = &query->answer;
     const struct broker_subscription *subscription = err ? NULL : subscription_find(self);
@@ -342,7 +347,7 @@ static void on_mark_found(struct broker_offset_query *query, rt_err err) {
     self->done(self);
 }
 
-static void on_deleted(struct broker_ending *ending, rt_err err) {
+static void on_subscription_deleted(struct broker_ending *ending, rt_err err) {
     act_end(rt_container_of(ending, struct lease_act, ending), err);
 }
 
@@ -350,8 +355,8 @@ static void subscription_delete(struct lease_act *self, struct broker_subscripti
     if (!subscription) return act_end(self, self->wait.topic->changes ? RT_EAGAIN : RT_OK);
     if (subscription->is_fenced) return act_end(self, RT_EAGAIN);
     broker_subscription_disconnect(subscription);
-    replication_group_deleted(subscription);
-    self->ending.done = on_deleted;
+    replication_on_group_deleted(subscription);
+    self->ending.done = on_subscription_deleted;
     broker_topic_unsubscribe(subscription, &self->ending);
 }
 
@@ -368,7 +373,7 @@ static bool needs_new_queue(const struct broker_lease_order *order,
     return reads && queue->consumer.reads_uncommitted && !order->terms.reads_uncommitted;
 }
 
-static void on_loaded(struct broker_wait *wait, rt_err err) {
+static void on_topic_loaded(struct broker_wait *wait, rt_err err) {
     struct lease_act *self = rt_container_of(wait, struct lease_act, wait);
     if (err == RT_ENOTFOUND)
         return act_refuse(self, BROKER_REASON_NO_TOPIC, "Topic does not exist");
@@ -384,25 +389,27 @@ static void on_loaded(struct broker_wait *wait, rt_err err) {
     }
     switch (self->order.act) {
     case BROKER_LEASE_AWAIT:
-        if (!subscription || replication_group_is_tentative(subscription)) return start_find(self);
+        if (!subscription || replication_group_is_tentative(subscription))
+            return start_position_find(self);
         return start_position_apply(self, subscription);
     case BROKER_LEASE_TAKE: return messages_lease(self, queue);
     case BROKER_LEASE_SETTLE:
-        if (self->order.terms.is_durable) return single_settle(self, subscription, queue);
+        if (self->order.terms.is_durable) return durable_lease_settle(self, subscription, queue);
         return messages_settle(self, queue);
     case BROKER_LEASE_RESET:
         if (!subscription && self->order.start.only_moves) return self->done(self);
-        return start_find(self);
+        return start_position_find(self);
     case BROKER_LEASE_DELETE: return subscription_delete(self, subscription);
     case BROKER_LEASE_DESCRIBE:
         if (!subscription) return self->done(self);
-        return offsets_query(self, query_behind(self, broker_subscription_acks(subscription)->done),
-                             on_mark_found);
+        return offsets_query(
+            self, offset_request_after_ordinal(self, broker_subscription_acks(subscription)->done),
+            on_acked_offset_found);
     }
 }
 
 static void topic_load(struct lease_act *self) {
-    self->wait = (struct broker_wait){.done = on_loaded};
+    self->wait = (struct broker_wait){.done = on_topic_loaded};
     if (!service_offsets_topic_get(self->service, self->full_name, &self->wait))
         act_end(self, RT_ECANCELED);
 }
@@ -416,7 +423,7 @@ void lease_act_start(struct lease_act *act) {
     rt_timer_init(&act->timer, act->service->loop,
                   act->order.act == BROKER_LEASE_AWAIT ? on_wait_ended : retry_fire,
                   "service.lease");
-    act->waiter.wake = on_woken;
+    act->waiter.wake = on_waiter_woken;
     rt_list_init(&act->waiter.link);
     if (!broker_subscription_is_valid(act->order.subscription))
         return act_refuse(act, BROKER_REASON_SUBSCRIPTION_NAME,

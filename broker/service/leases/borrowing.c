@@ -65,10 +65,10 @@ static void partition_refuse(struct part *part, const struct broker_refusal *ref
             refusal->reason, rt_arena_text(round->borrowing->arena, rt_bytes_of(refusal->why))};
 }
 
-static void partition_await(struct part *part);
+static void partition_await_messages(struct part *part);
 
-static void on_awaited(struct broker_retried_call *call, const struct broker_refusal *refusal,
-                       struct rt_bytes answer) {
+static void on_partition_await_reply(struct broker_retried_call *call,
+                                     const struct broker_refusal *refusal, struct rt_bytes answer) {
     struct part *part = rt_container_of(call, struct part, call);
     struct lease_round *round = part->round;
     struct broker_lease_result result;
@@ -79,12 +79,12 @@ static void on_awaited(struct broker_retried_call *call, const struct broker_ref
         rt_list_push_back(&round->ready, &part->link);
     } else {
         partition_mark_queried(part);
-        partition_await(part);
+        partition_await_messages(part);
     }
     round_continue(round);
 }
 
-static void partition_await(struct part *part) {
+static void partition_await_messages(struct part *part) {
     const struct lease_round *round = part->round;
     const struct broker_borrowing *borrowing = round->borrowing;
     const uint64_t lasted_ms = (now_ns(round) - round->start_ns) / RT_NS_PER_MS;
@@ -97,7 +97,7 @@ static void partition_await(struct part *part) {
     order.wait_ms = part->is_surveyed ? (uint32_t)wait_ms : 0;
     order.filter.text.size = 0;
     if (order.appetite.messages < READ_AHEAD_MIN) order.appetite.messages = READ_AHEAD_MIN;
-    part->call.done = on_awaited;
+    part->call.done = on_partition_await_reply;
     part->call.retry_ms = left_ms + SURVEY_MS;
     partition_call(part, &order);
 }
@@ -121,8 +121,8 @@ static void loans_add(struct part *part, const struct broker_lease_result *resul
     if (result->lag > 0) borrowing->rest += result->lag;
 }
 
-static void on_leased(struct broker_retried_call *call, const struct broker_refusal *refusal,
-                      struct rt_bytes answer) {
+static void on_partition_lease_reply(struct broker_retried_call *call,
+                                     const struct broker_refusal *refusal, struct rt_bytes answer) {
     struct part *part = rt_container_of(call, struct part, call);
     struct lease_round *round = part->round;
     struct broker_lease_result result;
@@ -136,7 +136,7 @@ static void on_leased(struct broker_retried_call *call, const struct broker_refu
     } else if (round->borrowing->loan_count) {
         partition_mark_queried(part);
     } else {
-        partition_await(part);
+        partition_await_messages(part);
     }
     round_continue(round);
 }
@@ -148,7 +148,7 @@ static void partition_lease(struct part *part) {
     if (!order->appetite.has_taken)
         order->holder = rt_machine_wall_ns(rt_loop_machine(round->service->loop)) / RT_NS_PER_MS;
     round->is_taking = true;
-    part->call.done = on_leased;
+    part->call.done = on_partition_lease_reply;
     part->call.retry_ms = 0;
     partition_call(part, order);
 }
@@ -172,7 +172,7 @@ static void round_end(struct lease_round *self) {
     borrowing->done(borrowing, refusal.why && !borrowing->loan_count ? &refusal : NULL);
 }
 
-static uint64_t end_ns(const struct lease_round *self) {
+static uint64_t round_deadline_ns(const struct lease_round *self) {
     const struct broker_borrowing *borrowing = self->borrowing;
     uint64_t wait_ms = self->refusal.why ? 0 : borrowing->wait_ms;
     if (borrowing->loan_count) return self->unsurveyed ? self->gathered_ns : 0;
@@ -180,14 +180,14 @@ static uint64_t end_ns(const struct lease_round *self) {
     return self->start_ns + wait_ms * RT_NS_PER_MS;
 }
 
-static void others_await(struct lease_round *self) {
+static void unqueried_partitions_await(struct lease_round *self) {
     const size_t count = self->borrowing->topic_count;
     const size_t first = rt_random_below(rt_loop_random(self->service->loop), count);
     self->is_awaiting = true;
     for (size_t i = 0; i < count; i++) {
         struct part *part = &self->parts[(first + i) % count];
         if (!part->is_surveyed && !part->call.service && !rt_list_is_linked(&part->link))
-            partition_await(part);
+            partition_await_messages(part);
     }
 }
 
@@ -195,12 +195,12 @@ static void others_await(struct lease_round *self) {
 static void round_continue(struct lease_round *self) {
     const struct broker_lease_appetite *appetite = &self->borrowing->order.appetite;
     if (self->is_taking) return;
-    if (appetite->messages <= 0 || appetite->bytes <= 0 || now_ns(self) >= end_ns(self))
+    if (appetite->messages <= 0 || appetite->bytes <= 0 || now_ns(self) >= round_deadline_ns(self))
         return round_end(self);
-    if (!self->is_awaiting) others_await(self);
+    if (!self->is_awaiting) unqueried_partitions_await(self);
     struct rt_list *node = rt_list_pop_front(&self->ready);
     if (node) return partition_lease(rt_container_of(node, struct part, link));
-    rt_timer_at(&self->timer, end_ns(self));
+    rt_timer_at(&self->timer, round_deadline_ns(self));
 }
 
 static void on_timer(struct rt_timer *timer) {

@@ -25,7 +25,7 @@ struct lease_compacted {
     bool is_asking;
 };
 
-static void on_timer(struct rt_timer *timer) {
+static void wake_or_free_fire(struct rt_timer *timer) {
     struct lease_compacted *self = rt_container_of(timer, struct lease_compacted, timer);
     if (self->intake) return self->wake(self->intake);
     if (self->is_asking || self->reader.base.is_working) return;
@@ -41,7 +41,7 @@ static void change_report(struct lease_compacted *self) {
     rt_timer_after(&self->timer, 0);
 }
 
-static void on_changed(struct broker_reader *reader) {
+static void on_reader_changed(struct broker_reader *reader) {
     change_report(rt_container_of(reader, struct lease_compacted, reader.base));
 }
 
@@ -52,7 +52,7 @@ static void retry_later(struct lease_compacted *self) {
 
 // READING
 
-static void on_end_found(struct broker_offset_query *query, rt_err err) {
+static void on_end_offset_found(struct broker_offset_query *query, rt_err err) {
     struct lease_compacted *self = rt_container_of(query, struct lease_compacted, query);
     self->is_asking = false;
     if (err)
@@ -62,16 +62,16 @@ static void on_end_found(struct broker_offset_query *query, rt_err err) {
     change_report(self);
 }
 
-static void end_find(struct lease_compacted *self) {
+static void end_offset_find(struct lease_compacted *self) {
     struct broker_subscription *subscription = self->intake->subscription;
     const struct broker_ledger_list *spans = managed_ledger_spans(subscription->topic->log);
-    broker_compaction_pass_replaced(subscription);
+    broker_compaction_ack_replaced_log(subscription);
     self->query = (struct broker_offset_query){
         .query = {.subject = BROKER_OFFSET_BEHIND_POSITION,
                   .position =
                       broker_position_of(spans, broker_subscription_acks(subscription)->done),
                   .reads_uncommitted = true},
-        .done = on_end_found};
+        .done = on_end_offset_found};
     self->is_asking = true;
     broker_offsets_query(subscription->topic, &self->query);
 }
@@ -84,7 +84,7 @@ static void reader_restart(struct lease_compacted *self, int64_t offset) {
     self->taken = 0;
 }
 
-static void more_read(struct lease_compacted *self) {
+static void next_entries_read(struct lease_compacted *self) {
     struct broker_offset_reader *reader = &self->reader;
     int64_t next = self->waiting.end;
     broker_polled_reset(&self->waiting, next);
@@ -112,7 +112,7 @@ static bool has_capacity(const struct lease_table *table) {
 
 // Stops at a chunked message that is too large to join: its last chunk alone would be a wrong
 // value, and skipping it a silent loss. The group waits there until its offset is reset.
-static bool has_next(const struct lease_compacted *self) {
+static bool has_next_deliverable(const struct lease_compacted *self) {
     if (self->taken == self->waiting.count || next_offset(self) >= self->end) return false;
     if (!self->waiting.entries[self->taken].is_partial) return true;
     if (rt_log_allows(&self->reader.service->log_limit, "broker"))
@@ -131,7 +131,7 @@ bool lease_compacted_is_stopped(const struct lease_compacted *self) {
 
 // Removes the finished entries from the front of the table. Returns the offset of the first entry
 // with an unfinished message, or -1 if there is none.
-static int64_t finished_remove(struct lease_table *table) {
+static int64_t finished_entries_remove(struct lease_table *table) {
     rt_list_each_safe (node, &table->entries) {
         struct lease_entry *entry = rt_container_of(node, struct lease_entry, link);
         if (entry->counts[LEASE_FINISHED] < entry->count) return entry->offset;
@@ -145,20 +145,20 @@ bool lease_compacted_advance(struct lease_compacted *self, bool wants_more) {
     struct managed_cursor *cursor = intake->subscription->cursor;
     bool may_read = rt_loop_now(self->timer.loop) >= self->retry_ns &&
                     intake->subscription->topic->state == BROKER_TOPIC_READY;
-    if (self->end < 0 && may_read && !self->is_asking) end_find(self);
+    if (self->end < 0 && may_read && !self->is_asking) end_offset_find(self);
     if (self->end < 0) return true;
-    (void)finished_remove(intake->table);
-    while (has_capacity(intake->table) && has_next(self))
+    (void)finished_entries_remove(intake->table);
+    while (has_capacity(intake->table) && has_next_deliverable(self))
         lease_intake_add_compacted(intake, &self->waiting.entries[self->taken++]);
-    int64_t first = finished_remove(intake->table);
+    int64_t first = finished_entries_remove(intake->table);
     bool is_read = next_offset(self) >= self->end, is_over = is_read && first < 0;
     if (first < 0) first = next_offset(self);
     if (first > intake->compacted_start) intake->compacted_start = first;
     managed_cursor_set_number(cursor, LEASE_COMPACTED_OFFSET,
                               is_over ? NULL : &intake->compacted_start);
     if (is_read) return !is_over;
-    if (has_capacity(intake->table) && has_next(self)) change_report(self);
-    if (self->taken == self->waiting.count && wants_more && may_read) more_read(self);
+    if (has_capacity(intake->table) && has_next_deliverable(self)) change_report(self);
+    if (self->taken == self->waiting.count && wants_more && may_read) next_entries_read(self);
     return true;
 }
 
@@ -178,11 +178,11 @@ struct lease_compacted *lease_compacted_open(struct broker_service *service,
     self->reader = (struct broker_offset_reader){.service = service,
                                                  .full_name = rt_buf_bytes(&self->full_name),
                                                  .chunked_bytes_max = CLIENT_BODY_MAX,
-                                                 .base.changed = on_changed};
+                                                 .base.changed = on_reader_changed};
     broker_offset_reader_init(&self->reader);
     intake->compacted_start = start > 0 ? start : 0;
     reader_restart(self, intake->compacted_start);
-    rt_timer_init(&self->timer, service->loop, on_timer, "service.leases_compacted");
+    rt_timer_init(&self->timer, service->loop, wake_or_free_fire, "service.leases_compacted");
     broker_service_ref(service);
     return self;
 }

@@ -6,13 +6,14 @@
 
 enum { RUNS_MAX = 1000, COUNT_FACTOR = 256, OFFSET_DIGITS_MAX = 18 };
 
-static bool is_run(const struct proto_ml_number *number) {
+static bool is_failure_run_property(const struct proto_ml_number *number) {
     return rt_bytes_starts_with(number->name, RT_BYTES_LITERAL(PREFIX));
 }
 
 static bool run_decode(const struct proto_ml_number *number, struct broker_lease_run *run) {
     struct rt_bytes digits = rt_bytes_skip(number->name, sizeof(PREFIX) - 1);
-    if (!is_run(number) || digits.size > OFFSET_DIGITS_MAX || number->value < COUNT_FACTOR)
+    if (!is_failure_run_property(number) || digits.size > OFFSET_DIGITS_MAX ||
+        number->value < COUNT_FACTOR)
         return false;
     run->first = 0;
     for (size_t i = 0; i < digits.size; i++) {
@@ -33,7 +34,7 @@ static void runs_store(struct managed_cursor *cursor, const struct broker_lease_
     struct proto_ml_number *numbers =
         rt_arena_zero(&arena, former_count + run_count, sizeof(*numbers));
     for (size_t i = 0; i < former_count; i++) {
-        if (!is_run(&former[i]))
+        if (!is_failure_run_property(&former[i]))
             numbers[count++] =
                 (struct proto_ml_number){rt_arena_copy(&arena, former[i].name), former[i].value};
     }

@@ -23,8 +23,8 @@ struct lease_search {
 
 // Takes over the entry and the buffer. The batch is copied, so that it does not keep a larger slab
 // of a read in memory. The queue charges the copy, together with the entry.
-static void entry_place(struct lease_intake *self, struct lease_entry *entry, struct rt_buf *batch,
-                        int64_t offset) {
+static void entry_add_at_offset(struct lease_intake *self, struct lease_entry *entry,
+                                struct rt_buf *batch, int64_t offset) {
     struct rt_loop *loop = self->subscription->topic->loop;
     if (batch->size) {
         struct rt_writer base_offset = rt_writer_over(batch->data, batch->size);
@@ -46,12 +46,12 @@ static void entry_place(struct lease_intake *self, struct lease_entry *entry, st
     lease_table_add(self->table, entry);
 }
 
-static void on_searched(struct broker_offset_query *query, rt_err err) {
+static void on_entry_offset_found(struct broker_offset_query *query, rt_err err) {
     struct lease_search *search = rt_container_of(query, struct lease_search, query);
     struct lease_intake *self = search->intake;
     if (!err && query->answer.ordinal + 1 != search->entry->ordinal) err = RT_ENOTFOUND;
     if (self && !err) {
-        entry_place(self, search->entry, &search->batch, query->answer.offset);
+        entry_add_at_offset(self, search->entry, &search->batch, query->answer.offset);
     } else {
         lease_entry_free(search->entry);
         rt_buf_fini(&search->batch);
@@ -67,9 +67,9 @@ static void offset_find(struct lease_intake *self, const struct broker_entry_fac
     struct broker_topic *topic = self->subscription->topic;
     struct broker_offset_stamp stamp;
     if (broker_offset_stamp_read(&facts->parts, &stamp))
-        return entry_place(self, entry, batch, stamp.offset);
+        return entry_add_at_offset(self, entry, batch, stamp.offset);
     if (entry->ordinal == self->next_ordinal)
-        return entry_place(
+        return entry_add_at_offset(
             self, entry, batch,
             broker_offsets_count_entry(topic, entry->ordinal, facts, &self->next_offset));
     const struct broker_offset_request query = {
@@ -78,7 +78,7 @@ static void offset_find(struct lease_intake *self, const struct broker_entry_fac
         .reads_uncommitted = true};
     self->search = RT_NEW(struct lease_search);
     *self->search =
-        (struct lease_search){{.query = query, .done = on_searched}, self, entry, *batch};
+        (struct lease_search){{.query = query, .done = on_entry_offset_found}, self, entry, *batch};
     broker_offsets_query(topic, &self->search->query);
 }
 
@@ -143,9 +143,9 @@ void lease_intake_add(struct lease_intake *intake, const struct broker_delivery 
     offset_find(intake, delivery->facts, entry, &batch);
 }
 
-static struct rt_slice original_copy(const struct lease_intake *self,
-                                     const struct proto_pulsar_entry *parts,
-                                     const struct rt_buf *chunks) {
+static struct rt_slice original_message_copy(const struct lease_intake *self,
+                                             const struct proto_pulsar_entry *parts,
+                                             const struct rt_buf *chunks) {
     struct rt_buf joined = {0};
     const bool is_joined =
         chunks->size && !broker_entry_join_chunks(*parts, rt_buf_bytes(chunks), &joined);
@@ -172,8 +172,8 @@ void lease_intake_add_compacted(struct lease_intake *intake,
             entry->messages[i].state = LEASE_FINISHED;
     }
     if (!intake->table->terms.is_durable)
-        entry->original = original_copy(intake, &parts, &polled->chunks);
-    entry_place(intake, entry, &batch, polled->offset);
+        entry->original = original_message_copy(intake, &parts, &polled->chunks);
+    entry_add_at_offset(intake, entry, &batch, polled->offset);
 }
 
 void lease_intake_fini(struct lease_intake *intake) {

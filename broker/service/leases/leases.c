@@ -19,7 +19,7 @@ struct lease_visit {
 
 // BACK ON THE CALLER'S LOOP
 
-static void visit_drop(struct lease_visit *visit) {
+static void visit_unref(struct lease_visit *visit) {
     if (--visit->away) return;
     struct broker_service *near = visit->near;
     struct rt_slice *batches = (void *)visit->act.batches.data;
@@ -39,7 +39,7 @@ static void call_detach(struct lease_visit *visit) {
     visit->call = NULL;
 }
 
-static void on_returned(struct rt_task *task) {
+static void on_call_result_returned(struct rt_task *task) {
     struct lease_visit *visit = rt_container_of(task, struct lease_visit, travel);
     struct broker_lease_call *call = visit->call;
     const struct lease_act *act = &visit->act;
@@ -56,22 +56,22 @@ static void on_returned(struct rt_task *task) {
         call->done(call, act->refusal.why ? &act->refusal : NULL,
                    act->refusal.why ? NULL : &result);
     }
-    visit_drop(visit);
+    visit_unref(visit);
 }
 
 static void on_cancel_returned(struct rt_task *task) {
-    visit_drop(rt_container_of(task, struct lease_visit, cancel));
+    visit_unref(rt_container_of(task, struct lease_visit, cancel));
 }
 
 // ON THE TOPIC'S LOOP
 
 static void on_act_done(struct lease_act *act) {
     struct lease_visit *visit = rt_container_of(act, struct lease_visit, act);
-    rt_task_init(&visit->travel, on_returned, "service.lease_result");
+    rt_task_init(&visit->travel, on_call_result_returned, "service.lease_result");
     rt_post(visit->near->loop, &visit->travel);
 }
 
-static void on_arrived(struct rt_task *task) {
+static void on_call_arrived_on_topic_loop(struct rt_task *task) {
     lease_act_start(&rt_container_of(task, struct lease_visit, travel)->act);
 }
 
@@ -122,7 +122,7 @@ void broker_lease_call_start(struct broker_service *service, const struct broker
     broker_service_ref(service);
     if (order->act != BROKER_LEASE_AWAIT)
         broker_deadline_start(&visit->deadline, service, TIMEOUT_MS, on_deadline);
-    rt_task_init(&visit->travel, on_arrived, "service.lease");
+    rt_task_init(&visit->travel, on_call_arrived_on_topic_loop, "service.lease");
     rt_post(act->service->loop, &visit->travel);
 }
 

@@ -35,7 +35,7 @@ static struct rt_budget *flight_budget_of(const struct lease_pool *pool) {
     return rt_flight_budget(pool->loop, pool->account);
 }
 
-static bool is_within(const struct lease_pool *pool, uint64_t since_ns, uint64_t ms) {
+static bool is_within_ms_since(const struct lease_pool *pool, uint64_t since_ns, uint64_t ms) {
     return rt_loop_now(pool->loop) < since_ns + ms * RT_NS_PER_MS;
 }
 
@@ -49,7 +49,7 @@ static void usage_add(struct lease_group *group, size_t ahead_bytes, size_t kept
     group->pool->usage.kept_bytes += kept_bytes;
 }
 
-static void reserve(struct lease_memory *self, size_t bytes) {
+static void reserved_bytes_set(struct lease_memory *self, size_t bytes) {
     usage_add(self->group, bytes - self->reserved_bytes, 0);
     self->reserved_bytes = bytes;
 }
@@ -66,7 +66,7 @@ void lease_memory_count(struct lease_memory *memory, size_t fresh_bytes, size_t 
 
 // Leases may use half of the tenant's state budget. Beyond that, only a group that keeps little
 // gets more.
-static bool may_keep_more(const struct lease_group *group) {
+static bool may_keep_more_leased_bytes(const struct lease_group *group) {
     const struct lease_pool *pool = group->pool;
     const struct rt_budget *state = rt_state_budget(pool->loop, pool->account);
     return !rt_budget_is_scarce(state) || !pool->usage.kept_bytes ||
@@ -75,12 +75,12 @@ static bool may_keep_more(const struct lease_group *group) {
 
 // A group that holds nothing may exceed the limit, since large entries of other groups may have
 // used it up.
-static bool has_memory(const struct lease_group *group) {
+static bool may_read_ahead_more(const struct lease_group *group) {
     const struct lease_pool *pool = group->pool;
     const struct rt_budget *flight = flight_budget_of(pool);
     size_t limit = rt_budget_room(flight) / 8 / rt_loop_machine(pool->loop)->loop_count;
     size_t all = pool->usage.ahead_bytes, own = group->usage.ahead_bytes;
-    if (!may_keep_more(group)) return false;
+    if (!may_keep_more_leased_bytes(group)) return false;
     return own ? rt_share_admits(limit, all, own, 0) : all <= limit || !rt_budget_is_scarce(flight);
 }
 
@@ -88,62 +88,63 @@ bool lease_memory_is_short(const struct lease_memory *memory) {
     if (lease_memory_waits(memory)) return true;
     if (memory->reserved_bytes && rt_budget_admits(flight_budget_of(memory->group->pool), 0))
         return false;
-    return !has_memory(memory->group);
+    return !may_read_ahead_more(memory->group);
 }
 
-bool lease_memory_is_claimed(const struct lease_memory *memory) {
+bool lease_memory_is_wanted_back(const struct lease_memory *memory) {
     const struct lease_pool *pool = memory->group->pool;
-    return memory->fresh.bytes && !is_within(pool, memory->used_ns, UNUSED_MS) &&
-           (is_within(pool, pool->claimed_ns, ACTIVE_MS) ||
+    return memory->fresh.bytes && !is_within_ms_since(pool, memory->used_ns, UNUSED_MS) &&
+           (is_within_ms_since(pool, pool->claimed_ns, ACTIVE_MS) ||
             rt_budget_is_scarce(flight_budget_of(pool)));
 }
 
 // TURNS. An unused queue keeps its place, but is passed over.
 
-static struct lease_memory *next_in_turn(const struct lease_group *group) {
+static struct lease_memory *next_active_waiter(const struct lease_group *group) {
     rt_list_each (node, &group->waiting) {
         struct lease_memory *memory = rt_container_of(node, struct lease_memory, link);
-        if (is_within(group->pool, memory->used_ns, ACTIVE_MS)) return memory;
+        if (is_within_ms_since(group->pool, memory->used_ns, ACTIVE_MS)) return memory;
     }
     return NULL;
 }
 
-static void turn_request(struct lease_memory *self, bool has_backlog) {
+static void memory_turn_request(struct lease_memory *self, bool has_backlog) {
     struct lease_group *group = self->group;
     struct lease_pool *pool = group->pool;
     if (!lease_memory_waits(self)) rt_list_push_back(&group->waiting, &self->link);
-    if (!has_memory(group) || next_in_turn(group) != self) {
+    if (!may_read_ahead_more(group) || next_active_waiter(group) != self) {
         if (self->used_ns > pool->claimed_ns) pool->claimed_ns = self->used_ns;
         return;
     }
     rt_list_remove(&self->link);
     if (!has_backlog || self->reserved_ns || !rt_budget_admits(flight_budget_of(pool), 0)) return;
     self->reserved_ns = rt_loop_now(pool->loop);
-    reserve(self, LEASE_READ_BYTES);
+    reserved_bytes_set(self, LEASE_READ_BYTES);
 }
 
-static void turn_pass(const struct lease_group *group) {
-    if (rt_list_is_empty(&group->waiting) || !has_memory(group)) return;
-    const struct lease_memory *next = next_in_turn(group);
+static void next_memory_waiter_wake(const struct lease_group *group) {
+    if (rt_list_is_empty(&group->waiting) || !may_read_ahead_more(group)) return;
+    const struct lease_memory *next = next_active_waiter(group);
     if (next) rt_timer_after(next->timer, 0);
 }
 
 void lease_memory_request(struct lease_memory *memory, bool wants_more, bool has_backlog) {
     if (memory->has_grown || !wants_more || !has_backlog) memory->reserved_ns = 0;
     memory->has_grown = false;
-    if (!memory->reserved_ns || !is_within(memory->group->pool, memory->reserved_ns, RESERVED_MS))
-        reserve(memory, 0);
+    if (!memory->reserved_ns ||
+        !is_within_ms_since(memory->group->pool, memory->reserved_ns, RESERVED_MS))
+        reserved_bytes_set(memory, 0);
     if (!wants_more)
         rt_list_remove(&memory->link);
     else if (!memory->reserved_bytes || lease_memory_is_short(memory))
-        turn_request(memory, has_backlog);
-    turn_pass(memory->group);
+        memory_turn_request(memory, has_backlog);
+    next_memory_waiter_wake(memory->group);
 }
 
 uint64_t lease_memory_review_ns(const struct lease_memory *memory) {
     const struct lease_pool *pool = memory->group->pool;
     uint64_t now_ns = rt_loop_now(pool->loop);
-    if (lease_memory_waits(memory) && is_within(pool, memory->used_ns, ACTIVE_MS))
+    if (lease_memory_waits(memory) && is_within_ms_since(pool, memory->used_ns, ACTIVE_MS))
         return now_ns + REVIEW_MS * RT_NS_PER_MS;
     if (!memory->fresh.bytes && !memory->reserved_bytes) return UINT64_MAX;
     return now_ns + ACTIVE_MS * RT_NS_PER_MS;

@@ -42,9 +42,9 @@ static inline bool lease_memory_waits(const struct lease_memory *memory) {
 }
 // Whether the queue has to give back what it has read ahead, because it is unused and others need
 // the memory.
-bool lease_memory_is_claimed(const struct lease_memory *memory);
-// Returns when lease_memory_is_short, lease_memory_is_claimed and lease_memory_request should be
-// called again, or UINT64_MAX for never.
+bool lease_memory_is_wanted_back(const struct lease_memory *memory);
+// Returns when lease_memory_is_short, lease_memory_is_wanted_back and lease_memory_request should
+// be called again, or UINT64_MAX for never.
 uint64_t lease_memory_review_ns(const struct lease_memory *memory);
 
 #endif

@@ -87,7 +87,7 @@ void lease_queue_close(struct lease_queue *queue) {
     queue_free(&queue->consumer);
 }
 
-static bool has_enough(const struct lease_queue *self) {
+static bool has_read_ahead_enough(const struct lease_queue *self) {
     const struct lease_table *table = &self->table;
     return table->counts[LEASE_FREE] >= self->wanted || table->free_bytes >= LEASE_READ_BYTES ||
            table->bytes >= BYTES_MAX;
@@ -99,13 +99,13 @@ static bool is_full(const struct broker_consumer *consumer) {
     struct lease_queue *self = queue_of(consumer);
     if (self->intake.search || self->compacted || consumer->subscription->is_filtered) return true;
     if (self->intake.chunk_ordinals.size || broker_consumer_awaits_chunks(consumer)) return false;
-    if (has_enough(self) || lease_memory_waits(&self->memory)) return true;
+    if (has_read_ahead_enough(self) || lease_memory_waits(&self->memory)) return true;
     if (!lease_memory_is_short(&self->memory)) return false;
     rt_timer_after(&self->timer, 0);  // to ask for a turn
     return true;
 }
 
-static void memory_count(struct lease_queue *self) {
+static void memory_usage_update(struct lease_queue *self) {
     const struct lease_table *table = &self->table;
     lease_memory_count(&self->memory, table->fresh_bytes,
                        table->bytes - table->fresh_bytes + self->intake.chunks.capacity);
@@ -113,7 +113,7 @@ static void memory_count(struct lease_queue *self) {
 
 static void on_delivery(struct broker_consumer *consumer, const struct broker_delivery *delivery) {
     lease_intake_add(&queue_of(consumer)->intake, delivery);
-    memory_count(queue_of(consumer));
+    memory_usage_update(queue_of(consumer));
     rt_timer_after(&queue_of(consumer)->timer, 0);
 }
 
@@ -152,7 +152,8 @@ static void entry_ack(struct lease_queue *self, struct lease_entry *entry) {
     lease_table_remove(&self->table, entry);
 }
 
-static bool is_pending_here(const struct lease_queue *self, const struct lease_entry *entry) {
+static bool is_pending_at_own_consumer(const struct lease_queue *self,
+                                       const struct lease_entry *entry) {
     const struct broker_pending *pending =
         broker_pending_of(self->consumer.subscription, entry->ordinal);
     return pending && pending->consumer == &self->consumer;
@@ -161,15 +162,15 @@ static bool is_pending_here(const struct lease_queue *self, const struct lease_e
 // Gives the read-ahead entries back to the subscription; the queue reads again when a holder waits.
 // For durable leases, which may be ordered, does nothing while a read is under way or held: that
 // read's entries would overtake the returned ones.
-static void fresh_entries_return(struct lease_queue *self) {
+static void read_ahead_entries_return(struct lease_queue *self) {
     struct broker_subscription *subscription = self->consumer.subscription;
     if (self->table.terms.is_durable && subscription->reading) return;
     self->wanted = 0;
     rt_list_each_safe (node, &self->table.entries) {
         struct lease_entry *entry = rt_container_of(node, struct lease_entry, link);
         if (entry->is_kept) continue;
-        if (is_pending_here(self, entry)) {
-            broker_subscription_release(subscription, entry->ordinal);
+        if (is_pending_at_own_consumer(self, entry)) {
+            broker_subscription_drop_pending(subscription, entry->ordinal);
             broker_subscription_mark_due(subscription, entry->ordinal);
         }
         lease_table_remove(&self->table, entry);
@@ -187,14 +188,14 @@ bool lease_queue_is_drained(const struct lease_queue *queue) {
 }
 
 static void memory_request(struct lease_queue *self) {
-    memory_count(self);
-    lease_memory_request(&self->memory, !has_enough(self), has_backlog(self));
+    memory_usage_update(self);
+    lease_memory_request(&self->memory, !has_read_ahead_enough(self), has_backlog(self));
 }
 
-static void compacted_advance(struct lease_queue *self) {
+static void compacted_reader_advance(struct lease_queue *self) {
     memory_request(self);
-    if (lease_compacted_advance(self->compacted,
-                                !has_enough(self) && !lease_memory_is_short(&self->memory)))
+    if (lease_compacted_advance(self->compacted, !has_read_ahead_enough(self) &&
+                                                     !lease_memory_is_short(&self->memory)))
         return;
     lease_compacted_close(self->compacted);
     self->compacted = NULL;
@@ -204,8 +205,8 @@ void lease_queue_advance(struct lease_queue *queue) {
     struct lease_table *table = &queue->table;
     struct broker_consumer *consumer = &queue->consumer;
     if (!rt_list_is_empty(&queue->waiters)) queue->memory.used_ns = now_ns(queue);
-    lease_table_park_spent(table, message_park, queue);
-    if (queue->compacted) compacted_advance(queue);
+    lease_table_park_exhausted(table, message_park, queue);
+    if (queue->compacted) compacted_reader_advance(queue);
     consumer->oversized_size = lease_compacted_is_stopped(queue->compacted) ? UINT32_MAX : 0;
     for (struct rt_list *node; (node = rt_list_pop_front(&table->changed));)
         entry_ack(queue, rt_container_of(node, struct lease_entry, changed_link));
@@ -214,7 +215,7 @@ void lease_queue_advance(struct lease_queue *queue) {
     if (table->have_leases_changed)
         lease_stored_save(&queue->intake.stored, table, consumer->subscription->cursor);
     table->have_failures_changed = table->have_leases_changed = false;
-    if (lease_memory_is_claimed(&queue->memory)) fresh_entries_return(queue);
+    if (lease_memory_is_wanted_back(&queue->memory)) read_ahead_entries_return(queue);
     memory_request(queue);
     if (lease_table_may_lease(table)) waiters_wake(queue, false);
     int64_t missing = (int64_t)queue->wanted - consumer->permits;
@@ -233,7 +234,7 @@ static void ended_leases_release(struct lease_queue *self) {
         lease_table_release(&self->table, 0, now_ns(self));
 }
 
-static void on_timer(struct rt_timer *timer) {
+static void on_lease_expiry_timer(struct rt_timer *timer) {
     struct lease_queue *self = rt_container_of(timer, struct lease_queue, timer);
     ended_leases_release(self);
     lease_queue_advance(self);
@@ -242,13 +243,13 @@ static void on_timer(struct rt_timer *timer) {
         lease_queue_close(self);
 }
 
-static void on_searched(struct lease_intake *intake, rt_err err) {
+static void on_entry_offset_found(struct lease_intake *intake, rt_err err) {
     struct lease_queue *self = rt_container_of(intake, struct lease_queue, intake);
     if (err) return lease_queue_close(self);
     lease_queue_advance(self);
 }
 
-static void on_compacted(struct lease_intake *intake) {
+static void on_compacted_reader_changed(struct lease_intake *intake) {
     lease_queue_advance(rt_container_of(intake, struct lease_queue, intake));
 }
 
@@ -261,7 +262,7 @@ static void stale_entries_drop(struct lease_queue *self) {
     rt_list_each_safe (node, &self->table.entries) {
         struct lease_entry *entry = rt_container_of(node, struct lease_entry, link);
         if (!entry->counts[LEASE_FREE]) continue;
-        if (!entry->ordinal || is_pending_here(self, entry))
+        if (!entry->ordinal || is_pending_at_own_consumer(self, entry))
             lease_table_finish_free_below(&self->table, entry, start);
         else
             lease_table_remove(&self->table, entry);
@@ -302,8 +303,8 @@ struct lease_queue *lease_queue_of(const struct broker_subscription *subscriptio
     return NULL;
 }
 
-static const struct lease_memory *sibling_find(const struct broker_service *service,
-                                               const struct broker_topic *topic) {
+static const struct lease_memory *same_account_memory_find(const struct broker_service *service,
+                                                           const struct broker_topic *topic) {
     for (const struct rt_list *node = service->lease_queues.prev; node != &service->lease_queues;
          node = node->prev) {
         const struct lease_queue *queue = rt_container_of(node, struct lease_queue, link);
@@ -321,16 +322,17 @@ static struct lease_queue *queue_new(struct broker_service *service,
                                               .takes_any_schema = true,
                                               .reads_any_form = true};
     self->intake = (struct lease_intake){
-        .subscription = subscription, .table = &self->table, .searched = on_searched};
+        .subscription = subscription, .table = &self->table, .searched = on_entry_offset_found};
     lease_table_init(&self->table);
     self->table.budget = rt_flight_budget(service->loop, subscription->topic->account);
     self->memory.timer = &self->timer;
-    lease_memory_init(&self->memory, subscription, sibling_find(service, subscription->topic));
+    lease_memory_init(&self->memory, subscription,
+                      same_account_memory_find(service, subscription->topic));
     lease_failures_load(&self->intake.failures, subscription->cursor);
     lease_stored_load(&self->intake.stored, service->loop, subscription->cursor);
     rt_list_init(&self->waiters);
     rt_list_push_back(&service->lease_queues, &self->link);
-    rt_timer_init(&self->timer, service->loop, on_timer, "service.leases");
+    rt_timer_init(&self->timer, service->loop, on_lease_expiry_timer, "service.leases");
     return self;
 }
 
@@ -355,7 +357,7 @@ struct lease_queue *lease_queue_open(struct broker_service *service,
     self = queue_new(service, subscription);
     rt_err err = broker_subscription_join(subscription, &self->consumer, BROKER_SUB_SHARED);
     if (!err) {
-        self->compacted = lease_compacted_open(service, &self->intake, on_compacted);
+        self->compacted = lease_compacted_open(service, &self->intake, on_compacted_reader_changed);
         return self;
     }
     *refusal = err == RT_EBUSY ? other_type : fenced;

@@ -12,8 +12,8 @@ struct serving {
     struct broker_remote_request *request;
 };
 
-static void on_served(struct broker_lease_call *call, const struct broker_refusal *refusal,
-                      const struct broker_lease_result *result) {
+static void on_lease_call_done(struct broker_lease_call *call, const struct broker_refusal *refusal,
+                               const struct broker_lease_result *result) {
     struct serving *self = rt_container_of(call, struct serving, call);
     struct rt_buf answer = {0};
     if (result) lease_result_encode(result, &answer);
@@ -27,7 +27,7 @@ static void call_serve(struct broker_remote_request *request) {
     struct broker_lease_order order;
     if (request->topic->is_persistent && lease_order_decode(request->bytes, &arena, &order)) {
         struct serving *self = RT_NEW(struct serving);
-        *self = (struct serving){.call.done = on_served, .request = request};
+        *self = (struct serving){.call.done = on_lease_call_done, .request = request};
         broker_lease_call_start(request->service, request->topic, &order, &self->call);
     } else {
         broker_remote_answer(request, &malformed, RT_BYTES(NULL, 0));

@@ -17,7 +17,7 @@ struct encoding {
     uint32_t count;
 };
 
-static void end_append(struct encoding *self) {
+static void message_end_offset_append(struct encoding *self) {
     struct rt_writer w = rt_writer_into(&self->ends);
     rt_write_be32(&w, (uint32_t)self->out->size);
     self->count++;
@@ -28,14 +28,14 @@ static bool single_append(struct encoding *self, struct broker_message message, 
     const struct broker_entry_header header = {.producer_name = self->producer,
                                                .publish_time_ms = message.publish_time_ms};
     message.replicate_to_count = message.deliver_at_ms = 0;
-    while (self->count < index) end_append(self);
+    while (self->count < index) message_end_offset_append(self);
     if (message.payload.size > LEASE_WIRE_SINGLE_BYTES_MAX) return false;
     struct rt_slice entry = broker_entry_encode(self->pool, &header, &message, 1);
     const bool fits = self->prefix.size + entry.size <= LEASE_WIRE_SINGLE_BYTES_MAX;
     if (fits) {
         rt_buf_append(self->out, self->prefix);
         rt_buf_append(self->out, rt_slice_bytes(entry));
-        end_append(self);
+        message_end_offset_append(self);
     }
     rt_slice_drop(&entry);
     return fits;
@@ -43,8 +43,8 @@ static bool single_append(struct encoding *self, struct broker_message message, 
 
 // Appends a placeholder for a message that cannot be delivered as it is. It keeps the properties of
 // `original` if they fit, since clients drop a message without its tag.
-static void opaque_append(struct encoding *self, const struct broker_message *original, rt_err err,
-                          uint32_t index) {
+static void placeholder_append(struct encoding *self, const struct broker_message *original,
+                               rt_err err, uint32_t index) {
     const char *reason = err == RT_EUNSUPPORTED ? "encrypted"
                          : err == RT_ETOOBIG    ? "too large"
                                                 : "unreadable";
@@ -70,8 +70,8 @@ static void opaque_append(struct encoding *self, const struct broker_message *or
 }
 
 // The whole entry becomes the payload of its last message.
-static void rest_append(struct encoding *self, struct rt_bytes entry,
-                        const struct broker_entry_facts *facts, rt_err err) {
+static void raw_entry_placeholder_append(struct encoding *self, struct rt_bytes entry,
+                                         const struct broker_entry_facts *facts, rt_err err) {
     struct rt_buf list = {0};
     struct proto_pulsar_property property;
     struct broker_properties own = broker_entry_properties(&facts->parts);
@@ -82,7 +82,7 @@ static void rest_append(struct encoding *self, struct rt_bytes entry,
                                            .properties_count = list.size / sizeof(property)};
     const bool has_rest =
         facts->messages > self->count && facts->messages <= BROKER_FORM_RECORDS_MAX;
-    opaque_append(self, &message, err, has_rest ? facts->messages - 1 : self->count);
+    placeholder_append(self, &message, err, has_rest ? facts->messages - 1 : self->count);
     rt_buf_fini(&list);
 }
 
@@ -96,7 +96,8 @@ static rt_err messages_append(struct encoding *self, struct rt_loop *loop, struc
          !err && (message = broker_entry_next_message(decoder, &err));) {
         const uint32_t index = message->id.batch_index > 0 ? (uint32_t)message->id.batch_index : 0;
         if (index >= BROKER_FORM_RECORDS_MAX) break;
-        if (!single_append(self, *message, index)) opaque_append(self, message, RT_ETOOBIG, index);
+        if (!single_append(self, *message, index))
+            placeholder_append(self, message, RT_ETOOBIG, index);
     }
     broker_entry_decoder_free(decoder);
     rt_slice_drop(&copy);
@@ -119,7 +120,7 @@ void lease_singles_encode(struct rt_loop *loop, const struct proto_pulsar_entry 
         facts.messages > BROKER_FORM_RECORDS_MAX ||
         (uint64_t)facts.messages * facts.producer.size > PRODUCER_NAMES_BYTES_MAX;
     rt_err err = are_too_many ? RT_ETOOBIG : messages_append(&self, loop, bytes);
-    if (err) rest_append(&self, bytes, &facts, err);
+    if (err) raw_entry_placeholder_append(&self, bytes, &facts, err);
     struct rt_writer w = rt_writer_into(out);
     rt_write_bytes(&w, rt_buf_bytes(&self.ends));
     rt_write_be32(&w, self.count);
@@ -127,17 +128,17 @@ void lease_singles_encode(struct rt_loop *loop, const struct proto_pulsar_entry 
     rt_buf_fini(&joined);
 }
 
-static uint32_t number_from_end(struct rt_bytes singles, size_t place) {
+static uint32_t trailer_u32_at(struct rt_bytes singles, size_t place) {
     struct rt_reader r =
         rt_reader_over(rt_bytes_skip(singles, singles.size - (place + 1) * sizeof(uint32_t)));
     return rt_read_be32(&r);
 }
 
 struct rt_bytes lease_single_at(struct rt_bytes singles, uint32_t index) {
-    const uint32_t count = singles.size ? number_from_end(singles, 0) : 0;
+    const uint32_t count = singles.size ? trailer_u32_at(singles, 0) : 0;
     if (index >= count) return RT_BYTES(NULL, 0);
-    const uint32_t begin = index ? number_from_end(singles, count - index + 1) : 0;
-    return RT_BYTES(singles.data + begin, number_from_end(singles, count - index) - begin);
+    const uint32_t begin = index ? trailer_u32_at(singles, count - index + 1) : 0;
+    return RT_BYTES(singles.data + begin, trailer_u32_at(singles, count - index) - begin);
 }
 
 bool lease_single_is_placeholder(struct rt_bytes single) {

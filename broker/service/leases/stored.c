@@ -74,7 +74,7 @@ void lease_stored_restore(struct lease_stored *stored, struct lease_entry *entry
 
 // SAVING
 
-static bool are_alike(const struct lease_message *a, const struct lease_message *b) {
+static bool have_same_lease_state(const struct lease_message *a, const struct lease_message *b) {
     return a->holder == b->holder && a->failures == b->failures && a->state == b->state &&
            (a->state == LEASE_FREE || a->end_ns == b->end_ns);
 }
@@ -90,7 +90,7 @@ static size_t runs_list(const struct lease_table *table, struct lease_stored_run
             if (message->state == LEASE_FINISHED) continue;
             if (!message->holder) {
                 open = NULL;
-            } else if (open && are_alike(&open->message, message)) {
+            } else if (open && have_same_lease_state(&open->message, message)) {
                 open->last = entry->offset + i;
             } else {
                 if (count == RUNS_MAX) return count;

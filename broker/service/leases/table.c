@@ -39,7 +39,7 @@ static void entry_mark_changed(struct lease_table *table, struct lease_entry *en
         rt_list_push_back(&table->changed, &entry->changed_link);
 }
 
-static void entry_keep(struct lease_table *table, struct lease_entry *entry) {
+static void entry_mark_kept(struct lease_table *table, struct lease_entry *entry) {
     if (!entry->is_kept) table->fresh_bytes -= entry_bytes(entry);
     entry->is_kept = true;
 }
@@ -132,8 +132,8 @@ static void message_release(struct lease_table *table, struct lease_entry *entry
                       needs_parking(table, message) ? LEASE_SPENT : LEASE_FREE);
 }
 
-static void run_extend(struct rt_buf *runs, const struct lease_entry *entry, uint32_t index,
-                       uint32_t deliveries) {
+static void leased_runs_add_message(struct rt_buf *runs, const struct lease_entry *entry,
+                                    uint32_t index, uint32_t deliveries) {
     const struct broker_lease_run run = {entry->offset + index, entry->offset + index, deliveries};
     struct broker_lease_run *last =
         runs->size ? (void *)(runs->data + runs->size - sizeof(run)) : NULL;
@@ -163,7 +163,7 @@ static bool entry_lease(struct lease_table *table, struct lease_entry *entry,
         message_set_state(table, entry, message, LEASE_LEASED);
         message_renew(table, message, taking->now_ns);
         message->holder = taking->holder;
-        run_extend(taking->runs, entry, i, message->failures + 1);
+        leased_runs_add_message(taking->runs, entry, i, message->failures + 1);
         appetite->has_taken = true;
         appetite->messages = is_last ? 0 : appetite->messages - 1;
         if (is_last || !lease_table_may_lease(table) || (appetite->is_exact && !appetite->messages))
@@ -183,7 +183,7 @@ void lease_table_take(struct lease_table *table, const struct lease_taking *taki
         if (appetite->has_taken && (int64_t)entry->batch.size > appetite->bytes) return;
         goes_on = entry_lease(table, entry, taking);
         if (entry->counts[LEASE_FREE] == free_count) return;
-        entry_keep(table, entry);
+        entry_mark_kept(table, entry);
         const struct rt_slice batch = rt_slice_hold(entry->batch);
         rt_buf_append(taking->batches, RT_BYTES(&batch, sizeof(batch)));
         appetite->bytes -= (int64_t)batch.size;
@@ -239,14 +239,15 @@ bool lease_table_settle(struct lease_table *table, uint64_t holder,
 
 // DURABLE LEASES
 
-static void single_lend(struct lease_table *table, struct lease_entry *entry,
-                        struct lease_message *message, const struct lease_claim *claim) {
+static void message_lease_to_holder(struct lease_table *table, struct lease_entry *entry,
+                                    struct lease_message *message,
+                                    const struct lease_claim *claim) {
     if (message->state == LEASE_FREE) message_set_state(table, entry, message, LEASE_LEASED);
     message->holder = claim->holder;
     message->end_ns = claim->end_ns;
     if (claim->end_ns < table->first_end_ns) table->first_end_ns = claim->end_ns;
     table->have_leases_changed = true;
-    entry_keep(table, entry);
+    entry_mark_kept(table, entry);
 }
 
 struct single_taking {
@@ -257,8 +258,8 @@ struct single_taking {
 };
 
 // Returns false if nothing more is to be taken.
-static bool single_lease(struct lease_table *table, struct lease_entry *entry, uint32_t index,
-                         struct single_taking *self) {
+static bool single_message_try_take(struct lease_table *table, struct lease_entry *entry,
+                                    uint32_t index, struct single_taking *self) {
     const struct lease_taking *taking = self->taking;
     struct broker_lease_appetite *appetite = taking->appetite;
     struct lease_message *message = &entry->messages[index];
@@ -276,7 +277,7 @@ static bool single_lease(struct lease_table *table, struct lease_entry *entry, u
     const struct broker_lease_run run = {claim.offset, claim.offset, message->failures + 1};
     const struct rt_slice slice =
         rt_slice_sub(entry->batch, (size_t)(single.data - entry->batch.data), single.size);
-    single_lend(table, entry, message, &claim);
+    message_lease_to_holder(table, entry, message, &claim);
     rt_buf_append(taking->runs, RT_BYTES(&run, sizeof(run)));
     rt_buf_append(taking->batches, RT_BYTES(&slice, sizeof(slice)));
     self->takes_spent = is_spent;
@@ -295,7 +296,8 @@ void lease_table_take_singles(struct lease_table *table, const struct lease_taki
     rt_list_each (node, &table->entries) {
         struct lease_entry *entry = entry_of(node);
         for (uint32_t i = 0; i < entry->count && entry->counts[LEASE_FREE]; i++) {
-            if (entry->messages[i].state == LEASE_FREE && !single_lease(table, entry, i, &self))
+            if (entry->messages[i].state == LEASE_FREE &&
+                !single_message_try_take(table, entry, i, &self))
                 return;
         }
     }
@@ -316,7 +318,7 @@ rt_err lease_table_settle_single(struct lease_table *table, const struct lease_c
     }
     if (message->state == LEASE_FREE && message->holder == claim->holder && message->failures)
         message->failures--;  // its delivery goes on
-    single_lend(table, entry_of(node), message, claim);
+    message_lease_to_holder(table, entry_of(node), message, claim);
     return RT_OK;
 }
 
@@ -337,7 +339,7 @@ void lease_table_release(struct lease_table *table, uint64_t holder, uint64_t no
     }
 }
 
-void lease_table_park_spent(struct lease_table *table, lease_parks_fn *parks, void *context) {
+void lease_table_park_exhausted(struct lease_table *table, lease_parks_fn *parks, void *context) {
     for (struct rt_list *node = table->entries.next; table->counts[LEASE_SPENT];
          node = node->next) {
         struct lease_entry *entry = entry_of(node);
@@ -370,9 +372,9 @@ void lease_table_list_failures(const struct lease_table *table, struct rt_buf *r
         for (uint32_t i = 0; i < entry->count; i++) {
             const struct lease_message *message = &entry->messages[i];
             if (message->failures && message->state != LEASE_FINISHED && !table->terms.is_durable)
-                run_extend(runs, entry, i, message->failures);
+                leased_runs_add_message(runs, entry, i, message->failures);
             else if (!entry->ordinal && message->state == LEASE_FINISHED)
-                run_extend(runs, entry, i, LEASE_FINISHED_MARK);
+                leased_runs_add_message(runs, entry, i, LEASE_FINISHED_MARK);
         }
     }
 }

@@ -104,7 +104,7 @@ void lease_table_release(struct lease_table *table, uint64_t holder, uint64_t no
 // Offers each spent message to `parks`, which must not use the table. If it returns true, the
 // message waits for lease_table_finish_parked(). Otherwise it is finished.
 typedef bool lease_parks_fn(void *context, const struct lease_entry *entry, uint32_t index);
-void lease_table_park_spent(struct lease_table *table, lease_parks_fn *parks, void *context);
+void lease_table_park_exhausted(struct lease_table *table, lease_parks_fn *parks, void *context);
 void lease_table_finish_parked(struct lease_table *table, int64_t offset);
 void lease_table_finish_free_below(struct lease_table *table, struct lease_entry *entry,
                                    int64_t offset);

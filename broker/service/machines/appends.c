@@ -21,7 +21,7 @@ struct append {
 
 // KEYS WITH APPENDS
 
-static struct broker_busy_key *key_ref(struct broker_machine *machine, struct rt_bytes key) {
+static struct broker_busy_key *busy_key_ref(struct broker_machine *machine, struct rt_bytes key) {
     struct broker_busy_key *busy = NULL;
     HASH_FIND(hh, machine->busy_keys, key.size ? key.data : (const uint8_t *)"", key.size, busy);
     if (!busy) {
@@ -35,7 +35,7 @@ static struct broker_busy_key *key_ref(struct broker_machine *machine, struct rt
 }
 
 // The calls that have waited for the key go before calls that arrived later.
-static void key_unref(struct broker_machine *machine, struct broker_busy_key *busy) {
+static void busy_key_unref(struct broker_machine *machine, struct broker_busy_key *busy) {
     if (--busy->appends) return;
     rt_list_splice(&busy->routes, &machine->waiting);
     rt_list_splice(&machine->waiting, &busy->routes);
@@ -45,7 +45,7 @@ static void key_unref(struct broker_machine *machine, struct broker_busy_key *bu
 
 // STORING
 
-static void on_stored(struct broker_publish *publish, rt_err err) {
+static void on_records_stored(struct broker_publish *publish, rt_err err) {
     struct append *self = rt_container_of(publish, struct append, publish);
     struct broker_machine *machine = self->machine;
     // A refused entry is surely not stored. After any other error the log has to be read again.
@@ -61,7 +61,7 @@ static void on_stored(struct broker_publish *publish, rt_err err) {
     rt_slice_drop(&self->entry);
     const struct broker_refusal *refusal = err ? &publish->refusal : NULL;
     self->write->done(self->write, machine->has_failed ? &machine->stop : refusal);
-    key_unref(machine, self->key);
+    busy_key_unref(machine, self->key);
     rt_free(self);
     machine->operations--;
     broker_machine_wake(machine);
@@ -132,12 +132,13 @@ rt_err broker_machine_append(struct broker_machine *machine, struct rt_bytes key
     struct append *self = RT_NEW(struct append);
     self->machine = machine;
     self->write = write;
-    self->key = key_ref(machine, key);
+    self->key = busy_key_ref(machine, key);
     self->entry = entry_encode(machine, count ? records : &barrier, count ? count : 1);
     err = broker_entry_facts(rt_slice_bytes(self->entry), &facts);
     assert(!err);
     machine->pending_bytes += self->entry.size;
     machine->operations++;
-    broker_producer_publish(&machine->producer, &self->publish, &facts, self->entry, on_stored);
+    broker_producer_publish(&machine->producer, &self->publish, &facts, self->entry,
+                            on_records_stored);
     return RT_OK;
 }

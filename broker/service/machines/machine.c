@@ -105,7 +105,7 @@ void broker_machine_fail(struct broker_machine *machine, const char *why) {
     broker_machine_stop(machine, BROKER_REASON_STORAGE, why);
 }
 
-static void stop_continue(struct broker_machine *self) {
+static void machine_stop_continue(struct broker_machine *self) {
     struct broker_machines *machines = self->machines;
     struct broker_machine_route *route;
     while ((route = route_pop(&self->waiting))) broker_machine_route_return(route, &self->stop);
@@ -132,7 +132,7 @@ static void wake_fire(struct rt_timer *timer) {
     struct broker_machine_route *route;
     while (self->phase == BROKER_MACHINE_SERVING && (route = route_pop(&self->waiting)))
         route_dispatch(self, route);
-    if (self->phase == BROKER_MACHINE_STOPPING) stop_continue(self);
+    if (self->phase == BROKER_MACHINE_STOPPING) machine_stop_continue(self);
 }
 
 // Called when an operation other than an append has ended. Returns whether the loading goes on.
@@ -180,7 +180,7 @@ bool broker_machine_is_marked_used(const struct broker_machine *machine) {
     return managed_ledger_property(machine->topic->log, USED_PROPERTY).size > 0;
 }
 
-static void on_marked(struct managed_op *op, rt_err err) {
+static void on_marked_as_used(struct managed_op *op, rt_err err) {
     struct broker_machine *self = rt_container_of(op, struct broker_machine, marking);
     (void)err;  // the next append or replay tries again
     self->is_marking = false;
@@ -194,7 +194,7 @@ void broker_machine_mark_used(struct broker_machine *machine) {
     machine->operations++;
     managed_ledger_set_property(machine->topic->log, &machine->marking,
                                 RT_BYTES_LITERAL(USED_PROPERTY), RT_BYTES_LITERAL("true"),
-                                on_marked);
+                                on_marked_as_used);
 }
 
 void broker_machine_on_log_grown(struct broker_machine *machine, uint64_t bytes) {
@@ -223,16 +223,16 @@ static bool is_compacted_ledger_lost(struct broker_topic *topic) {
 
 // THE REPLAY
 
-static void on_replayed(struct broker_topic_read *read);
+static void on_replay_entries_read(struct broker_topic_read *read);
 
-static void replay_read(struct broker_machine *self, struct proto_ml_position after) {
+static void replay_read_next(struct broker_machine *self, struct proto_ml_position after) {
     self->operations++;
     self->replay = (struct broker_topic_read){.range = {.start = BROKER_FETCH_AFTER,
                                                         .after = after,
                                                         .wait_ms = REPLAY_WAIT_MS,
                                                         .reads_compacted = true},
                                               .is_replay = true,
-                                              .done = on_replayed};
+                                              .done = on_replay_entries_read};
     broker_topic_read_start(self->topic, &self->replay);
 }
 
@@ -243,7 +243,7 @@ static void replay_begin(struct broker_machine *self) {
     assert(self->state);
     self->has_entries = self->has_origin = false;
     self->replayed_ledger = broker_compaction_stats(self->topic).ledger;
-    replay_read(self, (struct proto_ml_position){-1, -1});
+    replay_read_next(self, (struct proto_ml_position){-1, -1});
 }
 
 void broker_machine_serve(struct broker_machine *machine) {
@@ -253,7 +253,7 @@ void broker_machine_serve(struct broker_machine *machine) {
     if (machine->machines->kind.start) machine->machines->kind.start(machine->state);
 }
 
-static void serving_begin(struct broker_machine *self) {
+static void replay_check_and_serve(struct broker_machine *self) {
     if (is_compacted_ledger_lost(self->topic))
         return broker_machine_fail(self, "The compacted ledger of the topic is missing");
     if (!self->has_origin && (self->has_entries || broker_machine_is_marked_used(self)))
@@ -271,7 +271,7 @@ static bool entry_replay(struct broker_machine *self, const struct broker_fetche
     return is_applied;
 }
 
-static void on_replayed(struct broker_topic_read *read) {
+static void on_replay_entries_read(struct broker_topic_read *read) {
     struct broker_machine *self = rt_container_of(read, struct broker_machine, replay);
     struct broker_fetched fetched = read->fetched;
     bool goes_on = operation_end(self) && !read->refusal.why;
@@ -288,8 +288,8 @@ static void on_replayed(struct broker_topic_read *read) {
     // applied already.
     if (broker_compaction_stats(self->topic).ledger != self->replayed_ledger)
         return replay_begin(self);
-    if (is_at_end) return serving_begin(self);
-    replay_read(self, last);
+    if (is_at_end) return replay_check_and_serve(self);
+    replay_read_next(self, last);
 }
 
 // THE PRODUCER
@@ -298,25 +298,26 @@ static struct broker_machine *machine_of(struct broker_producer *producer) {
     return rt_container_of(producer, struct broker_machine, producer);
 }
 
-static void on_ready(struct broker_producer *producer) {
+static void on_producer_ready(struct broker_producer *producer) {
     struct broker_machine *self = machine_of(producer);
     if (self->phase == BROKER_MACHINE_LOADING) replay_begin(self);
 }
 
-static void on_queued(struct broker_producer *producer) {
+static void on_producer_queued(struct broker_producer *producer) {
     broker_machine_stop(machine_of(producer), BROKER_REASON_NOT_READY,
                         "Another producer has exclusive access to the topic");
 }
 
-static void on_refused(struct broker_producer *producer, const struct broker_refusal *refusal) {
+static void on_producer_refused(struct broker_producer *producer,
+                                const struct broker_refusal *refusal) {
     broker_machine_stop(machine_of(producer), refusal->reason, refusal->why);
 }
 
-static void on_closed(struct broker_producer *producer) {
+static void on_producer_closed(struct broker_producer *producer) {
     broker_machine_stop(machine_of(producer), BROKER_REASON_NOT_READY, "The topic was closed");
 }
 
-static void on_throttled(struct broker_producer *producer, uint64_t wait_ns) {
+static void on_producer_throttled(struct broker_producer *producer, uint64_t wait_ns) {
     (void)producer;  // the broker's own state is stored whatever rates its tenants have used up
     (void)wait_ns;
 }
@@ -324,11 +325,11 @@ static void on_throttled(struct broker_producer *producer, uint64_t wait_ns) {
 // LOADING
 
 static void producer_attach(struct broker_machine *self) {
-    static const struct broker_producer_events events = {.ready = on_ready,
-                                                         .queued = on_queued,
-                                                         .refused = on_refused,
-                                                         .closed = on_closed,
-                                                         .throttled = on_throttled,
+    static const struct broker_producer_events events = {.ready = on_producer_ready,
+                                                         .queued = on_producer_queued,
+                                                         .refused = on_producer_refused,
+                                                         .closed = on_producer_closed,
+                                                         .throttled = on_producer_throttled,
                                                          .asked = broker_producer_lives};
     self->producer = (struct broker_producer){.events = &events,
                                               .name = RT_BYTES_LITERAL("geminga.machine"),

@@ -8,7 +8,8 @@
 
 enum { PATROL_MS = 2000 };
 
-static void observer_notify(struct broker_load_observer *observer, struct broker_topic *topic);
+static void on_topic_load_observed(struct broker_load_observer *observer,
+                                   struct broker_topic *topic);
 
 // ON THE MACHINE'S LOOP
 
@@ -21,7 +22,7 @@ static struct broker_machines *machines_find(const struct broker_service *servic
     rt_list_each (node, observers) {
         const struct broker_load_observer *observer =
             rt_container_of(node, struct broker_load_observer, link);
-        if (observer->configured != observer_notify) continue;
+        if (observer->configured != on_topic_load_observed) continue;
         struct broker_machines *machines =
             rt_container_of(observer, struct broker_machines, observer);
         if (strcmp(machines->kind.topic, kind->topic) == 0) return machines;
@@ -52,7 +53,8 @@ static void on_route_arrived(struct rt_task *task) {
 }
 
 // A broker loads the topics of a bundle that it has gained, and their machines start with them.
-static void observer_notify(struct broker_load_observer *observer, struct broker_topic *topic) {
+static void on_topic_load_observed(struct broker_load_observer *observer,
+                                   struct broker_topic *topic) {
     struct broker_machines *self = rt_container_of(observer, struct broker_machines, observer);
     const struct broker_name *name = &topic->name;
     if (name->partition < 0 || (uint32_t)name->partition >= self->count.partitions) return;
@@ -74,7 +76,7 @@ static void route_complete(struct broker_machine_route *route, const struct brok
     broker_machines_unref(origin);
 }
 
-static void on_returned(struct rt_task *task) {
+static void on_route_returned(struct rt_task *task) {
     struct broker_machine_route *route = rt_container_of(task, struct broker_machine_route, task);
     route_complete(route, route->refusal.why ? &route->refusal : NULL, NULL);
 }
@@ -93,12 +95,12 @@ static void route_post(struct broker_machine_route *route) {
 static const struct broker_refusal elsewhere = {BROKER_REASON_NOT_READY,
                                                 "Another broker owns the partition"};
 
-static void on_known_elsewhere(struct rt_task *task) {
+static void on_machine_known_elsewhere(struct rt_task *task) {
     route_complete(rt_container_of(task, struct broker_machine_route, task), &elsewhere,
                    &(struct broker_location){.kind = BROKER_LOCATION_THERE});
 }
 
-static void on_owner(struct broker_owner_query *query, rt_err err) {
+static void on_owner_found(struct broker_owner_query *query, rt_err err) {
     struct broker_machine_route *route = rt_container_of(query, struct broker_machine_route, owner);
     if (err)
         return route_refuse(
@@ -110,7 +112,7 @@ static void on_owner(struct broker_owner_query *query, rt_err err) {
 
 // Only the first loop knows this broker's bundles. Machines with their own log get too many calls
 // to ask that loop each time. A loaded one is trusted, since it stops when its topic is unloaded.
-static bool route_stays_here(const struct broker_machine_route *route) {
+static bool is_route_known_to_be_local(const struct broker_machine_route *route) {
     const struct broker_machines *origin = route->origin;
     if (route->call->place == BROKER_MACHINE_HERE) return true;
     if (origin->kind.own_log && machine_find(origin, route->call->partition)) return true;
@@ -124,16 +126,17 @@ static void route_start(struct broker_machine_route *route, uint32_t partition) 
     rt_err err = broker_name_parse(rt_buf_bytes(&route->full), &route->name);
     assert(!err);
     if (route->call->place == BROKER_MACHINE_ELSEWHERE) {
-        rt_task_init(&route->task, on_known_elsewhere, "broker.machine_call");
+        rt_task_init(&route->task, on_machine_known_elsewhere, "broker.machine_call");
         return rt_defer(origin->service->loop, &route->task);
     }
-    if (route_stays_here(route)) return route_post(route);
+    if (is_route_known_to_be_local(route)) return route_post(route);
     route->owner = (struct broker_owner_query){
-        .listener = route->call->listener, .follows = true, .done = on_owner};
+        .listener = route->call->listener, .follows = true, .done = on_owner_found};
     broker_resolve_owner(origin->service, &route->name, &route->owner);
 }
 
-static uint32_t key_number(const struct broker_machine_kind *kind, struct rt_bytes key) {
+static uint32_t key_partitioning_number(const struct broker_machine_kind *kind,
+                                        struct rt_bytes key) {
     struct rt_reader r = rt_reader_over(key);
     return kind->own_log ? rt_read_be32(&r) : client_hash_murmur3(key);
 }
@@ -146,8 +149,9 @@ bool broker_machine_has_key(const struct broker_machine *machine, struct rt_byte
 static void route_start_by_key(struct broker_machine_route *route) {
     struct broker_machine_call *call = route->call;
     call->partitions = route->origin->count.partitions;
-    uint32_t number =
-        call->names_partition ? call->partition : key_number(&route->origin->kind, call->key);
+    uint32_t number = call->names_partition
+                          ? call->partition
+                          : key_partitioning_number(&route->origin->kind, call->key);
     route_start(route, number % call->partitions);
 }
 
@@ -157,7 +161,7 @@ static struct broker_machine_route *route_new(struct broker_machines *machines,
     call->route = route;
     route->call = call;
     route->origin = machines;
-    route->returned = on_returned;
+    route->returned = on_route_returned;
     rt_list_init(&route->link);
     machines->refs++;
     machines->routes++;
@@ -166,7 +170,7 @@ static struct broker_machine_route *route_new(struct broker_machines *machines,
 
 static void partitions_preload(struct broker_machines *self);
 
-static void on_counted(struct broker_partition_count *count, rt_err err) {
+static void on_partition_count_read(struct broker_partition_count *count, rt_err err) {
     struct broker_machines *self = rt_container_of(count, struct broker_machines, count);
     for (struct rt_list *node; (node = rt_list_pop_front(&self->uncounted));) {
         struct broker_machine_route *route =
@@ -185,7 +189,7 @@ static void on_counted(struct broker_partition_count *count, rt_err err) {
     broker_machines_unref(self);
 }
 
-static void count_read(struct broker_machines *self) {
+static void partition_count_read(struct broker_machines *self) {
     if (self->count.is_reading) return;
     self->refs++;
     broker_partition_count_read(&self->count);
@@ -199,7 +203,7 @@ void broker_machine_call_start(struct broker_machines *machines, struct broker_m
         return route_refuse(route, BROKER_REASON_TOO_MANY_REQUESTS, "Too many calls are under way");
     if (machines->count.partitions) return route_start_by_key(route);
     rt_list_push_back(&machines->uncounted, &route->link);
-    count_read(machines);
+    partition_count_read(machines);
 }
 
 // THE PATROL makes sure that each partition of this loop has a machine on some broker.
@@ -209,8 +213,9 @@ struct patrol_call {
     struct broker_machines *machines;
 };
 
-static void on_preloaded(struct broker_machine_call *call, const struct broker_refusal *refusal,
-                         const struct broker_location *owner) {
+static void on_machine_preloaded(struct broker_machine_call *call,
+                                 const struct broker_refusal *refusal,
+                                 const struct broker_location *owner) {
     struct patrol_call *patrol = rt_container_of(call, struct patrol_call, call);
     (void)refusal;  // a machine that fails logs the reason, and the next round tries again
     (void)owner;
@@ -235,7 +240,7 @@ static void partitions_preload(struct broker_machines *self) {
     for (uint32_t partition = 0; partition < self->count.partitions; partition++) {
         if (!needs_preload(self, partition)) continue;
         struct patrol_call *patrol = RT_NEW(struct patrol_call);
-        patrol->call.done = on_preloaded;
+        patrol->call.done = on_machine_preloaded;
         patrol->call.partitions = self->count.partitions;
         patrol->machines = self;
         self->patrols++;
@@ -249,7 +254,7 @@ static void preload_fire(struct rt_timer *timer) {
     struct broker_machines *self = rt_container_of(timer, struct broker_machines, patrol);
     if (broker_service_is_stopping(self->service)) return;
     rt_timer_at_tick(timer, PATROL_MS * RT_NS_PER_MS);
-    if (self->service->addresses) count_read(self);
+    if (self->service->addresses) partition_count_read(self);
 }
 
 // OPENING AND CLOSING
@@ -282,10 +287,12 @@ struct broker_machines *broker_machines_open(struct broker_service *service,
     self->kind = *kind;
     self->context = context;
     self->refs = 1;
-    self->count = (struct broker_partition_count){
-        .service = service, .topic = &self->name, .standard = kind->partitions, .done = on_counted};
+    self->count = (struct broker_partition_count){.service = service,
+                                                  .topic = &self->name,
+                                                  .standard = kind->partitions,
+                                                  .done = on_partition_count_read};
     rt_list_init(&self->uncounted);
-    self->observer.configured = observer_notify;
+    self->observer.configured = on_topic_load_observed;
     rt_list_push_back(observers, &self->observer.link);
     self->hook.close = machines_close;
     broker_service_ref(service);

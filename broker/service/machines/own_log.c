@@ -54,7 +54,7 @@ uint64_t broker_own_log_last(const struct broker_machine *machine) {
     return machine->own.base + broker_ledger_list_last(ledgers_of(machine));
 }
 
-bool broker_own_log_find_cut(const struct broker_machine *machine, uint64_t *last) {
+bool broker_own_log_find_recovery_point(const struct broker_machine *machine, uint64_t *last) {
     const struct broker_recovery recovery = broker_recovery_of(machine->topic->topics);
     const struct proto_ml_position cut = {recovery.first_ledger, -1};
     if (recovery.time_ms) *last = machine->own.base + broker_ordinal_upto(ledgers_of(machine), cut);
@@ -89,7 +89,7 @@ static void append_free(struct append *append) {
 
 static void appends_send(struct broker_machine *machine);
 
-static void on_added(struct managed_add *add, rt_err err) {
+static void on_entry_added(struct managed_add *add, rt_err err) {
     struct append *append = rt_container_of(add, struct append, add);
     struct broker_machine *machine = append->machine;
     const struct broker_stored stored = {.messages = 1, .bytes = append->entry.size};
@@ -114,7 +114,7 @@ static void appends_send(struct broker_machine *machine) {
     while (!rt_list_is_empty(&machine->own.unsent)) {
         struct append *append = rt_container_of(machine->own.unsent.next, struct append, link);
         rt_err err =
-            managed_ledger_append(machine->topic->log, &append->add, append->entry, on_added);
+            managed_ledger_append(machine->topic->log, &append->add, append->entry, on_entry_added);
         if (err == RT_EBUSY) return;  // a pending append goes on when it completes
         if (err)
             return broker_machine_stop(machine, BROKER_REASON_NOT_READY,
@@ -143,7 +143,7 @@ void broker_own_log_append(struct broker_machine *machine, struct rt_bytes entry
 
 // READING
 
-static void on_entry(struct managed_scan *scan, const struct managed_entry *entry) {
+static void on_entry_scanned(struct managed_scan *scan, const struct managed_entry *entry) {
     struct reading *self = rt_container_of(scan, struct reading, scan);
     assert(self->found < self->count);
     if (entry_decode(entry->payload, &self->entries[self->found]) != self->first + self->found)
@@ -155,7 +155,7 @@ static bool is_stopped(struct managed_scan *scan) {
     return !is_running(rt_container_of(scan, struct reading, scan)->machine);
 }
 
-static void on_scanned(struct managed_scan *scan, rt_err err) {
+static void on_scan_done(struct managed_scan *scan, rt_err err) {
     struct reading *self = rt_container_of(scan, struct reading, scan);
     if (operation_end(self->machine))
         self->done(self->context, self->entries, err ? 0 : self->count, err);
@@ -164,10 +164,10 @@ static void on_scanned(struct managed_scan *scan, rt_err err) {
     rt_free(self);
 }
 
-static const struct managed_scan_calls scan_calls = {.on_entry = on_entry,
+static const struct managed_scan_calls scan_calls = {.on_entry = on_entry_scanned,
                                                      .on_gap = managed_gap_refuse,
                                                      .is_canceled = is_stopped,
-                                                     .on_done = on_scanned};
+                                                     .on_done = on_scan_done};
 
 void broker_own_log_read(struct broker_machine *machine, uint64_t first, size_t count,
                          broker_own_log_read_fn *done, void *context) {
@@ -205,7 +205,7 @@ void broker_own_log_roll(struct broker_machine *machine) {
 }
 
 // The cursor is left before the start of the log, since moving it would create a cursor ledger.
-static void on_trimmed(struct managed_op *op, rt_err err) {
+static void on_log_trimmed(struct managed_op *op, rt_err err) {
     struct broker_machine *machine = rt_container_of(op, struct broker_machine, own.trimming);
     machine->own.is_trimming = false;
     (void)err;  // the next call tries again
@@ -220,7 +220,7 @@ void broker_own_log_trim(struct broker_machine *machine, uint64_t number) {
     machine->own.is_trimming = true;
     machine->operations++;
     managed_ledger_truncate(machine->topic->log, &machine->own.trimming,
-                            ordinal_of(machine, number - 1), on_trimmed);
+                            ordinal_of(machine, number - 1), on_log_trimmed);
 }
 
 // OPENING AND CLOSING

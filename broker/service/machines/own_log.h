@@ -32,7 +32,7 @@ uint64_t broker_own_log_first(const struct broker_machine *machine);
 uint64_t broker_own_log_last(const struct broker_machine *machine);
 // Returns false if the cluster has no recovery record (broker/records/recovery.h). Otherwise the
 // entries up to `*last` are from before its cut.
-bool broker_own_log_find_cut(const struct broker_machine *machine, uint64_t *last);
+bool broker_own_log_find_recovery_point(const struct broker_machine *machine, uint64_t *last);
 
 // Copies the entry, which gets the next number. After a failure the machine stops, and its
 // successor finds some of the last entries, without a gap. The kind limits how much is pending.

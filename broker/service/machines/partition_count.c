@@ -48,16 +48,16 @@ static struct rt_bytes path_of(struct broker_partition_count *self) {
     return kept;
 }
 
-static void on_record(struct meta_record_op *op, rt_err err);
+static void on_topic_record_read(struct meta_record_op *op, rt_err err);
 
 static void record_read(struct broker_partition_count *self) {
     meta_record_follow(broker_service_records(self->service), &self->op, path_of(self),
-                       &self->arena, NULL, on_record);
+                       &self->arena, NULL, on_topic_record_read);
 }
 
 // Reads the record again, since another broker may have created, changed or deleted the topic
 // first.
-static void on_written(struct meta_record_op *op, rt_err err) {
+static void on_topic_record_written(struct meta_record_op *op, rt_err err) {
     struct broker_partition_count *self = rt_container_of(op, struct broker_partition_count, op);
     if (self->is_cancelled) return count_finish(self, RT_ECANCELED);
     if (err && err != RT_EEXIST && err != RT_EAGAIN && err != RT_ENOTFOUND)
@@ -65,7 +65,7 @@ static void on_written(struct meta_record_op *op, rt_err err) {
     record_read(self);
 }
 
-static void record_apply(struct broker_partition_count *self) {
+static void count_take_from_record(struct broker_partition_count *self) {
     struct rt_buf completed = {0};
     rt_err err = record_parse(self->op.data, &self->partitions, &completed);
     const struct rt_bytes record = rt_arena_copy(&self->arena, rt_buf_bytes(&completed));
@@ -74,7 +74,8 @@ static void record_apply(struct broker_partition_count *self) {
     if (err || !record.size) return count_finish(self, err);
     const struct meta_record_arguments write = {META_RECORD_WRITE, path_of(self), record,
                                                 self->op.version, .made_zxid = self->op.made_zxid};
-    meta_record_change(broker_service_records(self->service), &self->op, &write, on_written);
+    meta_record_change(broker_service_records(self->service), &self->op, &write,
+                       on_topic_record_written);
 }
 
 static void topic_create(struct broker_partition_count *self) {
@@ -83,14 +84,14 @@ static void topic_create(struct broker_partition_count *self) {
                                         "\":\"%" PRIu32 "\"}}",
                                         self->standard, self->standard);
     meta_record_create(broker_service_records(self->service), &self->op, path_of(self),
-                       rt_bytes_of(record), on_written);
+                       rt_bytes_of(record), on_topic_record_written);
 }
 
 static void on_parent_created(struct meta_record_op *op, rt_err err);
 
 // Clusters that an old Pulsar has initialised lack pulsar/system, and an operator may have deleted
 // it.
-static void parent_create(struct broker_partition_count *self) {
+static void tenant_or_namespace_create(struct broker_partition_count *self) {
     const char *cluster = broker_service_cluster(self->service);
     const char *path = rt_arena_print(&self->arena, "/admin/policies/%s",
                                       rt_arena_text(&self->arena, self->topic->tenant));
@@ -109,16 +110,16 @@ static void on_parent_created(struct meta_record_op *op, rt_err err) {
     if (self->is_cancelled) return count_finish(self, RT_ECANCELED);
     if (err && err != RT_EEXIST) return count_finish(self, err);
     if (self->parents++) return topic_create(self);
-    parent_create(self);
+    tenant_or_namespace_create(self);
 }
 
-static void on_record(struct meta_record_op *op, rt_err err) {
+static void on_topic_record_read(struct meta_record_op *op, rt_err err) {
     struct broker_partition_count *self = rt_container_of(op, struct broker_partition_count, op);
     if (self->is_cancelled) return count_finish(self, RT_ECANCELED);
-    if (!err) return record_apply(self);
+    if (!err) return count_take_from_record(self);
     if (err != RT_ENOTFOUND) return count_finish(self, err);
     self->partitions = self->parents = 0;
-    parent_create(self);
+    tenant_or_namespace_create(self);
 }
 
 void broker_partition_count_cancel(struct broker_partition_count *count) {

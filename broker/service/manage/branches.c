@@ -36,26 +36,27 @@ static void branch_begin(struct broker_branches *self, uint32_t at) {
     self->plan.begin(branch);
 }
 
-static bool has_room(const struct broker_branches *self) {
+static bool can_begin_branch(const struct broker_branches *self) {
     const uint32_t count = self->begun - self->taken;
     return !count ||
            (self->taken && count < SIDE_BY_SIDE && self->management->branch_count < OF_BROKER_MAX);
 }
 
-static void ring_fill(struct broker_branches *self) {
-    for (; self->next < self->plan.end && !self->has_failed && has_room(self); self->next++) {
+static void next_branches_begin(struct broker_branches *self) {
+    for (; self->next < self->plan.end && !self->has_failed && can_begin_branch(self);
+         self->next++) {
         if (!self->plan.is_done || !self->plan.is_done[self->next]) branch_begin(self, self->next);
     }
 }
 
-static void advance(struct broker_branches *self) {
+static void branches_collect_and_continue(struct broker_branches *self) {
     while (self->taken < self->begun && self->ring[self->taken % SIDE_BY_SIDE].has_ended) {
         struct broker_branch *branch = &self->ring[self->taken++ % SIDE_BY_SIDE];
         self->management->branch_count--;
         self->plan.take(branch);
         rt_arena_clear(&branch->arena);
     }
-    ring_fill(self);
+    next_branches_begin(self);
     if (self->taken < self->begun) return;
     for (size_t i = 0; i < SIDE_BY_SIDE; i++) rt_arena_fini(&self->ring[i].arena);
     self->plan.done(self->plan.origin);
@@ -64,7 +65,7 @@ static void advance(struct broker_branches *self) {
 void broker_branch_end(struct broker_branch *branch, bool has_failed) {
     branch->has_ended = true;
     branch->all->has_failed |= has_failed;
-    advance(branch->all);
+    branches_collect_and_continue(branch->all);
 }
 
 void broker_branches_run(struct broker_service *service, const struct broker_branches_plan *plan,
@@ -75,5 +76,5 @@ void broker_branches_run(struct broker_service *service, const struct broker_bra
     self->arena = arena;
     self->initial = memcpy(rt_arena_alloc(arena, plan->size), plan->origin, plan->size);
     self->next = plan->first;
-    advance(self);
+    branches_collect_and_continue(self);
 }

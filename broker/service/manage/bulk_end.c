@@ -22,7 +22,7 @@ struct worker {
     bool is_replicated;
 };
 
-static void next_topic(struct worker *worker);
+static void next_topic_begin(struct worker *worker);
 static void owner_find(struct worker *worker);
 
 bool bulk_topic_is_replicated(const struct broker_topic *topic) {
@@ -39,7 +39,7 @@ enum broker_manage_error bulk_end_error(rt_err err) {
 
 // BACK ON THE FIRST LOOP
 
-static void on_returned(struct rt_task *task) {
+static void on_topic_result_returned(struct rt_task *task) {
     struct worker *worker = rt_container_of(task, struct worker, travel);
     struct bulk_end *bulk = worker->bulk;
     // Retries after a fencing: a namespace that is being deleted has no owners, but a topic's
@@ -49,50 +49,50 @@ static void on_returned(struct rt_task *task) {
     bulk->is_done[worker->index] = !worker->err;
     bulk->has_replicated |= worker->is_replicated;
     if (worker->err && !bulk->err) bulk->err = worker->err;
-    next_topic(worker);
+    next_topic_begin(worker);
 }
 
 static void worker_return(struct worker *worker, rt_err err) {
     worker->err = err;
-    rt_task_init(&worker->travel, on_returned, "manage.bulk_end");
+    rt_task_init(&worker->travel, on_topic_result_returned, "manage.bulk_end");
     rt_post(worker->bulk->service->loop, &worker->travel);
 }
 
 // ON THE LOOP OF THE TOPIC
 
-static void one_topic_end(struct worker *worker);
+static void topic_close_or_delete(struct worker *worker);
 
-static void on_ended(struct broker_ending *ending, rt_err err) {
+static void on_topic_ended(struct broker_ending *ending, rt_err err) {
     struct worker *worker = rt_container_of(ending, struct worker, ending);
-    if (err == RT_EAGAIN) return one_topic_end(worker);  // it was already being closed
+    if (err == RT_EAGAIN) return topic_close_or_delete(worker);  // it was already being closed
     worker_return(worker, err);
 }
 
-static void on_closed(struct broker_ending *ending, rt_err err) {
+static void on_earlier_close_done(struct broker_ending *ending, rt_err err) {
     (void)err;  // the topic is loaded again
-    one_topic_end(rt_container_of(ending, struct worker, ending));
+    topic_close_or_delete(rt_container_of(ending, struct worker, ending));
 }
 
-static void on_loaded(struct broker_wait *wait, rt_err err) {
+static void on_topic_loaded(struct broker_wait *wait, rt_err err) {
     struct worker *worker = rt_container_of(wait, struct worker, wait);
-    if (err == RT_EAGAIN) return one_topic_end(worker);
+    if (err == RT_EAGAIN) return topic_close_or_delete(worker);
     if (err) return worker_return(worker, err == RT_ENOTFOUND ? RT_OK : err);
     if (worker->bulk->keeps_sources && broker_shadows_exist(wait->topic))
         return worker_return(worker, RT_EEXIST);
     worker->is_replicated = worker->bulk->keeps_replicated && bulk_topic_is_replicated(wait->topic);
     if (worker->is_replicated) return worker_return(worker, RT_EBUSY);
-    worker->ending.done = on_ended;
+    worker->ending.done = on_topic_ended;
     broker_topic_end(wait->topic, &worker->ending, worker->bulk->deletes);
 }
 
 // Nothing to do if the topic is not loaded and only has to be closed. Non-persistent topics exist
 // only while they are loaded.
-static void one_topic_end(struct worker *worker) {
+static void topic_close_or_delete(struct worker *worker) {
     const struct broker_name *name = &worker->bulk->names[worker->index];
     struct broker_topics *topics = worker->service->topics;
     struct broker_topic *topic = broker_topic_find(topics, name->full);
     if (topic && topic->state == BROKER_TOPIC_CLOSING) {
-        worker->ending.done = on_closed;
+        worker->ending.done = on_earlier_close_done;
         return broker_topic_end(topic, &worker->ending, false);
     }
     if (!topic && (!worker->bulk->deletes || !name->is_persistent))
@@ -100,14 +100,14 @@ static void one_topic_end(struct worker *worker) {
     // The deletion is not forced if replicated topics must be kept, since a topic that fails to
     // load cannot show that it is not replicated.
     worker->wait =
-        (struct broker_wait){.done = on_loaded,
+        (struct broker_wait){.done = on_topic_loaded,
                              .deletes = worker->bulk->deletes,
                              .is_forced = worker->bulk->deletes && !worker->bulk->keeps_replicated};
     broker_topic_get(topics, name, &worker->wait, false);
 }
 
-static void on_arrived(struct rt_task *task) {
-    one_topic_end(rt_container_of(task, struct worker, travel));
+static void on_arrived_on_topic_loop(struct rt_task *task) {
+    topic_close_or_delete(rt_container_of(task, struct worker, travel));
 }
 
 // FINDING THE OWNER
@@ -115,21 +115,21 @@ static void on_arrived(struct rt_task *task) {
 static void worker_post(struct worker *worker) {
     const struct bulk_end *bulk = worker->bulk;
     worker->service = broker_service_of_topic(bulk->service, &bulk->names[worker->index]);
-    rt_task_init(&worker->travel, on_arrived, "manage.bulk_end");
+    rt_task_init(&worker->travel, on_arrived_on_topic_loop, "manage.bulk_end");
     rt_post(worker->service->loop, &worker->travel);
 }
 
-static void on_owner(struct broker_ask *ask, rt_err err) {
+static void on_owner_found(struct broker_ask *ask, rt_err err) {
     struct worker *worker = rt_container_of(ask, struct worker, ask);
     bool is_here = ask->owner == BROKER_OWNER_SELF || ask->owner == BROKER_OWNER_NOBODY;
     rt_arena_fini(&ask->arena);
     if (err && err != RT_ENOTFOUND) worker->bulk->err = err;
-    if (!err && !is_here) return next_topic(worker);  // the caller asks the owner
-    if (worker->bulk->err) return next_topic(worker);
+    if (!err && !is_here) return next_topic_begin(worker);  // the caller asks the owner
+    if (worker->bulk->err) return next_topic_begin(worker);
     worker_post(worker);
 }
 
-static void next_topic(struct worker *worker) {
+static void next_topic_begin(struct worker *worker) {
     struct bulk_end *bulk = worker->bulk;
     if (bulk->service->management->is_stopping && !bulk->err) bulk->err = RT_ECANCELED;
     if (bulk->at == bulk->count || bulk->err) {
@@ -145,18 +145,18 @@ static void owner_find(struct worker *worker) {
     const struct bulk_end *bulk = worker->bulk;
     struct rt_loop *loop = bulk->service->loop;
     const struct broker_name *name = &bulk->names[worker->index];
-    if (!broker_owner_matters(name)) return worker_post(worker);
-    worker->ask = (struct broker_ask){.done = on_owner};
+    if (!broker_topic_needs_bundle_owner(name)) return worker_post(worker);
+    worker->ask = (struct broker_ask){.done = on_owner_found};
     broker_ask_set_topic(&worker->ask, name);
-    worker->ask.done = on_owner;
+    worker->ask.done = on_owner_found;
     worker->ask.is_authoritative = bulk->takes_free;
-    if (broker_owners_have(bulk->service->topics->owners, loop, &worker->ask))
+    if (broker_owners_own_topic(bulk->service->topics->owners, loop, &worker->ask))
         return worker_post(worker);
     broker_owners_ask(bulk->service->topics->owners, loop, &worker->ask);
 }
 
 static void worker_begin(struct rt_task *task) {
-    next_topic(rt_container_of(task, struct worker, travel));
+    next_topic_begin(rt_container_of(task, struct worker, travel));
 }
 
 void bulk_end(struct broker_service *service, struct rt_arena *arena, struct bulk_end *bulk) {

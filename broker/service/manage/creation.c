@@ -24,7 +24,7 @@ static void refuse_existing(struct manage_job *job) {
 
 // Adds the property that names the original in another cluster. Runs after the check that the
 // request has none of the broker's own properties.
-static void original_id_record(struct manage_job *job) {
+static void copy_of_property_add(struct manage_job *job) {
     enum { ID_SIZE_MAX = 128 };
     struct broker_manage_request *request = job->request;
     if (!request->is_local || !request->key || strlen(request->key) > ID_SIZE_MAX) return;
@@ -74,7 +74,7 @@ static void non_persistent_create(struct manage_job *job) {
 // Refuses the name of an existing partitioned topic. A partition's name is allowed only if the
 // partitioned topic has that partition, or if another cluster's replicator copies a topic whose
 // name merely looks like a partition's.
-static void on_partitioned_topic(struct broker_steps *steps, rt_err err) {
+static void on_partitioned_record_read(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     const struct broker_name *name = &job->name;
     struct broker_partitions whole = {0};
@@ -94,29 +94,29 @@ static void on_partitioned_topic(struct broker_steps *steps, rt_err err) {
             "if there isn't a partitioned topic with this partition",
             (int)name->local.size, (const char *)name->local.data);
     if (name->is_persistent) return log_create(job);
-    manage_visit(job, broker_service_of_topic(job->service, name), non_persistent_create);
+    manage_run_on_loop(job, broker_service_of_topic(job->service, name), non_persistent_create);
 }
 
 static void partitioned_topic_read(struct manage_job *job) {
     struct rt_buf path = {0};
     broker_partitions_path(&job->name, &path);
     if (broker_steps_path(&job->steps, "%.*s", (int)path.size, (const char *)path.data))
-        broker_steps_read(&job->steps, on_partitioned_topic);
+        broker_steps_read(&job->steps, on_partitioned_record_read);
     rt_buf_fini(&path);
 }
 
-static void plain_limit_check(struct manage_job *job) {
-    original_id_record(job);
+static void plain_topic_limit_check(struct manage_job *job) {
+    copy_of_property_add(job);
     new_topics_check_limit(job, 1, partitioned_topic_read);
 }
 
-static void plain_create_run(struct manage_job *job) {
+static void plain_topic_create_run(struct manage_job *job) {
     if (!manage_settings_are_valid(job)) return;
-    shadow_source_check(job, job->request->value, plain_limit_check);
+    shadow_source_check(job, job->request->value, plain_topic_limit_check);
 }
 
-const struct manage_operation manage_create = {plain_create_run, sizeof(struct new_topics_job),
-                                               name_is_free};
+const struct manage_operation manage_create = {plain_topic_create_run,
+                                               sizeof(struct new_topics_job), name_is_free};
 
 // A PARTITIONED TOPIC: the record, then the logs, then the other clusters
 
@@ -134,7 +134,7 @@ static void on_record_created(struct broker_steps *steps, rt_err err) {
                                                                   : remote_partitions_create);
 }
 
-static void on_plain_topic(struct broker_steps *steps, rt_err err) {
+static void on_plain_topic_read(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     json_t *properties = job->request->value;
     if (!err) return refuse_existing(job);
@@ -152,11 +152,11 @@ static void on_plain_topic(struct broker_steps *steps, rt_err err) {
 }
 
 static void plain_topic_read(struct manage_job *job) {
-    if (manage_log_path(job, -1)) broker_steps_read(&job->steps, on_plain_topic);
+    if (manage_log_path(job, -1)) broker_steps_read(&job->steps, on_plain_topic_read);
 }
 
 static void partitioned_limit_check(struct manage_job *job) {
-    original_id_record(job);
+    copy_of_property_add(job);
     new_topics_check_limit(job, job->partitions, plain_topic_read);
 }
 
@@ -179,7 +179,7 @@ const struct manage_operation manage_create_partitioned = {
 
 // MISSING PARTITIONS
 
-static void on_record(struct broker_steps *steps, rt_err err) {
+static void on_record_read_for_missing(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     if (err == RT_ENOTFOUND)
         return manage_refuse(job, BROKER_MANAGE_NOT_FOUND, "Topic %s does not exist", job->full);
@@ -196,12 +196,12 @@ static void on_record(struct broker_steps *steps, rt_err err) {
 
 static void missing_logs_create(struct manage_job *job, manage_fn *next) {
     job->then = next;
-    if (manage_partitions_path(job)) broker_steps_read(&job->steps, on_record);
+    if (manage_partitions_path(job)) broker_steps_read(&job->steps, on_record_read_for_missing);
 }
 
-static void missing_create_run(struct manage_job *job) {
+static void missing_partitions_create_run(struct manage_job *job) {
     missing_logs_create(job, manage_finish);
 }
 
-const struct manage_operation manage_create_missing = {missing_create_run,
+const struct manage_operation manage_create_missing = {missing_partitions_create_run,
                                                        sizeof(struct new_topics_job), NULL};

@@ -13,7 +13,7 @@ void emptiness_check_partitions(struct manage_job *job, manage_fn *next);
 void emptiness_check_staging_topics(struct manage_job *job, manage_fn *next);
 // For a topic without partitions. Between these two calls, no new staging topic for delayed
 // messages can be bound to it. `next` gets RT_EEXIST if another deletion is announced.
-void emptiness_announce(struct manage_job *job, broker_step_fn *next);
-void emptiness_withdraw(struct manage_job *job, manage_fn *next);
+void emptiness_announce_deletion(struct manage_job *job, broker_step_fn *next);
+void emptiness_withdraw_announcement(struct manage_job *job, manage_fn *next);
 
 #endif

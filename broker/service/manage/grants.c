@@ -32,25 +32,25 @@ static json_t *grants_list(const json_t *record) {
     return list;
 }
 
-static void on_finished(struct broker_steps *steps, rt_err err) {
+static void on_last_step_done(struct broker_steps *steps, rt_err err) {
     if (err) return broker_steps_refuse_err(steps, err, "Namespace does not exist");
     manage_finish(manage_job_of(steps));
 }
 
-static void on_read(struct broker_steps *steps, rt_err err) {
-    if (err) return on_finished(steps, err);
+static void on_namespace_read(struct broker_steps *steps, rt_err err) {
+    if (err) return on_last_step_done(steps, err);
     json_t *record = broker_steps_record(steps);
     if (!record) return;
     manage_job_of(steps)->result->value = grants_list(record);
     json_decref(record);
-    on_finished(steps, RT_OK);
+    on_last_step_done(steps, RT_OK);
 }
 
-static void listing_run(struct manage_job *job) {
-    if (manage_namespace_path(job)) broker_steps_read(&job->steps, on_read);
+static void grants_list_run(struct manage_job *job) {
+    if (manage_namespace_path(job)) broker_steps_read(&job->steps, on_namespace_read);
 }
 
-const struct manage_operation manage_list_grants = {.run = listing_run};
+const struct manage_operation manage_list_grants = {.run = grants_list_run};
 
 // CHANGING
 
@@ -87,9 +87,9 @@ static bool record_change(struct broker_steps *steps, json_t *record) {
     return true;
 }
 
-static void change_run(struct manage_job *job) {
+static void grants_change_run(struct manage_job *job) {
     if (manage_namespace_path(job))
-        broker_steps_update(&job->steps, record_change, false, on_finished);
+        broker_steps_update(&job->steps, record_change, false, on_last_step_done);
 }
 
-const struct manage_operation manage_change_grants = {.run = change_run};
+const struct manage_operation manage_change_grants = {.run = grants_change_run};

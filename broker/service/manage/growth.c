@@ -40,7 +40,7 @@ static struct growth *growth_of(struct manage_job *job) {
 }
 
 // If the first partition has no subscriptions, the others are skipped.
-static void first_partition_done(struct manage_job *job) {
+static void on_first_subscriptions_listed(struct manage_job *job) {
     struct growth *growth = growth_of(job);
     struct rt_buf text = {0};
     rt_json_print(job->scratch, &text);
@@ -58,7 +58,7 @@ static void first_partition_done(struct manage_job *job) {
 
 // Returns whether new partitions get a copy of the subscription. A hold (broker/service/holds) is
 // copied, since its holders may be switched off. Its dependents are not: the holders create them.
-static bool is_copied(const char *name) {
+static bool is_subscription_copied(const char *name) {
     return !broker_label_is_own(rt_bytes_of(name)) || broker_label_is_hold(rt_bytes_of(name));
 }
 
@@ -137,7 +137,7 @@ static void settings_copy(struct manage_job *job, struct broker_subscription *su
     managed_cursor_flush(subscription->cursor, &growth->storing, on_cursor_stored);
 }
 
-static void on_subscribed(struct broker_wait *wait, rt_err err) {
+static void on_local_subscribed(struct broker_wait *wait, rt_err err) {
     struct growth *growth = rt_container_of(wait, struct growth, wait);
     struct manage_job *job = &growth->topics.job;
     if (err)
@@ -154,7 +154,7 @@ static void local_subscribe_next(struct manage_job *job) {
         struct broker_subscription *found = broker_topic_subscription(job->topic, name);
         if (found && needs_properties(job, item)) return settings_copy(job, found);
         if (found) continue;
-        growth->wait = (struct broker_wait){.done = on_subscribed};
+        growth->wait = (struct broker_wait){.done = on_local_subscribed};
         uint64_t start = broker_ledger_list_first(managed_ledger_spans(job->topic->log));
         if (broker_label_is_hold(name))
             return broker_topic_cursor_open(job->topic, name, start, &growth->wait);
@@ -167,17 +167,17 @@ static void local_partition_visit(struct manage_job *job) {
     growth_of(job)->subscribed = 0;
     if (job->at > 0) return local_subscribe_next(job);
     for (const struct broker_subscription *at = job->topic->subscriptions; at; at = at->hh.next) {
-        if (at->cursor && !at->is_mirror && is_copied(at->name))
+        if (at->cursor && !at->is_mirror && is_subscription_copied(at->name))
             json_array_append_new(job->scratch, subscription_json(at));
     }
-    first_partition_done(job);
+    on_first_subscriptions_listed(job);
 }
 
 // A PARTITION OF ANOTHER BROKER
 
 static void remote_subscribe_next(struct manage_job *job);
 
-static void on_remote_stats(struct manage_job *job) {
+static void on_remote_stats_reply(struct manage_job *job) {
     json_t *stats, *item;
     const char *name;
     if (!manage_owner_stats(job, &stats)) return;
@@ -187,16 +187,16 @@ static void on_remote_stats(struct manage_job *job) {
                              json_is_true(json_object_get(item, "replicated"));
         if (json_is_true(json_object_get(item, "isDurable")) &&
             !json_object_get(item, "kafkaOffset") && !json_object_get(item, "rocketmqOffset") &&
-            is_copied(name))
+            is_subscription_copied(name))
             json_array_append_new(job->scratch,
                                   json_pack("{s:s, s:O*, s:b}", "name", name, "properties",
                                             properties, "replicated", is_replicated));
     }
     json_decref(stats);
-    first_partition_done(job);
+    on_first_subscriptions_listed(job);
 }
 
-static void on_remote_properties(struct manage_job *job) {
+static void on_remote_properties_set(struct manage_job *job) {
     if (!broker_peer_is_ok(&job->peer)) return manage_owner_refuse(job);
     remote_subscribe_next(job);
 }
@@ -209,7 +209,7 @@ static void remote_properties_copy(struct manage_job *job, const json_t *item) {
         .rest = rt_arena_print(job->arena, "/subscription/%s/properties",
                                manage_encode_subscription(job, name)),
         .body = json_object_get(item, "properties")};
-    manage_owner_request(job, &call, on_remote_properties);
+    manage_owner_request(job, &call, on_remote_properties_set);
 }
 
 static bool reply_contains(const struct broker_peer_request *peer, const char *text) {
@@ -258,16 +258,16 @@ static void remote_partition_visit(struct manage_job *job) {
         .method = "GET", .partition = 0, .rest = "/stats"};
     growth_of(job)->subscribed = 0;
     if (job->at > 0) return remote_subscribe_next(job);
-    manage_owner_request(job, &stats, on_remote_stats);
+    manage_owner_request(job, &stats, on_remote_stats_reply);
 }
 
 // THE PREPARATION, then the record, the second walk and the other clusters
 
 static void count_write(struct manage_job *job);
-static void on_first_partition(struct manage_job *job);
+static void on_first_partition_read(struct manage_job *job);
 
 // See on_remote_subscribed.
-static void prepared_collect(struct manage_job *job, struct manage_job *copy) {
+static void prepared_state_merge(struct manage_job *job, struct manage_job *copy) {
     if (!growth_of(copy)->prepared.size) growth_of(job)->prepared.size = 0;
 }
 
@@ -276,7 +276,7 @@ static void partitions_walk(struct manage_job *job, manage_fn *last) {
                                          .elsewhere = remote_partition_visit,
                                          .last = last,
                                          .is_side_by_side = true,
-                                         .collect = prepared_collect};
+                                         .collect = prepared_state_merge};
     json_decref(job->scratch);
     job->scratch = json_array();
     topic_walk_start(job, &plan);
@@ -284,7 +284,7 @@ static void partitions_walk(struct manage_job *job, manage_fn *last) {
 
 static void first_partition_read(struct manage_job *job) {
     job->partitions = 1;
-    partitions_walk(job, on_first_partition);
+    partitions_walk(job, on_first_partition_read);
 }
 
 static void new_partitions_prepare(struct manage_job *job) {
@@ -293,7 +293,7 @@ static void new_partitions_prepare(struct manage_job *job) {
 
 // Creates logs only after the first partition has loaded, so a failed load leaves none behind. The
 // rounds are limited, so that a topic can grow even if its subscriptions keep changing.
-static void on_first_partition(struct manage_job *job) {
+static void on_first_partition_read(struct manage_job *job) {
     enum { ROUNDS_MAX = 3 };
     struct growth *growth = growth_of(job);
     job->partitions = (uint32_t)job->request->partitions;
@@ -305,19 +305,20 @@ static void on_first_partition(struct manage_job *job) {
     remote_partitions_prepare(job, growth->made_ms, first_partition_read);
 }
 
-static void on_copied(struct manage_job *job) {
+static void on_subscriptions_copied(struct manage_job *job) {
     job->partitions = (uint32_t)job->request->partitions;
     (new_topics_of(job)->shadow_source ? manage_finish : remote_partitions_grow)(job);
 }
 
 static void subscriptions_copy(struct manage_job *job) {
-    partitions_walk(job, on_copied);
+    partitions_walk(job, on_subscriptions_copied);
 }
 
 // Notes the growth in the topic's record. Added partitions then create missing subscriptions
 // themselves (broker/features/added_partition.c), and a deletion finds the partitions of a failed
 // growth.
-static void preparation_record(json_t *record, struct broker_partitions whole, json_int_t wanted) {
+static void growth_note_in_record(json_t *record, struct broker_partitions whole,
+                                  json_int_t wanted) {
     if (!whole.added_from)
         json_object_set_new(record, BROKER_PARTITIONS_ADDED_FROM, json_integer(whole.count));
     if (wanted > whole.prepared)
@@ -337,7 +338,7 @@ static bool count_change(struct broker_steps *steps, json_t *record) {
         growth_of(job)->first_new =
             wanted > stored && job->name.is_persistent ? (uint32_t)stored : 0;
         if (growth_of(job)->first_new) {
-            preparation_record(record, whole, wanted);
+            growth_note_in_record(record, whole, wanted);
             return true;
         }
     }
@@ -374,13 +375,13 @@ static void count_write(struct manage_job *job) {
 }
 
 // New partitions count towards the limits of topics. Those of a failed growth do so already.
-static void on_new_log(struct broker_steps *steps, rt_err err) {
+static void on_new_partition_record_read(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     const uint32_t wanted = (uint32_t)job->request->partitions;
     if (err && err != RT_ENOTFOUND) return broker_steps_refuse_err(steps, err, NULL);
     if (err || !job->name.is_persistent || ++job->at == wanted)
         return new_topics_check_limit(job, wanted - job->at, count_write);
-    if (manage_log_path(job, job->at)) broker_steps_read(steps, on_new_log);
+    if (manage_log_path(job, job->at)) broker_steps_read(steps, on_new_partition_record_read);
 }
 
 // Returns whether GROWTHS_MAX growths of the topic are already running. In another cluster, the
@@ -400,7 +401,7 @@ static bool has_too_many_growths(const struct manage_job *job) {
 
 // Returns whether this cluster shares the record that another cluster's request is about. If not,
 // it ends the job.
-static bool is_shared(struct manage_job *job) {
+static bool shared_record_check(struct manage_job *job) {
     const char *made_ms = growth_of(job)->made_ms;
     if (made_ms && strcmp(made_ms, job->request->key) == 0 && job->name.is_persistent) return true;
     if (broker_partitions_are_current(broker_service_records(job->service)))
@@ -410,13 +411,13 @@ static bool is_shared(struct manage_job *job) {
     return false;
 }
 
-static void on_record(struct broker_steps *steps, rt_err err) {
+static void on_partitioned_record_read(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     if (err && err != RT_ENOTFOUND) return on_count_changed(steps, err);
     if (!err)
         growth_of(job)->made_ms =
             rt_arena_print(job->arena, "%lld", (long long)steps->record.made_ms);
-    if (job->request->key && !is_shared(job)) return;
+    if (job->request->key && !shared_record_check(job)) return;
     if (err) return on_count_changed(steps, err);
     uint32_t stored = broker_partitions_read(steps->record.data).count;
     if (job->request->partitions <= stored)
@@ -426,7 +427,7 @@ static void on_record(struct broker_steps *steps, rt_err err) {
                              "Other calls are adding partitions to the topic. Try again later");
     growth_of(job)->is_adding = true;
     job->at = stored;
-    if (manage_log_path(job, job->at)) broker_steps_read(steps, on_new_log);
+    if (manage_log_path(job, job->at)) broker_steps_read(steps, on_new_partition_record_read);
 }
 
 static void grow_run(struct manage_job *job) {
@@ -437,7 +438,7 @@ static void grow_run(struct manage_job *job) {
                              "Desired partitions %lld can't be greater than the maximum partitions "
                              "per topic %u.",
                              (long long)job->request->partitions, new_topics_partitions_max(job));
-    if (manage_partitions_path(job)) broker_steps_read(&job->steps, on_record);
+    if (manage_partitions_path(job)) broker_steps_read(&job->steps, on_partitioned_record_read);
 }
 
 const struct manage_operation manage_grow = {grow_run, sizeof(struct growth), NULL};

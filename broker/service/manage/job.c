@@ -9,40 +9,42 @@
 
 // OTHER LOOPS
 
-static void on_arrived(struct rt_task *task) {
+static void on_job_arrived_on_loop(struct rt_task *task) {
     struct manage_job *job = rt_container_of(task, struct manage_job, travel);
     job->arrived(job);
 }
 
-void manage_visit(struct manage_job *job, struct broker_service *service, manage_fn *arrived) {
+void manage_run_on_loop(struct manage_job *job, struct broker_service *service,
+                        manage_fn *arrived) {
     if (service == job->service) return arrived(job);
     assert(!job->topic);
     job->arrived = arrived;
     job->service = service;
-    rt_task_init(&job->travel, on_arrived, "manage.visit");
+    rt_task_init(&job->travel, on_job_arrived_on_loop, "manage.visit");
     rt_post(service->loop, &job->travel);
 }
 
-void manage_visit_first(struct manage_job *job, manage_fn *arrived) {
-    manage_visit(job, job->service->all[0], arrived);
+void manage_run_on_first_loop(struct manage_job *job, manage_fn *arrived) {
+    manage_run_on_loop(job, job->service->all[0], arrived);
 }
 
 static void on_loop_visited(struct manage_job *job) {
     const struct broker_service *service = job->service;
     job->each_loop(job);
-    if (service->index + 1 == service->count) return manage_visit_first(job, job->after_loops);
-    manage_visit(job, service->all[service->index + 1], on_loop_visited);
+    if (service->index + 1 == service->count)
+        return manage_run_on_first_loop(job, job->after_loops);
+    manage_run_on_loop(job, service->all[service->index + 1], on_loop_visited);
 }
 
-void manage_visit_all(struct manage_job *job, manage_fn *each, manage_fn *then) {
+void manage_run_on_all_loops(struct manage_job *job, manage_fn *each, manage_fn *then) {
     job->each_loop = each;
     job->after_loops = then;
-    manage_visit_first(job, on_loop_visited);
+    manage_run_on_first_loop(job, on_loop_visited);
 }
 
 void manage_yield(struct manage_job *job, manage_fn *next) {
     job->arrived = next;
-    rt_task_init(&job->travel, on_arrived, "manage.yield");
+    rt_task_init(&job->travel, on_job_arrived_on_loop, "manage.yield");
     rt_defer(job->service->loop, &job->travel);
 }
 
@@ -55,7 +57,7 @@ void manage_release_topic(struct manage_job *job) {
 // ENDING
 
 // The job lies in the request's arena, which `done` may release.
-static void on_returned(struct rt_task *task) {
+static void on_job_back_on_caller_loop(struct rt_task *task) {
     struct manage_job *job = rt_container_of(task, struct manage_job, travel);
     struct broker_service *caller = job->caller;
     job->request->done(job->request);
@@ -94,7 +96,7 @@ static void job_end(struct manage_job *job) {
     change_notify(job);
     json_decref(job->scratch);
     rt_list_remove(&job->link);
-    rt_task_init(&job->travel, on_returned, "manage.done");
+    rt_task_init(&job->travel, on_job_back_on_caller_loop, "manage.done");
     rt_post(job->caller->loop, &job->travel);
     if (!management->closed || !rt_list_is_empty(&management->jobs)) return;
     rt_defer(loop, management->closed);
@@ -103,7 +105,7 @@ static void job_end(struct manage_job *job) {
 
 void manage_finish(struct manage_job *job) {
     manage_release_topic(job);
-    manage_visit_first(job, job_end);
+    manage_run_on_first_loop(job, job_end);
 }
 
 void manage_finish_step(struct broker_steps *steps, rt_err err) {
@@ -159,7 +161,7 @@ bool manage_partitions_path(struct manage_job *job) {
     return topic_path(job, "/admin/partitioned-topics", job->name.local, -1);
 }
 
-bool manage_whole_path(struct manage_job *job) {
+bool manage_parent_topic_path(struct manage_job *job) {
     return topic_path(job, "/admin/partitioned-topics", broker_name_base_local(&job->name), -1);
 }
 

@@ -92,10 +92,10 @@ bool manage_request_refuse(struct broker_manage_request *request, enum broker_ma
 // OTHER LOOPS
 
 // Continues on the loop of `service`; at once if the job is there.
-void manage_visit(struct manage_job *job, struct broker_service *service, manage_fn *arrived);
-void manage_visit_first(struct manage_job *job, manage_fn *arrived);
+void manage_run_on_loop(struct manage_job *job, struct broker_service *service, manage_fn *arrived);
+void manage_run_on_first_loop(struct manage_job *job, manage_fn *arrived);
 // Runs `each` on all loops, one after the other, then `then` on the first loop.
-void manage_visit_all(struct manage_job *job, manage_fn *each, manage_fn *then);
+void manage_run_on_all_loops(struct manage_job *job, manage_fn *each, manage_fn *then);
 // Continues on the same loop in a later turn.
 void manage_yield(struct manage_job *job, manage_fn *next);
 void manage_release_topic(struct manage_job *job);
@@ -104,7 +104,7 @@ void manage_release_topic(struct manage_job *job);
 
 bool manage_tenant_path(struct manage_job *job);
 bool manage_namespace_path(struct manage_job *job);
-bool manage_whole_path(struct manage_job *job);  // of the topic that a partition belongs to
+bool manage_parent_topic_path(struct manage_job *job);  // of the topic that a partition belongs to
 bool manage_partitions_path(
     struct manage_job *job);  // of the job's name, also if it is a partition
 bool manage_log_path(struct manage_job *job, int64_t partition);    // -1: of the topic itself

@@ -7,7 +7,7 @@
 
 // LISTS, either of managed ledgers (one for each partition) or of the records of partitioned topics
 
-static bool is_wanted(const struct manage_job *job, struct rt_bytes local) {
+static bool should_list_topic(const struct manage_job *job, struct rt_bytes local) {
     return job->request->lists_system || !manage_is_system(job, local);
 }
 
@@ -22,7 +22,7 @@ static void names_finish(struct manage_job *job, const char **names, size_t coun
     manage_finish(job);
 }
 
-static void on_listed(struct broker_steps *steps, rt_err err) {
+static void on_topics_listed(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     if (err && err != RT_ENOTFOUND) return broker_steps_refuse_err(steps, err, NULL);
     size_t count = 0, listed = err ? 0 : steps->record.name_count;
@@ -30,7 +30,7 @@ static void on_listed(struct broker_steps *steps, rt_err err) {
     for (size_t i = 0; i < listed; i++) {
         struct rt_buf local = {0};
         if (!broker_name_decode(steps->record.names[i], &local) &&
-            is_wanted(job, rt_buf_bytes(&local)))
+            should_list_topic(job, rt_buf_bytes(&local)))
             names[count++] = rt_arena_print(job->arena, "%s://%s/%.*s", job->domain, job->full,
                                             (int)local.size, (const char *)local.data);
         rt_buf_fini(&local);
@@ -46,35 +46,37 @@ static void non_persistent_list(struct manage_job *job) {
     for (; topic; topic = topic->hh.next) {
         const struct broker_name *name = &topic->name;
         if (!name->is_persistent && rt_bytes_equal(name->tenant, rt_bytes_of(job->tenant)) &&
-            rt_bytes_equal(name->space, rt_bytes_of(job->space)) && is_wanted(job, name->local))
+            rt_bytes_equal(name->space, rt_bytes_of(job->space)) &&
+            should_list_topic(job, name->local))
             names[count++] = rt_arena_text(job->arena, name->full);
     }
     names_finish(job, names, count);
 }
 
-static void on_namespace(struct broker_steps *steps, rt_err err) {
+static void on_namespace_read(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     bool lists_partitioned = job->request->action == BROKER_MANAGE_LIST_PARTITIONED;
     err = broker_steps_namespace_err(steps, job->space, err);
     if (err) return broker_steps_refuse_err(steps, err, "Namespace does not exist");
     if (!lists_partitioned && !job->name.is_persistent)
-        return manage_visit(job, broker_service_of_namespace(job->service, rt_bytes_of(job->full)),
-                            non_persistent_list);
+        return manage_run_on_loop(job,
+                                  broker_service_of_namespace(job->service, rt_bytes_of(job->full)),
+                                  non_persistent_list);
     if (broker_steps_path(steps, "%s/%s/%s",
                           lists_partitioned ? "/admin/partitioned-topics" : "/managed-ledgers",
                           job->full, job->domain))
-        broker_steps_list(steps, on_listed);
+        broker_steps_list(steps, on_topics_listed);
 }
 
 static void list_run(struct manage_job *job) {
-    if (manage_namespace_path(job)) broker_steps_read(&job->steps, on_namespace);
+    if (manage_namespace_path(job)) broker_steps_read(&job->steps, on_namespace_read);
 }
 
 const struct manage_operation manage_list = {.run = list_run};
 
 // ONE TOPIC. A topic without a partitioned-topic record is not partitioned, or does not exist.
 
-static void on_log(struct broker_steps *steps, rt_err err) {
+static void on_log_record_read(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     if (err == RT_ENOTFOUND)
         return manage_refuse(job, BROKER_MANAGE_NOT_FOUND, "Topic %s not found", job->full);
@@ -82,10 +84,10 @@ static void on_log(struct broker_steps *steps, rt_err err) {
     manage_finish_step(steps, err);
 }
 
-static void on_partitions(struct broker_steps *steps, rt_err err) {
+static void on_partitioned_record_read(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     if (err == RT_ENOTFOUND) {
-        if (manage_log_path(job, -1)) broker_steps_read(steps, on_log);
+        if (manage_log_path(job, -1)) broker_steps_read(steps, on_log_record_read);
         return;
     }
     if (err) return broker_steps_refuse_err(steps, err, NULL);
@@ -103,7 +105,7 @@ static void on_partitions(struct broker_steps *steps, rt_err err) {
 }
 
 static void describe_run(struct manage_job *job) {
-    if (manage_partitions_path(job)) broker_steps_read(&job->steps, on_partitions);
+    if (manage_partitions_path(job)) broker_steps_read(&job->steps, on_partitioned_record_read);
 }
 
 const struct manage_operation manage_describe = {.run = describe_run};

@@ -63,7 +63,7 @@ static bool has_same_role(const struct manage_job *a, const struct manage_job *b
 }
 
 // Reads only members that do not change, since the other jobs may be on other loops.
-static bool has_too_many(const struct manage_job *job) {
+static bool has_too_many_requests(const struct manage_job *job) {
     size_t all = 0, own = 0;
     rt_list_each (node, &job->management->jobs) {
         const struct manage_job *other = rt_container_of(node, struct manage_job, link);
@@ -74,7 +74,7 @@ static bool has_too_many(const struct manage_job *job) {
     return all > BROKER_MANAGE_REQUESTS_MAX || own > BROKER_MANAGE_ROLE_REQUESTS_MAX;
 }
 
-static void on_permit(struct broker_steps *steps, rt_err err) {
+static void on_permission_checked(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     const struct action *action = action_of(job->request);
     if (err == RT_EACCESS)
@@ -86,7 +86,7 @@ static void on_permit(struct broker_steps *steps, rt_err err) {
 
 static void permission_check(struct manage_job *job) {
     const struct action *action = action_of(job->request);
-    if (has_too_many(job))
+    if (has_too_many_requests(job))
         return manage_refuse(job, BROKER_MANAGE_BUSY,
                              "Too many requests are under way; retry later");
     if (job->request->is_vouched) return action->operation->run(job);
@@ -95,10 +95,10 @@ static void permission_check(struct manage_job *job) {
         return manage_refuse(job, BROKER_MANAGE_BAD_NAME, "The path contains an invalid name");
     if (manage_namespace_path(job))
         manage_permit(job, action->permission, action->is_of_namespace ? NULL : &job->name,
-                      on_permit);
+                      on_permission_checked);
 }
 
-static void on_first_loop(struct rt_task *task) {
+static void on_job_arrived_on_first_loop(struct rt_task *task) {
     struct manage_job *job = rt_container_of(task, struct manage_job, travel);
     struct broker_management *management = job->management;
     rt_list_push_back(&management->jobs, &job->link);
@@ -216,7 +216,7 @@ void broker_manage_start(struct broker_manage_request *request,
     texts_copy(request);
     if (caller_copy(job, principal) && names_check(request, &job->name)) name_parts_set(job);
     broker_service_ref(caller);
-    rt_task_init(&job->travel, on_first_loop, "manage.start");
+    rt_task_init(&job->travel, on_job_arrived_on_first_loop, "manage.start");
     rt_post(job->service->loop, &job->travel);
 }
 

@@ -8,7 +8,7 @@
 
 static void next_tenant_list(struct manage_job *job);
 
-static void on_namespaces(struct broker_steps *steps, rt_err err) {
+static void on_namespaces_listed(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     if (err && err != RT_ENOTFOUND) return broker_steps_refuse_err(steps, err, NULL);
     json_t *names = err ? NULL : broker_steps_names(steps);
@@ -23,10 +23,10 @@ static void on_namespaces(struct broker_steps *steps, rt_err err) {
 static void next_tenant_list(struct manage_job *job) {
     if (job->at == json_array_size(job->scratch)) return manage_finish(job);
     job->tenant = json_string_value(json_array_get(job->scratch, job->at++));
-    if (manage_tenant_path(job)) broker_steps_list(&job->steps, on_namespaces);
+    if (manage_tenant_path(job)) broker_steps_list(&job->steps, on_namespaces_listed);
 }
 
-static void on_tenants(struct broker_steps *steps, rt_err err) {
+static void on_tenants_listed(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     if (err && err != RT_ENOTFOUND) return broker_steps_refuse_err(steps, err, NULL);
     job->scratch = err ? NULL : broker_steps_names(steps);
@@ -37,14 +37,14 @@ static void on_tenants(struct broker_steps *steps, rt_err err) {
 static void list_run(struct manage_job *job) {
     if (!job->is_superuser && !job->request->is_permitted) return manage_refuse_non_superuser(job);
     if (broker_steps_path(&job->steps, "/admin/policies"))
-        broker_steps_list(&job->steps, on_tenants);
+        broker_steps_list(&job->steps, on_tenants_listed);
 }
 
 const struct manage_operation manage_list_namespaces = {.run = list_run};
 
 // CREATING AND DELETING
 
-static void on_reply(struct manage_job *job) {
+static void on_admin_api_reply(struct manage_job *job) {
     if (broker_peer_is_ok(&job->peer)) return manage_finish(job);
     manage_owner_refuse(job);
 }
@@ -60,16 +60,16 @@ static void on_tenant_created(struct manage_job *job) {
     const char *why;
     if (!broker_peer_is_ok(&job->peer) && broker_peer_refusal(&job->peer, &why) != 409)
         return manage_owner_refuse(job);
-    namespace_request(job, "PUT", on_reply);
+    namespace_request(job, "PUT", on_admin_api_reply);
 }
 
 // Status 404 means that the tenant is missing. It is created without an administrator, and may use
 // only this cluster.
-static void on_first_creation(struct manage_job *job) {
+static void on_first_create_reply(struct manage_job *job) {
     const char *why;
     if (broker_peer_is_ok(&job->peer) || !job->is_superuser ||
         broker_peer_refusal(&job->peer, &why) != 404)
-        return on_reply(job);
+        return on_admin_api_reply(job);
     json_t *tenant = json_pack("{s:[], s:[s]}", "adminRoles", "allowedClusters",
                                broker_service_cluster(job->service));
     const struct manage_peer_call call = {
@@ -83,16 +83,17 @@ static void on_first_creation(struct manage_job *job) {
     json_decref(tenant);
 }
 
-static void change_run(struct manage_job *job) {
+static void namespace_create_or_delete_run(struct manage_job *job) {
     const bool creates = job->request->action == BROKER_MANAGE_CREATE_NAMESPACE;
     job->owner_urls = job->management->own_urls;
     if (!job->owner_urls.web)
         return manage_refuse(job, BROKER_MANAGE_UNAVAILABLE, "The broker is starting");
     if (manage_namespace_path(job))
-        namespace_request(job, creates ? "PUT" : "DELETE", creates ? on_first_creation : on_reply);
+        namespace_request(job, creates ? "PUT" : "DELETE",
+                          creates ? on_first_create_reply : on_admin_api_reply);
 }
 
-const struct manage_operation manage_change_namespace = {.run = change_run};
+const struct manage_operation manage_change_namespace = {.run = namespace_create_or_delete_run};
 
 // PROPERTIES
 

@@ -31,7 +31,7 @@ uint32_t new_topics_partitions_max(const struct manage_job *job) {
 // THE LIMIT of topics of a tenant. A topic that exists, or is a partition of one, needs no
 // capacity.
 
-static void on_claimed(void *owner, rt_err err, const char *why) {
+static void on_topic_quota_claimed(void *owner, rt_err err, const char *why) {
     struct manage_job *job = owner;
     if (!err) return job->then(job);
     manage_refuse(job, err == RT_EACCESS ? BROKER_MANAGE_LIMIT : BROKER_MANAGE_UNAVAILABLE, "%s",
@@ -40,10 +40,10 @@ static void on_claimed(void *owner, rt_err err, const char *why) {
 
 static void topic_quota_claim(struct manage_job *job) {
     broker_tenant_claim_topics(job->service->loop, job->name.tenant, new_topics_of(job)->added,
-                               job->steps.is_stopping, job, on_claimed);
+                               job->steps.is_stopping, job, on_topic_quota_claimed);
 }
 
-static void on_existing(struct broker_steps *steps, rt_err err) {
+static void on_topic_existence_checked(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     if (err == RT_ENOTFOUND) return topic_quota_claim(job);
     if (err) return broker_steps_refuse_err(steps, err, NULL);
@@ -52,17 +52,17 @@ static void on_existing(struct broker_steps *steps, rt_err err) {
 
 static void tenant_limit_check(struct manage_job *job) {
     const enum broker_manage_action action = job->request->action;
-    if (!broker_tenant_limits_topics(job->service->loop, &job->name)) return job->then(job);
+    if (!broker_tenant_has_topic_limit(job->service->loop, &job->name)) return job->then(job);
     if (action != BROKER_MANAGE_CREATE && action != BROKER_MANAGE_CREATE_PARTITIONED)
         return topic_quota_claim(job);
     bool is_plain = action == BROKER_MANAGE_CREATE && job->name.partition < 0;
-    if (is_plain ? manage_log_path(job, -1) : manage_whole_path(job))
-        broker_steps_read(&job->steps, on_existing);
+    if (is_plain ? manage_log_path(job, -1) : manage_parent_topic_path(job))
+        broker_steps_read(&job->steps, on_topic_existence_checked);
 }
 
 // THE LIMIT of topics in a namespace. System topics do not count.
 
-static bool is_system(const struct manage_job *job, struct rt_bytes encoded) {
+static bool is_system_topic(const struct manage_job *job, struct rt_bytes encoded) {
     struct rt_buf local = {0};
     bool is_one =
         !broker_name_decode(encoded, &local) && manage_is_system(job, rt_buf_bytes(&local));
@@ -70,17 +70,17 @@ static bool is_system(const struct manage_job *job, struct rt_bytes encoded) {
     return is_one;
 }
 
-static void on_topics(struct broker_steps *steps, rt_err err) {
+static void on_topics_listed(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     uint64_t count = new_topics_of(job)->added;
     if (err && err != RT_ENOTFOUND) return broker_steps_refuse_err(steps, err, NULL);
     for (size_t i = 0; !err && i < steps->record.name_count; i++)
-        count += !is_system(job, steps->record.names[i]);
+        count += !is_system_topic(job, steps->record.names[i]);
     if (count <= new_topics_of(job)->topics_max) return tenant_limit_check(job);
     manage_refuse(job, BROKER_MANAGE_LIMIT, "Exceed maximum number of topics in namespace.");
 }
 
-static void on_namespace(struct broker_steps *steps, rt_err err) {
+static void on_namespace_read(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     err = broker_steps_namespace_err(steps, job->space, err);
     if (err) return broker_steps_refuse_err(steps, err, "Namespace not found");
@@ -96,13 +96,13 @@ static void on_namespace(struct broker_steps *steps, rt_err err) {
     if (most <= 0 || most > UINT32_MAX || !job->name.is_persistent) return tenant_limit_check(job);
     new_topics_of(job)->topics_max = (uint32_t)most;
     if (broker_steps_path(steps, "/managed-ledgers/%s/%s/persistent", job->tenant, job->space))
-        broker_steps_list(steps, on_topics);
+        broker_steps_list(steps, on_topics_listed);
 }
 
 void new_topics_check_limit(struct manage_job *job, uint32_t added, manage_fn *next) {
     new_topics_of(job)->added = added;
     job->then = next;
-    if (manage_namespace_path(job)) broker_steps_read(&job->steps, on_namespace);
+    if (manage_namespace_path(job)) broker_steps_read(&job->steps, on_namespace_read);
 }
 
 // THE LOGS OF PARTITIONS. The log of a shadow topic's partition names the partition that it
@@ -142,7 +142,7 @@ struct log_window {
     } logs[WINDOW_LOGS];
 };
 
-static void window_advance(struct manage_job *job) {
+static void log_batch_creation_done(struct manage_job *job) {
     struct log_window *window = new_topics_of(job)->window;
     rt_err err = window->step_err;
     if (--window->pending) return;
@@ -153,23 +153,23 @@ static void window_advance(struct manage_job *job) {
     next_log_create(job);
 }
 
-static void on_window_log(struct meta_record_op *op, rt_err err) {
+static void on_further_log_created(struct meta_record_op *op, rt_err err) {
     struct window_log *log = rt_container_of(op, struct window_log, op);
     log->exists = !err || err == RT_EEXIST;
-    window_advance(log->job);
+    log_batch_creation_done(log->job);
 }
 
-static void on_log(struct broker_steps *steps, rt_err err) {
+static void on_first_log_of_batch_created(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     struct log_window *window = new_topics_of(job)->window;
     window->step_err = err;
     for (unsigned i = 0; i < window->count; i++) meta_record_cancel(&window->logs[i].op);
-    window_advance(job);
+    log_batch_creation_done(job);
 }
 
 // `steps.path` is the path of partition job->at. The first log is created alone, since that also
 // creates the parent nodes.
-static void window_open(struct manage_job *job) {
+static void log_batch_create(struct manage_job *job) {
     struct log_window *window = new_topics_of(job)->window;
     bool is_alone = !job->at || new_topics_of(job)->shadow_source || *job->steps.is_stopping;
     uint32_t left = is_alone ? 0 : job->partitions - job->at - 1;
@@ -181,7 +181,7 @@ static void window_open(struct manage_job *job) {
             rt_arena_print(job->arena, "%.*s-%u", stem_size, job->steps.path, job->at + 1 + i);
         window->logs[i].job = job;
         meta_record_create_child(broker_service_records(job->service), &window->logs[i].op,
-                                 rt_bytes_of(path), RT_BYTES(NULL, 0), on_window_log);
+                                 rt_bytes_of(path), RT_BYTES(NULL, 0), on_further_log_created);
     }
 }
 
@@ -189,13 +189,13 @@ static void next_log_create(struct manage_job *job) {
     const char *source = new_topics_of(job)->shadow_source, *role = new_topics_of(job)->shadow_role;
     if (job->at == job->partitions) return job->then(job);
     if (!manage_log_path(job, job->at)) return;
-    window_open(job);
-    if (!source) return new_topics_create_log(job, NULL, 0, on_log);
+    log_batch_create(job);
+    if (!source) return new_topics_create_log(job, NULL, 0, on_first_log_of_batch_created);
     const char *value = rt_arena_print(job->arena, "%s-partition-%u", source, job->at);
     struct proto_ml_property pairs[] = {
         {rt_bytes_of(BROKER_SHADOW_SOURCE), rt_bytes_of(value)},
         {rt_bytes_of(BROKER_SHADOW_ROLE), rt_bytes_of(role ? role : "")}};
-    new_topics_create_log(job, pairs, role ? 2 : 1, on_log);
+    new_topics_create_log(job, pairs, role ? 2 : 1, on_first_log_of_batch_created);
 }
 
 void new_topics_create_logs(struct manage_job *job, manage_fn *next) {

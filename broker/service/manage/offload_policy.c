@@ -9,7 +9,7 @@
 
 // MEMBERS. Unknown ones are kept, since Pulsar's offloaders may read them.
 
-static bool has_ending(const char *name, const char *const *endings) {
+static bool has_any_suffix(const char *name, const char *const *endings) {
     size_t size = strlen(name);
     for (; *endings; endings++) {
         if (size >= strlen(*endings) && strcmp(name + size - strlen(*endings), *endings) == 0)
@@ -24,8 +24,8 @@ static const struct broker_value_shape *shape_of(const char *name) {
     static const char *const texts[] = {
         "OffloadDriver", "Bucket",      "Region",  "Endpoint", "CredentialId", "CredentialSecret",
         "Role",          "SessionName", "KeyFile", "URI",      "Priority",     NULL};
-    if (has_ending(name, numbers)) return &broker_value_int;
-    return has_ending(name, texts) ? &broker_value_text : NULL;
+    if (has_any_suffix(name, numbers)) return &broker_value_int;
+    return has_any_suffix(name, texts) ? &broker_value_text : NULL;
 }
 
 static bool members_normalize(struct manage_job *job, json_t *policy) {
@@ -74,7 +74,7 @@ static void threshold_normalize(json_t *policy) {
 
 // THE PLACE
 
-static bool names_a_store(struct manage_job *job, const json_t *policy) {
+static bool driver_and_bucket_check(struct manage_job *job, const json_t *policy) {
     const char *driver = json_string_value(json_object_get(policy, "managedLedgerOffloadDriver"));
     struct offload_settings settings;
     if (!driver) return true;  // the policy changes other settings of the broker's driver
@@ -91,7 +91,7 @@ static bool names_a_store(struct manage_job *job, const json_t *policy) {
     return false;
 }
 
-static bool place_is_listed(struct manage_job *job, const json_t *policy) {
+static bool location_permitted_check(struct manage_job *job, const json_t *policy) {
     const struct broker_config *config = job->service->config;
     const struct offload_places places = broker_config_offload_places(config);
     struct rt_why why = {""};
@@ -105,7 +105,7 @@ static bool place_is_listed(struct manage_job *job, const json_t *policy) {
 }
 
 // Whether the driver can use the folder and the endpoint that the policy names.
-static bool place_is_usable(struct manage_job *job, const json_t *policy) {
+static bool location_usable_check(struct manage_job *job, const json_t *policy) {
     json_t *broker = broker_config_offload(job->service->config);
     json_t *merged =
         offload_layers_merge(&(struct offload_layers){.topic = policy, .broker = broker});
@@ -132,8 +132,8 @@ static bool place_is_usable(struct manage_job *job, const json_t *policy) {
 
 bool offload_policy_normalize(struct manage_job *job, json_t *policy) {
     if (!members_normalize(job, policy) || !priority_normalize(job, policy) ||
-        !names_a_store(job, policy) || !place_is_listed(job, policy) ||
-        !place_is_usable(job, policy))
+        !driver_and_bucket_check(job, policy) || !location_permitted_check(job, policy) ||
+        !location_usable_check(job, policy))
         return false;
     threshold_normalize(policy);
     if (json_object_size(json_object_get(policy, "managedLedgerExtraConfigurations")))

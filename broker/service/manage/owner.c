@@ -7,13 +7,13 @@
 
 bool manage_owner_is_self(const struct manage_job *job, const struct broker_name *name) {
     struct broker_ask ask = {0};
-    if (!broker_owner_matters(name)) return true;
+    if (!broker_topic_needs_bundle_owner(name)) return true;
     broker_ask_set_topic(&ask, name);
-    return broker_owners_have(job->service->topics->owners, job->service->loop, &ask);
+    return broker_owners_own_topic(job->service->topics->owners, job->service->loop, &ask);
 }
 
 // RT_ENOTFOUND means that the namespace does not exist, so any broker may handle the topic.
-static void on_owner(struct broker_ask *ask, rt_err err) {
+static void on_owner_found(struct broker_ask *ask, rt_err err) {
     struct manage_job *job = rt_container_of(ask, struct manage_job, ask);
     bool is_elsewhere =
         !err && ask->owner != BROKER_OWNER_SELF && ask->owner != BROKER_OWNER_NOBODY;
@@ -24,7 +24,7 @@ static void on_owner(struct broker_ask *ask, rt_err err) {
     }
     rt_arena_fini(&ask->arena);
     if (err && err != RT_ENOTFOUND) return broker_steps_refuse_err(&job->steps, err, NULL);
-    if (is_elsewhere) return manage_visit_first(job, job->elsewhere);
+    if (is_elsewhere) return manage_run_on_first_loop(job, job->elsewhere);
     job->here(job);
 }
 
@@ -33,7 +33,7 @@ void manage_owner_find(struct manage_job *job, const struct broker_name *name, b
     if (manage_owner_is_self(job, name)) return here(job);
     job->here = here;
     job->elsewhere = elsewhere;
-    job->ask = (struct broker_ask){.done = on_owner,
+    job->ask = (struct broker_ask){.done = on_owner_found,
                                    .only_looks = only_looks,
                                    .is_authoritative = job->request->is_authoritative};
     broker_ask_set_topic(&job->ask, name);
@@ -67,7 +67,7 @@ const char *manage_admin_path(const struct manage_job *job) {
 
 // ASKING THE OWNER
 
-static void on_peer(struct broker_peer_request *peer) {
+static void on_peer_request_done(struct broker_peer_request *peer) {
     struct manage_job *job = rt_container_of(peer, struct manage_job, peer);
     job->is_asking_peer = false;
     job->answered(job);
@@ -89,7 +89,7 @@ void manage_owner_request(struct manage_job *job, const struct manage_peer_call 
                                                                  (long long)call->partition);
     assert(job->service->index == 0 && !job->is_asking_peer);
     job->peer = (struct broker_peer_request){
-        .done = on_peer,
+        .done = on_peer_request_done,
         .method = call->method,
         .url = broker_peer_url(peers, &job->owner_urls),
         .path =
@@ -140,7 +140,7 @@ bool manage_owner_stats(struct manage_job *job, json_t **answer) {
     return false;
 }
 
-static void on_handed_over(struct manage_job *job) {
+static void on_forwarded_request_reply(struct manage_job *job) {
     if (!broker_peer_is_ok(&job->peer)) return manage_owner_refuse(job);
     if (!rt_json_parse(job->peer.body, &job->result->value, NULL)) return manage_finish(job);
     manage_refuse(job, BROKER_MANAGE_UNAVAILABLE, "The answer of another broker is not valid JSON");
@@ -162,5 +162,5 @@ void manage_owner_hand_over(struct manage_job *job, const char *method, const ch
                            job->owner_is_certain ? "true" : "false"),
         .body = body,
         .is_for_caller = true};
-    manage_owner_request(job, &call, on_handed_over);
+    manage_owner_request(job, &call, on_forwarded_request_reply);
 }

@@ -35,7 +35,7 @@ void broker_peer_request_narrow(struct broker_peer_request *request, const struc
 
 // RECEIVING
 
-static void on_response(struct rt_http_client *http, rt_err err) {
+static void on_http_response(struct rt_http_client *http, rt_err err) {
     struct broker_peer_request *request = rt_container_of(http, struct broker_peer_request, http);
     if (!err) {
         request->status = http->response.status;
@@ -55,7 +55,7 @@ static void on_response(struct rt_http_client *http, rt_err err) {
     request->done(request);
 }
 
-static void on_canceled(struct rt_task *task) {
+static void on_request_canceled(struct rt_task *task) {
     struct broker_peer_request *request =
         rt_container_of(task, struct broker_peer_request, canceled);
     request->done(request);
@@ -64,7 +64,7 @@ static void on_canceled(struct rt_task *task) {
 void broker_peer_request_cancel(struct broker_peer_request *request) {
     if (request->is_sent) return rt_http_client_cancel(&request->http);
     if (!client_credentials_cancel(&request->own_credentials)) return;
-    rt_task_init(&request->canceled, on_canceled, "manage.peer_canceled");
+    rt_task_init(&request->canceled, on_request_canceled, "manage.peer_canceled");
     rt_defer(request->loop, &request->canceled);
 }
 
@@ -108,7 +108,7 @@ static void credentials_print(const struct broker_peer_request *request, struct 
     header_print("X-Original-Principal", request->client_principal, out);
 }
 
-static void on_credentials(struct client_credentials_request *own, rt_err err) {
+static void on_own_credentials_ready(struct client_credentials_request *own, rt_err err) {
     struct broker_peer_request *request =
         rt_container_of(own, struct broker_peer_request, own_credentials);
     struct rt_buf headers = {0};
@@ -131,7 +131,7 @@ static void on_credentials(struct client_credentials_request *own, rt_err err) {
                                                     wait_timeout_ms(request->client, request->loop),
                                                 .follows_redirects = true};
     request->is_sent = true;
-    request->http.done = on_response;
+    request->http.done = on_http_response;
     rt_http_client_start(&request->http, request->loop, &http);
     rt_buf_fini(&headers);
 }
@@ -142,6 +142,6 @@ void broker_peer_request_send(struct broker_peer_request *request,
     request->client = client;
     request->loop = loop;
     request->arena = arena;
-    if (!client->source) return on_credentials(&request->own_credentials, RT_OK);
-    client_credentials_get(client->source, &request->own_credentials, on_credentials);
+    if (!client->source) return on_own_credentials_ready(&request->own_credentials, RT_OK);
+    client_credentials_get(client->source, &request->own_credentials, on_own_credentials_ready);
 }

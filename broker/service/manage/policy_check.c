@@ -87,7 +87,7 @@ static bool limits_check(struct manage_job *job, const struct broker_policy *pol
 }
 
 // Writes the limit under its old name `limit` and its new name `limitSize`.
-static void quota_complete(json_t *quota) {
+static void quota_limit_aliases_set(json_t *quota) {
     json_t *size = json_object_get(quota, "limitSize");
     if (!size) size = json_object_get(quota, "limit");
     size = size ? json_incref(size) : json_integer(-1);
@@ -109,13 +109,13 @@ static json_t *value_check(struct manage_job *job, const struct broker_policy *p
     struct rt_why why = {{0}};
     json_t *value = broker_value_shape_parse(policy->value, given, &why);
     if (!value) {
-        int status = broker_value_shape_status(policy->value, given);
+        int status = broker_value_shape_http_status(policy->value, given);
         value_refuse(job, policy, broker_manage_error_of_status(status), why.text);
         return NULL;
     }
     const char *word = json_string_value(value);
     if (policy->value == &broker_value_auth_mode && word && strcmp(word, "Prefix") == 0 &&
-        broker_grants_are_admitted(job->service->config, &why)) {
+        broker_grants_check_enabled(job->service->config, &why)) {
         json_decref(value);
         value_refuse(job, policy, BROKER_MANAGE_INVALID, why.text);
         return NULL;
@@ -124,7 +124,7 @@ static json_t *value_check(struct manage_job *job, const struct broker_policy *p
         json_decref(value);
         return NULL;
     }
-    if (policy->value == &broker_value_quota) quota_complete(value);
+    if (policy->value == &broker_value_quota) quota_limit_aliases_set(value);
     names_collect(job->policy_check, policy, value);
     return value;
 }
@@ -132,7 +132,7 @@ static json_t *value_check(struct manage_job *job, const struct broker_policy *p
 // NAMES in the values are checked against the tenant's clusters, the existing clusters and resource
 // groups, and for a topic its namespace's rules
 
-static void on_namespace(struct broker_steps *steps, rt_err err) {
+static void on_namespace_read(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     const struct policy_check *check = job->policy_check;
     if (err == RT_ENOTFOUND) return check->next(job);  // the topic is not found either
@@ -152,10 +152,10 @@ static void namespace_check(struct manage_job *job) {
     const struct policy_check *check = job->policy_check;
     if (check->way != POLICY_OF_TOPIC || (!check->clusters[0] && !check->overridden))
         return check->next(job);
-    if (manage_namespace_path(job)) broker_steps_read(&job->steps, on_namespace);
+    if (manage_namespace_path(job)) broker_steps_read(&job->steps, on_namespace_read);
 }
 
-static void on_group(struct broker_steps *steps, rt_err err) {
+static void on_resource_group_read(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     if (err == RT_ENOTFOUND)
         return manage_refuse(job, BROKER_MANAGE_INVALID, "ResourceGroup does not exist");
@@ -163,45 +163,46 @@ static void on_group(struct broker_steps *steps, rt_err err) {
     namespace_check(job);
 }
 
-static void group_check(struct manage_job *job) {
+static void resource_group_check(struct manage_job *job) {
     const char *group = job->policy_check->group;
     if (!group) return namespace_check(job);
     if (broker_steps_path(&job->steps, "/admin/resourcegroups/%s", group))
-        broker_steps_read(&job->steps, on_group);
+        broker_steps_read(&job->steps, on_resource_group_read);
 }
 
-static const char *cluster_outside(const struct policy_check *check, const json_t *allowed) {
+static const char *first_disallowed_cluster(const struct policy_check *check,
+                                            const json_t *allowed) {
     const char *refused = broker_first_not_allowed(check->clusters[0], allowed);
     return refused ? refused : broker_first_not_allowed(check->clusters[1], allowed);
 }
 
 // The tenant's list may still name a cluster that was deleted.
-static void on_clusters(struct broker_steps *steps, rt_err err) {
+static void on_clusters_listed(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     if (err && err != RT_ENOTFOUND) return broker_steps_refuse_err(steps, err, NULL);
     json_t *known = err ? json_array() : broker_steps_names(steps);
     json_array_append_new(known, json_string(job->service->config->cluster));
-    const char *unknown = cluster_outside(job->policy_check, known);
+    const char *unknown = first_disallowed_cluster(job->policy_check, known);
     json_decref(known);
     if (unknown)
         return manage_refuse(job, BROKER_MANAGE_FORBIDDEN, "Invalid cluster id: %s", unknown);
-    group_check(job);
+    resource_group_check(job);
 }
 
-static void on_tenant(struct broker_steps *steps, rt_err err) {
+static void on_tenant_read(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     if (err) return broker_steps_refuse_err(steps, err, "Tenant does not exist");
     json_t *tenant = broker_steps_record(steps);
     if (!tenant) return;
     const char *refused =
-        cluster_outside(job->policy_check, json_object_get(tenant, "allowedClusters"));
+        first_disallowed_cluster(job->policy_check, json_object_get(tenant, "allowedClusters"));
     json_decref(tenant);
     if (refused)
         return manage_refuse(
             job, BROKER_MANAGE_FORBIDDEN,
             "Cluster [%s] is not in the list of allowed clusters list for tenant [%s]", refused,
             job->tenant);
-    if (broker_steps_path(steps, "/admin/clusters")) broker_steps_list(steps, on_clusters);
+    if (broker_steps_path(steps, "/admin/clusters")) broker_steps_list(steps, on_clusters_listed);
 }
 
 static void names_check(struct manage_job *job) {
@@ -212,8 +213,8 @@ static void names_check(struct manage_job *job) {
     if (rt_json_has_text(check->clusters[1], "global"))
         return manage_refuse(job, BROKER_MANAGE_INVALID,
                              "Cannot specify global in the list of allowed clusters");
-    if (!check->clusters[0] && !check->clusters[1]) return group_check(job);
-    if (manage_tenant_path(job)) broker_steps_read(&job->steps, on_tenant);
+    if (!check->clusters[0] && !check->clusters[1]) return resource_group_check(job);
+    if (manage_tenant_path(job)) broker_steps_read(&job->steps, on_tenant_read);
 }
 
 // ONE POLICY

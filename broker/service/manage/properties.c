@@ -81,7 +81,8 @@ bool manage_settings_are_valid(struct manage_job *job) {
 // is allowed, so that clients can write back what they have read. A shadow topic's source must
 // never change: new partitions would show another topic's messages, and existing ones would lose
 // theirs.
-static const char *internal_changed(const struct manage_job *job, const json_t *properties) {
+static const char *changed_internal_property(const struct manage_job *job,
+                                             const json_t *properties) {
     const char *key;
     json_t *value;
     json_object_foreach(job->request->value, key, value) {
@@ -118,7 +119,7 @@ static void log_props_get(struct manage_job *job) {
     manage_finish(job);
 }
 
-static void on_stored(struct managed_op *op, rt_err err) {
+static void on_properties_stored(struct managed_op *op, rt_err err) {
     struct manage_job *job = &rt_container_of(op, struct property_job, op)->job;
     if (!err) broker_topic_properties_changed(job->topic);
     if (!err) return manage_finish(job);
@@ -130,12 +131,12 @@ static void log_props_remove(struct manage_job *job) {
     if (manage_property_is_internal(job, key_of(job))) return refuse_internal(job, key_of(job));
     managed_ledger_set_property(job->topic->log,
                                 &rt_container_of(job, struct property_job, job)->op,
-                                rt_bytes_of(key_of(job)), RT_BYTES(NULL, 0), on_stored);
+                                rt_bytes_of(key_of(job)), RT_BYTES(NULL, 0), on_properties_stored);
 }
 
 static void log_props_set(struct manage_job *job) {
     json_t *given = job->request->value, *stored = log_properties(job), *value;
-    const char *key = internal_changed(job, stored);
+    const char *key = changed_internal_property(job, stored);
     size_t count = 0;
     bool fits = key || properties_fit(job, stored);
     json_decref(stored);
@@ -152,10 +153,10 @@ static void log_props_set(struct manage_job *job) {
     if (!count) return manage_finish(job);
     managed_ledger_set_properties(job->topic->log,
                                   &rt_container_of(job, struct property_job, job)->op, pairs, count,
-                                  on_stored);
+                                  on_properties_stored);
 }
 
-static void hand_over(struct manage_job *job) {
+static void request_forward_to_owner(struct manage_job *job) {
     if (job->request->action == BROKER_MANAGE_GET_PROPERTIES)
         return manage_owner_hand_over(job, "GET", "/properties", NULL);
     if (!is_removal(job))
@@ -165,18 +166,18 @@ static void hand_over(struct manage_job *job) {
     manage_owner_hand_over(job, "DELETE", rest, NULL);
 }
 
-static void log_visit(struct manage_job *job, manage_fn *each) {
+static void run_on_loaded_topic(struct manage_job *job, manage_fn *each) {
     const struct topic_walk_plan plan = {
-        .each = each, .elsewhere = hand_over, .last = manage_finish};
+        .each = each, .elsewhere = request_forward_to_owner, .last = manage_finish};
     if (job->name.is_persistent) return topic_walk_start(job, &plan);
     manage_refuse(job, BROKER_MANAGE_UNSUPPORTED, "This is not allowed on a non-persistent topic");
 }
 
 // PROPERTIES OF A PARTITIONED TOPIC
 
-static void on_record(struct broker_steps *steps, rt_err err) {
+static void on_partitioned_record_read(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
-    if (err == RT_ENOTFOUND) return log_visit(job, log_props_get);
+    if (err == RT_ENOTFOUND) return run_on_loaded_topic(job, log_props_get);
     if (err) return broker_steps_refuse_err(steps, err, NULL);
     json_t *record = broker_steps_record(steps);
     if (!record) return;
@@ -201,7 +202,7 @@ static bool record_change(struct broker_steps *steps, json_t *record) {
     json_t *properties = json_object_get(record, "properties");
     const char *key = key_of(job), *refused = NULL;
     if (!is_removal(job))
-        refused = internal_changed(job, properties);
+        refused = changed_internal_property(job, properties);
     else if (manage_property_is_internal(job, key) && json_object_get(properties, key))
         refused = key;
     if (refused) {
@@ -220,12 +221,12 @@ static bool record_change(struct broker_steps *steps, json_t *record) {
 static void on_record_changed(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     if (err == RT_ENOTFOUND)
-        return log_visit(job, is_removal(job) ? log_props_remove : log_props_set);
+        return run_on_loaded_topic(job, is_removal(job) ? log_props_remove : log_props_set);
     manage_finish_step(steps, err);
 }
 
 static void get_run(struct manage_job *job) {
-    if (manage_partitions_path(job)) broker_steps_read(&job->steps, on_record);
+    if (manage_partitions_path(job)) broker_steps_read(&job->steps, on_partitioned_record_read);
 }
 
 static void change_run(struct manage_job *job) {

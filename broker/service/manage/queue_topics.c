@@ -32,7 +32,7 @@ static void topic_refuse(struct manage_job *job) {
 
 // Returns whether the topic is deleted with one of these queues. If `queue_ids` is NULL, returns
 // whether it has any queue.
-static bool ends_with_queue(const struct proto_ml_info *info, const json_t *queue_ids) {
+static bool is_deleted_with_queue(const struct proto_ml_info *info, const json_t *queue_ids) {
     bool has_queue = false;
     for (size_t i = 0; i < info->property_count; i++) {
         const struct rt_bytes key = info->properties[i].key, value = info->properties[i].value;
@@ -51,14 +51,14 @@ static rt_err record_check(struct rt_bytes stored, const json_t *queue_ids) {
     struct rt_arena arena = {0};
     struct broker_log_record record;
     rt_err err = broker_record_decode(stored, &arena, &record);
-    if (!err && !ends_with_queue(&record.info, queue_ids)) err = RT_EBUSY;
+    if (!err && !is_deleted_with_queue(&record.info, queue_ids)) err = RT_EBUSY;
     rt_arena_fini(&arena);
     return err;
 }
 
 static void next_topic_check(struct manage_job *job);
 
-static void on_cursors(struct broker_steps *steps, rt_err err) {
+static void on_cursors_listed(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     if (err && err != RT_ENOTFOUND) return broker_steps_refuse_err(steps, err, NULL);
     json_t *names = err ? NULL : broker_steps_names(steps);
@@ -76,17 +76,17 @@ static void on_cursors(struct broker_steps *steps, rt_err err) {
     next_topic_check(job);
 }
 
-static void on_record(struct broker_steps *steps, rt_err err) {
+static void on_listed_topic_record_read(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     if (!err) err = record_check(steps->record.data, job->request->value);
     if (err == RT_EBUSY) return topic_refuse(job);
-    if (!err) return broker_steps_list(steps, on_cursors);
+    if (!err) return broker_steps_list(steps, on_cursors_listed);
     if (err != RT_ENOTFOUND) return broker_steps_refuse_err(steps, err, NULL);
     job->at++;
     next_topic_check(job);
 }
 
-static void on_listed(struct broker_steps *steps, rt_err err) {
+static void on_topics_listed(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     if (err && err != RT_ENOTFOUND) return broker_steps_refuse_err(steps, err, NULL);
     json_decref(job->scratch);
@@ -99,7 +99,7 @@ static void list_read(struct manage_job *job) {
     size_t list = rt_container_of(job, struct queue_job, job)->list;
     if (broker_steps_path(&job->steps, "%s/%s/%s", lists[list].prefix, job->full,
                           lists[list].domain))
-        broker_steps_list(&job->steps, on_listed);
+        broker_steps_list(&job->steps, on_topics_listed);
 }
 
 static void next_topic_check(struct manage_job *job) {
@@ -110,7 +110,7 @@ static void next_topic_check(struct manage_job *job) {
     if (self->list != LEDGER_LIST) return topic_refuse(job);
     if (broker_steps_path(&job->steps, "/managed-ledgers/%s/persistent/%s", job->full,
                           manage_encode(job, current_topic(job))))
-        broker_steps_read(&job->steps, on_record);
+        broker_steps_read(&job->steps, on_listed_topic_record_read);
 }
 
 const struct manage_operation manage_check_queue_topics = {.run = list_read,
@@ -118,7 +118,7 @@ const struct manage_operation manage_check_queue_topics = {.run = list_read,
 
 // THE CLUSTERS OF A QUEUE
 
-static void on_own_record(struct broker_steps *steps, rt_err err) {
+static void on_requested_topic_record_read(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     if (!err) err = record_check(steps->record.data, NULL);
     if (err == RT_EBUSY || err == RT_ENOTFOUND) return job->then(job);
@@ -145,5 +145,5 @@ void manage_check_queue_clusters(struct manage_job *job, const json_t *space,
     if (broker_steps_path(&job->steps, "/managed-ledgers/%s/%s/persistent/%s", job->tenant,
                           job->space,
                           manage_encode(job, rt_arena_text(job->arena, job->name.local))))
-        broker_steps_read(&job->steps, on_own_record);
+        broker_steps_read(&job->steps, on_requested_topic_record_read);
 }

@@ -50,7 +50,7 @@ static void failure_log(const struct manage_job *job, const char *cluster, const
 
 // THE REQUESTS, to all clusters at the same time
 
-static void preparation_end(struct remote_partitions *all) {
+static void preparation_finish_or_refuse(struct remote_partitions *all) {
     if (!all->failed || all->job->request->is_forced) return all->prepared(all->job);
     manage_refuse(
         all->job, BROKER_MANAGE_UNAVAILABLE,
@@ -64,7 +64,7 @@ static void preparation_fail(struct remote *remote, const char *why) {
 }
 
 static void all_requests_end(struct remote_partitions *all) {
-    if (all->prepared) return preparation_end(all);
+    if (all->prepared) return preparation_finish_or_refuse(all);
     if (!all->failed) return (all->deleted ? all->deleted : manage_finish)(all->job);
     manage_refuse(all->job, BROKER_MANAGE_UNAVAILABLE,
                   "Cluster %s has not confirmed the deletion, which may be done in part. Try "
@@ -80,7 +80,7 @@ static void request_end(struct remote_partitions *all) {
 
 static void request_send(struct remote *remote, bool sends_configs);
 
-static void on_reply(struct replication_web_request *request) {
+static void on_create_or_grow_reply(struct replication_web_request *request) {
     struct remote *remote = rt_container_of(request, struct remote, request);
     struct manage_job *job = remote->all->job;
     int status = request->status;
@@ -103,7 +103,7 @@ static void on_reply(struct replication_web_request *request) {
 }
 
 // Without LocalTopicOnly the other cluster would forward the request back.
-static const char *path_of(const struct remote_partitions *all) {
+static const char *partitions_request_path(const struct remote_partitions *all) {
     return rt_arena_print(all->job->arena, "%s/partitions?%sLocalTopicOnly=true%s",
                           manage_admin_path(all->job), all->grows ? "update" : "create",
                           all->query);
@@ -120,16 +120,16 @@ static void request_send(struct remote *remote, bool sends_configs) {
     rt_json_print(value, &body);
     remote->is_requesting = true;
     remote->sends_configs = sends_configs;
-    remote->request = (struct replication_web_request){.done = on_reply};
+    remote->request = (struct replication_web_request){.done = on_create_or_grow_reply};
     replication_web_request(&remote->request, job->service->loop, &remote->cluster,
-                            all->grows ? "POST" : "PUT", path_of(all),
+                            all->grows ? "POST" : "PUT", partitions_request_path(all),
                             rt_arena_text(job->arena, rt_buf_bytes(&body)));
     json_decref(value);
     rt_buf_fini(&body);
 }
 
 // Status 404 or 405 is no failure, since Apache's brokers and earlier releases lack the route.
-static void on_deleted(struct replication_web_request *request) {
+static void on_deletion_reply(struct replication_web_request *request) {
     struct remote *remote = rt_container_of(request, struct remote, request);
     struct remote_partitions *all = remote->all;
     const int status = request->status;
@@ -149,7 +149,7 @@ static void deletion_send(struct rt_timer *timer) {
     struct remote *remote = rt_container_of(timer, struct remote, retry);
     struct manage_job *job = remote->all->job;
     remote->is_requesting = true;
-    remote->request = (struct replication_web_request){.done = on_deleted};
+    remote->request = (struct replication_web_request){.done = on_deletion_reply};
     replication_web_request(&remote->request, job->service->loop, &remote->cluster, "DELETE",
                             rt_arena_print(job->arena, "%s/sharedPartitions?madeMs=%s",
                                            manage_admin_path(job), remote->all->query),
@@ -157,7 +157,7 @@ static void deletion_send(struct rt_timer *timer) {
 }
 
 // Apache's brokers and earlier releases lack this route, too.
-static void on_prepared(struct replication_web_request *request) {
+static void on_preparation_reply(struct replication_web_request *request) {
     struct remote *remote = rt_container_of(request, struct remote, request);
     struct manage_job *job = remote->all->job;
     const int status = request->status;
@@ -178,8 +178,8 @@ static void on_prepared(struct replication_web_request *request) {
 static void preparation_send(struct remote *remote) {
     struct manage_job *job = remote->all->job;
     remote->is_requesting = true;
-    remote->request =
-        (struct replication_web_request){.done = on_prepared, .wait_timeout_ms = PREPARATION_MS};
+    remote->request = (struct replication_web_request){.done = on_preparation_reply,
+                                                       .wait_timeout_ms = PREPARATION_MS};
     replication_web_request(&remote->request, job->service->loop, &remote->cluster, "POST",
                             rt_arena_print(job->arena, "%s/sharedPartitions?madeMs=%s",
                                            manage_admin_path(job), remote->all->query),
@@ -229,7 +229,7 @@ static void cluster_skip(struct remote *remote, const char *why) {
     cluster_next(remote->all);
 }
 
-static void on_cluster(struct broker_steps *steps, rt_err err) {
+static void on_cluster_record_read(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     struct remote_partitions *all = state_of(job);
     struct remote *remote = &all->remotes[all->read++];
@@ -250,13 +250,13 @@ static void cluster_next(struct remote_partitions *all) {
     struct manage_job *job = all->job;
     if (all->read == all->count) return requests_send(all);
     if (broker_steps_path(&job->steps, "/admin/clusters/%s", all->remotes[all->read].name))
-        broker_steps_read(&job->steps, on_cluster);
+        broker_steps_read(&job->steps, on_cluster_record_read);
 }
 
 // THE CLUSTERS: those of the topic's policy or else of the namespace, if the tenant may use them
 
 // Returns a list in the record that was read, as a new reference. NULL: there is none.
-static json_t *list_of(const struct manage_job *job, rt_err err, const char *member) {
+static json_t *record_member_list(const struct manage_job *job, rt_err err, const char *member) {
     json_t *record = NULL;
     if (err || rt_json_parse(job->steps.record.data, &record, NULL)) return NULL;
     json_t *list = json_object_get(record, member);
@@ -266,7 +266,7 @@ static json_t *list_of(const struct manage_job *job, rt_err err, const char *mem
 }
 
 // Returns true after ending the job, if a record could not be read.
-static bool has_failed(struct broker_steps *steps, rt_err err) {
+static bool end_job_if_read_failed(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     if (!err || err == RT_ENOTFOUND) return false;
     failure_log(job, "*", "the list of clusters cannot be read");
@@ -278,10 +278,10 @@ static bool has_failed(struct broker_steps *steps, rt_err err) {
 }
 
 // Puts the properties for the topic's copies in other clusters into the job's `scratch`.
-static void on_own_record(struct broker_steps *steps, rt_err err) {
+static void on_local_topic_record_read(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     json_t *properties = job->request->value;
-    if (has_failed(steps, err)) return;
+    if (end_job_if_read_failed(steps, err)) return;
     if (err) return manage_finish(job);  // it has been deleted already
     json_t *identity = broker_topic_identity(properties, steps->record.made_ms,
                                              broker_service_cluster(job->service));
@@ -295,11 +295,11 @@ static void on_own_record(struct broker_steps *steps, rt_err err) {
     cluster_next(state_of(job));
 }
 
-static void on_tenant(struct broker_steps *steps, rt_err err) {
+static void on_tenant_read(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     struct remote_partitions *all = state_of(job);
-    if (has_failed(steps, err)) return;
-    json_t *allowed = list_of(job, err, "allowedClusters");
+    if (end_job_if_read_failed(steps, err)) return;
+    json_t *allowed = record_member_list(job, err, "allowedClusters");
     size_t kept = 0;
     for (size_t i = 0; i < all->count; i++) {
         if (rt_json_has_text(allowed, all->remotes[i].name)) all->remotes[kept++] = all->remotes[i];
@@ -307,11 +307,11 @@ static void on_tenant(struct broker_steps *steps, rt_err err) {
     all->count = kept;
     json_decref(allowed);
     if (all->grows || all->deleted) return cluster_next(all);
-    if (manage_partitions_path(job)) broker_steps_read(steps, on_own_record);
+    if (manage_partitions_path(job)) broker_steps_read(steps, on_local_topic_record_read);
 }
 
 // Takes ownership of `list`. A list without this cluster replicates nothing.
-static void clusters_found(struct manage_job *job, json_t *list) {
+static void remote_clusters_set(struct manage_job *job, json_t *list) {
     struct remote_partitions *all = state_of(job);
     size_t count =
         rt_json_has_text(list, job->service->config->cluster) ? json_array_size(list) : 0;
@@ -324,14 +324,16 @@ static void clusters_found(struct manage_job *job, json_t *list) {
     }
     json_decref(list);
     if (!all->count) return all_requests_end(all);
-    if (manage_tenant_path(job)) broker_steps_read(&job->steps, on_tenant);
+    if (manage_tenant_path(job)) broker_steps_read(&job->steps, on_tenant_read);
 }
 
 // Returns this cluster and all that serve the namespace, whether the topic is replicated or not.
 static json_t *serving_clusters(const struct manage_job *job, rt_err err) {
     json_t *all = json_pack("[s]", job->service->config->cluster);
     for (unsigned i = 0; i < 2; i++) {
-        json_t *list = list_of(job, err, i ? "allowed_clusters" : "replication_clusters"), *name;
+        json_t *list =
+                   record_member_list(job, err, i ? "allowed_clusters" : "replication_clusters"),
+               *name;
         size_t at;
         json_array_foreach(list, at, name) {
             if (json_is_string(name) && !rt_json_has_text(all, json_string_value(name)))
@@ -342,31 +344,32 @@ static json_t *serving_clusters(const struct manage_job *job, rt_err err) {
     return all;
 }
 
-static void on_namespace(struct broker_steps *steps, rt_err err) {
+static void on_namespace_read(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
-    if (has_failed(steps, err)) return;
-    clusters_found(job, state_of(job)->prepared ? serving_clusters(job, err)
-                                                : list_of(job, err, "replication_clusters"));
+    if (end_job_if_read_failed(steps, err)) return;
+    remote_clusters_set(job, state_of(job)->prepared
+                                 ? serving_clusters(job, err)
+                                 : record_member_list(job, err, "replication_clusters"));
 }
 
 static void namespace_read(struct manage_job *job) {
-    if (manage_namespace_path(job)) broker_steps_read(&job->steps, on_namespace);
+    if (manage_namespace_path(job)) broker_steps_read(&job->steps, on_namespace_read);
 }
 
-static void on_global_policies(struct broker_steps *steps, rt_err err) {
+static void on_global_policies_read(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
-    if (has_failed(steps, err)) return;
-    json_t *list = list_of(job, err, "replicationClusters");
-    if (list) return clusters_found(job, list);
+    if (end_job_if_read_failed(steps, err)) return;
+    json_t *list = record_member_list(job, err, "replicationClusters");
+    if (list) return remote_clusters_set(job, list);
     namespace_read(job);
 }
 
-static void on_local_policies(struct broker_steps *steps, rt_err err) {
+static void on_local_policies_read(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
-    if (has_failed(steps, err)) return;
-    json_t *list = list_of(job, err, "replicationClusters");
-    if (list) return clusters_found(job, list);
-    stored_policies_read(job, true, on_global_policies);
+    if (end_job_if_read_failed(steps, err)) return;
+    json_t *list = record_member_list(job, err, "replicationClusters");
+    if (list) return remote_clusters_set(job, list);
+    stored_policies_read(job, true, on_global_policies_read);
 }
 
 static void clusters_find(struct manage_job *job, bool grows) {
@@ -375,7 +378,7 @@ static void clusters_find(struct manage_job *job, bool grows) {
     job->remote_partitions->grows = grows;
     job->remote_partitions->query = "";
     if (grows && job->name.is_persistent)
-        return stored_policies_read(job, false, on_local_policies);
+        return stored_policies_read(job, false, on_local_policies_read);
     namespace_read(job);
 }
 

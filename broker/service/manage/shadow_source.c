@@ -9,7 +9,7 @@
 #include "broker/storage/log/shadow_record.h"
 
 // If the client has several roles, stores the one that has the permission.
-static void role_record(struct manage_job *job) {
+static void permitted_role_record(struct manage_job *job) {
     struct rt_bytes role = job->steps.decision.role;
     if (rt_bytes_equal(job->source.tenant, job->name.tenant) ||
         json_object_set_new(job->shadow_properties, BROKER_SHADOW_ROLE,
@@ -18,9 +18,9 @@ static void role_record(struct manage_job *job) {
     manage_refuse_non_superuser(job);  // a role that is no UTF-8 cannot be stored
 }
 
-static void on_permit(struct broker_steps *steps, rt_err err) {
+static void on_source_permission_checked(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
-    if (!err) return role_record(job);
+    if (!err) return permitted_role_record(job);
     if (err != RT_EACCESS && err != RT_ENOTFOUND) return broker_steps_refuse_err(steps, err, NULL);
     manage_refuse(job, BROKER_MANAGE_DENIED, "Unauthorized to consume from the source topic [%.*s]",
                   (int)job->source.full.size, (const char *)job->source.full.data);
@@ -28,7 +28,7 @@ static void on_permit(struct broker_steps *steps, rt_err err) {
 
 // Refuses the job, and returns false, if the properties include an internal one that a client may
 // not set.
-static bool properties_are_open(struct manage_job *job, json_t *properties) {
+static bool internal_properties_check(struct manage_job *job, json_t *properties) {
     const char *key;
     json_t *value;
     json_object_foreach(properties, key, value) {
@@ -45,7 +45,7 @@ void shadow_source_check(struct manage_job *job, json_t *properties, manage_fn *
     const json_t *value = json_object_get(properties, BROKER_SHADOW_SOURCE);
     const char *given = json_string_value(value);
     struct rt_buf full = {0};
-    if (!properties_are_open(job, properties)) return;
+    if (!internal_properties_check(job, properties)) return;
     if (!value) return next(job);
     // Brokers would act on the source's messages, for example apply them as policies.
     if (broker_topic_is_internal(&job->name))
@@ -60,5 +60,5 @@ void shadow_source_check(struct manage_job *job, json_t *properties, manage_fn *
     if (job->is_superuser) return next(job);
     job->shadow_properties = properties;
     job->then = next;
-    manage_permit(job, BROKER_CONSUME, &job->source, on_permit);
+    manage_permit(job, BROKER_CONSUME, &job->source, on_source_permission_checked);
 }

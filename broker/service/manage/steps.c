@@ -28,7 +28,7 @@ static void next_step_call(struct broker_steps *steps, rt_err err) {
     steps->next(steps, err);
 }
 
-static void on_timer(struct rt_timer *timer) {
+static void on_wait_timeout(struct rt_timer *timer) {
     next_step_call(rt_container_of(timer, struct broker_steps, timer), RT_ETIMEDOUT);
 }
 
@@ -36,7 +36,7 @@ void broker_steps_open(struct broker_steps *steps, struct broker_service *servic
                        struct rt_arena *arena, broker_steps_fn *release) {
     *steps = (struct broker_steps){
         .service = service, .arena = arena, .is_stopping = &steps->has_ended, .release = release};
-    rt_timer_init(&steps->timer, service->loop, on_timer, "steps.timer");
+    rt_timer_init(&steps->timer, service->loop, on_wait_timeout, "steps.timer");
     broker_service_ref(service);
 }
 
@@ -94,7 +94,7 @@ void broker_steps_await(struct broker_steps *steps, broker_step_fn *next) {
     steps->awaited++;
 }
 
-static void on_arrived(struct rt_task *task) {
+static void on_all_awaited_arrived(struct rt_task *task) {
     struct broker_steps *steps = rt_container_of(task, struct broker_steps, task);
     steps->is_due = false;
     next_step_call(steps, RT_OK);
@@ -104,7 +104,7 @@ void broker_steps_arrive(struct broker_steps *steps) {
     assert(steps->awaited > 0);
     if (--steps->awaited) return;
     steps->is_due = true;
-    rt_task_init(&steps->task, on_arrived, "steps.next");
+    rt_task_init(&steps->task, on_all_awaited_arrived, "steps.next");
     rt_defer(steps->service->loop, &steps->task);
 }
 
@@ -133,7 +133,7 @@ void broker_steps_resume(struct broker_steps *steps) {
     next_step_call(steps, RT_OK);
 }
 
-static void on_paused(struct broker_steps *steps, rt_err err) {
+static void on_repeat_pause_over(struct broker_steps *steps, rt_err err) {
     (void)err;
     steps->job(steps);
 }
@@ -142,7 +142,7 @@ bool broker_steps_repeat(struct broker_steps *steps, uint64_t end_ns, broker_ste
     struct rt_loop *loop = steps->service->loop;
     if (rt_loop_now(loop) >= end_ns) return false;
     steps->job = again;
-    steps->next = on_paused;
+    steps->next = on_repeat_pause_over;
     rt_timer_backoff(&steps->timer, RT_RETRY_FAST, ++steps->repeats);
     return true;
 }
@@ -228,7 +228,7 @@ void broker_steps_cancel(struct broker_steps *steps) {
     if (steps->is_running) meta_record_cancel(&steps->record);
 }
 
-static void on_expired(struct broker_deadline *deadline, rt_err err) {
+static void on_step_deadline_expired(struct broker_deadline *deadline, rt_err err) {
     struct broker_steps *steps = rt_container_of(deadline, struct broker_steps, deadline);
     (void)err;
     steps->has_timed_out = true;
@@ -243,11 +243,11 @@ static void step_end(struct broker_steps *steps, rt_err err) {
     next_step_call(steps, err);
 }
 
-static void on_record(struct meta_record_op *op, rt_err err) {
+static void on_record_operation_done(struct meta_record_op *op, rt_err err) {
     step_end(rt_container_of(op, struct broker_steps, record), err);
 }
 
-static void on_canceled(struct rt_task *task) {
+static void on_step_canceled(struct rt_task *task) {
     struct broker_steps *steps = rt_container_of(task, struct broker_steps, task);
     steps->next(steps, RT_ECANCELED);
 }
@@ -257,68 +257,70 @@ static struct meta_records *step_begin(struct broker_steps *steps, broker_step_f
     assert(!steps->is_running);
     steps->next = next;
     if (*steps->is_stopping) {
-        rt_task_init(&steps->task, on_canceled, "manage.canceled");
+        rt_task_init(&steps->task, on_step_canceled, "manage.canceled");
         rt_defer(steps->service->loop, &steps->task);
         return NULL;
     }
     steps->is_running = true;
     steps->has_timed_out = false;
-    broker_deadline_start(&steps->deadline, steps->service, STEP_TIMEOUT_MS, on_expired);
+    broker_deadline_start(&steps->deadline, steps->service, STEP_TIMEOUT_MS,
+                          on_step_deadline_expired);
     return broker_service_records(steps->service);
 }
 
 // Operators create a cluster, a tenant and a namespace in quick succession, and a load balancer may
 // send each call to a different broker, whose metadata server may lag. So listing these records
 // syncs first, and so does a read that finds no record.
-static bool is_prerequisite(const char *path) {
+static bool is_cluster_or_policies_path(const char *path) {
     return meta_path_is_within(rt_bytes_of(path), RT_BYTES_LITERAL("/admin/policies")) ||
            meta_path_is_within(rt_bytes_of(path), RT_BYTES_LITERAL("/admin/clusters"));
 }
 
 // A read that finds no topic syncs, too, since this broker's metadata server may lag.
-static bool is_of_topic(const char *path) {
+static bool is_topic_record_path(const char *path) {
     return meta_path_is_within(rt_bytes_of(path), RT_BYTES_LITERAL("/admin/partitioned-topics")) ||
            meta_path_is_within(rt_bytes_of(path), RT_BYTES_LITERAL("/managed-ledgers"));
 }
 
-static bool is_over(const struct broker_steps *steps) {
+static bool is_timed_out_or_stopping(const struct broker_steps *steps) {
     return steps->has_timed_out || *steps->is_stopping;
 }
 
-static void on_read(struct meta_record_op *op, rt_err err) {
+static void on_first_read_done(struct meta_record_op *op, rt_err err) {
     struct broker_steps *steps = rt_container_of(op, struct broker_steps, record);
-    if (err != RT_ENOTFOUND || !(is_prerequisite(steps->path) || is_of_topic(steps->path)))
+    if (err != RT_ENOTFOUND ||
+        !(is_cluster_or_policies_path(steps->path) || is_topic_record_path(steps->path)))
         return step_end(steps, err);
-    if (is_over(steps)) return step_end(steps, RT_ECANCELED);
+    if (is_timed_out_or_stopping(steps)) return step_end(steps, RT_ECANCELED);
     meta_record_follow(broker_service_records(steps->service), op, rt_bytes_of(steps->path),
-                       steps->arena, NULL, on_record);
+                       steps->arena, NULL, on_record_operation_done);
 }
 
 void broker_steps_read(struct broker_steps *steps, broker_step_fn *next) {
     struct meta_records *records = step_begin(steps, next);
     if (!records) return;
     meta_record_read(records, &steps->record, rt_bytes_of(steps->path), steps->arena, NULL,
-                     on_read);
+                     on_first_read_done);
 }
 
 void broker_steps_read_current(struct broker_steps *steps, broker_step_fn *next) {
     struct meta_records *records = step_begin(steps, next);
     if (!records) return;
     meta_record_follow(records, &steps->record, rt_bytes_of(steps->path), steps->arena, NULL,
-                       on_record);
+                       on_record_operation_done);
 }
 
 static void list_send(struct meta_record_op *op, rt_err err) {
     struct broker_steps *steps = rt_container_of(op, struct broker_steps, record);
-    if (err || is_over(steps)) return step_end(steps, err ? err : RT_ECANCELED);
+    if (err || is_timed_out_or_stopping(steps)) return step_end(steps, err ? err : RT_ECANCELED);
     meta_record_list(broker_service_records(steps->service), op, rt_bytes_of(steps->path),
-                     steps->arena, NULL, on_record);
+                     steps->arena, NULL, on_record_operation_done);
 }
 
 void broker_steps_list(struct broker_steps *steps, broker_step_fn *next) {
     struct meta_records *records = step_begin(steps, next);
     if (!records) return;
-    if (!is_prerequisite(steps->path)) return list_send(&steps->record, RT_OK);
+    if (!is_cluster_or_policies_path(steps->path)) return list_send(&steps->record, RT_OK);
     meta_record_follow(records, &steps->record, rt_bytes_of(steps->path), steps->arena, NULL,
                        list_send);
 }
@@ -326,7 +328,7 @@ void broker_steps_list(struct broker_steps *steps, broker_step_fn *next) {
 // CHANGES. The record /admin/flags/policies-readonly freezes tenants, namespaces, clusters and
 // resource groups.
 
-static bool can_be_frozen(const char *path) {
+static bool obeys_readonly_flag(const char *path) {
     const struct rt_bytes bytes = rt_bytes_of(path);
     return broker_shared_store_has(bytes) &&
            !meta_path_is_within(bytes, RT_BYTES_LITERAL("/admin/partitioned-topics"));
@@ -334,20 +336,20 @@ static bool can_be_frozen(const char *path) {
 
 // Turns RT_EEXIST into RT_ETIMEDOUT. While a shared store is unreachable, RT_EEXIST comes from the
 // local copy, and another broker may have deleted the record since.
-static void on_doubtful_change(struct meta_record_op *op, rt_err err) {
-    on_record(op, err == RT_EEXIST ? RT_ETIMEDOUT : err);
+static void on_change_done_during_outage(struct meta_record_op *op, rt_err err) {
+    on_record_operation_done(op, err == RT_EEXIST ? RT_ETIMEDOUT : err);
 }
 
 static void change_send(struct broker_steps *steps, const struct meta_record_arguments *change) {
     struct meta_records *records = broker_service_records(steps->service);
     const bool is_current = meta_records_are_current(records, change->path);
     meta_record_change(records, &steps->record, change,
-                       is_current ? on_record : on_doubtful_change);
+                       is_current ? on_record_operation_done : on_change_done_during_outage);
 }
 
-static void on_readonly_flag(struct meta_record_op *op, rt_err err) {
+static void on_readonly_flag_read(struct meta_record_op *op, rt_err err) {
     struct broker_steps *steps = rt_container_of(op, struct broker_steps, record);
-    if (is_over(steps)) err = RT_ECANCELED;
+    if (is_timed_out_or_stopping(steps)) err = RT_ECANCELED;
     if (err != RT_ENOTFOUND) return step_end(steps, err ? err : RT_EREADONLY);
     change_send(steps, steps->pending);
 }
@@ -357,12 +359,12 @@ static void change_start(struct broker_steps *steps, struct meta_record_argument
     struct meta_records *records = step_begin(steps, next);
     if (!records) return;
     change.path = rt_bytes_of(steps->path);
-    if (!can_be_frozen(steps->path)) return change_send(steps, &change);
+    if (!obeys_readonly_flag(steps->path)) return change_send(steps, &change);
     change.data = rt_arena_copy(steps->arena, change.data);
     steps->pending = rt_arena_zero(steps->arena, 1, sizeof(change));
     *steps->pending = change;
     meta_record_stat(records, &steps->record, RT_BYTES_LITERAL("/admin/flags/policies-readonly"),
-                     on_readonly_flag);
+                     on_readonly_flag_read);
 }
 
 void broker_steps_create(struct broker_steps *steps, struct rt_bytes record, broker_step_fn *next) {
@@ -375,15 +377,16 @@ void broker_steps_create_topic(struct broker_steps *steps, struct rt_bytes recor
     if (!records) return;
     const struct rt_bytes path = rt_bytes_of(steps->path);
     broker_topic_record_create(records, &steps->record, path, record,
-                               meta_records_are_current(records, path) ? on_record
-                                                                       : on_doubtful_change);
+                               meta_records_are_current(records, path)
+                                   ? on_record_operation_done
+                                   : on_change_done_during_outage);
 }
 
 void broker_steps_create_ephemeral(struct broker_steps *steps, broker_step_fn *next) {
     struct meta_records *records = step_begin(steps, next);
     if (!records) return;
     meta_record_create_ephemeral(records, &steps->record, rt_bytes_of(steps->path),
-                                 RT_BYTES(NULL, 0), on_record);
+                                 RT_BYTES(NULL, 0), on_record_operation_done);
 }
 
 void broker_steps_create_json(struct broker_steps *steps, const json_t *value,
@@ -405,7 +408,7 @@ struct step_permit {
     struct broker_steps *steps;
 };
 
-static void on_permit(struct broker_permit *permit, rt_err err) {
+static void on_permission_checked(struct broker_permit *permit, rt_err err) {
     struct broker_steps *steps = rt_container_of(permit, struct step_permit, permit)->steps;
     steps->decision = permit->decision;
     step_end(steps, err);
@@ -419,7 +422,7 @@ void broker_steps_permit(struct broker_steps *steps, const struct broker_permit 
     asked->steps = steps;
     asked->permit = *permit;
     steps->permit = &asked->permit;
-    broker_permit_ask(steps->permit, records, on_permit);
+    broker_permit_ask(steps->permit, records, on_permission_checked);
 }
 
 // RESULTS

@@ -24,7 +24,7 @@ static struct topic_policies *events_of(const struct stored_policies *state) {
 
 // READING
 
-static void on_known(struct topic_policies_ask *ask, rt_err err) {
+static void on_event_policies_read(struct topic_policies_ask *ask, rt_err err) {
     struct stored_policies *state = rt_container_of(ask, struct stored_policies, ask);
     struct manage_job *job = state->job;
     if (!err && !ask->record.size) err = RT_ENOTFOUND;
@@ -47,21 +47,21 @@ static void events_query(struct stored_policies *state,
 // its "moved" mark. It must not be deleted: a broker that is still moving it would conclude that
 // the topic was deleted, and remove the policies.
 
-static bool record_empty(struct broker_steps *steps, json_t *record) {
+static bool moved_record_clear(struct broker_steps *steps, json_t *record) {
     json_object_clear(record);
     topic_policies_mark_moved(record, steps->record.version);
     return true;
 }
 
-static void on_emptied(struct broker_steps *steps, rt_err err) {
+static void on_moved_record_cleared(struct broker_steps *steps, rt_err err) {
     state_of(manage_job_of(steps))->next(steps, err == RT_ENOTFOUND ? RT_OK : err);
 }
 
-static void on_changed(struct topic_policies_change *change, rt_err err) {
+static void on_policy_event_stored(struct topic_policies_change *change, rt_err err) {
     struct stored_policies *state = rt_container_of(change, struct stored_policies, change);
     struct manage_job *job = state->job;
     if (err || !state->was_moved) return state->next(&job->steps, err);
-    broker_steps_update(&job->steps, record_empty, false, on_emptied);
+    broker_steps_update(&job->steps, moved_record_clear, false, on_moved_record_cleared);
 }
 
 static void event_edit(struct topic_policies_change *change, json_t *policies) {
@@ -69,9 +69,10 @@ static void event_edit(struct topic_policies_change *change, json_t *policies) {
     state->edit(&state->job->steps, policies);
 }
 
-static void event_change(struct stored_policies *state) {
-    state->change = (struct topic_policies_change){
-        .edit = state->edit ? event_edit : NULL, .done = on_changed, .is_global = state->is_global};
+static void policies_change_by_event(struct stored_policies *state) {
+    state->change = (struct topic_policies_change){.edit = state->edit ? event_edit : NULL,
+                                                   .done = on_policy_event_stored,
+                                                   .is_global = state->is_global};
     topic_policies_set(events_of(state), &state->job->name, &state->change);
 }
 
@@ -81,7 +82,7 @@ static bool record_edit(struct broker_steps *steps, json_t *record) {
     if (events_of(state) && topic_policies_were_moved(
                                 steps->record.data, steps->record.version)) {  // since it was read
         state->was_moved = true;
-        event_change(state);
+        policies_change_by_event(state);
         return false;
     }
     if (state->edit) return state->edit(&job->steps, record);
@@ -89,7 +90,7 @@ static bool record_edit(struct broker_steps *steps, json_t *record) {
     return true;
 }
 
-static void record_change(struct stored_policies *state) {
+static void policies_change_in_record(struct stored_policies *state) {
     broker_steps_update(&state->job->steps, record_edit, state->edit != NULL, state->next);
 }
 
@@ -103,12 +104,12 @@ static void on_events_checked(struct topic_policies_ask *ask, rt_err err) {
     if (err)
         state->next(&state->job->steps, err);
     else if (has_event)
-        event_change(state);
+        policies_change_by_event(state);
     else
-        record_change(state);
+        policies_change_in_record(state);
 }
 
-static void on_record(struct broker_steps *steps, rt_err err) {
+static void on_policies_record_read(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     struct stored_policies *state = state_of(job);
     struct topic_policies *events = events_of(state);
@@ -117,15 +118,15 @@ static void on_record(struct broker_steps *steps, rt_err err) {
         !err && events && topic_policies_were_moved(steps->record.data, steps->record.version);
     bool is_in_record = !events || (!err && !state->was_moved);
     if (state->changes && is_in_record)
-        record_change(state);
+        policies_change_in_record(state);
     else if (state->changes && topic_policies_keeps_records(events))
         events_query(state, on_events_checked);
     else if (state->changes)
-        event_change(state);
+        policies_change_by_event(state);
     else if (is_in_record)
         state->next(&job->steps, err);
     else
-        events_query(state, on_known);
+        events_query(state, on_event_policies_read);
 }
 
 static void access_begin(struct manage_job *job, const struct stored_policies *wanted) {
@@ -133,7 +134,8 @@ static void access_begin(struct manage_job *job, const struct stored_policies *w
     *state = *wanted;
     state->job = job;
     job->stored_policies = state;
-    if (manage_policies_path(job, state->is_global)) broker_steps_read(&job->steps, on_record);
+    if (manage_policies_path(job, state->is_global))
+        broker_steps_read(&job->steps, on_policies_record_read);
 }
 
 void stored_policies_read(struct manage_job *job, bool is_global, broker_step_fn *next) {

@@ -167,8 +167,8 @@ static rt_err kinds_check(const json_t *kinds, struct rt_why *why) {
 }
 
 // Returns whether `value` has changed. `rules` may be NULL.
-static bool rules_apply(json_t *value, const struct broker_rules *rules,
-                        bool (*apply)(json_t *value, const struct broker_rule *rule)) {
+static bool rules_apply_each(json_t *value, const struct broker_rules *rules,
+                             bool (*apply)(json_t *value, const struct broker_rule *rule)) {
     bool has_changed = false;
     for (size_t kind = 0; rules && kind < BROKER_RULE_KINDS; kind++) {
         for (size_t i = 0; i < rules->of[kind].count; i++)
@@ -195,8 +195,8 @@ static void rules_edit(struct edit_job *self, size_t number, json_t *value) {
     for (size_t i = 0; !err && i < BROKER_RULE_KINDS; i++)
         has_changed |= rt_json_has_text(kinds, broker_rule_kind_name((enum broker_rule_kind)i)) &&
                        json_object_del(value, broker_rule_kind_name((enum broker_rule_kind)i)) == 0;
-    if (!err) has_changed |= rules_apply(value, parsed[0], broker_rules_remove);
-    if (!err) has_changed |= rules_apply(value, parsed[1], broker_rules_add);
+    if (!err) has_changed |= rules_apply_each(value, parsed[0], broker_rules_remove);
+    if (!err) has_changed |= rules_apply_each(value, parsed[1], broker_rules_add);
     for (size_t i = 0; i < 2; i++) {
         if (parsed[i]) broker_rules_release(parsed[i]);
     }
@@ -286,7 +286,7 @@ static bool deletes_verifiers(const json_t *given) {
     return json_object_size(changes) > 0;
 }
 
-static rt_err removal_mark(json_t *user) {
+static rt_err user_mark_for_removal(json_t *user) {
     const int64_t generation = broker_user_generation(user);
     json_object_clear(user);
     json_object_set_new(user, BROKER_REMOVAL_MARK, json_true());
@@ -350,7 +350,7 @@ static rt_err user_merge(struct broker_table_edit *edit, size_t item, json_t **u
                  *superuser = json_object_get(given, "superuser");
     bool is_own = !self->job.is_superuser && !self->job.request->is_permitted;
     const char *fault = *user ? NULL : broker_user_name_fault(edit->items[item].key);
-    if (*user && has_action(given, "remove")) return removal_mark(*user);
+    if (*user && has_action(given, "remove")) return user_mark_for_removal(*user);
     // A broker that does not know the removal mark may have set a password and left the mark in
     // place.
     if (json_object_get(*user, "password")) json_object_del(*user, BROKER_REMOVAL_MARK);
@@ -374,7 +374,7 @@ static rt_err user_merge(struct broker_table_edit *edit, size_t item, json_t **u
         member_set(*user, "superuser", json_is_false(superuser) ? NULL : json_deep_copy(superuser));
     err = password_merge(self, item, *user, why);
     if (err || !deletes_verifiers(given) || json_object_get(*user, "password")) return err;
-    return removal_mark(*user);
+    return user_mark_for_removal(*user);
 }
 
 static bool is_edited(const struct edit_job *self, struct rt_bytes name) {
@@ -419,8 +419,8 @@ static rt_err other_superuser_find(struct edit_job *self) {
 // Whether changing this user could leave the cluster without a superuser. If the acting role is in
 // superUserRoles, it keeps its rights, but may need its own password to use them. Any other role
 // may have lost its rights since the request began, so each stored superuser counts.
-static bool gives_superuser(const struct manage_job *job, struct rt_bytes name,
-                            const json_t *user) {
+static bool is_needed_superuser_entry(const struct manage_job *job, struct rt_bytes name,
+                                      const json_t *user) {
     if (!job->role || !job->service->config->authorizes) return false;
     const bool is_own = rt_bytes_equal(name, rt_bytes_of(job->role));
     if (rt_comma_list_has(job->service->config->superusers, rt_bytes_of(job->role)))
@@ -432,9 +432,9 @@ static rt_err user_merge_keeping_superuser(struct broker_table_edit *edit, size_
                                            json_t **user, struct rt_why *why) {
     struct edit_job *self = edit_job_of_edit(edit);
     const struct rt_bytes name = edit->items[item].key;
-    const bool gave_superuser = gives_superuser(&self->job, name, *user);
+    const bool gave_superuser = is_needed_superuser_entry(&self->job, name, *user);
     rt_err err = user_merge(edit, item, user, why);
-    if (err || !gave_superuser || gives_superuser(&self->job, name, *user)) return err;
+    if (err || !gave_superuser || is_needed_superuser_entry(&self->job, name, *user)) return err;
     err = other_superuser_find(self);
     if (err == RT_ENOTFOUND)
         return rt_why_set(why, RT_EINVAL,
@@ -533,7 +533,7 @@ static bool changes_own_password(const struct manage_job *job) {
 
 // Limits the requests in which users change their own password, since each occupies a thread while
 // it hashes.
-static bool own_passwords_are_many(const struct manage_job *job) {
+static bool has_too_many_password_changes(const struct manage_job *job) {
     size_t count = 0;
     rt_list_each (link, &job->management->jobs) {
         const struct manage_job *other = rt_container_of(link, struct manage_job, link);
@@ -552,7 +552,7 @@ static void users_run(struct manage_job *job) {
     struct edit_job *self = edit_job_of(job);
     if (!job->is_superuser && !job->request->is_permitted) {
         if (!changes_own_password(job)) return manage_refuse_non_superuser(job);
-        if (own_passwords_are_many(job))
+        if (has_too_many_password_changes(job))
             return manage_refuse(job, BROKER_MANAGE_BUSY,
                                  "Too many passwords are being changed; retry later");
     }

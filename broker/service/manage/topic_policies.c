@@ -117,17 +117,17 @@ static bool policy_change(struct broker_steps *steps, json_t *record) {
 // READING. With `is_applied` a missing policy is replaced by the topic's policy for all clusters,
 // or else by the namespace's.
 
-static void policy_hand_over(struct manage_job *job);
+static void policy_forward_to_owner(struct manage_job *job);
 
-static void scratch_return(struct manage_job *job) {
+static void finish_with_scratch_value(struct manage_job *job) {
     job->result->value = json_incref(job->scratch);
     manage_finish(job);
 }
 
 // Returns the retention in effect. For a topic that is read by offset it comes from configs and
 // defaults, which are in no policy.
-static void retention_return(struct manage_job *job) {
-    if (!broker_topic_is_read_by_offset(job->topic)) return scratch_return(job);
+static void finish_with_applied_retention(struct manage_job *job) {
+    if (!broker_topic_is_read_by_offset(job->topic)) return finish_with_scratch_value(job);
     const struct broker_retention retention = broker_topic_retention(job->topic);
     const struct broker_settings settings = {.retention_ms = retention.ms,
                                              .retention_bytes = retention.bytes};
@@ -137,15 +137,16 @@ static void retention_return(struct manage_job *job) {
 }
 
 static void retention_query(struct manage_job *job, json_t *of_policies) {
-    static const struct topic_walk_plan plan = {
-        .each = retention_return, .elsewhere = policy_hand_over, .last = scratch_return};
+    static const struct topic_walk_plan plan = {.each = finish_with_applied_retention,
+                                                .elsewhere = policy_forward_to_owner,
+                                                .last = finish_with_scratch_value};
     json_decref(job->scratch);
     job->scratch = of_policies;
     if (job->partitions) job->partitions = 1;  // the first one stands for all
     topic_walk_start(job, &plan);
 }
 
-static void value_return(struct manage_job *job, json_t *value) {
+static void finish_with_policy_value(struct manage_job *job, json_t *value) {
     const struct broker_manage_request *request = job->request;
     if (is_named(policy_job_of(job)->policy, "retention") && request->is_applied &&
         !request->is_global)
@@ -186,7 +187,7 @@ static void on_namespace_read(struct broker_steps *steps, rt_err err) {
     if (!value)
         value = broker_policy_default(policy, &job->service->topics->spaces.settings,
                                       job->service->config);
-    value_return(job, value);
+    finish_with_policy_value(job, value);
 }
 
 static void on_policies_read(struct broker_steps *steps, rt_err err) {
@@ -208,7 +209,7 @@ static void on_policies_read(struct broker_steps *steps, rt_err err) {
         json_decref(record);
     }
     if (value || !policy->namespace.member || !job->request->is_applied)
-        return value_return(job, value);
+        return finish_with_policy_value(job, value);
     if (!job->request->is_global && !policy_job_of(job)->reads_global) {
         policy_job_of(job)->reads_global = true;
         return stored_policies_read(job, true, on_policies_read);
@@ -218,18 +219,18 @@ static void on_policies_read(struct broker_steps *steps, rt_err err) {
 
 // CHANGING
 
-static void override_notify(struct manage_job *job) {
+static void topic_overrides_reload(struct manage_job *job) {
     broker_topics_reload_overrides(job->service->topics, &job->name);
 }
 
 static void on_policy_changed(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     if (err && err != RT_ENOTFOUND) return refuse_err(steps, err);
-    manage_visit_all(job, override_notify, manage_finish);
+    manage_run_on_all_loops(job, topic_overrides_reload, manage_finish);
 }
 
 // Removes all policies but the resource group, which the client may not change.
-static bool permitted_remove(struct broker_steps *steps, json_t *record) {
+static bool all_but_resource_group_remove(struct broker_steps *steps, json_t *record) {
     const char *member = broker_policy_of_topic("resourceGroup")->topic.member;
     json_t *group = json_incref(json_object_get(record, member));
     (void)steps;
@@ -238,16 +239,16 @@ static bool permitted_remove(struct broker_steps *steps, json_t *record) {
     return true;
 }
 
-static void all_remove(struct manage_job *job, bool is_global, broker_step_fn *next) {
+static void all_policies_remove(struct manage_job *job, bool is_global, broker_step_fn *next) {
     bool may = policy_check_is_permitted(job, broker_policy_of_topic("resourceGroup"));
-    stored_policies_update(job, is_global, may ? NULL : permitted_remove, next);
+    stored_policies_update(job, is_global, may ? NULL : all_but_resource_group_remove, next);
 }
 
 // Removing all policies of a topic also removes those for all clusters.
 static void on_local_removed(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     if (err && err != RT_ENOTFOUND) return broker_steps_refuse_err(steps, err, NULL);
-    all_remove(job, true, on_policy_changed);
+    all_policies_remove(job, true, on_policy_changed);
 }
 
 // Topics read global policies only from __change_events, so storing them in a record would have no
@@ -265,7 +266,7 @@ static void policy_write(struct manage_job *job) {
 // Checks that retention exceeds the backlog quota. The job sets one of the two; the other comes
 // from the topic's record, or else the namespace's. Returns false if the record just read lacks it.
 // Otherwise the job has been continued or refused.
-static bool counterpart_compare(struct manage_job *job, rt_err err, bool is_of_topic) {
+static bool retention_and_quota_compare(struct manage_job *job, rt_err err, bool is_of_topic) {
     const struct policy_job *own = policy_job_of(job);
     bool sets_quota = own->policy->value == &broker_value_quota;
     const struct broker_policy *other =
@@ -293,24 +294,24 @@ static bool counterpart_compare(struct manage_job *job, rt_err err, bool is_of_t
     return has || !fits;
 }
 
-static void on_namespace_counterpart(struct broker_steps *steps, rt_err err) {
+static void on_namespace_limits_read(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
-    if (!counterpart_compare(job, err, false)) policy_write(job);
+    if (!retention_and_quota_compare(job, err, false)) policy_write(job);
 }
 
-static void on_topic_counterpart(struct broker_steps *steps, rt_err err) {
+static void on_topic_limits_read(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
-    if (!counterpart_compare(job, err, true) && manage_namespace_path(job))
-        broker_steps_read(steps, on_namespace_counterpart);
+    if (!retention_and_quota_compare(job, err, true) && manage_namespace_path(job))
+        broker_steps_read(steps, on_namespace_limits_read);
 }
 
 static void policy_execute(struct manage_job *job) {
     struct policy_job *own = policy_job_of(job);
     const struct broker_value_shape *shape = own->policy->value;
     if (own->changes && own->policy == &broker_policy_all)
-        all_remove(job, false, on_local_removed);
+        all_policies_remove(job, false, on_local_removed);
     else if (own->value && (shape == &broker_value_quota || shape == &broker_value_retention))
-        stored_policies_read(job, job->request->is_global, on_topic_counterpart);
+        stored_policies_read(job, job->request->is_global, on_topic_limits_read);
     else if (own->changes)
         policy_write(job);
     else
@@ -327,7 +328,7 @@ static const char *method_of(struct manage_job *job) {
 }
 
 // Apache's brokers read the value of messageTTL from the query.
-static void policy_hand_over(struct manage_job *job) {
+static void policy_forward_to_owner(struct manage_job *job) {
     const struct policy_job *own = policy_job_of(job);
     const struct broker_manage_request *request = job->request;
     struct rt_buf rest = {0};
@@ -347,7 +348,7 @@ static void policy_hand_over(struct manage_job *job) {
 static void policy_route(struct manage_job *job) {
     struct broker_name *first = &policy_job_of(job)->name;
     if (!manage_partition_name(job, 0, first)) return policy_execute(job);
-    manage_owner_find(job, first, false, policy_execute, policy_hand_over);
+    manage_owner_find(job, first, false, policy_execute, policy_forward_to_owner);
 }
 
 // Policies can be set only for topics that exist.
@@ -380,7 +381,7 @@ static void topic_find(struct manage_job *job) {
 
 static void shadows_check(struct manage_job *job);
 
-static void shadow_found(struct manage_job *job, rt_err err, struct rt_bytes source) {
+static void shadow_source_verify(struct manage_job *job, rt_err err, struct rt_bytes source) {
     struct policy_job *own = policy_job_of(job);
     const json_t *item = json_array_get(own->value, own->checked);
     if (err && err != RT_ENOTFOUND) return broker_steps_refuse_err(&job->steps, err, NULL);
@@ -393,25 +394,25 @@ static void shadow_found(struct manage_job *job, rt_err err, struct rt_bytes sou
     shadows_check(job);
 }
 
-static void on_shadow_log(struct broker_steps *steps, rt_err err) {
+static void on_shadow_log_record_read(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     struct rt_bytes source = {0};
     if (!err) err = shadow_source_of_log(steps->record.data, job->arena, &source);
-    shadow_found(job, err, source);
+    shadow_source_verify(job, err, source);
 }
 
-static void on_shadow_partitions(struct broker_steps *steps, rt_err err) {
+static void on_shadow_partitions_read(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     struct rt_buf path = {0};
     if (err != RT_ENOTFOUND) {
         struct rt_buf source = {0};
-        if (!err) broker_partitions_source(steps->record.data, -1, &source);
-        shadow_found(job, err, rt_buf_bytes(&source));
+        if (!err) broker_partitions_shadow_source(steps->record.data, -1, &source);
+        shadow_source_verify(job, err, rt_buf_bytes(&source));
         return rt_buf_fini(&source);
     }
-    broker_name_managed(&policy_job_of(job)->name, &path);
+    broker_name_to_managed_ledger(&policy_job_of(job)->name, &path);
     if (broker_steps_path(steps, "/managed-ledgers/%.*s", (int)path.size, (const char *)path.data))
-        broker_steps_read(steps, on_shadow_log);
+        broker_steps_read(steps, on_shadow_log_record_read);
     rt_buf_fini(&path);
 }
 
@@ -430,7 +431,7 @@ static void shadows_check(struct manage_job *job) {
     } else {
         broker_partitions_path(&own->name, &path);
         if (broker_steps_path(&job->steps, "%.*s", (int)path.size, (const char *)path.data))
-            broker_steps_read(&job->steps, on_shadow_partitions);
+            broker_steps_read(&job->steps, on_shadow_partitions_read);
     }
     rt_buf_fini(&full);
     rt_buf_fini(&path);
@@ -470,7 +471,7 @@ static void get_run(struct manage_job *job) {
     topic_find(job);
 }
 
-static void on_checked(struct manage_job *job) {
+static void on_policy_value_checked(struct manage_job *job) {
     struct policy_job *own = policy_job_of(job);
     struct broker_manage_request *request = job->request;
     own->changes = true;
@@ -494,7 +495,7 @@ static void change_run(struct manage_job *job) {
         request->value = NULL;
     }
     policy_job_of(job)->policy = policy_of(request);
-    policy_check_topic(job, policy_job_of(job)->policy, on_checked);
+    policy_check_topic(job, policy_job_of(job)->policy, on_policy_value_checked);
 }
 
 const struct manage_operation manage_get_policy = {get_run, sizeof(struct policy_job), names_check};
@@ -503,7 +504,7 @@ const struct manage_operation manage_change_policy = {change_run, sizeof(struct 
 
 // ALL POLICIES AS THEY ARE STORED
 
-static void on_stored_policies(struct broker_steps *steps, rt_err err) {
+static void on_stored_policies_read(struct broker_steps *steps, rt_err err) {
     if (err) return manage_finish_step(steps, err == RT_ENOTFOUND ? RT_OK : err);
     json_t *record = broker_steps_record(steps);
     if (!record) return;
@@ -512,7 +513,7 @@ static void on_stored_policies(struct broker_steps *steps, rt_err err) {
 }
 
 static void read_run(struct manage_job *job) {
-    stored_policies_read(job, job->request->is_global, on_stored_policies);
+    stored_policies_read(job, job->request->is_global, on_stored_policies_read);
 }
 
 const struct manage_operation manage_read_policies = {.run = read_run};

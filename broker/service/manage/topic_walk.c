@@ -18,19 +18,19 @@ static void owner_find(struct manage_job *job);
 // FAILURES
 
 // Reports why a missing topic was not created: its namespace is missing, or does not allow it.
-static void on_namespace(struct broker_steps *steps, rt_err err) {
+static void on_namespace_read(struct broker_steps *steps, rt_err err) {
     if (err) return broker_steps_refuse_err(steps, err, "Namespace not found");
     broker_steps_refuse(steps, BROKER_MANAGE_INVALID,
                         "Topic does not exist and cannot be auto-created");
 }
 
 static void not_created_refuse(struct manage_job *job) {
-    if (manage_namespace_path(job)) broker_steps_read(&job->steps, on_namespace);
+    if (manage_namespace_path(job)) broker_steps_read(&job->steps, on_namespace_read);
 }
 
 static void load_error_handle(struct manage_job *job, rt_err err) {
     if (err == RT_ENOTFOUND && job->walk->plan.creates)
-        return manage_visit_first(job, not_created_refuse);
+        return manage_run_on_first_loop(job, not_created_refuse);
     if (err == RT_ENOTFOUND)
         return manage_refuse(job, BROKER_MANAGE_NOT_FOUND, "Topic %s not found", job->full);
     manage_refuse(job, broker_manage_error_of_load(err), "Failed to load the topic: %s",
@@ -39,12 +39,12 @@ static void load_error_handle(struct manage_job *job, rt_err err) {
 
 // ON THE LOOP OF THE TOPIC. A topic that was closed meanwhile may have a new owner.
 
-static void on_closed(struct broker_ending *ending, rt_err err) {
+static void on_topic_closed(struct broker_ending *ending, rt_err err) {
     (void)err;  // the topic is loaded again
     owner_find(rt_container_of(ending, struct topic_walk, ending)->job);
 }
 
-static void on_loaded(struct broker_wait *wait, rt_err err) {
+static void on_topic_loaded(struct broker_wait *wait, rt_err err) {
     struct topic_walk *walk = rt_container_of(wait, struct topic_walk, wait);
     struct manage_job *job = walk->job;
     if (err == RT_EAGAIN) return owner_find(job);
@@ -60,7 +60,7 @@ static void topic_load(struct manage_job *job) {
     struct broker_topics *topics = job->service->topics;
     struct broker_topic *topic = broker_topic_find(topics, walk->name.full);
     if (topic && topic->state == BROKER_TOPIC_CLOSING) {
-        walk->ending.done = on_closed;
+        walk->ending.done = on_topic_closed;
         return broker_topic_end(topic, &walk->ending, false);
     }
     // Non-persistent topics exist only while they are used.
@@ -69,14 +69,14 @@ static void topic_load(struct manage_job *job) {
     // A dry run does not set `deletes`, which would take the topic away from the deletion of its
     // namespace. With force it may open a damaged log, which then refuses all changes and is closed
     // again.
-    walk->wait = (struct broker_wait){.done = on_loaded,
+    walk->wait = (struct broker_wait){.done = on_topic_loaded,
                                       .is_explicit = walk->plan.creates,
                                       .deletes = walk->plan.deletes && !job->request->is_dry_run,
                                       .is_forced = walk->plan.deletes && job->request->is_forced};
     broker_topic_get(topics, &walk->name, &walk->wait, walk->plan.creates);
 }
 
-static void on_deleted(struct broker_ending *ending, rt_err err) {
+static void on_topic_deleted(struct broker_ending *ending, rt_err err) {
     struct manage_job *job = rt_container_of(ending, struct topic_walk, ending)->job;
     if (err == RT_EAGAIN) return owner_find(job);
     if (!err) return topic_walk_next(job);
@@ -84,15 +84,15 @@ static void on_deleted(struct broker_ending *ending, rt_err err) {
 }
 
 void topic_walk_delete(struct manage_job *job) {
-    job->walk->ending.done = on_deleted;
+    job->walk->ending.done = on_topic_deleted;
     broker_topic_end(job->topic, &job->walk->ending, true);
     manage_release_topic(job);
 }
 
 // FROM ONE TOPIC TO THE NEXT
 
-static void loop_enter(struct manage_job *job) {
-    manage_visit(job, broker_service_of_topic(job->service, &job->walk->name), topic_load);
+static void topic_load_on_its_loop(struct manage_job *job) {
+    manage_run_on_loop(job, broker_service_of_topic(job->service, &job->walk->name), topic_load);
 }
 
 static void owner_find(struct manage_job *job) {
@@ -100,10 +100,10 @@ static void owner_find(struct manage_job *job) {
     const bool *is_done = walk->plan.is_done;
     while (is_done && job->at < job->partitions && is_done[job->at]) job->at++;
     if (job->at >= (job->partitions ? job->partitions : 1))
-        return manage_visit_first(job, walk->plan.last);
+        return manage_run_on_first_loop(job, walk->plan.last);
     if (!manage_partition_name(job, job->at, &walk->name))
         return manage_refuse(job, BROKER_MANAGE_BAD_NAME, "Topic name is not valid");
-    manage_owner_find(job, &walk->name, false, loop_enter, walk->plan.elsewhere);
+    manage_owner_find(job, &walk->name, false, topic_load_on_its_loop, walk->plan.elsewhere);
 }
 
 // SIDE BY SIDE. A branch has its own copy of the request, and stores a refusal in that copy's
@@ -135,7 +135,7 @@ static void branch_begin(struct broker_branch *branch) {
     owner_find(copy);
 }
 
-static void branch_take(struct broker_branch *branch) {
+static void branch_result_collect(struct broker_branch *branch) {
     struct manage_job *job = branch->origin, *copy = branch->state;
     struct topic_walk *walk = job->walk;
     if (copy->result->error && !walk->failure.error) {
@@ -162,14 +162,14 @@ static void branches_run(struct manage_job *job) {
                                               .end = job->partitions,
                                               .is_done = job->walk->plan.is_done,
                                               .begin = branch_begin,
-                                              .take = branch_take,
+                                              .take = branch_result_collect,
                                               .done = on_branches_done};
     broker_branches_run(job->service, &plan, job->arena);
 }
 
-static void next_begin(struct manage_job *job) {
+static void next_partitions_begin(struct manage_job *job) {
     if (!job->walk->plan.is_side_by_side || job->at >= job->partitions) return owner_find(job);
-    manage_visit_first(job, branches_run);
+    manage_run_on_first_loop(job, branches_run);
 }
 
 // STARTING AND CONTINUING
@@ -179,7 +179,7 @@ void topic_walk_next(struct manage_job *job) {
     manage_release_topic(job);
     if (job->branch) return manage_finish(job);
     job->at++;
-    manage_yield(job, next_begin);
+    manage_yield(job, next_partitions_begin);
 }
 
 void topic_walk_start(struct manage_job *job, const struct topic_walk_plan *plan) {

@@ -34,7 +34,7 @@ struct removal_place {
     unsigned depth;
 };
 
-static struct edit_job *self_of(struct broker_steps *steps) {
+static struct edit_job *edit_job_of_steps(struct broker_steps *steps) {
     return edit_job_of(manage_job_of(steps));
 }
 
@@ -76,8 +76,8 @@ static void closing_await(struct edit_job *self, manage_fn *closed) {
 // have rights.
 
 // Returns whether this job may replace the definition's value by `rest`.
-static bool right_withdraw(struct edit_job *self, const char *space, const char *kind,
-                           const char *key, json_t *rest) {
+static bool replicated_right_withdraw(struct edit_job *self, const char *space, const char *kind,
+                                      const char *key, json_t *rest) {
     if (!self->removal_ms) return true;
     const rt_err err = self->job.management->withdraw(
         self->job.service, &(struct broker_withdrawal){space, kind, key, rest, self->removal_ms});
@@ -107,7 +107,7 @@ static bool withdrawal_await(struct edit_job *self, manage_fn *again) {
 // ENTRIES
 
 // Returns the generation of a marked user, or -1.
-static int64_t marked_generation(const struct edit_job *self, struct rt_bytes user) {
+static int64_t removal_marked_generation(const struct edit_job *self, struct rt_bytes user) {
     const struct broker_entry *entry;
     json_t *value = NULL;
     const bool is_marked = !broker_tables_find(broker_service_tables(self->job.service),
@@ -120,12 +120,12 @@ static int64_t marked_generation(const struct edit_job *self, struct rt_bytes us
 }
 
 bool edit_job_is_marked(const struct edit_job *self, struct rt_bytes user) {
-    return marked_generation(self, user) >= 0;
+    return removal_marked_generation(self, user) >= 0;
 }
 
 // Keeps a real user's entry, since another request may have ended the removal and reused the name.
-static rt_err entry_remove(struct broker_table_edit *edit, size_t item, json_t **value,
-                           struct rt_why *why) {
+static rt_err removal_mark_clear(struct broker_table_edit *edit, size_t item, json_t **value,
+                                 struct rt_why *why) {
     (void)edit, (void)item, (void)why;
     if (*value) json_object_del(*value, BROKER_REMOVAL_MARK);
     if (json_object_size(*value) == 1) json_object_del(*value, BROKER_USER_GENERATION);
@@ -138,9 +138,9 @@ static void entries_remove(struct edit_job *self) {
         rt_arena_zero(self->job.arena, self->removal_count, sizeof(*items));
     for (size_t i = 0; i < self->removal_count; i++)
         items[i] = (struct broker_table_item){.key = rt_bytes_of(self->removed[i])};
-    edit_job_start(self, (struct broker_table_edit){BROKER_TABLE_USERS, .items = items,
-                                                    .count = self->removal_count,
-                                                    .merge = entry_remove, .done = edit_job_end});
+    edit_job_start(self, (struct broker_table_edit){
+                             BROKER_TABLE_USERS, .items = items, .count = self->removal_count,
+                             .merge = removal_mark_clear, .done = edit_job_end});
 }
 
 static void namespaces_list(struct edit_job *self, enum broker_table_kind kind) {
@@ -202,7 +202,7 @@ static void owners_replace_next(struct manage_job *job) {
 
 // GRANTS AND ADMINISTRATORS. These functions return whether they have changed something.
 
-static bool list_strip(const struct edit_job *self, json_t *roles) {
+static bool removed_users_strip_from_list(const struct edit_job *self, json_t *roles) {
     const size_t count = json_array_size(roles);
     for (size_t i = count; i-- > 0;) {
         if (is_removed(self, json_string_value(json_array_get(roles, i))))
@@ -216,15 +216,15 @@ static bool grant_withdraw(struct edit_job *self, json_t *parts) {
     struct rt_buf key = {0};
     rt_json_print(parts, &key);
     rt_buf_append(&key, RT_BYTES("", 1));
-    const bool is_withdrawn = right_withdraw(self, self->places->name + 1, BROKER_KIND_GRANTS,
-                                             (const char *)key.data, NULL);
+    const bool is_withdrawn = replicated_right_withdraw(
+        self, self->places->name + 1, BROKER_KIND_GRANTS, (const char *)key.data, NULL);
     rt_buf_fini(&key);
     json_decref(parts);
     return is_withdrawn;
 }
 
 // `topic` is NULL for the grants on the namespace.
-static bool map_strip(struct edit_job *self, json_t *roles, const char *topic) {
+static bool removed_users_strip_from_map(struct edit_job *self, json_t *roles, const char *topic) {
     const char *member = topic ? "destination_auth" : "namespace_auth", *role;
     bool has_changed = false;
     json_t *actions;
@@ -262,11 +262,12 @@ static bool subscription_strip(struct edit_job *self, const char *name, json_t *
 
 static bool grants_strip(struct edit_job *self, json_t *grants) {
     json_t *topics = json_object_get(grants, "destination_auth"), *roles;
-    bool has_changed = map_strip(self, json_object_get(grants, "namespace_auth"), NULL);
+    bool has_changed =
+        removed_users_strip_from_map(self, json_object_get(grants, "namespace_auth"), NULL);
     const char *name;
     void *behind;
     json_object_foreach_safe(topics, behind, name, roles) {
-        if (!map_strip(self, roles, name)) continue;
+        if (!removed_users_strip_from_map(self, roles, name)) continue;
         has_changed = true;
         if (!json_object_size(roles)) json_object_del(topics, name);
     }
@@ -293,7 +294,7 @@ static bool patterns_strip(const struct edit_job *self, json_t *patterns) {
 // THE WALK over tenants and namespaces. Each listing syncs first, so the reads after it are
 // current.
 
-static void place_begin(struct manage_job *job);
+static void next_tenant_or_namespace_strip(struct manage_job *job);
 
 static void path_set(struct edit_job *self, const char *root, const char *suffix) {
     self->job.steps.path =
@@ -302,11 +303,11 @@ static void path_set(struct edit_job *self, const char *root, const char *suffix
 
 // A record that has been deleted meanwhile has no rights.
 static bool has_failed(struct broker_steps *steps, rt_err err) {
-    return err != RT_ENOTFOUND && edit_job_refuse(self_of(steps), err);
+    return err != RT_ENOTFOUND && edit_job_refuse(edit_job_of_steps(steps), err);
 }
 
-static void on_listed(struct broker_steps *steps, rt_err err) {
-    struct edit_job *self = self_of(steps);
+static void on_children_listed(struct broker_steps *steps, rt_err err) {
+    struct edit_job *self = edit_job_of_steps(steps);
     const struct removal_place *parent = self->places;
     if (has_failed(steps, err)) return;
     self->places = parent->next;
@@ -319,36 +320,37 @@ static void on_listed(struct broker_steps *steps, rt_err err) {
                                         parent->depth + 1};
         self->places = child;
     }
-    place_begin(&self->job);
+    next_tenant_or_namespace_strip(&self->job);
 }
 
 static void children_list(struct broker_steps *steps, rt_err err) {
-    struct edit_job *self = self_of(steps);
+    struct edit_job *self = edit_job_of_steps(steps);
     if (has_failed(steps, err)) return;
-    if (withdrawal_await(self, place_begin)) return;
-    if (self->places->depth == DEPTH_MAX) return on_listed(steps, RT_ENOTFOUND);
+    if (withdrawal_await(self, next_tenant_or_namespace_strip)) return;
+    if (self->places->depth == DEPTH_MAX) return on_children_listed(steps, RT_ENOTFOUND);
     path_set(self, "/admin/policies", "");
-    broker_steps_list(steps, on_listed);
+    broker_steps_list(steps, on_children_listed);
 }
 
 static bool document_change(struct broker_steps *steps, json_t *document) {
-    struct edit_job *self = self_of(steps);
+    struct edit_job *self = edit_job_of_steps(steps);
     json_t *patterns = json_object_get(document, "permissions");
     bool has_changed = patterns_strip(self, patterns);
     if (has_changed && !self->waited_ms) {
-        closing_await(self, place_begin);
+        closing_await(self, next_tenant_or_namespace_strip);
         return false;
     }
     json_t *rest = json_pack("{sO?}", "permissions", patterns);
-    has_changed = has_changed && right_withdraw(self, self->places->name + 1,
-                                                BROKER_KIND_MQTT_PERMISSIONS, "permissions", rest);
+    has_changed =
+        has_changed && replicated_right_withdraw(self, self->places->name + 1,
+                                                 BROKER_KIND_MQTT_PERMISSIONS, "permissions", rest);
     json_decref(rest);
     if (!has_changed) children_list(steps, RT_OK);
     return has_changed;
 }
 
 static void on_document_changed(struct broker_steps *steps, rt_err err) {
-    const struct edit_job *self = self_of(steps);
+    const struct edit_job *self = edit_job_of_steps(steps);
     if (!err && self->job.management->note)
         self->job.management->note(self->job.service, rt_bytes_of(self->places->name + 1),
                                    BROKER_KIND_MQTT_PERMISSIONS, "permissions", false);
@@ -356,7 +358,7 @@ static void on_document_changed(struct broker_steps *steps, rt_err err) {
 }
 
 static void document_update(struct broker_steps *steps, rt_err err) {
-    struct edit_job *self = self_of(steps);
+    struct edit_job *self = edit_job_of_steps(steps);
     if (has_failed(steps, err)) return;
     if (self->places->depth == TENANT_DEPTH) return children_list(steps, RT_OK);
     path_set(self, BROKER_DOCUMENTS_PATH, "/mqtt");
@@ -364,15 +366,16 @@ static void document_update(struct broker_steps *steps, rt_err err) {
 }
 
 static bool record_change(struct broker_steps *steps, json_t *record) {
-    struct edit_job *self = self_of(steps);
-    const bool has_changed = self->places->depth == TENANT_DEPTH
-                                 ? list_strip(self, json_object_get(record, "adminRoles"))
-                                 : grants_strip(self, json_object_get(record, "auth_policies"));
+    struct edit_job *self = edit_job_of_steps(steps);
+    const bool has_changed =
+        self->places->depth == TENANT_DEPTH
+            ? removed_users_strip_from_list(self, json_object_get(record, "adminRoles"))
+            : grants_strip(self, json_object_get(record, "auth_policies"));
     if (!has_changed) document_update(steps, RT_OK);
     return has_changed;
 }
 
-static void place_begin(struct manage_job *job) {
+static void next_tenant_or_namespace_strip(struct manage_job *job) {
     struct edit_job *self = edit_job_of(job);
     if (!self->places) {
         namespaces_list(self, BROKER_TABLE_OWNERS);
@@ -385,8 +388,8 @@ static void place_begin(struct manage_job *job) {
 
 // RULES
 
-static void denials_keep(const json_t *from, const char *kind, const char *member, const char *word,
-                         json_t *to) {
+static void deny_rules_copy(const json_t *from, const char *kind, const char *member,
+                            const char *word, json_t *to) {
     const json_t *rules = json_object_get(from, kind);
     for (size_t i = 0; i < json_array_size(rules); i++) {
         json_t *rule = json_array_get(rules, i);
@@ -402,12 +405,13 @@ static rt_err rules_strip(struct broker_table_edit *edit, size_t item, json_t **
                           struct rt_why *why) {
     json_t *kept = json_object();
     (void)why;
-    denials_keep(*value, "kafka", "permission", "Deny", kept);
-    denials_keep(*value, "mosquitto", "access", "deny", kept);
+    deny_rules_copy(*value, "kafka", "permission", "Deny", kept);
+    deny_rules_copy(*value, "mosquitto", "access", "deny", kept);
     edit_drop_if_empty(&kept);
     if (*value && !json_equal(*value, kept) &&
-        right_withdraw(edit_job_of_edit(edit), (const char *)edit->space.data, BROKER_KIND_RULES,
-                       (const char *)edit->items[item].key.data, kept)) {
+        replicated_right_withdraw(edit_job_of_edit(edit), (const char *)edit->space.data,
+                                  BROKER_KIND_RULES, (const char *)edit->items[item].key.data,
+                                  kept)) {
         json_decref(*value);
         *value = json_incref(kept);
     }
@@ -417,7 +421,7 @@ static rt_err rules_strip(struct broker_table_edit *edit, size_t item, json_t **
 
 static void namespace_strip_next(struct manage_job *job);
 
-static void on_stripped(struct broker_table_edit *edit, rt_err err) {
+static void on_namespace_rules_stripped(struct broker_table_edit *edit, rt_err err) {
     struct edit_job *self = edit_job_of_edit(edit);
     if (err != RT_ENOTFOUND && edit_job_refuse(self, err)) return;
     if (withdrawal_await(self, namespace_strip_next)) return;
@@ -431,7 +435,7 @@ static void namespace_strip_next(struct manage_job *job) {
     const struct broker_entry *entry;
     struct rt_buf key = {0};
     size_t count = 0;
-    if (!self->space_count) return place_begin(job);
+    if (!self->space_count) return next_tenant_or_namespace_strip(job);
     struct rt_bytes space = rt_bytes_of(self->spaces[self->space_count - 1]);
     for (size_t i = 0; i < self->removal_count; i++) {
         rt_buf_clear(&key);
@@ -449,7 +453,8 @@ static void namespace_strip_next(struct manage_job *job) {
     }
     if (!self->waited_ms) return closing_await(self, namespace_strip_next);
     edit_job_start(self, (struct broker_table_edit){BROKER_TABLE_RULES, space, items, count,
-                                                    .merge = rules_strip, .done = on_stripped});
+                                                    .merge = rules_strip,
+                                                    .done = on_namespace_rules_stripped});
 }
 
 // THE NOTE OF THE REMOVAL (broker/auth/removals.h). The edit has an item for each user, then old
@@ -469,7 +474,8 @@ static rt_err removal_record(struct broker_table_edit *edit, size_t item, json_t
     if (item < self->removal_count) {
         // Another request may have ended the removal, and a new user of that name may have
         // sessions.
-        const int64_t generation = marked_generation(self, rt_bytes_of(self->removed[item]));
+        const int64_t generation =
+            removal_marked_generation(self, rt_bytes_of(self->removed[item]));
         if (generation < 0 || !is_removed(self, self->removed[item])) return RT_OK;
         next = json_pack("{sI sI}", "ms", (json_int_t)(now_ms > former_ms ? now_ms : former_ms + 1),
                          BROKER_USER_GENERATION, (json_int_t)generation + 1);
@@ -481,7 +487,7 @@ static rt_err removal_record(struct broker_table_edit *edit, size_t item, json_t
     return RT_OK;
 }
 
-static void on_recorded(struct broker_table_edit *edit, rt_err err) {
+static void on_removals_recorded(struct broker_table_edit *edit, rt_err err) {
     struct edit_job *self = edit_job_of_edit(edit);
     struct manage_job *job = &self->job;
     for (size_t i = 0; !err && i < self->removal_count; i++) err = edit->items[i].err;
@@ -494,7 +500,8 @@ static void on_recorded(struct broker_table_edit *edit, rt_err err) {
 
 // If the bucket of `key` is crowded, appends some of its notes as candidates for expiry. They are
 // sampled from its first entries; later entries move up as these are removed.
-static void neighbours_add(struct edit_job *self, struct rt_bytes key, struct rt_buf *items) {
+static void crowded_bucket_samples_add(struct edit_job *self, struct rt_bytes key,
+                                       struct rt_buf *items) {
     enum { SAMPLES = 8 };
     const unsigned bucket = broker_table_bucket_of(BROKER_TABLE_ENDS, key);
     const struct broker_table *table;
@@ -519,16 +526,16 @@ static void removals_record(struct edit_job *self) {
     struct rt_bytes *keys = rt_arena_zero(arena, self->removal_count, sizeof(*keys));
     for (size_t i = 0; i < self->removal_count; i++) {
         keys[i] = rt_bytes_of(rt_arena_print(arena, BROKER_REMOVAL_PREFIX "%s", self->removed[i]));
-        neighbours_add(self, keys[i], &old);
+        crowded_bucket_samples_add(self, keys[i], &old);
     }
     const size_t count = self->removal_count + old.size / sizeof(struct broker_table_item);
     struct broker_table_item *items = rt_arena_zero(arena, count, sizeof(*items));
     for (size_t i = 0; i < self->removal_count; i++) items[i].key = keys[i];
     if (old.size) memcpy(items + self->removal_count, old.data, old.size);
     rt_buf_fini(&old);
-    edit_job_start(self,
-                   (struct broker_table_edit){BROKER_TABLE_ENDS, .items = items, .count = count,
-                                              .merge = removal_record, .done = on_recorded});
+    edit_job_start(self, (struct broker_table_edit){BROKER_TABLE_ENDS, .items = items,
+                                                    .count = count, .merge = removal_record,
+                                                    .done = on_removals_recorded});
 }
 
 void edit_job_remove_users(struct edit_job *self) {

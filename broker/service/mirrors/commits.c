@@ -72,9 +72,9 @@ static bool has_coordinator(const struct broker_service *service, const char *mi
     return traits && broker_remote_has_handler(service, traits->commit_handler);
 }
 
-bool broker_mirror_offer(struct broker_service *service, struct broker_remote_call *call,
-                         const struct broker_name *topic, const char *mirror, bool is_foreign,
-                         int64_t offset) {
+bool broker_mirror_commit_if_absent(struct broker_service *service, struct broker_remote_call *call,
+                                    const struct broker_name *topic, const char *mirror,
+                                    bool is_foreign, int64_t offset) {
     const struct broker_mirror_commit commit = {
         .act = BROKER_MIRROR_COMMITS, .shown = BROKER_MIRROR_SHOWN_RESTORED, .offset = offset};
     if (!has_coordinator(service, mirror)) return false;
@@ -82,8 +82,10 @@ bool broker_mirror_offer(struct broker_service *service, struct broker_remote_ca
     return true;
 }
 
-bool broker_mirror_recall(struct broker_service *service, struct broker_remote_call *call,
-                          const struct broker_name *topic, const char *mirror, bool is_foreign) {
+bool broker_mirror_request_last_commit(struct broker_service *service,
+                                       struct broker_remote_call *call,
+                                       const struct broker_name *topic, const char *mirror,
+                                       bool is_foreign) {
     const struct broker_mirror_commit commit = {.act = BROKER_MIRROR_RECALLS,
                                                 .shown = BROKER_MIRROR_SHOWN_RESTORED};
     if (!has_coordinator(service, mirror)) return false;
@@ -120,25 +122,26 @@ static struct broker_subscription *mirror_of(const struct committing *self) {
     return mirror && mirror->is_mirror ? mirror : NULL;
 }
 
-static void committing_end(struct committing *self, bool is_done) {
+static void commit_attempt_end(struct committing *self, bool is_done) {
     struct broker_subscription *mirror = mirror_of(self);
     rt_arena_fini(&self->arena);
     rt_free(self);
-    if (mirror) replication_mirror_committed(mirror, is_done);
+    if (mirror) replication_on_mirror_committed(mirror, is_done);
 }
 
-static bool is_unchanged(const struct committing *self, const struct broker_subscription *mirror) {
+static bool is_mirror_unchanged(const struct committing *self,
+                                const struct broker_subscription *mirror) {
     return replication_group_load(mirror).epoch == self->epoch &&
            broker_subscription_acks(mirror)->done == self->done &&
            broker_mirror_partial(mirror) == self->partial &&
            broker_mirror_state(mirror).offset == self->commit.shown;
 }
 
-static void on_verdict(struct broker_remote_call *call, const struct broker_refusal *refusal,
-                       struct rt_bytes answer) {
+static void on_coordinator_verdict(struct broker_remote_call *call,
+                                   const struct broker_refusal *refusal, struct rt_bytes answer) {
     struct committing *self = rt_container_of(call, struct committing, call);
     struct broker_subscription *mirror = mirror_of(self);
-    if (!mirror || refusal || answer.size != 1) return committing_end(self, false);
+    if (!mirror || refusal || answer.size != 1) return commit_attempt_end(self, false);
     uint8_t verdict = answer.data[0];
     struct replication_group group = replication_group_load(mirror);
     if (self->commit.act == BROKER_MIRROR_COMMITS && group.arrived == self->commit.offset) {
@@ -152,13 +155,13 @@ static void on_verdict(struct broker_remote_call *call, const struct broker_refu
     if (verdict == BROKER_MIRROR_UNCHANGED && group.epoch == self->epoch && self->is_undoing &&
         (group.flags & UNDOING))
         replication_group_flag(mirror, REPLICATION_GROUP_HAS_WAITED, true);
-    if (self->settles && verdict != BROKER_MIRROR_OUTDATED && is_unchanged(self, mirror))
+    if (self->settles && verdict != BROKER_MIRROR_OUTDATED && is_mirror_unchanged(self, mirror))
         replication_group_flag(mirror, PENDING, false);
     if (verdict == BROKER_MIRROR_SEPARATE) replication_record_conflict(mirror);
     if (verdict == BROKER_MIRROR_ABSENT && (group.flags & REPLICATION_GROUP_IS_DELETED) &&
         !mirror->is_fenced)
         broker_topic_unsubscribe(mirror, NULL);
-    committing_end(self, verdict != BROKER_MIRROR_OUTDATED && !self->is_earlier);
+    commit_attempt_end(self, verdict != BROKER_MIRROR_OUTDATED && !self->is_earlier);
 }
 
 static void coordinator_call(struct committing *self, const struct broker_subscription *mirror) {
@@ -169,7 +172,7 @@ static void coordinator_call(struct committing *self, const struct broker_subscr
         replication_group_is_tentative(mirror)
             ? broker_namespace_sharing(&topic->topics->spaces, &topic->name).began_ms
             : 0;
-    self->call = (struct broker_remote_call){.done = on_verdict};
+    self->call = (struct broker_remote_call){.done = on_coordinator_verdict};
     commit_send(self->service, &self->call, &topic->name, mirror->name, false, &commit);
 }
 
@@ -185,7 +188,7 @@ static int64_t offset_of(const struct broker_subscription *mirror,
     return offset < answer->bounds.start ? answer->bounds.start : offset;
 }
 
-static void on_flushed(struct managed_op *op, rt_err err) {
+static void on_cursor_flushed(struct managed_op *op, rt_err err) {
     struct committing *self = rt_container_of(op, struct committing, flush);
     struct broker_topic *topic = self->held;
     struct broker_subscription *mirror = mirror_of(self);
@@ -194,86 +197,89 @@ static void on_flushed(struct managed_op *op, rt_err err) {
         replication_group_load(mirror).arrived == self->commit.offset)
         coordinator_call(self, mirror);
     else
-        committing_end(self, false);
+        commit_attempt_end(self, false);
     broker_topic_drop(topic);
 }
 
 // Stores the cursor, so that the topic's next owner also recognizes the move that this commit
 // causes. It would otherwise take the offset for a client's commit, and tell other clusters that
 // the records up to it are consumed.
-static void arrived_store(struct committing *self, struct broker_subscription *mirror) {
+static void cursor_flush_before_commit(struct committing *self,
+                                       struct broker_subscription *mirror) {
     self->held = mirror->topic;
     broker_topic_hold(self->held);
-    managed_cursor_flush(mirror->cursor, &self->flush, on_flushed);
+    managed_cursor_flush(mirror->cursor, &self->flush, on_cursor_flushed);
 }
 
-static void commit_keep(struct committing *self, const struct broker_subscription *mirror) {
+static void group_offset_keep(struct committing *self, const struct broker_subscription *mirror) {
     self->settles = true;
     coordinator_call(self, mirror);
 }
 
-static void commit_replace(struct committing *self, struct broker_subscription *mirror) {
+static void group_offset_replace(struct committing *self, struct broker_subscription *mirror) {
     struct replication_group group = replication_group_load(mirror);
     // Repeats the previous commit if its move is outstanding, since that move must be recognized.
     self->is_earlier = group.arrived >= 0 && group.arrived < self->target;
     self->commit.act = BROKER_MIRROR_COMMITS;
     self->commit.offset = group.arrived = self->is_earlier ? group.arrived : self->target;
     replication_group_store(mirror, &group);
-    arrived_store(self, mirror);
+    cursor_flush_before_commit(self, mirror);
 }
 
-static void on_record(struct broker_offset_query *query, rt_err err);
+static void on_next_record_found(struct broker_offset_query *query, rt_err err);
 
 // Looks for a record among the offsets that the mirror has passed. The group's commit has a
 // client's metadata, so it is replaced only if there is one. A cursor passes markers and aborted
 // records by itself, and a position may be echoed by another cluster.
-static void record_seek(struct committing *self, const struct broker_subscription *mirror,
-                        int64_t from) {
-    if (from >= self->passed_end) return commit_keep(self, mirror);
+static void passed_record_search(struct committing *self, const struct broker_subscription *mirror,
+                                 int64_t from) {
+    if (from >= self->passed_end) return group_offset_keep(self, mirror);
     self->query = (struct broker_offset_query){
-        .query = {BROKER_OFFSET_NEXT_RECORD, from, .reads_uncommitted = true}, .done = on_record};
+        .query = {BROKER_OFFSET_NEXT_RECORD, from, .reads_uncommitted = true},
+        .done = on_next_record_found};
     broker_offsets_query(mirror->topic, &self->query);
 }
 
 // The cursor may have advanced meanwhile; the next round commits that.
-static void on_record(struct broker_offset_query *query, rt_err err) {
+static void on_next_record_found(struct broker_offset_query *query, rt_err err) {
     struct committing *self = rt_container_of(query, struct committing, query);
     struct broker_subscription *mirror = mirror_of(self);
     const int64_t next = query->answer.offset;
     if (!mirror || err || replication_group_load(mirror).epoch != self->epoch ||
         broker_subscription_acks(mirror)->done < self->done ||
         broker_mirror_state(mirror).offset != self->commit.shown)
-        return committing_end(self, false);
-    if (query->messages && next < self->passed_end) return commit_replace(self, mirror);
-    if (next <= query->query.value) return committing_end(self, false);
-    record_seek(self, mirror, next);
+        return commit_attempt_end(self, false);
+    if (query->messages && next < self->passed_end) return group_offset_replace(self, mirror);
+    if (next <= query->query.value) return commit_attempt_end(self, false);
+    passed_record_search(self, mirror, next);
 }
 
-static void on_offset(struct broker_offset_query *query, rt_err err) {
+static void on_cursor_offset_found(struct broker_offset_query *query, rt_err err) {
     struct committing *self = rt_container_of(query, struct committing, query);
     struct broker_subscription *mirror = mirror_of(self);
     if (!mirror || err || broker_subscription_acks(mirror)->done != self->done)
-        return committing_end(self, false);
+        return commit_attempt_end(self, false);
     const struct replication_group group = replication_group_load(mirror);
     int64_t shown = broker_mirror_state(mirror).offset, offset = offset_of(mirror, &query->answer);
-    if (offset < 0 || group.epoch != self->epoch) return committing_end(self, false);
+    if (offset < 0 || group.epoch != self->epoch) return commit_attempt_end(self, false);
     self->commit.shown = shown;
     self->partial = broker_mirror_partial(mirror);
     self->target = offset;
-    if (shown < 0) return commit_replace(self, mirror);
+    if (shown < 0) return group_offset_replace(self, mirror);
     const bool goes_back = group.flags & REPLICATION_GROUP_GOES_BACK;
     // `offset` is raised to the log start, but `consumed` is not: the cursor may lie before deleted
     // records.
     const int64_t consumed = query->answer.offset + self->partial;
     const int64_t start = query->answer.bounds.start;
     // A commit below the log start would make a consumer reset its offset, by default to the end.
-    if (shown < start && (goes_back || consumed >= start)) return commit_replace(self, mirror);
+    if (shown < start && (goes_back || consumed >= start))
+        return group_offset_replace(self, mirror);
     if (goes_back) {
         self->passed_end = offset > shown ? offset : shown;
-        return record_seek(self, mirror, offset < shown ? offset : shown);
+        return passed_record_search(self, mirror, offset < shown ? offset : shown);
     }
     self->passed_end = consumed < offset ? consumed : offset;
-    record_seek(self, mirror, shown);
+    passed_record_search(self, mirror, shown);
 }
 
 static bool commit_start(void *service, struct broker_subscription *mirror,
@@ -286,7 +292,7 @@ static bool commit_start(void *service, struct broker_subscription *mirror,
                      broker_remote_has_handler(service, traits->commit_handler)))
         return false;
     const struct replication_group group = replication_group_load(mirror);
-    bool is_pending = (group.flags & PENDING) && !replication_mirror_is_displaced(mirror);
+    bool is_pending = (group.flags & PENDING) && !replication_mirror_is_past_trusted(mirror);
     bool is_deleted = group.flags & REPLICATION_GROUP_IS_DELETED;
     bool has_work = is_pending || is_deleted || reason != REPLICATION_COMMIT_PENDING;
     if (!has_work || (group.flags & REPLICATION_GROUP_IS_BEYOND_LOG)) return false;
@@ -308,7 +314,7 @@ static bool commit_start(void *service, struct broker_subscription *mirror,
     self->query = (struct broker_offset_query){
         .query = {BROKER_OFFSET_BEHIND_POSITION, .position = broker_position_of(spans, self->done),
                   .reads_uncommitted = true},
-        .done = on_offset};
+        .done = on_cursor_offset_found};
     broker_offsets_query(mirror->topic, &self->query);
     return true;
 }
@@ -329,7 +335,7 @@ struct awaited {
     struct broker_offset_query query;
 };
 
-static void awaited_end(struct awaited *self, rt_err err, int64_t offset) {
+static void awaited_offset_reply(struct awaited *self, rt_err err, int64_t offset) {
     const struct broker_refusal refusal = {BROKER_REASON_NOT_READY, rt_err_text(err)};
     const uint64_t answer = RT_BIG_ENDIAN(64, (uint64_t)offset);
     broker_remote_answer(self->request, err ? &refusal : NULL, RT_BYTES(&answer, sizeof(answer)));
@@ -338,20 +344,20 @@ static void awaited_end(struct awaited *self, rt_err err, int64_t offset) {
 
 // Answers the log start if the mirror is tentative (it may show another group) or displaced (it
 // does not show consumption).
-static void on_awaited_offset(struct broker_offset_query *query, rt_err err) {
+static void on_awaited_offset_found(struct broker_offset_query *query, rt_err err) {
     struct awaited *self = rt_container_of(query, struct awaited, query);
-    if (err) return awaited_end(self, err, -1);
+    if (err) return awaited_offset_reply(self, err, -1);
     const struct broker_subscription *mirror =
         self->topic->state == BROKER_TOPIC_READY
             ? broker_topic_subscription(self->topic, self->request->bytes)
             : NULL;
     if (!mirror || !mirror->is_mirror || broker_subscription_acks(mirror)->done != self->done)
-        return awaited_end(self, RT_EAGAIN, -1);
+        return awaited_offset_reply(self, RT_EAGAIN, -1);
     const bool is_exact =
-        !replication_group_is_tentative(mirror) && !replication_mirror_is_displaced(mirror);
+        !replication_group_is_tentative(mirror) && !replication_mirror_is_past_trusted(mirror);
     const int64_t offset =
         is_exact ? offset_of(mirror, &query->answer) : query->answer.bounds.start;
-    awaited_end(self, offset < 0 ? RT_EAGAIN : RT_OK, offset);
+    awaited_offset_reply(self, offset < 0 ? RT_EAGAIN : RT_OK, offset);
 }
 
 // False once the coordinator has stored an offset: only the coordinator knows whether it was
@@ -362,36 +368,37 @@ static bool awaits_first_commit(const struct broker_subscription *mirror) {
            !(flags & (REPLICATION_GROUP_IS_DELETED | REPLICATION_GROUP_HAS_COMMITTED));
 }
 
-static void on_awaited_topic(struct broker_wait *wait, rt_err err) {
+static void on_awaited_topic_loaded(struct broker_wait *wait, rt_err err) {
     struct awaited *self = rt_container_of(wait, struct awaited, wait);
-    if (err) return awaited_end(self, err == RT_ENOTFOUND ? RT_OK : err, -1);
+    if (err) return awaited_offset_reply(self, err == RT_ENOTFOUND ? RT_OK : err, -1);
     struct broker_topic *topic = self->topic = wait->topic;
-    if (topic->state != BROKER_TOPIC_READY) return awaited_end(self, RT_EAGAIN, -1);
+    if (topic->state != BROKER_TOPIC_READY) return awaited_offset_reply(self, RT_EAGAIN, -1);
     const struct broker_subscription *mirror =
         broker_topic_subscription(topic, self->request->bytes);
     if (mirror && broker_mirror_is_restored(mirror))
-        return awaited_end(self, RT_OK, broker_mirror_state(mirror).offset);
+        return awaited_offset_reply(self, RT_OK, broker_mirror_state(mirror).offset);
     if (!mirror || !mirror->is_mirror || !awaits_first_commit(mirror))
-        return awaited_end(self, RT_OK, -1);
+        return awaited_offset_reply(self, RT_OK, -1);
     self->done = broker_subscription_acks(mirror)->done;
     self->query = (struct broker_offset_query){
         .query = {BROKER_OFFSET_BEHIND_POSITION,
                   .position = broker_position_of(managed_ledger_spans(topic->log), self->done),
                   .reads_uncommitted = true},
-        .done = on_awaited_offset};
+        .done = on_awaited_offset_found};
     broker_offsets_query(topic, &self->query);
 }
 
-static void awaited_serve(struct broker_remote_request *request) {
+static void awaited_offset_serve(struct broker_remote_request *request) {
     struct awaited *self = RT_NEW(struct awaited);
     self->request = request;
-    if (!request->topic->is_persistent) return awaited_end(self, RT_OK, -1);
-    self->wait.done = on_awaited_topic;
+    if (!request->topic->is_persistent) return awaited_offset_reply(self, RT_OK, -1);
+    self->wait.done = on_awaited_topic_loaded;
     broker_topic_get(request->service->topics, request->topic, &self->wait, false);
 }
 
 void broker_mirror_commits_serve(struct broker_service *service) {
-    broker_remote_handler_add(service, &(struct broker_remote_handler){
-                                           .name = BROKER_MIRROR_AWAITED, .run = awaited_serve});
+    broker_remote_handler_add(service,
+                              &(struct broker_remote_handler){.name = BROKER_MIRROR_AWAITED,
+                                                              .run = awaited_offset_serve});
     replication_serve_mirrors(service->topics, commit_start, service);
 }

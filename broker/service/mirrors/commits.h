@@ -16,7 +16,7 @@ enum broker_mirror_act {
     BROKER_MIRROR_RENEWS,   // the offset must not expire
     BROKER_MIRROR_COMMITS,  // unless the group has members
     BROKER_MIRROR_REMOVES,  // likewise
-    BROKER_MIRROR_RECALLS   // see broker_mirror_recall
+    BROKER_MIRROR_RECALLS   // see broker_mirror_request_last_commit
 };
 // The first byte of an answer. Only BROKER_MIRROR_RECALLS gets more.
 enum broker_mirror_verdict {
@@ -47,14 +47,16 @@ struct broker_remote_call;
 // topic. The caller has set `done`. Returns false if `mirror` names no group, or the group's
 // listener is off. `is_foreign` means that `mirror` includes the group's namespace
 // (broker_mirror_may_be_foreign).
-bool broker_mirror_offer(struct broker_service *service, struct broker_remote_call *call,
-                         const struct broker_name *topic, const char *mirror, bool is_foreign,
-                         int64_t offset);
-// Like broker_mirror_offer, but asks for the group's last commit for a deleted topic. If there is
-// one, its be64 offset and be64 time follow the verdict. The offset is -1 if the commit belongs to
-// an existing topic of that name.
-bool broker_mirror_recall(struct broker_service *service, struct broker_remote_call *call,
-                          const struct broker_name *topic, const char *mirror, bool is_foreign);
+bool broker_mirror_commit_if_absent(struct broker_service *service, struct broker_remote_call *call,
+                                    const struct broker_name *topic, const char *mirror,
+                                    bool is_foreign, int64_t offset);
+// Like broker_mirror_commit_if_absent, but asks for the group's last commit for a deleted topic. If
+// there is one, its be64 offset and be64 time follow the verdict. The offset is -1 if the commit
+// belongs to an existing topic of that name.
+bool broker_mirror_request_last_commit(struct broker_service *service,
+                                       struct broker_remote_call *call,
+                                       const struct broker_name *topic, const char *mirror,
+                                       bool is_foreign);
 
 // A handler at a topic's owner, asked when a group has no offset. The call carries a mirror's name.
 // If a position from another cluster still awaits its commit, the reply is that offset as a be64;

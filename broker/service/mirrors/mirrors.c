@@ -57,7 +57,7 @@ static void move_end(struct move *move, rt_err err) {
 
 // Also resumes a commit for another cluster, which may have waited for this move or for the members
 // to leave.
-static void state_set(struct move *move, struct broker_subscription *mirror) {
+static void mirror_state_set_and_finish(struct move *move, struct broker_subscription *mirror) {
     const int64_t shown = broker_mirror_state(mirror).offset;
     const bool has_stopped = move->state.is_idle && !broker_mirror_state(mirror).is_idle;
     const bool was_restored = broker_mirror_is_restored(mirror);
@@ -74,18 +74,19 @@ static void state_set(struct move *move, struct broker_subscription *mirror) {
     move_end(move, RT_OK);
 }
 
-static void cursor_place(const struct move *move, struct broker_subscription *mirror, bool resets) {
+static void cursor_move_to_offset(const struct move *move, struct broker_subscription *mirror,
+                                  bool resets) {
     if (resets)
         broker_subscription_reset(mirror, move->query.answer.ordinal);
     else
         (void)broker_subscription_pass(mirror, move->query.answer.ordinal);
-    broker_subscription_trimmed(mirror);
+    broker_subscription_skip_trimmed(mirror);
 }
 
 // Returns whether the move is a commit by a client of this cluster. False if it results from a
 // commit made for another cluster. Also false if it may be a repeat after a crash, which must not
 // undo a later reset or deletion.
-static bool is_of_client(int64_t offset, struct replication_group *group) {
+static bool move_classify_as_client_commit(int64_t offset, struct replication_group *group) {
     const int64_t waiting = REPLICATION_GROUP_GOES_BACK | REPLICATION_GROUP_IS_DELETED;
     bool is_answer = offset == group->arrived;
     if (!is_answer && (group->flags & waiting) && !(group->flags & REPLICATION_GROUP_HAS_WAITED)) {
@@ -99,17 +100,17 @@ static bool is_of_client(int64_t offset, struct replication_group *group) {
 
 // The cursor also covers what was consumed in other clusters, so it is rewound only if the group's
 // offset goes back.
-static void replicated_mirror_place(struct move *move, struct broker_subscription *mirror) {
+static void replicated_mirror_move(struct move *move, struct broker_subscription *mirror) {
     const struct broker_offset_answer *answer = &move->query.answer;
     struct replication_group group = replication_group_load(mirror);
     const int64_t offset = move->state.offset;
     bool goes_back = offset < broker_mirror_state(mirror).offset ||
                      (offset < group.arrived && (group.flags & REPLICATION_GROUP_HAS_COMMITTED));
-    bool is_own = is_of_client(offset, &group);
+    bool is_own = move_classify_as_client_commit(offset, &group);
     replication_group_store(mirror, &group);
     replication_group_flag(mirror, REPLICATION_GROUP_IS_BEYOND_LOG, offset > answer->bounds.end);
     if (!is_own) return;
-    cursor_place(move, mirror, goes_back || replication_mirror_is_displaced(mirror));
+    cursor_move_to_offset(move, mirror, goes_back || replication_mirror_is_past_trusted(mirror));
     if (offset > answer->offset && offset - answer->offset < move->query.messages)
         broker_subscription_ack_before(mirror, answer->ordinal + 1,
                                        (uint32_t)(offset - answer->offset), move->query.messages);
@@ -118,7 +119,7 @@ static void replicated_mirror_place(struct move *move, struct broker_subscriptio
         mirror, REPLICATION_GROUP_IS_BEHIND_LOG,
         offset < answer->bounds.start ||
             (offset < answer->offset && broker_offsets_are_compacted(mirror->topic)));
-    replication_group_moved(mirror, goes_back);
+    replication_on_group_moved(mirror, goes_back);
 }
 
 // In tiered storage the position is approximate, so it may go back even though the group has
@@ -127,44 +128,44 @@ static bool needs_reset(const struct move *move, const struct broker_subscriptio
     const uint64_t ordinal = move->query.answer.ordinal;
     if (ordinal >= broker_subscription_acks(mirror)->done) return false;
     return move->state.offset < broker_mirror_state(mirror).offset ||
-           replication_mirror_is_displaced(mirror) || broker_mirror_is_restored(mirror) ||
+           replication_mirror_is_past_trusted(mirror) || broker_mirror_is_restored(mirror) ||
            !managed_ledger_reads_tiered(mirror->topic->log, ordinal + 1);
 }
 
-static void mirror_place(struct move *move, struct broker_subscription *mirror) {
+static void mirror_move_apply(struct move *move, struct broker_subscription *mirror) {
     const struct broker_offset_answer *answer = &move->query.answer;
     if (!mirror->is_mirror) return move_end(move, RT_OK);
     if (mirror->is_fenced) return move_end(move, RT_EAGAIN);
-    if (replication_group_claim(mirror, move->born_ms)) cursor_place(move, mirror, true);
+    if (replication_group_claim(mirror, move->born_ms)) cursor_move_to_offset(move, mirror, true);
     if (mirror->topic->settings.replicates && replication_position_is_replicated(mirror)) {
-        replicated_mirror_place(move, mirror);
+        replicated_mirror_move(move, mirror);
     } else {
-        cursor_place(move, mirror, needs_reset(move, mirror));
-        if (replication_mirror_is_displaced(mirror)) replication_mirror_trust(mirror);
+        cursor_move_to_offset(move, mirror, needs_reset(move, mirror));
+        if (replication_mirror_is_past_trusted(mirror)) replication_mirror_trust(mirror);
     }
     if (move->state.offset > answer->bounds.end) move->state.offset = answer->bounds.end;
-    state_set(move, mirror);
+    mirror_state_set_and_finish(move, mirror);
 }
 
-static void on_created(struct broker_wait *wait, rt_err err) {
+static void on_mirror_created(struct broker_wait *wait, rt_err err) {
     struct move *move = rt_container_of(wait, struct move, wait);
     if (err || move->topic->state != BROKER_TOPIC_READY)
         return move_end(move, err ? err : RT_EAGAIN);
     if (wait->subscription->is_mirror)
         replication_group_record_creation(wait->subscription, move->born_ms);
-    mirror_place(move, wait->subscription);
+    mirror_move_apply(move, wait->subscription);
 }
 
-static void on_position(struct broker_offset_query *query, rt_err err) {
+static void on_offset_position_found(struct broker_offset_query *query, rt_err err) {
     struct move *move = rt_container_of(query, struct move, query);
     if (err) return move_end(move, err);
     struct broker_subscription *mirror = broker_topic_subscription(move->topic, move->name);
-    if (mirror) return mirror_place(move, mirror);
-    move->wait = (struct broker_wait){.done = on_created, .mark = BROKER_MIRROR_OFFSET};
+    if (mirror) return mirror_move_apply(move, mirror);
+    move->wait = (struct broker_wait){.done = on_mirror_created, .mark = BROKER_MIRROR_OFFSET};
     broker_topic_subscribe(move->topic, move->name, query->answer.ordinal, &move->wait);
 }
 
-static void on_removed(struct broker_ending *ending, rt_err err) {
+static void on_mirror_removed(struct broker_ending *ending, rt_err err) {
     move_end(rt_container_of(ending, struct move, ending), err);
 }
 
@@ -172,8 +173,8 @@ static void mirror_remove(struct move *move, struct broker_subscription *mirror)
     if (!mirror)
         return move_end(move, broker_topic_subscribing_count(move->topic) ? RT_EAGAIN : RT_OK);
     if (mirror->is_fenced) return move_end(move, RT_EAGAIN);
-    if (move->is_deleted) replication_group_deleted(mirror);
-    move->ending.done = on_removed;
+    if (move->is_deleted) replication_on_group_deleted(mirror);
+    move->ending.done = on_mirror_removed;
     broker_topic_unsubscribe(mirror, &move->ending);
 }
 
@@ -189,7 +190,7 @@ static void on_topic_loaded(struct broker_wait *wait, rt_err err) {
     // A restore corrects the offset of a mirror, but not its position.
     if (mirror && broker_mirror_state(mirror).offset == move->state.offset &&
         !broker_mirror_is_restored(mirror))
-        return state_set(move, mirror);
+        return mirror_state_set_and_finish(move, mirror);
     // A replicated position has to be exact, or the group would read records twice elsewhere. It
     // must not pass deleted records either, which another cluster may still have.
     const bool avoids_store =
@@ -199,7 +200,7 @@ static void on_topic_loaded(struct broker_wait *wait, rt_err err) {
                                                          .reads_uncommitted = true,
                                                          .avoids_store = avoids_store,
                                                          .finds_deleted = !avoids_store},
-                                               .done = on_position};
+                                               .done = on_offset_position_found};
     broker_offsets_query(topic, &move->query);
 }
 

@@ -118,25 +118,25 @@ void broker_net_conn_set_reading(struct broker_net_conn *conn, bool is_wanted) {
     reading_update(conn);
 }
 
-static void on_admission(struct broker_connection *admission) {
+static void on_admission_changed(struct broker_connection *admission) {
     struct broker_net_conn *conn = rt_container_of(admission, struct broker_net_conn, admission);
     reading_update(conn);
     if (protocol_of(conn)->on_admission && !broker_connection_is_pending(admission))
         protocol_of(conn)->on_admission(conn);
 }
 
-static void on_dismissed(struct broker_connection *admission) {
+static void on_connection_dismissed(struct broker_connection *admission) {
     struct broker_net_conn *conn = rt_container_of(admission, struct broker_net_conn, admission);
     protocol_of(conn)->on_dismissed(conn);
 }
 
-static void on_peer(struct rt_conn *stream) {
+static void on_peer_address_known(struct rt_conn *stream) {
     struct broker_net_conn *conn = rt_container_of(stream, struct broker_net_conn, stream);
-    conn->admission.decided = on_admission;
-    conn->admission.dismissed = on_dismissed;
+    conn->admission.decided = on_admission_changed;
+    conn->admission.dismissed = on_connection_dismissed;
     (void)broker_connection_admit(&conn->admission, conn->home->net->options.listener,
                                   conn->home->loop, rt_conn_peer(stream));
-    on_admission(&conn->admission);
+    on_admission_changed(&conn->admission);
 }
 
 // OPENING AND CLOSING
@@ -163,7 +163,7 @@ void broker_net_conn_accept(struct broker_net_conn *conn,
     timeout_restart(conn);
     rt_conn_accept(&conn->stream, home->loop, incoming->socket, &home->net->events, &options);
     rt_conn_await_login(&conn->stream);
-    if (!rt_conn_awaits_peer(&conn->stream)) on_peer(&conn->stream);
+    if (!rt_conn_awaits_peer(&conn->stream)) on_peer_address_known(&conn->stream);
 }
 
 void broker_net_conns_init(struct broker_net *net) {
@@ -174,7 +174,7 @@ void broker_net_conns_init(struct broker_net *net) {
                                           .on_full = options->protocol->on_full,
                                           .on_drained = options->protocol->on_drained,
                                           .on_closed = on_closed,
-                                          .on_peer = on_peer};
+                                          .on_peer = on_peer_address_known};
     for (unsigned i = 0; i < options->loop_count; i++) {
         struct broker_net_loop *home = &net->loops[i];
         home->loop = rt_machine_loop(machine, i);

@@ -42,8 +42,8 @@ bool broker_http_find_route(struct broker_http_request *request, const char *pat
     return match.route != NULL;
 }
 
-static void on_login(void *owner, rt_err err, const struct broker_identity *identity,
-                     const char *why) {
+static void on_login_checked(void *owner, rt_err err, const struct broker_identity *identity,
+                             const char *why) {
     struct broker_http_request *request = owner;
     request->check = NULL;
     if (err) return request->port->refuse(request, err == RT_EACCESS ? 401 : 503, why);
@@ -61,7 +61,7 @@ void broker_http_log_in(struct broker_http_request *request) {
         login->method = login->data = (struct rt_bytes){0};
     }
     request->check = broker_login_check_start(request->port->listener->service->logins, login,
-                                              request, on_login);
+                                              request, on_login_checked);
 }
 
 static void on_request(struct rt_http_request *http) {

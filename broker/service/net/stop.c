@@ -8,20 +8,20 @@ enum { PER_TICK_MIN = 10 };
 // closing of connections over time.
 enum { DRAIN_POLL_MS = 10 };
 
-static void count_down(struct broker_net *net) {
+static void pending_stops_count_down(struct broker_net *net) {
     assert(net->awaited > 0);
     if (--net->awaited == 0) rt_defer(net->options.loop, net->done);
 }
 
 void broker_net_on_port_closed(struct rt_listener *socket) {
-    count_down(rt_container_of(socket, struct broker_net_port, socket)->net);
+    pending_stops_count_down(rt_container_of(socket, struct broker_net_port, socket)->net);
 }
 
 static void on_loop_reported(struct rt_task *task) {
-    count_down(rt_container_of(task, struct broker_net_loop, stop.task)->net);
+    pending_stops_count_down(rt_container_of(task, struct broker_net_loop, stop.task)->net);
 }
 
-static void loop_report(struct rt_task *task) {
+static void loop_report_stopped(struct rt_task *task) {
     const struct broker_net_loop *home = rt_container_of(task, struct broker_net_loop, stop.task);
     rt_task_init(task, on_loop_reported, "net.stopped");
     rt_post(home->net->options.loop, task);
@@ -66,14 +66,14 @@ static bool has_work(struct broker_net_loop *home) {
     return is_busy || home->conn_count;
 }
 
-static void on_tick(struct rt_timer *timer) {
+static void on_stop_poll_timer(struct rt_timer *timer) {
     struct broker_net_loop *home = rt_container_of(timer, struct broker_net_loop, stop.tick);
     const struct broker_net *net = home->net;
     if (has_work(home) && !(net->is_graceful && drain_continue(home)))
         return rt_timer_after(timer, DRAIN_POLL_MS * RT_NS_PER_MS);
     if (!net->is_graceful || !net->options.protocol->drain_end)
-        return loop_report(&home->stop.task);
-    rt_task_init(&home->stop.task, loop_report, "net.drained");
+        return loop_report_stopped(&home->stop.task);
+    rt_task_init(&home->stop.task, loop_report_stopped, "net.drained");
     net->options.protocol->drain_end(home, &home->stop.task);
 }
 
@@ -81,13 +81,13 @@ static void loop_stop(struct rt_task *task) {
     struct broker_net_loop *home = rt_container_of(task, struct broker_net_loop, stop.task);
     const struct broker_net_options *options = &home->net->options;
     home->is_stopping = true;
-    if (!home->owner) return loop_report(task);
+    if (!home->owner) return loop_report_stopped(task);
     if (!home->net->is_graceful && has_work(home)) conns_close(home);
     home->stop.per_tick =
         home->conn_count / (size_t)(options->drain_spread_ms / DRAIN_POLL_MS + 1) + PER_TICK_MIN;
     home->stop.end_ns = rt_loop_now(home->loop) + options->drain_ms * RT_NS_PER_MS;
-    rt_timer_init(&home->stop.tick, home->loop, on_tick, "net.stop");
-    on_tick(&home->stop.tick);
+    rt_timer_init(&home->stop.tick, home->loop, on_stop_poll_timer, "net.stop");
+    on_stop_poll_timer(&home->stop.tick);
 }
 
 static void stop_begin(struct broker_net *net, bool is_graceful, struct rt_task *done) {

@@ -31,7 +31,7 @@ bool broker_entry_is_last_chunk(const struct broker_entry_facts *facts) {
     return chunk.id + 1 >= chunk.count;
 }
 
-static void found_release(struct broker_chunk_search *search, bool joins) {
+static void found_chunks_join_and_release(struct broker_chunk_search *search, bool joins) {
     struct rt_slice *found = (struct rt_slice *)(void *)search->found.data;
     if (joins) rt_buf_reserve(&search->payload, search->found_bytes);
     for (size_t i = search->found.size / sizeof(*found); i--;) {
@@ -43,7 +43,7 @@ static void found_release(struct broker_chunk_search *search, bool joins) {
 
 // The compaction horizon may lie between a message's chunks. The search reads the log back to the
 // horizon, and continues at the end of the compacted ledger.
-static void horizon_follow(struct broker_chunk_search *search) {
+static void compaction_horizon_follow(struct broker_chunk_search *search) {
     struct broker_walk_place end;
     uint64_t horizon = 0;
     if (search->topic->state != BROKER_TOPIC_READY ||
@@ -57,13 +57,13 @@ static void horizon_follow(struct broker_chunk_search *search) {
     }
 }
 
-static void charge_set(struct broker_chunk_search *search, size_t bytes) {
+static void memory_charge_set(struct broker_chunk_search *search, size_t bytes) {
     rt_charge_set(&search->charge, rt_flight_budget(search->topic->loop, search->topic->account),
                   bytes);
 }
 
-static void end_check(struct broker_chunk_search *search) {
-    horizon_follow(search);
+static void search_end_if_done(struct broker_chunk_search *search) {
+    compaction_horizon_follow(search);
     // Memory was granted for the size that the producer announced. Some excess is allowed, since
     // encryption adds to it.
     bool fits = search->announced_bytes <= search->bytes_max &&
@@ -72,8 +72,8 @@ static void end_check(struct broker_chunk_search *search) {
     search->is_over = !search->missing || !fits || search->place.point.ordinal <= search->floor;
     if (!search->is_over) return;
     search->is_incomplete = fits && search->missing;
-    found_release(search, fits && !search->missing);
-    charge_set(search, search->payload.capacity);
+    found_chunks_join_and_release(search, fits && !search->missing);
+    memory_charge_set(search, search->payload.capacity);
 }
 
 static void chunk_keep(struct broker_chunk_search *search, struct rt_slice entry,
@@ -104,7 +104,7 @@ struct broker_chunk_search *broker_chunk_search_new(struct broker_topic *topic,
     search->place.point.ordinal--;
     rt_buf_append(&search->uuid, chunk.uuid);
     chunk_keep(search, last->stored->payload, last->facts.parts.payload);
-    end_check(search);
+    search_end_if_done(search);
     return search;
 }
 
@@ -130,7 +130,7 @@ static void lost_entries_skip(struct broker_chunk_search *search, uint64_t lost)
         search->place.point.ordinal = lost - 1;
 }
 
-static void on_read(struct managed_read *read, rt_err err) {
+static void on_entries_read(struct managed_read *read, rt_err err) {
     struct broker_chunk_search *search = rt_container_of(read, struct broker_chunk_search, read);
     uint64_t lost = broker_offsets_last_lost(search->topic, read, err);
     if (lost) {
@@ -145,7 +145,7 @@ static void on_read(struct managed_read *read, rt_err err) {
         search->place.point.ordinal = read->first - 1;
     }
     managed_read_fini(read);
-    end_check(search);
+    search_end_if_done(search);
     search->done(search->context, err);
 }
 
@@ -154,17 +154,17 @@ bool broker_chunk_search_step(struct broker_chunk_search *search,
     assert(!search->is_over);
     uint64_t left = search->place.point.ordinal - search->floor;
     unsigned count = left < search->stride ? (unsigned)left : search->stride;
-    charge_set(search, search->announced_bytes);
+    memory_charge_set(search, search->announced_bytes);
     search->done = done;
     search->read = (struct managed_read){.first = search->place.point.ordinal - count + 1,
                                          .count_max = count,
                                          .size_max = READ_BYTES_MAX};
-    return broker_walk_place_read(search->topic, &search->place, &search->read, on_read);
+    return broker_walk_place_read(search->topic, &search->place, &search->read, on_entries_read);
 }
 
 void broker_chunk_search_free(struct broker_chunk_search *search) {
     if (!search) return;
-    found_release(search, false);
+    found_chunks_join_and_release(search, false);
     rt_buf_fini(&search->uuid);
     rt_buf_fini(&search->payload);
     rt_charge_end(&search->charge);

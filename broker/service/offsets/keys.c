@@ -35,7 +35,7 @@ struct serving {
     struct rt_buf answer;
 };
 
-static void serving_end(struct serving *self, enum broker_offset_outcome outcome) {
+static void search_reply_send(struct serving *self, enum broker_offset_outcome outcome) {
     broker_remote_answer(self->request, outcome ? broker_offset_refusal(outcome) : NULL,
                          rt_buf_bytes(&self->answer));
     if (self->search.topic) broker_topic_drop(self->search.topic);
@@ -43,25 +43,26 @@ static void serving_end(struct serving *self, enum broker_offset_outcome outcome
     rt_free(self);
 }
 
-static void on_offset(struct broker_offset_query *query, rt_err err);
+static void on_hit_offset_found(struct broker_offset_query *query, rt_err err);
 
 static void hit_offsets_find(struct serving *self) {
-    if (self->numbered == self->count) return serving_end(self, BROKER_OFFSETS_OK);
+    if (self->numbered == self->count) return search_reply_send(self, BROKER_OFFSETS_OK);
     if (self->search.topic->state != BROKER_TOPIC_READY)
-        return serving_end(self, BROKER_OFFSETS_NOT_HERE);
+        return search_reply_send(self, BROKER_OFFSETS_NOT_HERE);
     struct proto_ml_position before = self->found[self->numbered % BROKER_KEY_HITS_MAX].position;
     before.entry--;
     self->query = (struct broker_offset_query){
-        .query = {.subject = BROKER_OFFSET_BEHIND_POSITION, .position = before}, .done = on_offset};
+        .query = {.subject = BROKER_OFFSET_BEHIND_POSITION, .position = before},
+        .done = on_hit_offset_found};
     broker_offsets_query(self->search.topic, &self->query);
 }
 
 // Leaves out an entry that was trimmed meanwhile, which would get the offset of a later one.
-static void on_offset(struct broker_offset_query *query, rt_err err) {
+static void on_hit_offset_found(struct broker_offset_query *query, rt_err err) {
     struct serving *self = rt_container_of(query, struct serving, query);
     const struct found *found = &self->found[self->numbered++ % BROKER_KEY_HITS_MAX];
     struct rt_writer w = rt_writer_into(&self->answer);
-    if (err) return serving_end(self, service_offsets_query_outcome(err));
+    if (err) return search_reply_send(self, service_offsets_query_outcome(err));
     if (broker_ordinal_of(managed_ledger_spans(self->search.topic->log), found->position)) {
         rt_write_be64(&w, (uint64_t)query->answer.offset + found->index);
         rt_write_be64(&w, found->publish_ms);
@@ -69,7 +70,7 @@ static void on_offset(struct broker_offset_query *query, rt_err err) {
     hit_offsets_find(self);
 }
 
-static bool on_hit(struct trace_key_search *search, const struct trace_hit *hit) {
+static bool on_key_match(struct trace_key_search *search, const struct trace_hit *hit) {
     struct serving *self = rt_container_of(search, struct serving, search);
     if (!hit->entry || (hit->messages->is_chunk && !hit->messages->is_last_chunk)) return true;
     const uint64_t publish_ms = broker_entry_time(&hit->messages->parts, hit->messages->publish_ms);
@@ -79,18 +80,18 @@ static bool on_hit(struct trace_key_search *search, const struct trace_hit *hit)
     return true;
 }
 
-static void on_searched(struct trace_key_search *search) {
+static void on_key_search_done(struct trace_key_search *search) {
     struct serving *self = rt_container_of(search, struct serving, search);
     const uint8_t is_partial = !search->has_reached_end || search->lost;
-    if (search->err == RT_ECLOSED) return serving_end(self, BROKER_OFFSETS_NOT_HERE);
+    if (search->err == RT_ECLOSED) return search_reply_send(self, BROKER_OFFSETS_NOT_HERE);
     rt_buf_append(&self->answer, RT_BYTES(&is_partial, sizeof(is_partial)));
     if (self->count > BROKER_KEY_HITS_MAX) self->numbered = self->count - BROKER_KEY_HITS_MAX;
     hit_offsets_find(self);
 }
 
-static void on_loaded(struct broker_wait *wait, rt_err err) {
+static void on_topic_loaded(struct broker_wait *wait, rt_err err) {
     struct serving *self = rt_container_of(wait, struct serving, wait);
-    if (err) return serving_end(self, service_offsets_load_outcome(err));
+    if (err) return search_reply_send(self, service_offsets_load_outcome(err));
     self->search.topic = wait->topic;
     broker_topic_hold(wait->topic);
     trace_key_search_start(&self->search);
@@ -109,12 +110,12 @@ static void search_serve(struct broker_remote_request *request) {
     if (!broker_owner_call_is_valid(request, &r)) return rt_free(self);
     search->deadline_ns = rt_loop_now(request->service->loop) + time_ms * RT_NS_PER_MS;
     search->scan_max = UINT64_MAX;
-    search->found = on_hit;
-    search->done = on_searched;
+    search->found = on_key_match;
+    search->done = on_key_search_done;
     self->request = request;
-    self->wait.done = on_loaded;
+    self->wait.done = on_topic_loaded;
     if (!service_offsets_topic_get(request->service, request->topic->full, &self->wait))
-        serving_end(self, BROKER_OFFSETS_NOT_HERE);
+        search_reply_send(self, BROKER_OFFSETS_NOT_HERE);
 }
 
 void broker_key_queries_serve(struct broker_service *service) {
@@ -160,8 +161,8 @@ static void hit_add(struct broker_key_query *self, struct broker_key_hit hit) {
     if (at < BROKER_KEY_HITS_MAX) self->hits[at] = hit;
 }
 
-static bool on_reply(struct broker_fan_out *fan_out, size_t index,
-                     const struct broker_refusal *refusal, struct rt_bytes answer) {
+static bool on_partition_reply(struct broker_fan_out *fan_out, size_t index,
+                               const struct broker_refusal *refusal, struct rt_bytes answer) {
     struct broker_key_query *self = query_of(fan_out);
     struct rt_reader r = rt_reader_over(refusal ? RT_BYTES(NULL, 0) : answer);
     self->is_partial |= rt_read_u8(&r) != 0;
@@ -185,7 +186,7 @@ void broker_key_query_start(struct broker_service *service, struct broker_key_qu
                                              .concurrency = CONCURRENT_PARTITIONS,
                                              .retry_ms = CALL_TIMEOUT_MS,
                                              .prepare = call_prepare,
-                                             .answered = on_reply,
+                                             .answered = on_partition_reply,
                                              .done = on_all_replies};
     (void)broker_fan_out_start(service, &query->fan_out);  // the first call is never left out
 }

@@ -29,7 +29,7 @@ static void on_deadline(struct broker_deadline *deadline, rt_err err) {
     lookup->done(lookup, err == RT_ETIMEDOUT ? BROKER_OFFSETS_NOT_KNOWN : BROKER_OFFSETS_NOT_HERE);
 }
 
-static void on_returned(struct rt_task *task) {
+static void on_back_on_caller_loop(struct rt_task *task) {
     struct visit *visit = rt_container_of(task, struct visit, travel);
     struct broker_service *near = visit->near;
     broker_deadline_stop(&visit->deadline);
@@ -46,7 +46,7 @@ static void on_returned(struct rt_task *task) {
 
 static void visit_return(struct visit *visit, enum broker_offset_outcome outcome) {
     visit->outcome = outcome;
-    rt_task_init(&visit->travel, on_returned, "service.offsets_found");
+    rt_task_init(&visit->travel, on_back_on_caller_loop, "service.offsets_found");
     rt_post(visit->near->loop, &visit->travel);
 }
 
@@ -58,7 +58,7 @@ static void on_query_done(struct broker_offset_query *query, rt_err err) {
     visit_return(visit, service_offsets_query_outcome(err));
 }
 
-static void on_loaded(struct broker_wait *wait, rt_err err) {
+static void on_topic_loaded(struct broker_wait *wait, rt_err err) {
     struct visit *visit = rt_container_of(wait, struct visit, wait);
     struct broker_offset_bounds bounds;
     if (err) return visit_return(visit, service_offsets_load_outcome(err));
@@ -70,7 +70,7 @@ static void on_loaded(struct broker_wait *wait, rt_err err) {
     broker_offsets_query(wait->topic, &visit->query);
 }
 
-static void on_arrived(struct rt_task *task) {
+static void on_arrived_on_topic_loop(struct rt_task *task) {
     struct visit *visit = rt_container_of(task, struct visit, travel);
     if (!service_offsets_topic_get(visit->far, rt_buf_bytes(&visit->full_name), &visit->wait))
         visit_return(visit, BROKER_OFFSETS_NOT_HERE);
@@ -85,11 +85,11 @@ void broker_offset_lookup_start(struct broker_service *service, const struct bro
     visit->far = broker_service_of_topic(service, name);
     visit->lookup = lookup;
     visit->only_looks = lookup->only_looks;
-    visit->wait.done = on_loaded;
+    visit->wait.done = on_topic_loaded;
     visit->query = (struct broker_offset_query){.query = lookup->query, .done = on_query_done};
     rt_buf_append(&visit->full_name, name->full);
     broker_service_ref(service);
     broker_deadline_start(&visit->deadline, service, LOOKUP_MAX_MS, on_deadline);
-    rt_task_init(&visit->travel, on_arrived, "service.offsets_lookup");
+    rt_task_init(&visit->travel, on_arrived_on_topic_loop, "service.offsets_lookup");
     rt_post(visit->far->loop, &visit->travel);
 }

@@ -88,7 +88,8 @@ struct served_lookup {
     struct broker_remote_request *request;
 };
 
-static void on_looked_up(struct broker_offset_lookup *lookup, enum broker_offset_outcome outcome) {
+static void on_served_lookup_done(struct broker_offset_lookup *lookup,
+                                  enum broker_offset_outcome outcome) {
     struct served_lookup *self = rt_container_of(lookup, struct served_lookup, lookup);
     struct rt_buf bytes = {0};
     struct rt_writer w = rt_writer_into(&bytes);
@@ -121,7 +122,7 @@ static void lookup_serve(struct broker_remote_request *request) {
     struct served_lookup *self = RT_NEW(struct served_lookup);
     self->request = request;
     self->lookup = (struct broker_offset_lookup){
-        .query = query, .only_looks = flags & ONLY_LOOKS, .done = on_looked_up};
+        .query = query, .only_looks = flags & ONLY_LOOKS, .done = on_served_lookup_done};
     broker_offset_lookup_start(request->service, request->topic, &self->lookup);
 }
 
@@ -238,7 +239,7 @@ struct served_read {
     struct broker_remote_request *request;
 };
 
-static void on_polled(struct broker_poll_round *round) {
+static void on_served_poll_done(struct broker_poll_round *round) {
     struct served_read *self = rt_container_of(round, struct served_read, poll.round);
     struct broker_owner_result result =
         broker_owner_poll_collect(&self->poll, self->request->service);
@@ -267,7 +268,7 @@ static void read_serve(struct broker_remote_request *request) {
     if (!broker_owner_call_is_valid(request, &r)) return;
     struct served_read *self = RT_NEW(struct served_read);
     self->request = request;
-    self->poll.round.done = on_polled;
+    self->poll.round.done = on_served_poll_done;
     broker_owner_poll_start(&self->poll, request->service, request->topic, &read);
 }
 

@@ -84,7 +84,7 @@ static void poll_destroy(struct broker_poll *poll) {
     broker_service_unref(service);
 }
 
-static void on_returned(struct rt_task *task) {
+static void on_worker_visit_returned(struct rt_task *task) {
     struct broker_poll_worker *worker = rt_container_of(task, struct broker_poll_worker, travel);
     struct broker_poll *poll = worker->poll;
     worker->is_visited = false;
@@ -95,7 +95,7 @@ static void on_returned(struct rt_task *task) {
     round_continue(poll);
 }
 
-static void on_woken(struct rt_task *task) {
+static void on_woken_by_worker(struct rt_task *task) {
     struct broker_poll_worker *worker = rt_container_of(task, struct broker_poll_worker, wake);
     worker->is_woken = true;
     round_continue(worker->poll);
@@ -134,7 +134,7 @@ static struct broker_worker_item *item_of(struct broker_poll_item *shown) {
     return item;
 }
 
-static void item_change(struct broker_worker_item *item, enum broker_item_mode mode) {
+static void item_mode_change_queue(struct broker_worker_item *item, enum broker_item_mode mode) {
     struct broker_poll_worker *worker = item->worker;
     worker->active_count -= item->wanted_mode == BROKER_ITEM_ACTIVE;
     worker->active_count += mode == BROKER_ITEM_ACTIVE;
@@ -152,8 +152,8 @@ static struct broker_poll_worker *worker_get_or_add(struct broker_poll *poll,
     worker->service = service;
     worker->client = poll->client;
     worker->poll_loop = poll->service->loop;
-    worker->returned = on_returned;
-    rt_task_init(&worker->wake, on_woken, "service.poll_woken");
+    worker->returned = on_worker_visit_returned;
+    rt_task_init(&worker->wake, on_woken_by_worker, "service.poll_woken");
     rt_list_init(&worker->changes);
     rt_list_init(&worker->news);
     return worker;
@@ -185,11 +185,11 @@ void broker_poll_item_seek(struct broker_poll_item *item, int64_t offset, size_t
     self->bytes_max = bytes_max ? bytes_max : 1;
     if (self->wanted_mode == BROKER_ITEM_ACTIVE && offset == item->polled.begin) return;
     broker_polled_reset(&item->polled, offset);
-    item_change(self, BROKER_ITEM_ACTIVE);
+    item_mode_change_queue(self, BROKER_ITEM_ACTIVE);
 }
 
 void broker_poll_item_pause(struct broker_poll_item *item) {
-    item_change(item_of(item), BROKER_ITEM_PAUSED);
+    item_mode_change_queue(item_of(item), BROKER_ITEM_PAUSED);
 }
 
 void broker_poll_item_release(struct broker_poll_item *item, size_t used) {
@@ -199,12 +199,12 @@ void broker_poll_item_release(struct broker_poll_item *item, size_t used) {
     if (item->polled.end == item->polled.begin) return;
     if (used) self->expected = item->polled.entries[used - 1].behind;
     broker_polled_reset(&item->polled, item->polled.begin);
-    item_change(self, self->wanted_mode);
+    item_mode_change_queue(self, self->wanted_mode);
 }
 
 void broker_poll_item_remove(struct broker_poll_item *item) {
     broker_poll_item_release(item, 0);
-    item_change(item_of(item), BROKER_ITEM_REMOVED);
+    item_mode_change_queue(item_of(item), BROKER_ITEM_REMOVED);
 }
 
 // POLLS

@@ -25,15 +25,15 @@ int64_t broker_offset_reader_limit(const struct broker_offset_reader *reader) {
 
 // THE TOPIC
 
-static void chunks_forget(struct broker_offset_reader *self) {
+static void chunk_search_drop(struct broker_offset_reader *self) {
     broker_chunk_search_free(self->chunks);
     self->chunks = NULL;
 }
 
-static void on_closing(struct broker_reader *base) {
+static void on_topic_closing(struct broker_reader *base) {
     struct broker_offset_reader *self = offset_reader_of(base);
     self->outcome = BROKER_OFFSETS_NOT_HERE;
-    if (!base->is_working) chunks_forget(self);
+    if (!base->is_working) chunk_search_drop(self);
 }
 
 static void work_end(struct broker_offset_reader *self, enum broker_offset_outcome outcome) {
@@ -46,7 +46,7 @@ struct loading {
     struct broker_offset_reader *reader;
 };
 
-static void on_loaded(struct broker_wait *wait, rt_err err) {
+static void on_topic_loaded(struct broker_wait *wait, rt_err err) {
     struct loading *loading = rt_container_of(wait, struct loading, wait);
     struct broker_offset_reader *self = loading->reader;
     if (!err) {
@@ -61,7 +61,7 @@ static void on_loaded(struct broker_wait *wait, rt_err err) {
 static enum broker_reader_state topic_load(struct broker_offset_reader *self) {
     struct loading *loading = RT_NEW(struct loading);
     loading->reader = self;
-    loading->wait.done = on_loaded;
+    loading->wait.done = on_topic_loaded;
     self->base.is_working =
         service_offsets_topic_get(self->service, self->full_name, &loading->wait);
     if (self->base.is_working) return BROKER_READER_BUSY;
@@ -78,7 +78,7 @@ struct confirmation {
     struct broker_offset_reader *reader;
 };
 
-static void on_confirmed(struct broker_offset_query *query, rt_err err) {
+static void on_log_end_confirmed(struct broker_offset_query *query, rt_err err) {
     struct confirmation *confirmation = rt_container_of(query, struct confirmation, query);
     struct broker_offset_reader *self = confirmation->reader;
     bool is_behind = !err && !self->must_seek && self->polled.end > query->answer.offset;
@@ -86,13 +86,13 @@ static void on_confirmed(struct broker_offset_query *query, rt_err err) {
     work_end(self, is_behind ? BROKER_OFFSETS_OUT_OF_RANGE : service_offsets_query_outcome(err));
 }
 
-static enum broker_reader_state end_confirm(struct broker_offset_reader *self) {
+static enum broker_reader_state log_end_confirm(struct broker_offset_reader *self) {
     if (managed_ledger_is_shadow(self->base.topic->log)) return BROKER_READER_IDLE;  // it may lag
     struct confirmation *confirmation = RT_NEW(struct confirmation);
     confirmation->reader = self;
     confirmation->query.query = (struct broker_offset_request){
         .subject = BROKER_OFFSET_CONFIRMED_END, .reads_uncommitted = true};
-    confirmation->query.done = on_confirmed;
+    confirmation->query.done = on_log_end_confirmed;
     self->base.is_working = true;
     broker_offsets_query(self->base.topic, &confirmation->query);
     return BROKER_READER_BUSY;
@@ -112,12 +112,12 @@ static void on_chunks_abandoned(struct rt_timer *timer) {
     if (self->base.is_working ||
         !rt_budget_is_scarce(rt_flight_budget(topic->loop, topic->account)))
         return rt_timer_after(timer, CHUNKS_HOLD_MS * RT_NS_PER_MS);
-    chunks_forget(self);
+    chunk_search_drop(self);
 }
 
 static bool chunks_are_found(struct broker_offset_reader *self,
                              const struct broker_walked_entry *entry) {
-    if (self->chunks && self->chunks->offset != entry->offset) chunks_forget(self);
+    if (self->chunks && self->chunks->offset != entry->offset) chunk_search_drop(self);
     if (!self->chunks)
         self->chunks = broker_chunk_search_new(self->base.topic, entry, self->chunked_bytes_max,
                                                on_chunks_abandoned, self);
@@ -146,7 +146,7 @@ static void incomplete_chunks_skip(struct broker_offset_reader *self) {
                     "offset=%lld",
                     (int)self->full_name.size, (const char *)self->full_name.data,
                     (long long)self->chunks->offset);
-    chunks_forget(self);
+    chunk_search_drop(self);
 }
 
 static bool entry_append(struct broker_offset_reader *self, struct broker_subscription *view,
@@ -168,7 +168,7 @@ static bool entry_append(struct broker_offset_reader *self, struct broker_subscr
         self->chunks->charge = (struct rt_charge){0};
         self->chunks->payload = (struct rt_buf){0};
     }
-    chunks_forget(self);
+    chunk_search_drop(self);
     broker_polled_add(&self->polled,
                       (struct broker_polled_entry){rt_slice_hold(entry->stored->payload),
                                                    entry->offset, entry->behind, chunks, charge,
@@ -204,11 +204,11 @@ static bool entry_visit(struct broker_offset_walk *walk, const struct broker_wal
 static void on_read_done(void *context, rt_err err) {
     struct broker_offset_reader *self = context;
     if (self->chunks) rt_timer_after(&self->chunks->timeout, CHUNKS_HOLD_MS * RT_NS_PER_MS);
-    if (self->polled.count) broker_offset_walk_mark(&self->walk);
+    if (self->polled.count) broker_offset_walk_save_bookmark(&self->walk);
     work_end(self, err && !self->must_seek ? BROKER_OFFSETS_UNREADABLE : BROKER_OFFSETS_OK);
 }
 
-static void on_walked(struct broker_offset_walk *walk, rt_err err) {
+static void on_offset_walk_done(struct broker_offset_walk *walk, rt_err err) {
     on_read_done(reader_of(walk), err);
 }
 
@@ -216,7 +216,7 @@ static bool read_start(struct broker_reader *base) {
     struct broker_offset_reader *self = offset_reader_of(base);
     if (self->chunks && !self->chunks->is_over) {
         if (broker_chunk_search_step(self->chunks, on_read_done)) return true;
-        chunks_forget(self);
+        chunk_search_drop(self);
     }
     uint64_t last =
         self->base.reads_uncommitted ? UINT64_MAX : broker_topic_last_readable(self->base.topic);
@@ -237,7 +237,7 @@ static enum broker_reader_state range_check(struct broker_offset_reader *self) {
     // An offset up to the floor is from records lost in a recovery; its client goes on at the first
     // new one.
     if (offset > self->bounds.end && offset > broker_offsets_floor(self->base.topic))
-        return end_confirm(self);
+        return log_end_confirm(self);
     if (offset < self->bounds.start) self->outcome = BROKER_OFFSETS_OUT_OF_RANGE;
     if (self->outcome || offset >= broker_offset_reader_limit(self)) return BROKER_READER_IDLE;
     return BROKER_READER_READABLE;
@@ -252,7 +252,7 @@ static enum broker_reader_state read_prepare(struct broker_reader *base) {
     if (base->is_working || !self->has_bounds) return BROKER_READER_BUSY;
     if (self->must_seek) {
         broker_offset_walk_seek(&self->walk, self->polled.end, self->sought);
-        chunks_forget(self);
+        chunk_search_drop(self);
         self->must_seek = base->is_blocked = false;
     }
     broker_offset_walk_record_end(&self->walk);
@@ -264,10 +264,10 @@ static enum broker_reader_state read_prepare(struct broker_reader *base) {
 void broker_offset_reader_init(struct broker_offset_reader *reader) {
     static const struct broker_reader_kind from_offset = {.prepare = read_prepare,
                                                           .read = read_start,
-                                                          .fail_closed = on_closing,
+                                                          .fail_closed = on_topic_closing,
                                                           .sees_deleted = true};
     if (!reader->chunked_bytes_max) reader->chunked_bytes_max = BROKER_POLL_CHUNKED_BYTES_MAX;
-    reader->walk = (struct broker_offset_walk){.visit = entry_visit, .done = on_walked};
+    reader->walk = (struct broker_offset_walk){.visit = entry_visit, .done = on_offset_walk_done};
     broker_reader_init(&reader->base, &from_offset, reader->service->loop);
 }
 
@@ -281,14 +281,15 @@ void broker_offset_reader_seek(struct broker_offset_reader *reader, int64_t offs
         reader->outcome = BROKER_OFFSETS_OK;  // it was that of the former offset
 }
 
-bool broker_offset_reader_expect(struct broker_offset_reader *reader, size_t size) {
+bool broker_offset_reader_announce_read(struct broker_offset_reader *reader, size_t size) {
     return !reader->chunks &&
            broker_reader_advance(&reader->base, 0, false) == BROKER_READER_READABLE &&
-           broker_offset_walk_expect(&reader->walk, size < READ_BYTES_MAX ? size : READ_BYTES_MAX);
+           broker_offset_walk_prefetch_hint(&reader->walk,
+                                            size < READ_BYTES_MAX ? size : READ_BYTES_MAX);
 }
 
 void broker_offset_reader_fini(struct broker_offset_reader *reader) {
     broker_polled_reset(&reader->polled, 0);
-    chunks_forget(reader);
+    chunk_search_drop(reader);
     broker_reader_fini(&reader->base);
 }

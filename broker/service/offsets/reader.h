@@ -35,7 +35,7 @@ void broker_offset_reader_seek(struct broker_offset_reader *reader, int64_t offs
                                struct broker_walk_place place);
 // Hints that reads of this size will follow. Returns whether tiered storage has begun to prefetch
 // them.
-bool broker_offset_reader_expect(struct broker_offset_reader *reader, size_t size);
+bool broker_offset_reader_announce_read(struct broker_offset_reader *reader, size_t size);
 // Returns the offset below which the reader may read.
 int64_t broker_offset_reader_limit(const struct broker_offset_reader *reader);
 void broker_offset_reader_fini(struct broker_offset_reader *reader);  // it must not be working

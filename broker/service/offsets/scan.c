@@ -127,7 +127,7 @@ static void entry_open(struct broker_scan *self, const struct broker_polled_entr
 
 // Returns whether there is memory for the caller's copy of the messages. Entries from another
 // broker do not count, since they are not shared and are already charged.
-static bool entry_admit(struct broker_scan *self, size_t expanded) {
+static bool copy_memory_check(struct broker_scan *self, size_t expanded) {
     const size_t shared = self->local.poll ? self->polled.bytes : 0;
     const size_t bytes = expanded > shared ? expanded : shared;
     self->room.bytes = broker_copy_has_memory(budget_of(self), bytes) ? 0 : bytes;
@@ -190,9 +190,9 @@ const struct broker_message *broker_scan_peek(struct broker_scan *scan,
         if (*work <= 0) return NULL;
         *work -= MESSAGE_WORK;
         if (!scan->is_open) {
-            if (!entry_admit(scan, 0)) return NULL;
+            if (!copy_memory_check(scan, 0)) return NULL;
             entry_open(scan, entry);
-            if (!entry_admit(scan, scan->messages.plain.size + scan->messages.converted.size))
+            if (!copy_memory_check(scan, scan->messages.plain.size + scan->messages.converted.size))
                 return NULL;
             *work -= (int64_t)((entry->bytes.size + scan->messages.plain.size) / BYTES_PER_STEP);
         }
@@ -253,7 +253,7 @@ static uint64_t ms_until(const struct broker_scan *self, uint64_t end_ns) {
     return now_ns < end_ns ? (end_ns - now_ns + RT_NS_PER_MS - 1) / RT_NS_PER_MS : 0;
 }
 
-static void attempt_start(struct broker_scan *self, uint64_t wait_min_ms) {
+static void read_attempt_start(struct broker_scan *self, uint64_t wait_min_ms) {
     uint64_t wait_ms = ms_until(self, self->wait_end_ns);
     if (wait_ms < wait_min_ms) wait_ms = wait_min_ms;
     if (wait_ms > BROKER_OWNER_WAIT_MAX_MS) wait_ms = BROKER_OWNER_WAIT_MAX_MS;
@@ -277,7 +277,7 @@ static void read_end(struct broker_scan *self, enum broker_offset_outcome outcom
     read.done(read.context, outcome);
 }
 
-static void attempt_end(struct broker_scan *self, const struct broker_owner_result *result) {
+static void read_attempt_end(struct broker_scan *self, const struct broker_owner_result *result) {
     const enum broker_offset_outcome outcome = result->outcome;
     const bool is_stopping = broker_service_is_stopping(self->service);
     const bool is_patient = !is_stopping && ms_until(self, self->deadline_ns);
@@ -293,20 +293,20 @@ static void attempt_end(struct broker_scan *self, const struct broker_owner_resu
     const bool is_at_end = self->offset >= self->bounds.stable && self->offset <= self->bounds.end;
     if (!is_patient || (is_at_end && !ms_until(self, self->wait_end_ns)))
         return read_end(self, outcome);
-    attempt_start(self, is_at_end ? 0 : HELD_BACK_MS);
+    read_attempt_start(self, is_at_end ? 0 : HELD_BACK_MS);
 }
 
-static void on_polled(struct broker_poll_round *round) {
+static void on_local_poll_done(struct broker_poll_round *round) {
     struct broker_scan *self = rt_container_of(round, struct broker_scan, local.round);
     if (self->is_closed) return scan_free(self);
     const struct broker_owner_result result =
         broker_owner_poll_collect(&self->local, self->service);
     self->is_polling = false;
-    attempt_end(self, &result);
+    read_attempt_end(self, &result);
 }
 
-static void on_reply(struct broker_remote_call *call, const struct broker_refusal *refusal,
-                     struct rt_bytes bytes) {
+static void on_remote_read_reply(struct broker_remote_call *call,
+                                 const struct broker_refusal *refusal, struct rt_bytes bytes) {
     struct broker_scan *self = rt_container_of(call, struct broker_scan, call);
     struct broker_owner_result result = {.polled = {.begin = self->offset, .end = self->offset}};
     const bool has_room = self->charge.bytes || broker_copy_has_memory(budget_of(self), bytes.size);
@@ -321,22 +321,22 @@ static void on_reply(struct broker_remote_call *call, const struct broker_refusa
     }
     rt_slice_drop(&answer);
     call->place = refusal ? BROKER_MACHINE_ANYWHERE : call->found;
-    attempt_end(self, &result);
+    read_attempt_end(self, &result);
 }
 
-static void on_timer(struct rt_timer *timer) {
+static void on_retry_or_idle_timer(struct rt_timer *timer) {
     struct broker_scan *self = rt_container_of(timer, struct broker_scan, timer);
-    if (self->read.done) return attempt_start(self, 0);
+    if (self->read.done) return read_attempt_start(self, 0);
     read_ahead_drop(self);
 }
 
-static void on_memory(struct broker_copy_wait *room, bool has_room) {
+static void on_memory_wait_ended(struct broker_copy_wait *room, bool has_room) {
     struct broker_scan *self = rt_container_of(room, struct broker_scan, room);
     if (!has_room) read_ahead_drop(self);
     if (!has_room || !self->refused_bytes) return read_end(self, BROKER_OFFSETS_OK);
     rt_charge_set(&self->charge, budget_of(self), self->refused_bytes);
     self->refused_bytes = 0;
-    attempt_start(self, 0);
+    read_attempt_start(self, 0);
 }
 
 void broker_scan_read(struct broker_scan *scan, const struct broker_scan_read *read) {
@@ -354,7 +354,7 @@ void broker_scan_read(struct broker_scan *scan, const struct broker_scan_read *r
     scan->wait_end_ns = now_ns + read->wait_ms * RT_NS_PER_MS;
     scan->deadline_ns = now_ns + BROKER_OWNER_TIMEOUT_MS * RT_NS_PER_MS;
     if (scan->deadline_ns < scan->wait_end_ns) scan->deadline_ns = scan->wait_end_ns;
-    attempt_start(scan, 0);
+    read_attempt_start(scan, 0);
 }
 
 // SCANS
@@ -384,10 +384,11 @@ struct broker_scan *broker_scan_open(struct broker_service *service,
     self->service = service;
     self->account = rt_account_get(rt_loop_machine(service->loop), name->tenant);
     self->read_bytes = FIRST_READ_BYTES;
-    self->local.round.done = on_polled;
-    self->room = (struct broker_copy_wait){.account = self->account, .done = on_memory};
-    self->call = (struct broker_remote_call){.topic = self->name.full, .done = on_reply};
-    rt_timer_init(&self->timer, service->loop, on_timer, "service.scan");
+    self->local.round.done = on_local_poll_done;
+    self->room = (struct broker_copy_wait){.account = self->account, .done = on_memory_wait_ended};
+    self->call =
+        (struct broker_remote_call){.topic = self->name.full, .done = on_remote_read_reply};
+    rt_timer_init(&self->timer, service->loop, on_retry_or_idle_timer, "service.scan");
     broker_service_ref(service);
     return self;
 }

@@ -1,6 +1,6 @@
 // A probe is encoded as the be32 id and host of the client, be32 `valid_s`, a byte of flags, the
 // evidence if there is any, and the subscription's name. Evidence is be64 `first_offset`, be64
-// `offset`, be32 `stalled_s` and a byte for `has_hung`.
+// `offset`, be32 `stalled_s` and a byte for `has_member_hung`.
 #include "broker/service/offsets/uncommitted.h"
 
 #include "broker/names/mirrors.h"
@@ -198,8 +198,9 @@ struct fetches {
     uint64_t progress, fetched_ns;
 };
 
-static struct fetches fetches_find(const struct broker_topic *topic,
-                                   struct broker_client_key client, bool takes_any_host) {
+static struct fetches client_fetches_summarize(const struct broker_topic *topic,
+                                               struct broker_client_key client,
+                                               bool takes_any_host) {
     struct fetches found = {0};
     for (const struct broker_worker_item *item = NULL;
          (item = broker_worker_item_next(topic, item));) {
@@ -217,14 +218,14 @@ static struct fetches fetches_find(const struct broker_topic *topic,
 }
 
 // Behind NAT a client has another address at each broker.
-static struct fetches fetches_of(struct group *group, const struct broker_topic *topic,
-                                 struct broker_client_key client) {
+static struct fetches group_client_fetches_of(struct group *group, const struct broker_topic *topic,
+                                              struct broker_client_key client) {
     if (client.id != group->client.id || client.host != group->client.host)
         group->has_own_host = group->has_first_offset = false;
     group->client = client;
-    const struct fetches own = fetches_find(topic, client, false);
+    const struct fetches own = client_fetches_summarize(topic, client, false);
     group->has_own_host |= own.count > 0;
-    return group->has_own_host ? own : fetches_find(topic, client, true);
+    return group->has_own_host ? own : client_fetches_summarize(topic, client, true);
 }
 
 // The lag of a member that has never fetched is the whole log.
@@ -236,7 +237,7 @@ static void lag_update(struct group *group, const struct broker_topic *topic,
     if (!group->stalled_since_ns) group->inherited_s = 0;
     if (shown->offset < bounds->stable && !group->stalled_since_ns)
         group->stalled_since_ns = now_ns;
-    shown->records = (uint64_t)broker_offsets_between(topic, shown->offset, bounds->end);
+    shown->records = (uint64_t)broker_offsets_count_between(topic, shown->offset, bounds->end);
     shown->stalled_s = group->stalled_since_ns
                            ? group->inherited_s + (now_ns - group->stalled_since_ns) / RT_NS_PER_S
                            : 0;
@@ -253,15 +254,16 @@ static void member_progress_update(struct group *group, const struct fetches *fe
     group->shown.offset = fetches->offset;
 }
 
-static bool has_hung(const struct group *group, const struct fetches *fetches, uint64_t now_ns) {
+static bool has_member_hung(const struct group *group, const struct fetches *fetches,
+                            uint64_t now_ns) {
     return group->shown.stalled_s >= HUNG_STALL_S ||
            (fetches->count && now_ns - fetches->fetched_ns >= HUNG_SILENCE_S * RT_NS_PER_S);
 }
 
 // Adopts the probe's evidence. Used when another broker has owned the partition since this broker's
 // last probe.
-static void evidence_inherit(struct group *group, const struct broker_probe *probe,
-                             uint64_t now_ns) {
+static void stall_evidence_inherit(struct group *group, const struct broker_probe *probe,
+                                   uint64_t now_ns) {
     const struct broker_probe_evidence *evidence = &probe->evidence;
     group->client = probe->client;
     group->first_offset = evidence->first_offset;
@@ -279,15 +281,15 @@ static enum broker_probe_result group_probe(struct group *group, struct broker_t
     const uint64_t now_ns = rt_loop_now(topic->loop);
     if (has_evidence(probe) &&
         (group->expires_ns <= now_ns || (probe->evidence.has_hung && !group->shown.is_idle)))
-        evidence_inherit(group, probe, now_ns);
-    const struct fetches fetches = fetches_of(group, topic, probe->client);
+        stall_evidence_inherit(group, probe, now_ns);
+    const struct fetches fetches = group_client_fetches_of(group, topic, probe->client);
     struct broker_uncommitted *shown = &group->shown;
     struct broker_offset_bounds bounds;
     if (!broker_offsets_bounds(topic, &bounds) || bounds.start < 0) return BROKER_PROBE_FOLLOWED;
     group->expires_ns = now_ns + probe->valid_s * RT_NS_PER_S;
     if (!probe->is_idle) {
         member_progress_update(group, &fetches);
-    } else if (!shown->is_idle && has_hung(group, &fetches, now_ns)) {
+    } else if (!shown->is_idle && has_member_hung(group, &fetches, now_ns)) {
         shown->is_idle = true;
         shown->offset = group->first_offset;
     } else if (!shown->is_idle) {

@@ -85,7 +85,7 @@ static void results_collect(struct broker_worker_item *item) {
     if (!rt_list_is_linked(&shown->news_link)) rt_list_push_back(&worker->news, &shown->news_link);
 }
 
-static void item_check(struct broker_worker_item *item) {
+static void item_advance_and_requeue(struct broker_worker_item *item) {
     struct broker_poll_worker *worker = item->worker;
     const struct broker_polled *polled = &item->shown.polled;
     enum broker_reader_state state = broker_reader_advance(&item->reader.base, 0, false);
@@ -137,7 +137,7 @@ static bool next_item_fits(const struct broker_poll_worker *worker) {
 
 // Lets tiered storage prefetch for the next items. A visit has room for only a few of many topics,
 // and each would otherwise wait for the store's round trips.
-static void reads_announce(struct broker_poll_worker *worker) {
+static void upcoming_reads_announce(struct broker_poll_worker *worker) {
     size_t left = ANNOUNCED_VISITS * worker->room_bytes;
     rt_list_each (node, &worker->readable) {
         struct broker_worker_item *item = rt_container_of(node, struct broker_worker_item, link);
@@ -147,7 +147,7 @@ static void reads_announce(struct broker_poll_worker *worker) {
         left -= counted;
         if (item->is_announced || item->shown.polled.count) continue;
         item->is_announced = true;
-        item->is_fetched = broker_offset_reader_expect(&item->reader, size);
+        item->is_fetched = broker_offset_reader_announce_read(&item->reader, size);
     }
 }
 
@@ -173,7 +173,7 @@ static void on_timeout(struct rt_timer *timer) {
     visit_return(rt_container_of(timer, struct broker_poll_worker, timeout));
 }
 
-static void removed_free(struct broker_poll_worker *worker) {
+static void removed_items_free(struct broker_poll_worker *worker) {
     struct broker_worker_item *item;
     while ((item = item_pop(&worker->removed))) {
         if (item->reader.base.is_working) continue;  // it is queued again when the work has ended
@@ -186,11 +186,11 @@ static void removed_free(struct broker_poll_worker *worker) {
 static void visit_continue(struct rt_flush *flush) {
     struct broker_poll_worker *worker = rt_container_of(flush, struct broker_poll_worker, pump);
     struct broker_worker_item *item;
-    removed_free(worker);
+    removed_items_free(worker);
     if (!worker->has_visit || (worker->closes && worker->item_count)) return;
-    while ((item = item_pop(&worker->changed))) item_check(item);
+    while ((item = item_pop(&worker->changed))) item_advance_and_requeue(item);
     while (next_item_fits(worker)) item_read(item_pop(&worker->readable));
-    reads_announce(worker);
+    upcoming_reads_announce(worker);
     if (rt_list_is_empty(&worker->awaited)) return visit_return(worker);
     if (!rt_timer_is_armed(&worker->timeout))
         rt_timer_after(&worker->timeout, BROKER_POLL_TIMEOUT_MS * RT_NS_PER_MS);
@@ -228,7 +228,7 @@ static void worker_init(struct broker_poll_worker *worker) {
     rt_timer_init(&worker->timeout, worker->service->loop, on_timeout, "service.poll_timeout");
 }
 
-static void on_visit(struct rt_task *task) {
+static void on_visit_arrived(struct rt_task *task) {
     struct broker_poll_worker *worker = rt_container_of(task, struct broker_poll_worker, travel);
     struct rt_list *node;
     if (!worker->visits++) worker_init(worker);
@@ -247,6 +247,6 @@ void broker_worker_visit(struct broker_poll_worker *worker) {
     worker->is_visited = true;
     worker->confirms_wake = worker->is_woken;
     worker->is_woken = false;
-    rt_task_init(&worker->travel, on_visit, "service.poll");
+    rt_task_init(&worker->travel, on_visit_arrived, "service.poll");
     rt_post(worker->service->loop, &worker->travel);
 }

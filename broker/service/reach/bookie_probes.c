@@ -16,8 +16,8 @@ struct reach_bookie {
     uint8_t id[];
 };
 
-static void on_reply(struct bookies_op *op, enum bookies_result result,
-                     const struct bookies_answer *answer) {
+static void on_probe_reply(struct bookies_op *op, enum bookies_result result,
+                           const struct bookies_answer *answer) {
     (void)answer;
     reach_probe_end(&rt_container_of(op, struct reach_bookie, op)->probe,
                     bookies_result_is_answer(result));
@@ -48,7 +48,8 @@ void reach_bookies_tick(struct reach_bookies *self) {
         bookie = bookie_get_or_add(self, registration->id);
         bookie->is_writable = true;
         if (reach_probe_tick(&bookie->probe))
-            bookies_send(self->connections, &bookie->op, registration->id, &request, on_reply);
+            bookies_send(self->connections, &bookie->op, registration->id, &request,
+                         on_probe_reply);
     }
     HASH_ITER (hh, self->items, bookie, next) {
         if (!bookie->is_writable && !bookie->probe.is_in_flight) bookie_free(self, bookie);
@@ -79,7 +80,7 @@ void reach_bookies_open(struct reach_bookies *self, struct ledger_access *access
     self->connections = bookies_open(access->loop, &options);
 }
 
-static void on_closed(struct rt_task *task) {
+static void on_connections_closed(struct rt_task *task) {
     struct reach_bookies *self = rt_container_of(task, struct reach_bookies, connections_closed);
     while (self->items) bookie_free(self, self->items);
     rt_defer(self->loop, self->closed);
@@ -87,6 +88,6 @@ static void on_closed(struct rt_task *task) {
 
 void reach_bookies_close(struct reach_bookies *self, struct rt_task *closed) {
     self->closed = closed;
-    rt_task_init(&self->connections_closed, on_closed, "broker.reach_bookies_closed");
+    rt_task_init(&self->connections_closed, on_connections_closed, "broker.reach_bookies_closed");
     bookies_close(self->connections, &self->connections_closed);
 }

@@ -2,8 +2,8 @@
 
 #include "proto/bookkeeper/fence_probe.h"
 
-static void on_reply(struct bookies_op *op, enum bookies_result result,
-                     const struct bookies_answer *answer) {
+static void on_fence_probe_reply(struct bookies_op *op, enum bookies_result result,
+                                 const struct bookies_answer *answer) {
     struct watched_replica *replica = rt_container_of(op, struct watched_replica, op);
     (void)answer;
     replica->is_in_flight = false;
@@ -34,7 +34,7 @@ void reach_fences_probe(struct reach_fences *self, struct bookies *connections,
         replica->is_in_flight = true;
         const struct bookies_request request = {
             .kind = PROTO_BK_READ, .ledger = seen->ledger, .entry = PROTO_BK_FENCE_PROBE};
-        bookies_send(connections, &replica->op, seen->bookie, &request, on_reply);
+        bookies_send(connections, &replica->op, seen->bookie, &request, on_fence_probe_reply);
     }
 }
 

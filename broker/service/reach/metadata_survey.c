@@ -47,14 +47,14 @@ static const char *line_find(const struct request *request, const char *name) {
     return line ? line + strlen(name) : NULL;
 }
 
-static void line_put(const struct request *request, const char *name, json_t *out,
-                     const char *key) {
+static void line_text_copy_to_json(const struct request *request, const char *name, json_t *out,
+                                   const char *key) {
     const char *at = line_find(request, name);
     if (at) json_object_set_new(out, key, rt_json_text(RT_BYTES(at, strcspn(at, "\r\n"))));
 }
 
-static void number_put(const struct request *request, const char *name, json_t *out,
-                       const char *key) {
+static void line_number_copy_to_json(const struct request *request, const char *name, json_t *out,
+                                     const char *key) {
     const char *at = line_find(request, name);
     if (at) json_object_set_new(out, key, json_integer(strtoll(at, NULL, 10)));
 }
@@ -66,19 +66,19 @@ static json_t *server_json(const struct server *server) {
     // A server without a majority replies, but only to say that it does not serve.
     json_object_set_new(out, "isRunning", json_boolean(srvr->answer.size > 1));
     json_object_set_new(out, "isServing", json_boolean(line_find(srvr, "Mode: ")));
-    line_put(srvr, "Mode: ", out, "mode");
-    line_put(srvr, "Zookeeper version: ", out, "version");
-    line_put(srvr, "Latency min/avg/max: ", out, "latencyMinAvgMax");
-    line_put(srvr, "Connections: ", out, "connections");
-    line_put(srvr, "Node count: ", out, "nodes");
-    line_put(srvr, "Zxid: ", out, "zxid");
-    number_put(hlth, "disk_bytes ", out, "totalBytes");
-    number_put(hlth, "disk_free_bytes ", out, "freeBytes");
-    line_put(hlth, "problem ", out, "problem");
-    line_put(hlth, "open_ports ", out, "openPorts");
-    line_put(hlth, "certificate_end ", out, "certificateEnd");
-    line_put(hlth, "short_of ", out, "shortOf");
-    line_put(hlth, "unreachable ", out, "unreachablePeers");
+    line_text_copy_to_json(srvr, "Mode: ", out, "mode");
+    line_text_copy_to_json(srvr, "Zookeeper version: ", out, "version");
+    line_text_copy_to_json(srvr, "Latency min/avg/max: ", out, "latencyMinAvgMax");
+    line_text_copy_to_json(srvr, "Connections: ", out, "connections");
+    line_text_copy_to_json(srvr, "Node count: ", out, "nodes");
+    line_text_copy_to_json(srvr, "Zxid: ", out, "zxid");
+    line_number_copy_to_json(hlth, "disk_bytes ", out, "totalBytes");
+    line_number_copy_to_json(hlth, "disk_free_bytes ", out, "freeBytes");
+    line_text_copy_to_json(hlth, "problem ", out, "problem");
+    line_text_copy_to_json(hlth, "open_ports ", out, "openPorts");
+    line_text_copy_to_json(hlth, "certificate_end ", out, "certificateEnd");
+    line_text_copy_to_json(hlth, "short_of ", out, "shortOf");
+    line_text_copy_to_json(hlth, "unreachable ", out, "unreachablePeers");
     return out;
 }
 
@@ -110,7 +110,7 @@ static void command_send(struct server *server, struct request *request, const c
 
 // Returns whether the server may know `hlth`, for which ZooKeeper would log a warning. A server
 // without a majority does not tell its version.
-static bool may_know_hlth(const struct request *srvr) {
+static bool may_support_hlth_command(const struct request *srvr) {
     const char *version = line_find(srvr, "Zookeeper version: ");
     if (!version) return srvr->answer.size > 1;
     const char *own = strstr(version, "-geminga-");
@@ -136,7 +136,7 @@ static void on_closed(struct rt_conn *conn, rt_err why) {
     (void)why;  // a server without an answer is reported as not running
     request->is_open = false;
     rt_buf_append(&request->answer, RT_BYTES("", 1));
-    if (request == &server->srvr && !server->run->is_late && may_know_hlth(request))
+    if (request == &server->srvr && !server->run->is_late && may_support_hlth_command(request))
         return command_send(server, &server->hlth, "hlth");
     if (--server->run->left == 0) query_end(server->run);
 }

@@ -36,8 +36,8 @@ bool reach_peer_is_reporting(const struct reach_peer *peer) {
 }
 
 // A refusal, for example of expired credentials, shows that the link works.
-static void on_reply(struct broker_remote_call *call, const struct broker_refusal *refusal,
-                     struct rt_bytes answer) {
+static void on_probe_reply(struct broker_remote_call *call, const struct broker_refusal *refusal,
+                           struct rt_bytes answer) {
     struct reach_peer *peer = rt_container_of(call, struct reach_peer, call);
     reach_probe_end(&peer->probe, peer->was_reached ? !call->is_unanswered : !refusal);
     peer->was_reached |= !refusal;
@@ -47,7 +47,7 @@ static void on_reply(struct broker_remote_call *call, const struct broker_refusa
 
 // A peer that has never replied is probed less often: it may be refusing the probes' credentials,
 // which both brokers log.
-static bool is_due(const struct reach_peer *peer) {
+static bool is_probe_due(const struct reach_peer *peer) {
     unsigned ticks = peer->probe.ticks;
     return peer->was_reached || ticks % RETRY_TICKS == 0 || (ticks & (ticks - 1)) == 0;
 }
@@ -55,15 +55,16 @@ static bool is_due(const struct reach_peer *peer) {
 static void peer_probe(struct broker_service *service, struct reach_peer *peer) {
     const char *name = json_string_value(json_object_get(peer->record, "name"));
     if (!reach_probe_tick(&peer->probe)) return;
-    if (!name || !is_due(peer)) return reach_probe_end(&peer->probe, false);
+    if (!name || !is_probe_due(peer)) return reach_probe_end(&peer->probe, false);
     peer->call = (struct broker_remote_call){
-        .handler = REACH_HANDLER, .broker = rt_bytes_of(name), .done = on_reply};
+        .handler = REACH_HANDLER, .broker = rt_bytes_of(name), .done = on_probe_reply};
     broker_remote_call_start(service, &peer->call);
 }
 
 // Returns whether a peer that has stepped aside might be unreachable for just that reason. Its
 // address may lead through a load balancer or a DNS name that drops unready brokers.
-static bool may_wait_for_ever(const struct reach_peers *peers, const struct reach_peer *peer) {
+static bool may_stay_unreachable_if_aside(const struct reach_peers *peers,
+                                          const struct reach_peer *peer) {
     return peer->probe.ticks >= FORGET_TICKS &&
            json_is_true(json_object_get(peer->record, "steppedAside")) &&
            !json_is_true(json_object_get(peer->record, "lacksBookies")) &&
@@ -75,7 +76,7 @@ void reach_peers_tick(struct reach_peers *peers) {
     struct reach_peer *peer, *next;
     HASH_ITER (hh, peers->items, peer, next) {
         if (peer->record_ticks < KEPT_TICKS) peer->record_ticks++;
-        if (may_wait_for_ever(peers, peer)) peer->was_reached = false;
+        if (may_stay_unreachable_if_aside(peers, peer)) peer->was_reached = false;
         if (peer->record)
             peer_probe(peers->service, peer);
         else if (peer->record_ticks < KEPT_TICKS)

@@ -110,7 +110,7 @@ static struct survey peers_summarize(const struct broker_reach *self) {
 
 // Starts watching for fences just before the metadata service counts as silent, so before another
 // broker can fence.
-static bool watches_fences(const struct broker_reach *self) {
+static bool should_probe_for_fencing(const struct broker_reach *self) {
     return !self->state && self->reports.probe.ticks >= REACH_SILENT_TICKS - 1;
 }
 
@@ -119,13 +119,14 @@ static void on_topics_inspected(struct reach_topics *topics,
     struct broker_reach *self = rt_container_of(topics, struct broker_reach, topics);
     if (!self->state)
         self->has_stalled = facts->has_stalled && reach_bookies_count_silent(&self->bookies);
-    if (watches_fences(self)) reach_fences_probe(&self->fences, self->bookies.connections, facts);
+    if (should_probe_for_fencing(self))
+        reach_fences_probe(&self->fences, self->bookies.connections, facts);
 }
 
-static void topics_tick(struct broker_reach *self, unsigned silent_bookies) {
+static void topics_inspect_if_needed(struct broker_reach *self, unsigned silent_bookies) {
     if (!silent_bookies) self->has_stalled = false;
-    if (!watches_fences(self)) reach_fences_forget(&self->fences);
-    if (!self->state && (silent_bookies || watches_fences(self)))
+    if (!should_probe_for_fencing(self)) reach_fences_forget(&self->fences);
+    if (!self->state && (silent_bookies || should_probe_for_fencing(self)))
         reach_topics_inspect(&self->topics);
 }
 
@@ -157,7 +158,8 @@ static enum reach_verdict verdict_without_metadata(const struct broker_reach *se
 // Returns how many ticks a new verdict must last before the state changes. A broker without
 // metadata waits for about its session timeout: until then no other broker can take its bundles,
 // and its loaded topics work.
-static unsigned ticks_to_change(const struct broker_reach *self, const struct survey *survey) {
+static unsigned ticks_before_state_change(const struct broker_reach *self,
+                                          const struct survey *survey) {
     uint64_t session_ticks = self->service->config->session_timeout_ms / self->tick_ms;
     if (self->state) return survey->has_sound_report ? self->return_ticks : RETURN_TICKS;
     if (has_metadata(self) || session_ticks <= LEAVE_TICKS + REACH_SILENT_TICKS) return LEAVE_TICKS;
@@ -193,7 +195,7 @@ static void verdict_apply(struct broker_reach *self, enum reach_verdict verdict,
     if ((verdict == REACH_SERVES) == (self->state == REACH_SERVES)) {
         self->state = verdict;
         self->contrary_ticks = 0;
-    } else if (++self->contrary_ticks >= ticks_to_change(self, survey)) {
+    } else if (++self->contrary_ticks >= ticks_before_state_change(self, survey)) {
         state_change(self, verdict);
     }
 }
@@ -209,7 +211,7 @@ static void on_tick(struct rt_timer *timer) {
         survey.has_peers &&
         reach_bookies_are_lacking(&self->bookies, bookies_needed(self->service->config));
     unsigned silent_bookies = survey.has_peers ? reach_bookies_count_silent(&self->bookies) : 0;
-    topics_tick(self, silent_bookies);
+    topics_inspect_if_needed(self, silent_bookies);
     struct reach_report own = {self->options.id, unreachable,
                                self->lacks_bookies || self->has_stalled,
                                self->state != REACH_SERVES, silent_bookies};
@@ -232,7 +234,7 @@ static void on_tick(struct rt_timer *timer) {
 // ANSWERS
 
 // A probe has no key, so it runs on the first loop.
-static void on_probe(struct broker_remote_request *request) {
+static void on_peer_probe_request(struct broker_remote_request *request) {
     const struct broker_reach *self = request->service->index ? NULL : reach_of(request->service);
     const uint8_t is_sound = self && !self->state && !self->lacks_bookies && has_metadata(self);
     broker_remote_answer(request, NULL, RT_BYTES(&is_sound, 1));
@@ -240,7 +242,7 @@ static void on_probe(struct broker_remote_request *request) {
 
 void broker_reach_serve(struct broker_service *service) {
     static const struct broker_remote_handler handler = {
-        .name = REACH_HANDLER, .run = on_probe, .is_of_broker = true};
+        .name = REACH_HANDLER, .run = on_peer_probe_request, .is_of_broker = true};
     broker_remote_handler_add(service, &handler);
 }
 

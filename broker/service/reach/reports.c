@@ -52,7 +52,7 @@ static void record_apply(struct reach_peer *peer, const struct meta_record_op *r
     peer->record_ticks = is_known ? 0 : REACH_SILENT_TICKS + 1;
 }
 
-static void unlisted_drop(const struct reach_reports *self) {
+static void unlisted_peer_records_drop(const struct reach_reports *self) {
     for (struct reach_peer *peer = self->peers->items; peer; peer = peer->hh.next) {
         if (peer->is_listed || !peer->record) continue;
         json_decref(peer->record);
@@ -72,32 +72,32 @@ static bool step_end(struct reach_reports *self, rt_err err) {
     return is_answered && !self->closed;
 }
 
-static void on_read(struct meta_record_op *op, rt_err err);
+static void on_report_read(struct meta_record_op *op, rt_err err);
 
-static void next_read(struct reach_reports *self) {
+static void next_report_read(struct reach_reports *self) {
     const struct meta_record_op *list = &self->list;
     if (self->next < list->name_count &&
         rt_bytes_equal(list->names[self->next], rt_bytes_of(self->id)))
         self->next++;
-    if (self->next == list->name_count) return unlisted_drop(self);
+    if (self->next == list->name_count) return unlisted_peer_records_drop(self);
     const struct rt_bytes id = list->names[self->next];
     const char *path =
         rt_arena_print(&self->arena, FOLDER "/%.*s", (int)id.size, (const char *)id.data);
     self->probe.is_in_flight = true;
     meta_record_read(records_of(self), &self->read, rt_bytes_of(path), &self->arena, &self->watch,
-                     on_read);
+                     on_report_read);
 }
 
-static void on_read(struct meta_record_op *op, rt_err err) {
+static void on_report_read(struct meta_record_op *op, rt_err err) {
     struct reach_reports *self = rt_container_of(op, struct reach_reports, read);
     if (!step_end(self, err)) return;
     if (!err) record_apply(reach_peer_get(self->peers, self->list.names[self->next]), op);
     self->is_current &= !err;
     self->next++;
-    next_read(self);
+    next_report_read(self);
 }
 
-static void on_listed(struct meta_record_op *op, rt_err err) {
+static void on_reports_listed(struct meta_record_op *op, rt_err err) {
     struct reach_reports *self = rt_container_of(op, struct reach_reports, list);
     if (!step_end(self, err)) return;
     self->is_current &= !err;  // a missing folder has no watch
@@ -105,14 +105,15 @@ static void on_listed(struct meta_record_op *op, rt_err err) {
     for (struct reach_peer *peer = self->peers->items; peer; peer = peer->hh.next)
         peer->is_listed = false;
     self->next = 0;
-    next_read(self);
+    next_report_read(self);
 }
 
-static void on_probed(struct meta_record_op *op, rt_err err) {
+static void on_metadata_probe_done(struct meta_record_op *op, rt_err err) {
     (void)step_end(rt_container_of(op, struct reach_reports, read), err);
 }
 
-static void on_changed(struct meta_client_watch *watch, const struct proto_zk_event *event) {
+static void on_reports_changed(struct meta_client_watch *watch,
+                               const struct proto_zk_event *event) {
     (void)event;
     rt_container_of(watch, struct reach_reports, watch)->is_current = false;
 }
@@ -122,30 +123,33 @@ void reach_reports_tick(struct reach_reports *self, bool probes) {
     bool is_idle = self->is_current && !probes && !self->probe.is_in_flight;
     if (is_idle || !reach_probe_tick(&self->probe)) return;
     if (self->is_current)
-        return meta_record_stat(records, &self->read, RT_BYTES_LITERAL(FOLDER), on_probed);
+        return meta_record_stat(records, &self->read, RT_BYTES_LITERAL(FOLDER),
+                                on_metadata_probe_done);
     self->is_current = true;
     meta_records_unwatch(records, &self->watch);
     rt_arena_clear(&self->arena);
     meta_record_list(records, &self->list, RT_BYTES_LITERAL(FOLDER), &self->arena, &self->watch,
-                     on_listed);
+                     on_reports_listed);
 }
 
 // OPENING AND CLOSING
 
-static void on_claim(struct broker_claim *claim) {
+static void on_claim_event_ignore(struct broker_claim *claim) {
     (void)claim;  // no other broker wants this record
 }
 
-static bool is_former(const struct broker_claim *claim, const struct meta_record_op *read) {
+static bool is_record_of_former_session(const struct broker_claim *claim,
+                                        const struct meta_record_op *read) {
     (void)claim;
     (void)read;  // any record with this broker's id
     return true;
 }
 
 void reach_reports_open(struct reach_reports *self, struct ledger_access *access) {
-    self->watch.fired = on_changed;
-    self->claim =
-        (struct broker_claim){.changed = on_claim, .is_former = is_former, .is_personal = true};
+    self->watch.fired = on_reports_changed;
+    self->claim = (struct broker_claim){.changed = on_claim_event_ignore,
+                                        .is_former = is_record_of_former_session,
+                                        .is_personal = true};
     broker_claim_open(&self->claim, self->peers->service->loop, access,
                       rt_bytes_of(rt_arena_print(&self->arena, FOLDER "/%s", self->id)));
     reach_reports_write(self, &(struct reach_report){0});

@@ -15,7 +15,7 @@ struct topic_survey {
     struct rt_task task;
 };
 
-static void on_returned(struct rt_task *task) {
+static void on_survey_returned(struct rt_task *task) {
     struct topic_survey *survey = rt_container_of(task, struct topic_survey, task);
     struct broker_service *first = survey->first;
     if (survey->owner) {
@@ -53,7 +53,7 @@ static void loop_visit(struct rt_task *task) {
     const struct broker_service *first = survey->first;
     topics_inspect(survey, first->all[survey->index++]);
     bool is_over = survey->index == first->count;
-    rt_task_init(task, is_over ? on_returned : loop_visit, "broker.topic_survey");
+    rt_task_init(task, is_over ? on_survey_returned : loop_visit, "broker.topic_survey");
     rt_post(first->all[is_over ? 0 : survey->index]->loop, task);
 }
 

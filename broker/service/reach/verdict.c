@@ -59,7 +59,8 @@ static struct candidate *candidates_rank(const struct reach_report *reports, siz
 
 // Returns whether `other` reaches more bookies. A bookie that neither reaches would stall the same
 // topics at the other broker.
-static bool has_more_bookies(const struct reach_report *other, const struct reach_report *report) {
+static bool reaches_more_bookies(const struct reach_report *other,
+                                 const struct reach_report *report) {
     return !other->lacks_bookies &&
            (!other->silent_bookies || other->silent_bookies < report->silent_bookies);
 }
@@ -67,7 +68,7 @@ static bool has_more_bookies(const struct reach_report *other, const struct reac
 // A broker serves if it reaches all serving brokers of a better rank. So the first always serves.
 static enum reach_verdict candidate_judge(const struct candidate *ranked, size_t rank) {
     const struct reach_report *report = ranked[rank].report;
-    if (report->lacks_bookies && has_more_bookies(ranked[0].report, report))
+    if (report->lacks_bookies && reaches_more_bookies(ranked[0].report, report))
         return REACH_NO_BOOKIES;
     for (size_t i = 0; i < rank; i++) {
         if (ranked[i].serves && is_link_broken(ranked[i].report, report)) return REACH_NO_BROKERS;

@@ -104,7 +104,7 @@ bool broker_reader_features_wait(const struct broker_reader *reader) {
 
 // Returns whether a hold still has this entry in its backlog. Holders read by fetches, and like a
 // subscription, a hold keeps its backlog below a new log start.
-static bool is_held(const struct broker_topic *topic, uint64_t ordinal) {
+static bool is_in_backlog_of_hold(const struct broker_topic *topic, uint64_t ordinal) {
     for (const struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
         if (broker_label_is_hold(rt_bytes_of(at->name)) &&
             broker_subscription_acks(at)->done < ordinal)
@@ -126,7 +126,8 @@ enum broker_dispatch_decision broker_reader_filter_entry(struct broker_reader *r
         if ((is_compacted && !kind->filters_compacted) || !applies_to_reader(reader, kind))
             continue;
         decision = kind->filter_entry(view, entry, facts);
-        if (decision && kind == &broker_feature_offsets && is_held(reader->topic, entry->ordinal))
+        if (decision && kind == &broker_feature_offsets &&
+            is_in_backlog_of_hold(reader->topic, entry->ordinal))
             decision = BROKER_DISPATCH_SEND;
     }
     reader->is_blocked = decision == BROKER_DISPATCH_WAIT;

@@ -7,7 +7,7 @@
 #include "broker/topic/topic.h"
 #include "client/topic_request.h"
 
-static void on_returned(struct rt_task *task) {
+static void on_back_on_caller_loop(struct rt_task *task) {
     struct assignment *assignment = rt_container_of(task, struct assignment, task);
     assignment->done(assignment, assignment->err);
 }
@@ -17,12 +17,12 @@ static void on_returned(struct rt_task *task) {
 static void assignment_finish(struct assignment *assignment, rt_err err) {
     rt_list_remove(&assignment->link);
     assignment->err = err;
-    rt_task_init(&assignment->task, on_returned, "broker.assigned");
+    rt_task_init(&assignment->task, on_back_on_caller_loop, "broker.assigned");
     rt_post(assignment->service->loop, &assignment->task);
 }
 
-static void on_looked_up(void *owner, client_result result, const char *why,
-                         const struct proto_pulsar_command *answer) {
+static void on_lookup_done(void *owner, client_result result, const char *why,
+                           const struct proto_pulsar_command *answer) {
     struct assignment *assignment = owner;
     struct broker_service *first = assignment->service->all[0];
     (void)answer;  // it has Pulsar's address; the owners are asked again for that of the listener
@@ -33,13 +33,13 @@ static void on_looked_up(void *owner, client_result result, const char *why,
 }
 
 static void lookup_start(struct rt_task *task) {
-    static const struct client_topic_request_events events = {.done = on_looked_up};
+    static const struct client_topic_request_events events = {.done = on_lookup_done};
     struct assignment *assignment = rt_container_of(task, struct assignment, task);
     struct broker_service *first = assignment->service->all[0];
     if (!first->own_client)
         return assignment_finish(assignment,
                                  first->has_had_client ? RT_ECANCELED : RT_EUNSUPPORTED);
-    if (broker_owners_are_aside(first->topics->owners))
+    if (broker_owners_have_stepped_aside(first->topics->owners))
         return assignment_finish(assignment, RT_ECANCELED);
     rt_list_push_back(&first->assignments, &assignment->link);
     assignment->request =

@@ -64,7 +64,7 @@ static void round_succeed(struct broker_list_round *round, const struct rt_bytes
     queries_reply(round, RT_OK, NULL);
 }
 
-static void on_listed(struct meta_record_op *op, rt_err err) {
+static void on_topics_listed(struct meta_record_op *op, rt_err err) {
     struct broker_list_round *round = rt_container_of(op, struct broker_list_round, op);
     round->is_reading = false;
     broker_deadline_stop(&round->deadline);
@@ -91,7 +91,7 @@ static void round_begin(struct rt_timer *timer) {
         return round_succeed(round, NULL, 0);
     round->is_reading = true;
     broker_deadline_start(&round->deadline, round->service, 0, on_deadline);
-    snapshot_nodes_read(round->snapshot, round->service, &round->op, NULL, on_listed);
+    snapshot_nodes_read(round->snapshot, round->service, &round->op, NULL, on_topics_listed);
 }
 
 // An invalid namespace has no topics, like the one with an empty name.

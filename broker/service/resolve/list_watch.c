@@ -60,7 +60,7 @@ static void change_report(struct broker_topic_list *list) {
     list->is_reporting = false;
 }
 
-static void on_list(struct meta_record_op *op, rt_err err) {
+static void on_topics_listed(struct meta_record_op *op, rt_err err) {
     struct broker_topic_list *list = rt_container_of(op, struct broker_topic_list, op);
     struct broker_topic_snapshot *read = list->reading;
     list->reading = NULL;
@@ -83,10 +83,11 @@ static void list_read(struct rt_timer *again) {
     assert(!list->reading);
     list->reading = snapshot_of_namespace(rt_bytes_of(list->space));
     list->has_changed = false;
-    snapshot_nodes_read(list->reading, list->service, &list->op, &list->change, on_list);
+    snapshot_nodes_read(list->reading, list->service, &list->op, &list->change, on_topics_listed);
 }
 
-static void on_change(struct meta_client_watch *change, const struct proto_zk_event *event) {
+static void on_topic_list_changed(struct meta_client_watch *change,
+                                  const struct proto_zk_event *event) {
     struct broker_topic_list *list = rt_container_of(change, struct broker_topic_list, change);
     size_t count = list->known ? list->known->names.count : 0;
     uint64_t delay_ms = GATHER_MS + count / GATHER_NAMES_PER_MS;
@@ -109,7 +110,7 @@ static struct broker_topic_list *list_get_or_add(struct broker_service *service,
     list = rt_alloc_zero(1, sizeof(*list) + space.size + 1);
     list->service = service;
     memcpy(list->space, space.data, space.size);
-    list->change.fired = on_change;
+    list->change.fired = on_topic_list_changed;
     list->hook.close = on_service_close;
     rt_list_init(&list->watches);
     rt_timer_init(&list->again, service->loop, list_read, "broker.topic_list");

@@ -42,7 +42,7 @@ static const char *url_of(const struct members_search *search, const struct brok
 
 // ANSWERING
 
-static void on_returned(struct rt_task *task) {
+static void on_back_on_caller_loop(struct rt_task *task) {
     struct members_search *search = rt_container_of(task, struct members_search, task);
     struct broker_service *caller = search->caller;
     search->query->done(search->query, search->members, search->count);
@@ -52,7 +52,7 @@ static void on_returned(struct rt_task *task) {
 }
 
 static void search_return(struct members_search *search) {
-    rt_task_init(&search->task, on_returned, "broker.members_known");
+    rt_task_init(&search->task, on_back_on_caller_loop, "broker.members_known");
     rt_post(search->caller->loop, &search->task);
 }
 
@@ -81,12 +81,12 @@ static bool members_gather(struct members_search *search, const struct broker_pe
 
 static void search_advance(struct members_search *search);
 
-static bool is_number(const json_t *value) {
+static bool is_valid_broker_number(const json_t *value) {
     return json_is_integer(value) && json_integer_value(value) >= 0 &&
            json_integer_value(value) < INT32_MAX;
 }
 
-static void departed_forget(json_t *brokers, const struct broker_peers *peers) {
+static void departed_brokers_forget(json_t *brokers, const struct broker_peers *peers) {
     const char *id;
     json_t *number;
     void *next;
@@ -98,24 +98,24 @@ static void departed_forget(json_t *brokers, const struct broker_peers *peers) {
 
 // Gives members the numbers that the record has, and adds numbers for the others, who learn them
 // once they are stored. Returns whether any were added.
-static bool numbers_exchange(const struct members_search *search, struct broker_peers *peers,
-                             json_t *record) {
+static bool broker_numbers_load_and_assign(const struct members_search *search,
+                                           struct broker_peers *peers, json_t *record) {
     json_t *brokers = json_object_get(record, "brokers"),
            *counter = json_object_get(record, "next");
     json_int_t first = json_integer_value(counter), next = first;
     for (struct broker_peer *peer = peers->items; peer; peer = peer->hh.next) {
         const json_t *stored = json_object_get(brokers, peer->id);
-        peer->has_number = is_number(stored);
+        peer->has_number = is_valid_broker_number(stored);
         peer->number = (int32_t)json_integer_value(stored);
         if (!peer->has_number && url_of(search, peer))
             json_object_set_new(brokers, peer->id, json_integer(next++));
     }
     json_integer_set(counter, next);
-    departed_forget(brokers, peers);
+    departed_brokers_forget(brokers, peers);
     return next > first;
 }
 
-static void on_stored(struct meta_record_op *op, rt_err err) {
+static void on_numbers_record_stored(struct meta_record_op *op, rt_err err) {
     struct members_search *search = rt_container_of(op, struct members_search, op);
     bool has_failed = err && err != RT_EEXIST && err != RT_EAGAIN;
     if (has_failed && err != RT_ECANCELED && rt_log_allows(&search->first->log_limit, "broker"))
@@ -131,24 +131,27 @@ static void record_store(struct members_search *search, const json_t *record, bo
     struct rt_buf text = {0};
     rt_json_print(record, &text);
     if (is_new)
-        meta_record_create(records, op, NUMBERS_PATH, rt_buf_bytes(&text), on_stored);
+        meta_record_create(records, op, NUMBERS_PATH, rt_buf_bytes(&text),
+                           on_numbers_record_stored);
     else
-        meta_record_write(records, op, NUMBERS_PATH, rt_buf_bytes(&text), op->version, on_stored);
+        meta_record_write(records, op, NUMBERS_PATH, rt_buf_bytes(&text), op->version,
+                          on_numbers_record_stored);
     rt_buf_fini(&text);
 }
 
-static void on_record(struct meta_record_op *op, rt_err err) {
+static void on_numbers_record_read(struct meta_record_op *op, rt_err err) {
     struct members_search *search = rt_container_of(op, struct members_search, op);
     struct broker_peers *peers = peers_of(search);
     bool is_new = err == RT_ENOTFOUND;
     json_t *record = NULL;
     if (!peers || search->is_late) return search_advance(search);
-    if (err && !is_new) return on_stored(op, err);
+    if (err && !is_new) return on_numbers_record_stored(op, err);
     struct rt_bytes text = is_new ? RT_BYTES_LITERAL("{\"next\":0,\"brokers\":{}}") : op->data;
-    if (rt_json_parse(text, &record, NULL) || !is_number(json_object_get(record, "next")) ||
+    if (rt_json_parse(text, &record, NULL) ||
+        !is_valid_broker_number(json_object_get(record, "next")) ||
         !json_is_object(json_object_get(record, "brokers")))
-        on_stored(op, RT_ECORRUPT);
-    else if (numbers_exchange(search, peers, record))
+        on_numbers_record_stored(op, RT_ECORRUPT);
+    else if (broker_numbers_load_and_assign(search, peers, record))
         record_store(search, record, is_new);
     else
         search_advance(search);
@@ -164,7 +167,7 @@ static void search_advance(struct members_search *search) {
     bool has_all = peers && members_gather(search, peers), waits = peers && !search->is_late;
     if (waits && !has_all)
         return meta_record_follow(broker_service_records(search->first), &search->op, NUMBERS_PATH,
-                                  &search->arena, NULL, on_record);
+                                  &search->arena, NULL, on_numbers_record_read);
     // Retries, since a broker listens a moment before it is registered.
     if (waits && !search->count) return rt_timer_retry(&search->retry, RT_RETRY_FAST);
     rt_timer_cancel(&search->limit);

@@ -63,7 +63,7 @@ static void locals_add(struct wholes_search *search, const struct rt_bytes *node
 
 static void next_root_sync(struct wholes_search *search);
 
-static void on_listed(struct meta_record_op *op, rt_err err) {
+static void on_topics_listed(struct meta_record_op *op, rt_err err) {
     struct wholes_search *search = rt_container_of(op, struct wholes_search, op);
     if (!search->query || (err && err != RT_ENOTFOUND)) return topic_search_finish(search, err);
     if (!err) locals_add(search, op->names, op->name_count);
@@ -72,18 +72,18 @@ static void on_listed(struct meta_record_op *op, rt_err err) {
     next_root_sync(search);
 }
 
-static void on_synced(struct meta_record_op *op, rt_err err) {
+static void on_topics_folder_synced(struct meta_record_op *op, rt_err err) {
     struct wholes_search *search = rt_container_of(op, struct wholes_search, op);
-    if (err || !search->query) return on_listed(op, err);
+    if (err || !search->query) return on_topics_listed(op, err);
     meta_record_list(broker_service_records(search->service), op, rt_bytes_of(search->path),
-                     &search->arena, NULL, on_listed);
+                     &search->arena, NULL, on_topics_listed);
 }
 
 static void next_root_sync(struct wholes_search *search) {
     search->path = rt_arena_print(&search->arena, "%s/%s/persistent", roots[search->next_root++],
                                   search->space);
     meta_record_follow(broker_service_records(search->service), &search->op,
-                       rt_bytes_of(search->path), &search->arena, NULL, on_synced);
+                       rt_bytes_of(search->path), &search->arena, NULL, on_topics_folder_synced);
 }
 
 static void on_topics_deadline(struct broker_deadline *deadline, rt_err err) {
@@ -140,8 +140,8 @@ static void store_describe(struct offload_storage *storage, const struct broker_
         query->has_store && (settings->threshold_size >= 0 || settings->threshold_s >= 0);
 }
 
-static void on_namespace(struct broker_namespace_wait *wait, const struct broker_namespace *space,
-                         rt_err err) {
+static void on_namespace_read(struct broker_namespace_wait *wait,
+                              const struct broker_namespace *space, rt_err err) {
     struct defaults_search *search = rt_container_of(wait, struct defaults_search, wait);
     struct broker_defaults_query *query = search->query;
     struct broker_service *service = search->service;
@@ -166,7 +166,7 @@ void broker_survey_defaults(struct broker_service *service, const struct broker_
     struct defaults_search *search = RT_NEW(struct defaults_search);
     search->query = query;
     search->service = service;
-    search->wait.done = on_namespace;
+    search->wait.done = on_namespace_read;
     broker_service_ref(service);
     broker_deadline_start(&search->deadline, service, BROKER_METADATA_CHECK_MS, defaults_reply);
     broker_namespace_get(&service->topics->spaces, name->tenant, name->space, &search->wait);

@@ -59,11 +59,11 @@ struct broker_location broker_resolve_here(const struct broker_service *service,
 bool broker_resolve_is_here(const struct broker_service *service, const struct broker_name *name) {
     struct broker_ask ask = {.owner = BROKER_OWNER_SELF};
     broker_ask_set_topic(&ask, name);
-    return broker_owners_have(service->topics->owners, service->loop, &ask);
+    return broker_owners_own_topic(service->topics->owners, service->loop, &ask);
 }
 
 bool broker_resolve_is_everywhere(const struct broker_name *name) {
-    return !broker_owner_matters(name);
+    return !broker_topic_needs_bundle_owner(name);
 }
 
 // ASKING
@@ -127,19 +127,19 @@ static void search_finish(struct broker_owner_search *search, rt_err err) {
     broker_service_unref(service);
 }
 
-static void on_assigned(struct assignment *assignment, rt_err err) {
+static void on_owner_assigned(struct assignment *assignment, rt_err err) {
     struct broker_owner_search *search =
         rt_container_of(assignment, struct broker_owner_search, assignment);
     if (err || !search->query) return search_finish(search, err);
     broker_owners_ask(search->service->topics->owners, search->service->loop, &search->ask);
 }
 
-static void on_owner(struct broker_ask *ask, rt_err err) {
+static void on_owner_found(struct broker_ask *ask, rt_err err) {
     struct broker_owner_search *search = rt_container_of(ask, struct broker_owner_search, ask);
     bool follows = search->query && search->assignment.topic;
     if (err || !follows || ask->owner != BROKER_OWNER_CHOSEN) return search_finish(search, err);
     if (search->assignments++ == ASSIGNMENTS_MAX) return search_finish(search, RT_EAGAIN);
-    search->assignment.done = on_assigned;
+    search->assignment.done = on_owner_assigned;
     assignment_request(&search->assignment, search->service);
 }
 
@@ -161,7 +161,7 @@ void broker_resolve_owner(struct broker_service *service, const struct broker_na
                           struct broker_owner_query *query) {
     struct broker_ask ask = {.is_authoritative = query->is_authoritative,
                              .only_looks = query->only_looks,
-                             .done = on_owner};
+                             .done = on_owner_found};
     const char *protocol = is_pulsar(query->listener) ? "" : query->listener;
     assert(!query->search);
     broker_ask_set_topic(&ask, name);

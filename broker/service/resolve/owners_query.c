@@ -83,7 +83,7 @@ static void owner_find(struct owners_search *search, size_t first, size_t end);
 
 // The bundle may have been split since its partitions were found. The answer then covers only the
 // part with the first partition, and the other partitions are queried again.
-static void bundle_narrow(struct bundle *bundle) {
+static void bundle_narrow_after_split(struct bundle *bundle) {
     const uint32_t high = bundle->query.bundle_end;
     size_t end = bundle->first + 1;
     if (!high || high == UINT32_MAX) return;
@@ -92,11 +92,11 @@ static void bundle_narrow(struct bundle *bundle) {
     bundle->end = end;
 }
 
-static void on_owner(struct broker_owner_query *query, rt_err err) {
+static void on_owner_found(struct broker_owner_query *query, rt_err err) {
     struct bundle *bundle = rt_container_of(query, struct bundle, query);
     struct owners_search *search = bundle->search;
     struct broker_location *location = &query->location;
-    if (!err) bundle_narrow(bundle);
+    if (!err) bundle_narrow_after_split(bundle);
     if (!err) location->url = rt_arena_text(&search->arena, rt_bytes_of(location->url));
     location->url_tls = location->web_url = location->web_url_tls = "";
     for (size_t i = bundle->first; i < bundle->end && !err; i++)
@@ -110,7 +110,7 @@ static void owner_find(struct owners_search *search, size_t first, size_t end) {
     if (broker_name_parse(full_name_of(search, &search->partitions[first]), &name)) return;
     struct bundle *bundle = rt_arena_alloc(&search->arena, sizeof(*bundle));
     *bundle = (struct bundle){
-        .query = {.listener = search->query->listener, .follows = true, .done = on_owner},
+        .query = {.listener = search->query->listener, .follows = true, .done = on_owner_found},
         .search = search,
         .first = first,
         .end = end};
@@ -121,7 +121,7 @@ static void owner_find(struct owners_search *search, size_t first, size_t end) {
 static void next_bundle_find(struct owners_search *search);
 
 // After an error the rest of the namespace is skipped.
-static void on_bundle(struct broker_ask *ask, rt_err err) {
+static void on_bundle_found(struct broker_ask *ask, rt_err err) {
     struct owners_search *search = rt_container_of(ask, struct owners_search, ask);
     bool is_last = err || ask->range.high == UINT32_MAX;
     size_t first = search->next;
@@ -140,7 +140,7 @@ static void on_bundle(struct broker_ask *ask, rt_err err) {
 static void next_bundle_find(struct owners_search *search) {
     const struct partition *partition = &search->partitions[search->next];
     struct broker_ask *ask = &search->ask;
-    *ask = (struct broker_ask){.only_finds_bundle = true, .done = on_bundle};
+    *ask = (struct broker_ask){.only_finds_bundle = true, .done = on_bundle_found};
     broker_ask_set_topic(ask, &partition->topic->name);
     ask->space = rt_arena_copy(&search->arena, ask->space);
     ask->hash = partition->hash;

@@ -70,11 +70,11 @@ static void search_finish(struct broker_partitions_search *search, rt_err err, c
     broker_service_unref(service);
 }
 
-static void succeed(struct broker_partitions_search *search, uint32_t partitions) {
+static void search_succeed(struct broker_partitions_search *search, uint32_t partitions) {
     search_finish(search, RT_OK, NULL, partitions);
 }
 
-static void fail(struct broker_partitions_search *search, rt_err cause) {
+static void search_fail(struct broker_partitions_search *search, rt_err cause) {
     if (search->query) search->query->cause = cause;
     search_finish(search, RT_EIO, "Failed to get partition metadata", 0);
 }
@@ -91,14 +91,14 @@ static void record_read(struct broker_partitions_search *search);
 
 // WITHOUT A RECORD the topic is not partitioned, or does not exist
 
-static void on_created(struct meta_record_op *op, rt_err err) {
+static void on_partitioned_record_created(struct meta_record_op *op, rt_err err) {
     struct broker_partitions_search *search =
         rt_container_of(op, struct broker_partitions_search, op);
     if (err == RT_ENOTFOUND && search->query)
         return search_finish(search, RT_ENOTFOUND, "Namespace not found", 0);
     if (err == RT_EEXIST && search->query) return record_read(search);  // another query was faster
-    if (err) return fail(search, err);
-    succeed(search, search->partitions);
+    if (err) return search_fail(search, err);
+    search_succeed(search, search->partitions);
 }
 
 static void record_create(struct broker_partitions_search *search) {
@@ -106,7 +106,8 @@ static void record_create(struct broker_partitions_search *search) {
     broker_partitions_path(&search->name, &path);
     rt_buf_print(&record, "{\"partitions\":%u,\"deleted\":false}", search->partitions);
     broker_topic_record_create(broker_service_records(search->service), &search->op,
-                               rt_buf_bytes(&path), rt_buf_bytes(&record), on_created);
+                               rt_buf_bytes(&path), rt_buf_bytes(&record),
+                               on_partitioned_record_created);
     rt_buf_fini(&path);
     rt_buf_fini(&record);
 }
@@ -117,8 +118,8 @@ static void on_record_synced(struct meta_record_op *op, rt_err err) {
     uint32_t count = err ? 0 : broker_partitions_read(op->data).count;
     if (err == RT_ENOTFOUND)
         return search_finish(search, RT_ETOOBIG, broker_tenant_has_no_topics, 0);
-    if (!count) return fail(search, err ? err : RT_ECORRUPT);
-    succeed(search, count);
+    if (!count) return search_fail(search, err ? err : RT_ECORRUPT);
+    search_succeed(search, count);
 }
 
 // Reads the record again with a sync: the tenant's count of topics may include this very topic, if
@@ -131,11 +132,11 @@ static void record_sync(struct broker_partitions_search *search) {
     rt_buf_fini(&path);
 }
 
-static void on_claimed(void *owner, rt_err err, const char *why) {
+static void on_topic_quota_claimed(void *owner, rt_err err, const char *why) {
     struct broker_partitions_search *search = owner;
     (void)why;
     if (err == RT_EACCESS && search->query) return record_sync(search);
-    if (err || !search->query) return fail(search, RT_ETIMEDOUT);
+    if (err || !search->query) return search_fail(search, RT_ETIMEDOUT);
     if (search->needs_room) return search_finish(search, RT_ENOTFOUND, "Topic not found", 0);
     record_create(search);
 }
@@ -143,13 +144,13 @@ static void on_claimed(void *owner, rt_err err, const char *why) {
 // Starts to claim capacity for `count` topics. Returns false if the tenant has no limit of topics.
 static bool topic_quota_claim(struct broker_partitions_search *search, uint32_t count) {
     const struct broker_service *service = search->service;
-    if (!broker_tenant_limits_topics(service->loop, &search->name)) return false;
+    if (!broker_tenant_has_topic_limit(service->loop, &search->name)) return false;
     broker_tenant_claim_topics(service->loop, search->name.tenant, count,
-                               &service->topics->is_closing, search, on_claimed);
+                               &service->topics->is_closing, search, on_topic_quota_claimed);
     return true;
 }
 
-static void missing_topic_decide(struct broker_partitions_search *search) {
+static void missing_topic_create_or_refuse(struct broker_partitions_search *search) {
     if (search->needs_room && topic_quota_claim(search, 1)) return;
     if (!search->creates) return search_finish(search, RT_ENOTFOUND, "Topic not found", 0);
     // The namespace's policy may predate this broker's limit, or have been stored by another
@@ -161,15 +162,15 @@ static void missing_topic_decide(struct broker_partitions_search *search) {
                              0);
     if (search->partitions && topic_quota_claim(search, search->partitions)) return;
     if (search->partitions) return record_create(search);
-    succeed(search, 0);  // a producer or consumer creates it
+    search_succeed(search, 0);  // a producer or consumer creates it
 }
 
-static void on_log(struct meta_record_op *op, rt_err err) {
+static void on_log_record_read(struct meta_record_op *op, rt_err err) {
     struct broker_partitions_search *search =
         rt_container_of(op, struct broker_partitions_search, op);
-    if (err == RT_ENOTFOUND && search->query) return missing_topic_decide(search);
-    if (err) return fail(search, err);
-    succeed(search, 0);
+    if (err == RT_ENOTFOUND && search->query) return missing_topic_create_or_refuse(search);
+    if (err) return search_fail(search, err);
+    search_succeed(search, 0);
 }
 
 // Only the loop of a non-persistent topic, on its owner broker, knows that it does not exist.
@@ -178,17 +179,17 @@ static void non_persistent_find(struct broker_partitions_search *search) {
     bool would_know = broker_service_of_topic(service, &search->name) == service &&
                       broker_resolve_is_here(service, &search->name);
     if (!would_know || broker_topic_find(service->topics, search->name.full))
-        return succeed(search, 0);
-    missing_topic_decide(search);
+        return search_succeed(search, 0);
+    missing_topic_create_or_refuse(search);
 }
 
 static void log_find(struct broker_partitions_search *search) {
     struct rt_buf path = {0};
     if (!search->name.is_persistent) return non_persistent_find(search);
     rt_buf_print(&path, "/managed-ledgers/");
-    broker_name_managed(&search->name, &path);
+    broker_name_to_managed_ledger(&search->name, &path);
     meta_record_stat(broker_service_records(search->service), &search->op, rt_buf_bytes(&path),
-                     on_log);
+                     on_log_record_read);
     rt_buf_fini(&path);
 }
 
@@ -210,33 +211,33 @@ static uint32_t new_topic_partitions(const struct broker_partitions_search *sear
 }
 
 // A namespace without a record has the broker's defaults. A topic in it is refused later.
-static void on_namespace(struct broker_namespace_wait *wait, const struct broker_namespace *space,
-                         rt_err err) {
+static void on_namespace_read(struct broker_namespace_wait *wait,
+                              const struct broker_namespace *space, rt_err err) {
     struct broker_partitions_search *search =
         rt_container_of(wait, struct broker_partitions_search, space);
-    if (!search->query || (err && err != RT_ENOTFOUND)) return fail(search, err);
+    if (!search->query || (err && err != RT_ENOTFOUND)) return search_fail(search, err);
     // Succeeds, so that attaching refuses the client with the reason.
-    if (!err && space->is_elsewhere && search->creates) return succeed(search, 0);
+    if (!err && space->is_elsewhere && search->creates) return search_succeed(search, 0);
     if (!err && !broker_name_holds_delays(&search->name)) {
         search->creates &= space->creation.is_allowed || broker_name_is_system(&search->name);
         search->partitions = new_topic_partitions(search, space->creation.partitions);
     }
-    if (search->creates && !search->partitions) return succeed(search, 0);
+    if (search->creates && !search->partitions) return search_succeed(search, 0);
     log_find(search);
 }
 
 // READING
 
-static void on_read(struct meta_record_op *op, rt_err err) {
+static void on_partitioned_record_read(struct meta_record_op *op, rt_err err) {
     struct broker_partitions_search *search =
         rt_container_of(op, struct broker_partitions_search, op);
     uint32_t count = err ? 0 : broker_partitions_read(op->data).count;
     // Pulsar writes no record for 0 partitions, so a count of 0 means an invalid record. Reporting
     // it as "not partitioned" would make clients send messages to another topic.
     bool is_unknown = err ? err != RT_ENOTFOUND : !count;
-    if (is_unknown || !search->query) return fail(search, err ? err : RT_ECORRUPT);
-    if (!err) return succeed(search, count);
-    search->space.done = on_namespace;
+    if (is_unknown || !search->query) return search_fail(search, err ? err : RT_ECORRUPT);
+    if (!err) return search_succeed(search, count);
+    search->space.done = on_namespace_read;
     broker_namespace_get(&search->service->topics->spaces, search->name.tenant, search->name.space,
                          &search->space);
 }
@@ -248,7 +249,7 @@ static void record_read(struct broker_partitions_search *search) {
     broker_partitions_path(&whole, &path);
     rt_arena_clear(&search->arena);
     meta_record_read(broker_service_records(search->service), &search->op, rt_buf_bytes(&path),
-                     &search->arena, NULL, on_read);
+                     &search->arena, NULL, on_partitioned_record_read);
     rt_buf_fini(&path);
 }
 

@@ -63,14 +63,14 @@ static void change_report(struct partitions_follower *self) {
 // SUBSCRIPTIONS
 
 // Replicators, deduplication, compaction and holders create their cursors themselves.
-static bool is_subscription(struct rt_bytes cursor) {
+static bool is_user_subscription(struct rt_bytes cursor) {
     return !rt_bytes_starts_with(cursor, RT_BYTES_LITERAL("pulsar.")) &&
            !rt_bytes_starts_with(cursor, RT_BYTES_LITERAL("__")) && !broker_label_is_own(cursor);
 }
 
 static size_t subscription_count(const struct rt_bytes *cursors, size_t count) {
     size_t subscriptions = 0;
-    for (size_t i = 0; i < count; i++) subscriptions += is_subscription(cursors[i]);
+    for (size_t i = 0; i < count; i++) subscriptions += is_user_subscription(cursors[i]);
     return subscriptions;
 }
 
@@ -82,7 +82,7 @@ static void cursors_list(struct partitions_follower *self, uint32_t partition,
                      &self->arena, NULL, done);
 }
 
-static void on_last_cursors(struct meta_record_op *op, rt_err err) {
+static void on_last_partition_listed(struct meta_record_op *op, rt_err err) {
     struct partitions_follower *self = rt_container_of(op, struct partitions_follower, op);
     if (!self->watch) return round_end(self, 0);
     bool has_all = !err && subscription_count(op->names, op->name_count) >= self->subscriptions;
@@ -90,18 +90,18 @@ static void on_last_cursors(struct meta_record_op *op, rt_err err) {
     round_end(self, SUBSCRIPTIONS_POLL_MS);
 }
 
-static void on_first_cursors(struct meta_record_op *op, rt_err err) {
+static void on_first_partition_listed(struct meta_record_op *op, rt_err err) {
     struct partitions_follower *self = rt_container_of(op, struct partitions_follower, op);
     if (!self->watch || (err && err != RT_ENOTFOUND))
         return round_end(self, RT_RETRY_NORMAL.first_ms);
     self->subscriptions = err ? 0 : subscription_count(op->names, op->name_count);
     if (!self->subscriptions) return change_report(self);
-    cursors_list(self, self->found - 1, on_last_cursors);
+    cursors_list(self, self->found - 1, on_last_partition_listed);
 }
 
 // THE RECORD
 
-static void on_record(struct meta_record_op *op, rt_err err) {
+static void on_partitioned_record_read(struct meta_record_op *op, rt_err err) {
     struct partitions_follower *self = rt_container_of(op, struct partitions_follower, op);
     self->found = 0;
     if (!self->watch || err)
@@ -111,7 +111,7 @@ static void on_record(struct meta_record_op *op, rt_err err) {
     if (!record.count || record.is_deleted || record.count == self->watch->partitions)
         return round_end(self, 0);
     self->found = record.count;
-    cursors_list(self, 0, on_first_cursors);
+    cursors_list(self, 0, on_first_partition_listed);
 }
 
 static void round_begin(struct rt_timer *again) {
@@ -120,11 +120,13 @@ static void round_begin(struct rt_timer *again) {
     self->is_busy = true;
     self->has_changed = false;
     meta_record_follow(broker_service_records(self->service), &self->op,
-                       rt_buf_bytes(&self->record_path), &self->arena, &self->change, on_record);
+                       rt_buf_bytes(&self->record_path), &self->arena, &self->change,
+                       on_partitioned_record_read);
 }
 
 // Also called at the end of the session, after which changes are not reported.
-static void on_change(struct meta_client_watch *change, const struct proto_zk_event *event) {
+static void on_record_changed(struct meta_client_watch *change,
+                              const struct proto_zk_event *event) {
     struct partitions_follower *self = rt_container_of(change, struct partitions_follower, change);
     (void)event;
     self->has_changed = true;
@@ -137,10 +139,10 @@ void broker_partitions_watch_start(struct broker_partitions_watch *watch,
     struct partitions_follower *self = watch->follower = RT_NEW(struct partitions_follower);
     self->watch = watch;
     self->service = service;
-    self->change.fired = on_change;
+    self->change.fired = on_record_changed;
     broker_partitions_path(name, &self->record_path);
     rt_buf_print(&self->log_path, "/managed-ledgers/");
-    broker_name_managed(name, &self->log_path);
+    broker_name_to_managed_ledger(name, &self->log_path);
     rt_timer_init(&self->again, service->loop, round_begin, "broker.partitions_watch");
     broker_service_ref(service);
     round_begin(&self->again);

@@ -64,7 +64,7 @@ static rt_err log_decode(struct rt_bytes data, struct rt_arena *arena,
 
 // READING
 
-static void on_record(struct meta_record_op *op, rt_err err) {
+static void on_record_read(struct meta_record_op *op, rt_err err) {
     struct record_reader *self = rt_container_of(op, struct record_reader, op);
     struct broker_topic_record record = {.made_ms = op->made_ms};
     broker_deadline_stop(&self->deadline);
@@ -83,34 +83,34 @@ static void on_record(struct meta_record_op *op, rt_err err) {
     if (!self->watch) reader_maybe_free(self);
 }
 
-static void on_synced(struct meta_record_op *op, rt_err err) {
+static void on_synced_read_done(struct meta_record_op *op, rt_err err) {
     struct record_reader *self = rt_container_of(op, struct record_reader, op);
     struct meta_records *records = broker_service_records(self->service);
-    if (!self->watch || self->is_expired) return on_record(op, RT_ECANCELED);
+    if (!self->watch || self->is_expired) return on_record_read(op, RT_ECANCELED);
     if (err == RT_ENOTFOUND && !self->reads_log) {
         self->reads_log = true;
         self->doubts_absence = !broker_partitions_are_current(records);
         return meta_record_follow(records, op, rt_buf_bytes(&self->log_path), &self->arena, NULL,
-                                  on_synced);
+                                  on_synced_read_done);
     }
-    if (err || !self->watch->changed) return on_record(op, err);
+    if (err || !self->watch->changed) return on_record_read(op, err);
     self->has_watched = true;
     meta_record_read(records, op,
                      rt_buf_bytes(self->reads_log ? &self->log_path : &self->whole_path),
-                     &self->arena, &self->change, on_record);
+                     &self->arena, &self->change, on_record_read);
 }
 
 static void partitioned_sync(struct record_reader *self) {
     meta_record_follow(broker_service_records(self->service), &self->op,
-                       rt_buf_bytes(&self->whole_path), &self->arena, NULL, on_synced);
+                       rt_buf_bytes(&self->whole_path), &self->arena, NULL, on_synced_read_done);
 }
 
-static void on_namespace(struct broker_namespace_wait *wait, const struct broker_namespace *space,
-                         rt_err err) {
+static void on_namespace_read(struct broker_namespace_wait *wait,
+                              const struct broker_namespace *space, rt_err err) {
     struct record_reader *self = rt_container_of(wait, struct record_reader, space_wait);
     (void)space;
-    if (!self->watch || self->is_expired) return on_record(&self->op, RT_ECANCELED);
-    if (err && err != RT_ENOTFOUND) return on_record(&self->op, err);
+    if (!self->watch || self->is_expired) return on_record_read(&self->op, RT_ECANCELED);
+    if (err && err != RT_ENOTFOUND) return on_record_read(&self->op, err);
     partitioned_sync(self);
 }
 
@@ -121,7 +121,8 @@ static void on_deadline(struct broker_deadline *deadline, rt_err err) {
     meta_record_cancel(&self->op);
 }
 
-static void on_change(struct meta_client_watch *change, const struct proto_zk_event *event) {
+static void on_record_changed(struct meta_client_watch *change,
+                              const struct proto_zk_event *event) {
     struct record_reader *self = rt_container_of(change, struct record_reader, change);
     bool is_news = !self->has_changed && !self->is_busy;
     (void)event;  // also the end of the session
@@ -136,18 +137,18 @@ void broker_record_watch_start(struct broker_record_watch *watch, struct broker_
     struct record_reader *self = watch->reader = RT_NEW(struct record_reader);
     self->watch = watch;
     self->service = service;
-    self->change.fired = on_change;
+    self->change.fired = on_record_changed;
     self->is_busy = true;
     broker_partitions_path(name, &self->whole_path);
     rt_buf_print(&self->log_path, "/managed-ledgers/");
-    broker_name_managed(name, &self->log_path);
+    broker_name_to_managed_ledger(name, &self->log_path);
     broker_service_ref(service);
     broker_deadline_start(&self->deadline, service, 0, on_deadline);
     // Reads the namespace only once, since it is watched from then on.
     if (!watch->awaits_space || service->is_closing ||
         broker_namespace_record(&service->topics->spaces, broker_name_namespace(name)).size)
         return partitioned_sync(self);
-    self->space_wait.done = on_namespace;
+    self->space_wait.done = on_namespace_read;
     broker_namespace_get(&service->topics->spaces, name->tenant, name->space, &self->space_wait);
 }
 

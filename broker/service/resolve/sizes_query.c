@@ -45,7 +45,7 @@ static void disks_check(struct rt_timer *timer) {
     broker_service_unref(caller);
 }
 
-static void on_returned(struct rt_task *task) {
+static void on_all_loops_visited(struct rt_task *task) {
     disks_check(&rt_container_of(task, struct sizes_search, task)->disks_check);
 }
 
@@ -55,7 +55,7 @@ static void loop_visit(struct sizes_search *search, unsigned index) {
     bool is_done = index == search->caller->count;
     search->at = 0;
     search->visited = is_done ? search->caller : search->caller->all[index];
-    rt_task_init(&search->task, is_done ? on_returned : topics_measure, "broker.sizes");
+    rt_task_init(&search->task, is_done ? on_all_loops_visited : topics_measure, "broker.sizes");
     rt_post(search->visited->loop, &search->task);
 }
 

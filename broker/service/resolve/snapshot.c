@@ -52,7 +52,7 @@ void snapshot_nodes_read(struct broker_topic_snapshot *snapshot, struct broker_s
 
 // Returns whether the topic is hidden from patterns: a system topic or one of half messages. Parses
 // only names that may be such.
-static bool is_hidden(struct rt_bytes full) {
+static bool is_hidden_from_patterns(struct rt_bytes full) {
     struct broker_name name;
     bool may_be = memmem(full.data, full.size, "__", 2) ||
                   rt_bytes_starts_with(full, RT_BYTES_LITERAL("persistent://pulsar/system/"));
@@ -60,7 +60,7 @@ static bool is_hidden(struct rt_bytes full) {
            (broker_name_is_system(&name) || broker_half_role_of(&name, NULL) != BROKER_HALF_NONE);
 }
 
-static void sort(struct broker_topic_names *names) {
+static void names_sort(struct broker_topic_names *names) {
     if (names->count) qsort(names->items, names->count, sizeof(*names->items), rt_order_bytes);
 }
 
@@ -78,12 +78,12 @@ void snapshot_set_persistent(struct broker_topic_snapshot *snapshot, const struc
         rt_buf_append(&full, snapshot->space);
         rt_buf_append(&full, RT_BYTES_LITERAL("/"));
         rt_buf_append(&full, rt_buf_bytes(&local));
-        if (is_hidden(rt_buf_bytes(&full))) continue;
+        if (is_hidden_from_patterns(rt_buf_bytes(&full))) continue;
         names->items[names->count++] = rt_arena_copy(&snapshot->arena, rt_buf_bytes(&full));
     }
     rt_buf_fini(&local);
     rt_buf_fini(&full);
-    sort(names);
+    names_sort(names);
 }
 
 static bool is_in_namespace(const struct broker_name *name, struct rt_bytes space) {
@@ -105,6 +105,6 @@ void snapshot_add_non_persistent(struct broker_topic_snapshot *snapshot,
         if (is_there && is_in_namespace(&topic->name, snapshot->space))
             all.items[all.count++] = rt_arena_copy(&snapshot->arena, topic->name.full);
     }
-    sort(&all);
+    names_sort(&all);
     snapshot->names = all;
 }

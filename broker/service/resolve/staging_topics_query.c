@@ -12,7 +12,7 @@ struct search {
     struct rt_arena arena;
 };
 
-static void on_listed(struct meta_record_op *op, rt_err err) {
+static void on_topics_listed(struct meta_record_op *op, rt_err err) {
     struct search *self = rt_container_of(op, struct search, op);
     struct rt_buf full = {0};
     struct broker_name name;
@@ -42,5 +42,5 @@ void broker_staging_list_start(struct broker_staging_list *list, struct broker_s
     broker_service_ref(service);
     broker_deadline_start(&self->deadline, service, TIMEOUT_MS, on_deadline);
     meta_record_list(broker_service_records(service), &self->op,
-                     RT_BYTES_LITERAL(BROKER_HALF_LIST_PATH), &self->arena, NULL, on_listed);
+                     RT_BYTES_LITERAL(BROKER_HALF_LIST_PATH), &self->arena, NULL, on_topics_listed);
 }

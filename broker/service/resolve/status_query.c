@@ -3,8 +3,8 @@
 #include "broker/service/survey.h"
 #include "broker/topic/topic.h"
 
-static void trip_start(struct broker_survey_trip *trip, struct broker_service *service,
-                       void (*run)(struct rt_task *task)) {
+static void first_loop_task_post(struct broker_survey_trip *trip, struct broker_service *service,
+                                 void (*run)(struct rt_task *task)) {
     trip->caller = service;
     broker_service_ref(service);
     rt_task_init(&trip->task, run, "broker.status");
@@ -12,12 +12,13 @@ static void trip_start(struct broker_survey_trip *trip, struct broker_service *s
 }
 
 // Returns NULL if the broker is stopping.
-static struct broker_owners *trip_owners(const struct broker_survey_trip *trip) {
+static struct broker_owners *first_loop_owners(const struct broker_survey_trip *trip) {
     const struct broker_service *first = trip->caller->all[0];
     return first->is_closing || broker_service_is_stopping(first) ? NULL : first->topics->owners;
 }
 
-static void trip_return(struct broker_survey_trip *trip, void (*run)(struct rt_task *task)) {
+static void caller_loop_task_post(struct broker_survey_trip *trip,
+                                  void (*run)(struct rt_task *task)) {
     rt_task_init(&trip->task, run, "broker.status_known");
     rt_post(trip->caller->loop, &trip->task);
 }
@@ -33,15 +34,15 @@ static void on_epochs_returned(struct rt_task *task) {
 static void epochs_find(struct rt_task *task) {
     struct broker_epochs_query *query =
         rt_container_of(task, struct broker_epochs_query, trip.task);
-    const struct broker_owners *owners = trip_owners(&query->trip);
+    const struct broker_owners *owners = first_loop_owners(&query->trip);
     for (size_t i = 0; i < query->count; i++) {
         struct broker_ask ask = {0};
         broker_ask_set_topic(&ask, &query->names[i]);
         query->epochs[i] = owners ? broker_owners_own_epoch(owners, &ask) : 0;
     }
-    trip_return(&query->trip, on_epochs_returned);
+    caller_loop_task_post(&query->trip, on_epochs_returned);
 }
 
 void broker_survey_own_epochs(struct broker_service *service, struct broker_epochs_query *query) {
-    trip_start(&query->trip, service, epochs_find);
+    first_loop_task_post(&query->trip, service, epochs_find);
 }

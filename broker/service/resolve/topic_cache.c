@@ -25,13 +25,13 @@ static void topic_remove(struct broker_topic_cache *cache, struct broker_cached_
     broker_cached_topic_discard(topic);
 }
 
-static void on_changed(struct broker_record_watch *watch) {
+static void on_topic_record_changed(struct broker_record_watch *watch) {
     struct broker_cached_topic *topic = rt_container_of(watch, struct broker_cached_topic, watch);
     topic_remove(topic->cache, topic);
 }
 
 void broker_cached_topic_init(struct broker_cached_topic *topic, struct broker_topic_cache *cache) {
-    *topic = (struct broker_cached_topic){.watch.changed = on_changed, .cache = cache};
+    *topic = (struct broker_cached_topic){.watch.changed = on_topic_record_changed, .cache = cache};
     rt_list_init(&topic->link);
 }
 

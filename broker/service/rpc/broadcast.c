@@ -50,8 +50,8 @@ static bool call_prepare(struct broker_fan_out *fan_out, size_t index,
     return true;
 }
 
-static bool on_reply(struct broker_fan_out *fan_out, size_t index,
-                     const struct broker_refusal *refusal, struct rt_bytes answer) {
+static bool on_broker_reply(struct broker_fan_out *fan_out, size_t index,
+                            const struct broker_refusal *refusal, struct rt_bytes answer) {
     struct broker_broadcast_round *round =
         rt_container_of(fan_out, struct broker_broadcast_round, fan_out);
     (void)index;
@@ -80,7 +80,7 @@ static void round_continue(struct broker_fan_out *fan_out) {
     rt_free(round);
 }
 
-static void on_paused(struct rt_timer *timer) {
+static void on_listing_retry_due(struct rt_timer *timer) {
     struct broker_broadcast_round *round =
         rt_container_of(timer, struct broker_broadcast_round, pause);
     broker_remote_brokers_list(round->service, &round->listing);
@@ -88,8 +88,8 @@ static void on_paused(struct rt_timer *timer) {
 }
 
 // Retries if the list lacks this broker: it is then outdated, as just after a start.
-static void on_brokers(struct broker_remote_brokers *listing,
-                       const struct broker_remote_broker *brokers, size_t count) {
+static void on_brokers_listed(struct broker_remote_brokers *listing,
+                              const struct broker_remote_broker *brokers, size_t count) {
     struct broker_broadcast_round *round =
         rt_container_of(listing, struct broker_broadcast_round, listing);
     round->brokers = rt_arena_zero(&round->arena, count + 1, sizeof(*round->brokers));
@@ -100,7 +100,8 @@ static void on_brokers(struct broker_remote_brokers *listing,
     if (round->brokers[0].size && !listing->is_partial) return round_continue(&round->fan_out);
     if (++round->listings < LISTINGS_MAX && !broker_service_is_stopping(round->service)) {
         broker_service_ref(round->service);
-        rt_timer_init(&round->pause, round->service->loop, on_paused, "broker.broadcast_pause");
+        rt_timer_init(&round->pause, round->service->loop, on_listing_retry_due,
+                      "broker.broadcast_pause");
         return rt_timer_retry(&round->pause, RT_RETRY_SHORT);
     }
     round->count = 0;
@@ -114,8 +115,8 @@ void broker_broadcast_start(struct broker_service *service, struct broker_broadc
     *round = (struct broker_broadcast_round){
         .broadcast = broadcast->done ? broadcast : NULL,
         .service = service,
-        .listing = {.listener = broadcast->listener, .done = on_brokers},
-        .fan_out = {.prepare = call_prepare, .answered = on_reply, .done = round_continue},
+        .listing = {.listener = broadcast->listener, .done = on_brokers_listed},
+        .fan_out = {.prepare = call_prepare, .answered = on_broker_reply, .done = round_continue},
         .handler = broadcast->handler,
         .wants_one = broadcast->wants_one};
     if (broadcast->done) broadcast->round = round;

@@ -66,7 +66,7 @@ static void brokers_gather(struct listing *listing, const struct broker_peers *p
     }
 }
 
-static void on_returned(struct rt_task *task) {
+static void on_back_on_caller_loop(struct rt_task *task) {
     struct listing *listing = rt_container_of(task, struct listing, task);
     struct broker_service *caller = listing->caller;
     listing->query->done(listing->query, listing->brokers, listing->count);
@@ -75,13 +75,13 @@ static void on_returned(struct rt_task *task) {
     broker_service_unref(caller);
 }
 
-static void on_first_loop(struct rt_task *task) {
+static void on_arrived_on_first_loop(struct rt_task *task) {
     struct listing *listing = rt_container_of(task, struct listing, task);
     const struct broker_service *first = listing->caller->all[0];
     bool runs = !first->is_closing && !broker_service_is_stopping(first);
     const struct broker_peers *peers = runs ? broker_owners_peers(first->topics->owners) : NULL;
     if (peers && peers->is_known) brokers_gather(listing, peers);
-    rt_task_init(task, on_returned, "broker.brokers_listed");
+    rt_task_init(task, on_back_on_caller_loop, "broker.brokers_listed");
     rt_post(listing->caller->loop, task);
 }
 
@@ -92,6 +92,6 @@ void broker_remote_brokers_list(struct broker_service *service,
     query->is_partial = false;
     listing->caller = service;
     broker_service_ref(service);
-    rt_task_init(&listing->task, on_first_loop, "broker.brokers");
+    rt_task_init(&listing->task, on_arrived_on_first_loop, "broker.brokers");
     rt_post(service->all[0]->loop, &listing->task);
 }

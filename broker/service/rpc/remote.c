@@ -94,7 +94,7 @@ static void route_complete(struct broker_remote_route *route,
     broker_service_unref(origin);
 }
 
-static void on_returned(struct rt_task *task) {
+static void on_route_returned(struct rt_task *task) {
     struct broker_remote_route *route = rt_container_of(task, struct broker_remote_route, task);
     route_complete(route, route->refusal.why ? &route->refusal : NULL);
 }
@@ -103,7 +103,7 @@ static void route_return(struct broker_remote_route *route, const struct broker_
     if (refusal)
         route->refusal = (struct broker_refusal){
             refusal->reason, rt_arena_text(&route->arena, rt_bytes_of(refusal->why))};
-    rt_task_init(&route->task, on_returned, "broker.remote_answer");
+    rt_task_init(&route->task, on_route_returned, "broker.remote_answer");
     rt_post(route->origin->loop, &route->task);
 }
 
@@ -147,8 +147,8 @@ static void handler_call(struct broker_remote_route *route) {
     handler->run(request);
 }
 
-static void on_machine(struct broker_machine_call *call, struct broker_machine *machine,
-                       void *state) {
+static void on_machine_reached(struct broker_machine_call *call, struct broker_machine *machine,
+                               void *state) {
     struct broker_remote_route *route =
         rt_container_of(call, struct broker_remote_route, machine_call);
     route->request.service = broker_machine_service(machine);
@@ -157,13 +157,13 @@ static void on_machine(struct broker_machine_call *call, struct broker_machine *
     handler_call(route);
 }
 
-static void on_handler_loop(struct rt_task *task) {
+static void on_arrived_on_handler_loop(struct rt_task *task) {
     handler_call(rt_container_of(task, struct broker_remote_route, task));
 }
 
 // TO ANOTHER BROKER
 
-static rt_err access_read(struct broker_remote *remote, struct rt_why *why) {
+static rt_err own_cluster_access_load(struct broker_remote *remote, struct rt_why *why) {
     const struct broker_service *service = remote->service;
     const struct broker_address *own = broker_service_address(service, "pulsar");
     if (!own) return rt_why_set(why, RT_EAGAIN, "The broker is starting");
@@ -183,7 +183,7 @@ static unsigned client_choose(const struct broker_remote *remote,
 
 static rt_err client_ensure(struct broker_remote *remote, unsigned index, struct rt_why *why) {
     if (remote->clients[index]) return RT_OK;
-    rt_err err = remote->has_access ? RT_OK : access_read(remote, why);
+    rt_err err = remote->has_access ? RT_OK : own_cluster_access_load(remote, why);
     if (err) return err;
     remote->has_access = true;
     struct client_options options = replication_own_client_options(&remote->access);
@@ -203,8 +203,8 @@ static void command_fill(void *owner, uint64_t request_id, struct proto_pulsar_c
                        .has_schema_version = true}};
 }
 
-static void on_response(void *owner, client_result result, const char *why,
-                        const struct proto_pulsar_command *response) {
+static void on_remote_broker_response(void *owner, client_result result, const char *why,
+                                      const struct proto_pulsar_command *response) {
     struct broker_remote_route *route = owner;
     bool is_denied = result == CLIENT_REFUSED + (int)PROTO_PULSAR_ERR_AUTHORIZATION_ERROR ||
                      result == CLIENT_REFUSED + (int)PROTO_PULSAR_ERR_AUTHENTICATION_ERROR;
@@ -225,13 +225,14 @@ static void on_response(void *owner, client_result result, const char *why,
         !broker_remote_answer_decode(response->get_schema_response.schema_version, &route->arena,
                                      &route->refusal, &route->answer))
         return route_return(route, &unserved);
-    on_returned(&route->task);
+    on_route_returned(&route->task);
 }
 
 static struct client_topic_request *request_send(const struct broker_remote *remote,
                                                  struct client *client,
                                                  struct broker_remote_route *route) {
-    static const struct client_topic_request_events events = {command_fill, on_response};
+    static const struct client_topic_request_events events = {command_fill,
+                                                              on_remote_broker_response};
     if (!route->broker.size)
         return client_topic_request_send(client, rt_arena_text(&route->arena, route->topic.full),
                                          &events, route);
@@ -277,11 +278,11 @@ static void on_machine_done(struct broker_machine_call *call, const struct broke
 static void route_post(struct broker_remote_route *route) {
     route->request.service = broker_service_of_topic(route->origin, &route->topic);
     route->request.topic = &route->topic;
-    rt_task_init(&route->task, on_handler_loop, "broker.remote_call");
+    rt_task_init(&route->task, on_arrived_on_handler_loop, "broker.remote_call");
     rt_post(route->request.service->loop, &route->task);
 }
 
-static void on_owner(struct broker_owner_query *query, rt_err err) {
+static void on_owner_found(struct broker_owner_query *query, rt_err err) {
     struct broker_remote_route *route = rt_container_of(query, struct broker_remote_route, owner);
     if (err) return route_fail(route, query->why);
     if (query->location.kind == BROKER_LOCATION_HERE) return route_post(route);
@@ -295,7 +296,7 @@ static void route_to_topic(struct broker_remote_route *route, struct rt_bytes to
         return route_return(route, &invalid);
     if (broker_resolve_is_here(route->origin, &route->topic)) return route_post(route);
     if (route->caller->place == BROKER_MACHINE_ELSEWHERE) return route_send(route);
-    route->owner.done = on_owner;
+    route->owner.done = on_owner_found;
     broker_resolve_owner(route->origin, &route->topic, &route->owner);
 }
 
@@ -306,7 +307,7 @@ static void route_to_broker(struct broker_remote_route *route, struct rt_bytes b
     if (!route->stays && !broker_remote_is_own_name(origin, broker)) return route_send(route);
     route->request.service =
         origin->all[key.size ? rt_hash(key.data, key.size) % origin->count : 0];
-    rt_task_init(&route->task, on_handler_loop, "broker.remote_call");
+    rt_task_init(&route->task, on_arrived_on_handler_loop, "broker.remote_call");
     rt_post(route->request.service->loop, &route->task);
 }
 
@@ -329,7 +330,7 @@ static void route_start(struct broker_service *service, struct broker_remote_cal
     if (handler->is_of_broker) return route_to_broker(route, call->broker);
     if (!handler->machines) return route_to_topic(route, call->topic);
     route->machine_call = (struct broker_machine_call){.key = route->request.key,
-                                                       .run = on_machine,
+                                                       .run = on_machine_reached,
                                                        .done = on_machine_done,
                                                        .place = call->place};
     broker_machine_call_start(handler->machines, &route->machine_call);

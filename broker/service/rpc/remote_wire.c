@@ -30,7 +30,7 @@ void broker_remote_answer_encode(const struct broker_refusal *refusal, struct rt
     broker_sized_write(&w, refusal ? rt_bytes_of(refusal->why) : answer);
 }
 
-static enum broker_reason reason_named(struct rt_bytes name) {
+static enum broker_reason reason_from_name(struct rt_bytes name) {
     for (enum broker_reason reason = 0; reason < BROKER_REASONS; reason++) {
         if (rt_bytes_equal(name, rt_bytes_of(broker_reason_name(reason)))) return reason;
     }
@@ -44,7 +44,7 @@ bool broker_remote_answer_decode(struct rt_bytes bytes, struct rt_arena *arena,
     struct rt_bytes content = broker_sized_read(&r);
     if (!rt_bytes_starts_with(bytes, ANSWER_MAGIC) || !rt_reader_done(&r)) return false;
     if (reason.size)
-        *refusal = (struct broker_refusal){reason_named(reason), rt_arena_text(arena, content)};
+        *refusal = (struct broker_refusal){reason_from_name(reason), rt_arena_text(arena, content)};
     else
         *answer = content;
     return true;

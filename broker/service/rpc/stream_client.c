@@ -15,8 +15,8 @@ static void output_send(struct rt_flush *flush) {
     call_start(client, BROKER_STREAM_SEND);
 }
 
-static void on_sent(struct broker_remote_call *call, const struct broker_refusal *refusal,
-                    struct rt_bytes answer) {
+static void on_send_reply(struct broker_remote_call *call, const struct broker_refusal *refusal,
+                          struct rt_bytes answer) {
     struct broker_stream_client *client =
         rt_container_of(call, struct broker_stream_client, calls[BROKER_STREAM_SEND]);
     (void)answer;
@@ -26,8 +26,8 @@ static void on_sent(struct broker_remote_call *call, const struct broker_refusal
     if (client->ops->has_output(client)) broker_stream_client_wake(client);
 }
 
-static void on_polled(struct broker_remote_call *call, const struct broker_refusal *refusal,
-                      struct rt_bytes fragment) {
+static void on_poll_reply(struct broker_remote_call *call, const struct broker_refusal *refusal,
+                          struct rt_bytes fragment) {
     struct broker_stream_client *client =
         rt_container_of(call, struct broker_stream_client, calls[BROKER_STREAM_POLL]);
     if (refusal) return client->ops->fail(client, refusal->why);
@@ -37,8 +37,8 @@ static void on_polled(struct broker_remote_call *call, const struct broker_refus
 void broker_stream_client_init(struct broker_stream_client *client, struct rt_loop *loop,
                                const struct broker_stream_client_ops *ops) {
     *client = (struct broker_stream_client){.ops = ops, .loop = loop};
-    client->calls[BROKER_STREAM_SEND].done = on_sent;
-    client->calls[BROKER_STREAM_POLL].done = on_polled;
+    client->calls[BROKER_STREAM_SEND].done = on_send_reply;
+    client->calls[BROKER_STREAM_POLL].done = on_poll_reply;
     rt_flush_init(&client->flush, output_send, "broker.stream_send");
 }
 

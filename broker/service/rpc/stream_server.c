@@ -26,7 +26,7 @@ static void output_flush(struct rt_flush *flush) {
     server->ops->answer(server, poll);
 }
 
-static void on_timer(struct rt_timer *timer) {
+static void on_poll_or_idle_timeout(struct rt_timer *timer) {
     struct broker_stream_server *server =
         rt_container_of(timer, struct broker_stream_server, timer);
     if (!server->poll) return server->ops->fail(server, true);
@@ -73,7 +73,7 @@ void broker_stream_server_open(struct broker_stream_server **table,
                                struct rt_loop *loop, const struct broker_stream_server_ops *ops) {
     *server = (struct broker_stream_server){.id = id, .ops = ops};
     rt_flush_init(&server->flush, output_flush, "broker.stream_answer");
-    rt_timer_init(&server->timer, loop, on_timer, "broker.stream_silence");
+    rt_timer_init(&server->timer, loop, on_poll_or_idle_timeout, "broker.stream_silence");
     rt_timer_after(&server->timer, SILENCE_MS * RT_NS_PER_MS);
     HASH_ADD(hh, *table, id, sizeof(server->id), server);
 }

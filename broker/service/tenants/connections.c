@@ -19,8 +19,8 @@ struct broker_tenant_use {
 
 const char broker_tenant_has_no_connections[] = "The tenant has reached its limit of connections";
 
-static bool connection_count(struct broker_tenant_use *use, const struct broker_auth *auth,
-                             const struct broker_tenant_client *client) {
+static bool connection_quota_try_take(struct broker_tenant_use *use, const struct broker_auth *auth,
+                                      const struct broker_tenant_client *client) {
     assert(!client->key || !client->is_established);
     if (broker_auth_authorizes(auth) &&
         broker_auth_is_superuser(auth, client->role, client->role_list))
@@ -43,7 +43,7 @@ bool broker_tenant_use(struct broker_tenant_uses *uses, const struct broker_serv
         .next = uses->first, .account = rt_account_get(rt_loop_machine(service->loop), tenant)};
     bool is_left_out =
         count >= USES_MAX && rt_quota_get(use.account, RT_QUOTA_CONNECTIONS).limit == RT_QUOTA_NONE;
-    if (is_left_out || !connection_count(&use, service->auth, client)) {
+    if (is_left_out || !connection_quota_try_take(&use, service->auth, client)) {
         rt_account_drop(use.account);
         return is_left_out;
     }

@@ -22,7 +22,7 @@ struct broker_tenant_amounts broker_tenant_limits_read(const json_t *record) {
     return limits;
 }
 
-static bool is_known(const char *name) {
+static bool is_known_limit_name(const char *name) {
     for (size_t kind = 0; kind < RT_QUOTA_KINDS; kind++) {
         if (strcmp(name, names[kind]) == 0) return true;
     }
@@ -35,7 +35,7 @@ rt_err broker_tenant_limits_change(json_t *record, json_t *changes, struct rt_wh
     if (!json_is_object(changes)) return rt_why_set(why, RT_EINVAL, "The body must be an object");
     json_t *limits = rt_json_object_ensure(record, member);
     json_object_foreach(changes, name, value) {
-        if (!is_known(name))
+        if (!is_known_limit_name(name))
             return rt_why_set(why, RT_EINVAL, "The limits are topics, connections and storedBytes");
         if (json_is_null(value)) continue;
         if (!is_limit(value))

@@ -21,18 +21,19 @@ static void topic_visit(struct broker_tenant_meter *meter, struct broker_topic *
     broker_tenant_storage_enforce(topic);
 }
 
-static void on_returned(struct rt_task *task) {
+static void on_all_loops_visited(struct rt_task *task) {
     struct broker_tenant_meter *meter = meter_of(task);
     meter->then(meter, meter->visit.err);
 }
 
-static void on_arrived(struct rt_task *task);
+static void on_arrived_on_loop(struct rt_task *task);
 
 static void visit_post(struct broker_tenant_meter *meter, unsigned index) {
     const struct broker_service *home = meter->service;
     bool is_over = index == home->count || meter->visit.err;
     meter->visit.index = index;
-    rt_task_init(&meter->visit.task, is_over ? on_returned : on_arrived, "tenants.visit");
+    rt_task_init(&meter->visit.task, is_over ? on_all_loops_visited : on_arrived_on_loop,
+                 "tenants.visit");
     rt_post(is_over ? home->loop : home->all[index]->loop, &meter->visit.task);
 }
 
@@ -51,7 +52,7 @@ static void walk_continue(struct rt_task *task) {
     visit_post(meter, meter->visit.index + 1);
 }
 
-static void on_arrived(struct rt_task *task) {
+static void on_arrived_on_loop(struct rt_task *task) {
     struct broker_tenant_meter *meter = meter_of(task);
     struct broker_service *service = meter->service->all[meter->visit.index];
     if (broker_service_is_stopping(service)) {

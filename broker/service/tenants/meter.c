@@ -63,7 +63,7 @@ static void claims_expire(struct meter_tenant *tenant) {
 
 // If the tenant has become full, starts the next round at once, since a round disconnects the
 // producers.
-static void tenant_conclude(struct meter_tenant *tenant, rt_err err) {
+static void tenant_measurement_apply(struct meter_tenant *tenant, rt_err err) {
     const bool was_full = tenant->is_full;
     for (enum rt_quota_kind kind = 0; kind < RT_QUOTA_KINDS; kind++) {
         struct rt_quota quota = rt_quota_get(tenant->account, kind);
@@ -111,7 +111,7 @@ static void round_end(struct broker_tenant_meter *meter, rt_err err) {
     uint64_t pause_ns = (rt_loop_now(meter->service->loop) - meter->began_ns) * INTERVALS_PER_ROUND;
     bool has_work = meter->is_list_outdated || meter->has_stats_stored;
     for (struct meter_tenant *at = meter->at; at; at = at->hh.next) {
-        if (at->account) tenant_conclude(at, err);
+        if (at->account) tenant_measurement_apply(at, err);
     }
     while (!rt_list_is_empty(&meter->answering))
         query_end(query_of(meter->answering.next), err ? err : RT_ENOTFOUND);
@@ -131,33 +131,33 @@ static void round_end(struct broker_tenant_meter *meter, rt_err err) {
         rt_timer_after(&meter->timer, meter->is_hurried ? 0 : meter->pause_ns);
 }
 
-static void on_walked(struct broker_tenant_meter *meter, rt_err err);
+static void on_tenant_records_walked(struct broker_tenant_meter *meter, rt_err err);
 
-static void next_walk(struct broker_tenant_meter *meter) {
+static void next_tenant_walk(struct broker_tenant_meter *meter) {
     for (; meter->at; meter->at = meter->at->hh.next) {
         if (meter_measures(meter->at, RT_QUOTA_TOPICS) ||
             meter_measures(meter->at, RT_QUOTA_STORED_BYTES))
-            return meter_records_walk(meter, on_walked);
-        if (meter->at->account) tenant_conclude(meter->at, RT_OK);
+            return meter_records_walk(meter, on_tenant_records_walked);
+        if (meter->at->account) tenant_measurement_apply(meter->at, RT_OK);
     }
     round_end(meter, RT_OK);
 }
 
-static void on_walked(struct broker_tenant_meter *meter, rt_err err) {
+static void on_tenant_records_walked(struct broker_tenant_meter *meter, rt_err err) {
     if (meter->service->is_closing) return round_end(meter, RT_ECANCELED);
-    tenant_conclude(meter->at, err);
+    tenant_measurement_apply(meter->at, err);
     meter->at = meter->at->hh.next;
-    next_walk(meter);
+    next_tenant_walk(meter);
 }
 
-static void on_exchanged(struct broker_tenant_meter *meter, rt_err err) {
+static void on_reports_exchanged(struct broker_tenant_meter *meter, rt_err err) {
     if (err) return round_end(meter, err);
-    next_walk(meter);
+    next_tenant_walk(meter);
 }
 
-static void on_visited(struct broker_tenant_meter *meter, rt_err err) {
+static void on_loops_visited(struct broker_tenant_meter *meter, rt_err err) {
     if (err || meter->service->is_closing) return round_end(meter, RT_ECANCELED);
-    meter_reports_exchange(meter, on_exchanged);
+    meter_reports_exchange(meter, on_reports_exchanged);
 }
 
 static void on_tenants_read(struct broker_tenant_meter *meter, rt_err err) {
@@ -171,7 +171,7 @@ static void on_tenants_read(struct broker_tenant_meter *meter, rt_err err) {
     }
     meter->at = meter->tenants;
     if (err || !measures) return round_end(meter, err);
-    meter_loops_visit(meter, on_visited);
+    meter_loops_visit(meter, on_loops_visited);
 }
 
 static void round_begin(struct rt_timer *timer) {

@@ -73,8 +73,8 @@ static struct rt_bytes path_of(struct broker_tenant_meter *meter, struct rt_byte
 
 // Returns whether a report has been unchanged for too long. A long gap between two reads counts as
 // only one pause, since no broker can renew its report while the metadata service is unreachable.
-static bool staleness_update(struct broker_tenant_meter *meter, struct rt_bytes name,
-                             const struct meta_record_op *read) {
+static bool report_staleness_update(struct broker_tenant_meter *meter, struct rt_bytes name,
+                                    const struct meta_record_op *read) {
     struct meter_reporter *known = NULL;
     HASH_FIND(hh, meter->reporters, name.data, name.size, known);
     const bool is_unchanged =
@@ -109,20 +109,20 @@ static bool is_of_dead_broker(const struct broker_service *service,
                                    read->session);
 }
 
-static void next_read(struct broker_tenant_meter *meter);
+static void next_report_read(struct broker_tenant_meter *meter);
 
-static void on_report(struct meta_record_op *op, rt_err err) {
+static void on_report_read(struct meta_record_op *op, rt_err err) {
     struct broker_tenant_meter *meter = meter_of_op(op);
     if (err && err != RT_ENOTFOUND) return meter->then(meter, err);
     const struct rt_bytes name = meter->reading.names[meter->reading.count];
     if (!err)
         meter_report_read(meter, op->data,
-                          staleness_update(meter, name, op) ||
+                          report_staleness_update(meter, name, op) ||
                               is_of_dead_broker(meter->service, op));
-    next_read(meter);
+    next_report_read(meter);
 }
 
-static void next_read(struct broker_tenant_meter *meter) {
+static void next_report_read(struct broker_tenant_meter *meter) {
     struct meter_reading *reading = &meter->reading;
     if (meter->service->is_closing) return meter->then(meter, RT_ECANCELED);
     if (!reading->count) {
@@ -130,22 +130,22 @@ static void next_read(struct broker_tenant_meter *meter) {
         return meter->then(meter, RT_OK);
     }
     const struct rt_bytes name = reading->names[--reading->count];
-    if (rt_bytes_equal(name, rt_bytes_of(meter->broker_id))) return next_read(meter);
+    if (rt_bytes_equal(name, rt_bytes_of(meter->broker_id))) return next_report_read(meter);
     meta_record_read(broker_service_records(meter->service), &meter->op, path_of(meter, name),
-                     &meter->scratch, NULL, on_report);
+                     &meter->scratch, NULL, on_report_read);
 }
 
 // WRITING THIS BROKER'S REPORT. A record from an earlier session is overwritten, and recreated once
 // it is gone.
 
-static void on_stored(struct meta_record_op *op, rt_err err) {
+static void on_own_report_stored(struct meta_record_op *op, rt_err err) {
     struct broker_tenant_meter *meter = meter_of_op(op);
     meter->has_stats_stored = err || meter->report.size > EMPTY_REPORT_SIZE;
     if (err) rt_buf_clear(&meter->report);
-    next_read(meter);
+    next_report_read(meter);
 }
 
-static void on_listed(struct meta_record_op *op, rt_err err) {
+static void on_reports_listed(struct meta_record_op *op, rt_err err) {
     struct broker_tenant_meter *meter = meter_of_op(op);
     struct meta_records *records = broker_service_records(meter->service);
     const struct rt_bytes own = rt_bytes_of(meter->broker_id);
@@ -159,16 +159,17 @@ static void on_listed(struct meta_record_op *op, rt_err err) {
     bool is_same = rt_bytes_equal(rt_buf_bytes(&report), rt_buf_bytes(&meter->report));
     rt_buf_fini(&meter->report);
     meter->report = report;
-    if (has_own && is_same && !goes_stale) return next_read(meter);
+    if (has_own && is_same && !goes_stale) return next_report_read(meter);
     if (has_own)
-        meta_record_write(records, op, path_of(meter, own), rt_buf_bytes(&report), -1, on_stored);
+        meta_record_write(records, op, path_of(meter, own), rt_buf_bytes(&report), -1,
+                          on_own_report_stored);
     else
         meta_record_create_ephemeral(records, op, path_of(meter, own), rt_buf_bytes(&report),
-                                     on_stored);
+                                     on_own_report_stored);
 }
 
 void meter_reports_exchange(struct broker_tenant_meter *meter, meter_step_fn *then) {
     meter->then = then;
     meta_record_list(broker_service_records(meter->service), &meter->op, RT_BYTES_LITERAL(ROOT),
-                     &meter->arena, NULL, on_listed);
+                     &meter->arena, NULL, on_reports_listed);
 }

@@ -36,7 +36,7 @@ static struct meter_path *path_pop(struct broker_tenant_meter *meter) {
 
 // ONE RECORD
 
-static void on_ledger(struct ledger_store_op *op, rt_err err) {
+static void on_ledger_metadata_read(struct ledger_store_op *op, rt_err err) {
     struct broker_tenant_meter *meter = rt_container_of(op, struct broker_tenant_meter, ledger_op);
     if (err && err != RT_ENOTFOUND && err != RT_ECORRUPT) return meter->then(meter, err);
     if (!err && op->metadata->length > 0)
@@ -62,10 +62,10 @@ static void log_add(struct broker_tenant_meter *meter) {
     const struct proto_ml_ledger *last = &info.ledgers[info.ledger_count - 1];
     if (last->size || meter->service->is_closing) return walk_continue(meter);
     ledger_store_read(meter->service->topics->storage->context.store, &meter->ledger_op,
-                      last->ledger, &meter->scratch, NULL, on_ledger);
+                      last->ledger, &meter->scratch, NULL, on_ledger_metadata_read);
 }
 
-static void on_record(struct meta_record_op *op, rt_err err) {
+static void on_topic_record_read(struct meta_record_op *op, rt_err err) {
     struct broker_tenant_meter *meter = meter_of_op(op);
     const struct meter_path *path = path_pop(meter);
     if (err) return err == RT_ENOTFOUND ? walk_continue(meter) : meter->then(meter, err);
@@ -122,7 +122,7 @@ static void child_add(struct broker_tenant_meter *meter, const struct meter_path
     path_push(meter, child);
 }
 
-static void on_folder(struct meta_record_op *op, rt_err err) {
+static void on_folder_listed(struct meta_record_op *op, rt_err err) {
     struct broker_tenant_meter *meter = meter_of_op(op);
     const struct meter_path *folder = path_pop(meter);
     if (err && err != RT_ENOTFOUND) return meter->then(meter, err);
@@ -137,7 +137,7 @@ static void walk_continue(struct broker_tenant_meter *meter) {
     rt_arena_clear(&meter->scratch);
     (path->is_folder ? meta_record_list : meta_record_read)(
         broker_service_records(meter->service), &meter->op, rt_bytes_of(path->text),
-        &meter->scratch, NULL, path->is_folder ? on_folder : on_record);
+        &meter->scratch, NULL, path->is_folder ? on_folder_listed : on_topic_record_read);
 }
 
 static void root_push(struct broker_tenant_meter *meter, const char *root, bool is_partitioned) {

@@ -45,10 +45,10 @@ void meter_tenant_free(struct meter_tenant *tenant) {
 
 // THE RECORDS
 
-static void next_read(struct broker_tenant_meter *meter);
+static void next_tenant_read(struct broker_tenant_meter *meter);
 
 // An invalid record is read again only after its next change.
-static void on_record(struct meta_record_op *op, rt_err err) {
+static void on_tenant_record_read(struct meta_record_op *op, rt_err err) {
     struct broker_tenant_meter *meter = meter_of_op(op);
     struct meter_tenant *tenant = meter->at;
     json_t *record = NULL;
@@ -58,11 +58,11 @@ static void on_record(struct meta_record_op *op, rt_err err) {
     if (!tenant->err) tenant->limits = broker_tenant_limits_read(record);
     json_decref(record);
     if (err == RT_ENOTFOUND) meter_tenant_free(tenant);
-    next_read(meter);
+    next_tenant_read(meter);
 }
 
 // A query has to see a change that its client has just made, so that read syncs first.
-static void next_read(struct broker_tenant_meter *meter) {
+static void next_tenant_read(struct broker_tenant_meter *meter) {
     while (meter->at && !meter->at->is_outdated && !meter->at->is_asked)
         meter->at = meter->at->hh.next;
     struct meter_tenant *tenant = meter->at;
@@ -73,29 +73,29 @@ static void next_read(struct broker_tenant_meter *meter) {
     const char *path = rt_arena_print(&meter->scratch, ROOT "/%s", tenant->name);
     (tenant->is_asked ? meta_record_follow : meta_record_read)(
         broker_service_records(meter->service), &meter->op, rt_bytes_of(path), &meter->scratch,
-        &tenant->watch, on_record);
+        &tenant->watch, on_tenant_record_read);
 }
 
 static void records_read(struct broker_tenant_meter *meter) {
     meter->at = meter->tenants;
-    next_read(meter);
+    next_tenant_read(meter);
 }
 
 // THE LIST
 
-static void on_root(struct meta_record_op *op, rt_err err) {
+static void on_tenants_root_read(struct meta_record_op *op, rt_err err) {
     struct broker_tenant_meter *meter = meter_of_op(op);
     meter->is_list_outdated |= err != RT_ENOTFOUND;
     records_read(meter);
 }
 
 // A failed listing sets no watch, so a missing root is watched until it is created.
-static void on_list(struct meta_record_op *op, rt_err err) {
+static void on_tenants_listed(struct meta_record_op *op, rt_err err) {
     struct broker_tenant_meter *meter = meter_of_op(op);
     if (err == RT_ENOTFOUND && !meter->service->is_closing)
         return meta_record_follow(broker_service_records(meter->service), op,
                                   RT_BYTES_LITERAL(ROOT), &meter->scratch, &meter->list_watch,
-                                  on_root);
+                                  on_tenants_root_read);
     meter->is_list_outdated |= err != RT_OK;
     for (size_t i = 0; !err && i < op->name_count; i++)
         (void)meter_tenant_get_or_add(meter, op->names[i]);
@@ -108,5 +108,5 @@ void meter_tenants_read(struct broker_tenant_meter *meter, meter_step_fn *then) 
     meter->is_list_outdated = false;
     meter->list_watch.fired = on_list_changed;
     meta_record_list(broker_service_records(meter->service), &meter->op, RT_BYTES_LITERAL(ROOT),
-                     &meter->scratch, &meter->list_watch, on_list);
+                     &meter->scratch, &meter->list_watch, on_tenants_listed);
 }

@@ -30,7 +30,7 @@ static void coordinator_call(struct service_txn_call *call, uint64_t coordinator
     order_send(call, assigned.name.full);
 }
 
-static void on_counted(struct broker_partitions_query *query, rt_err err) {
+static void on_coordinator_count_read(struct broker_partitions_query *query, rt_err err) {
     static const struct broker_refusal unknown = {BROKER_REASON_NO_COORDINATOR,
                                                   "The number of coordinators is not known"};
     struct service_txn_call *call = rt_container_of(query, struct service_txn_call, coordinators);
@@ -49,7 +49,7 @@ static void coordinator_choose(struct service_txn_call *call) {
     if (count) return coordinator_call(call, call->txn.most % count);
     rt_err err = broker_name_parse(RT_BYTES_LITERAL(TXN_ASSIGNMENT_TOPIC), &name);
     assert(!err);
-    call->coordinators = (struct broker_partitions_query){.done = on_counted};
+    call->coordinators = (struct broker_partitions_query){.done = on_coordinator_count_read};
     broker_resolve_partitions(call->service, &name, &call->coordinators);
 }
 

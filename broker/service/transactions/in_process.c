@@ -39,7 +39,7 @@ static struct service_txn_order order_of(const struct proto_pulsar_command *comm
                                       .participant = end->subscription};
 }
 
-static void on_called(struct service_txn_call *call, const struct broker_refusal *refusal) {
+static void on_txn_call_done(struct service_txn_call *call, const struct broker_refusal *refusal) {
     struct sent_command *self = rt_container_of(call, struct sent_command, call);
     client_result result =
         refusal ? (client_result)(CLIENT_REFUSED + (int)broker_pulsar_error(refusal->reason))
@@ -53,7 +53,7 @@ static void *command_send(void *service, const char *topic,
     struct sent_command *self = RT_NEW(struct sent_command);
     struct proto_pulsar_command command;
     (void)topic;  // the command names it, too
-    *self = (struct sent_command){.call.done = on_called, .events = events, .owner = owner};
+    *self = (struct sent_command){.call.done = on_txn_call_done, .events = events, .owner = owner};
     events->fill(owner, 0, &command);
     const struct service_txn_order order = order_of(&command);
     service_txn_call_start(service, &self->call, &order);

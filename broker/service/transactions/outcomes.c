@@ -21,8 +21,8 @@ struct proto_pulsar_txn_subscription service_txn_machine_participant(const char 
 }
 
 // Any refusal lets the coordinator look the owner up and try again.
-static void on_delivered(struct broker_remote_call *call, const struct broker_refusal *refusal,
-                         struct rt_bytes answer) {
+static void on_outcome_delivered(struct broker_remote_call *call,
+                                 const struct broker_refusal *refusal, struct rt_bytes answer) {
     struct delivery *self = rt_container_of(call, struct delivery, call);
     struct service_request *request = self->request;
     (void)answer;
@@ -47,7 +47,7 @@ static void machine_notify(struct broker_service *service, const struct broker_n
                                   rt_arena_text(&arena, broker_name_base_local(partition))),
         .key = rt_bytes_skip(*outcome->subscription, strlen(MACHINE_PREFIX)),
         .bytes = rt_buf_bytes(&bytes),
-        .done = on_delivered};
+        .done = on_outcome_delivered};
     broker_remote_call_serve(service, &self->call);
     rt_buf_fini(&bytes);
     rt_arena_fini(&arena);

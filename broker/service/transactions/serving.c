@@ -36,7 +36,8 @@ static void serving_end(struct serving *self) {
 
 // REQUESTS
 
-static void on_reply(struct service_request *request, const struct broker_refusal *refusal) {
+static void on_request_answered(struct service_request *request,
+                                const struct broker_refusal *refusal) {
     struct query *query = rt_container_of(request, struct query, txn.request);
     struct serving *self = query->serving;
     query->is_answered = true;
@@ -46,12 +47,12 @@ static void on_reply(struct service_request *request, const struct broker_refusa
             refusal->reason, rt_arena_text(&self->arena, rt_bytes_of(refusal->why))};
 }
 
-static void on_released(struct service_request *request) {
+static void on_request_released(struct service_request *request) {
     static const struct broker_refusal full = {BROKER_REASON_TOO_MANY_REQUESTS,
                                                "The coordinator has too many open transactions"};
     struct query *query = rt_container_of(request, struct query, txn.request);
     struct serving *self = query->serving;
-    if (!query->is_answered) on_reply(request, &full);
+    if (!query->is_answered) on_request_answered(request, &full);
     if (--self->requests == 0) self->next(self);
 }
 
@@ -64,7 +65,7 @@ static struct service_txn_request *txn_request_new(struct serving *self,
                                                    struct service_txn_request asked,
                                                    serving_step_fn *next) {
     struct query *query = rt_arena_alloc(&self->arena, sizeof(*query));
-    asked.request = (struct service_request){on_reply, on_released};
+    asked.request = (struct service_request){on_request_answered, on_request_released};
     asked.txn = self->order.txn;
     asked.is_wanted = is_wanted;
     *query = (struct query){.txn = asked, .serving = self};
@@ -81,7 +82,7 @@ static void coordinator_call(struct serving *self, struct service_txn_request as
 
 // AT THE COORDINATOR
 
-static void topics_join(struct serving *self, serving_step_fn *next) {
+static void topics_add_to_txn(struct serving *self, serving_step_fn *next) {
     const struct service_txn_request join = {.action = SERVICE_TXN_JOIN,
                                              .topics = self->order.topics,
                                              .topic_count = self->order.topic_count};
@@ -101,16 +102,16 @@ static void on_topics_joined(struct serving *self) {
 }
 
 // Joins the participant and the topics at once, so that the two records are stored together.
-static void on_begun(struct serving *self) {
+static void on_txn_begun(struct serving *self) {
     const struct service_txn_request join = {.action = SERVICE_TXN_JOIN,
                                              .subscriptions = &self->order.participant,
                                              .subscription_count = 1};
     if (self->refusal.why) return serving_end(self);
     coordinator_call(self, join, on_topics_joined);
-    topics_join(self, on_topics_joined);
+    topics_add_to_txn(self, on_topics_joined);
 }
 
-static void on_connected(struct serving *self) {
+static void on_coordinator_connected(struct serving *self) {
     const struct service_txn_order *order = &self->order;
     bool begins = order->step == SERVICE_STEP_BEGIN;
     const struct service_txn_request asked = {.action =
@@ -118,8 +119,8 @@ static void on_connected(struct serving *self) {
                                               .timeout_ms = order->timeout_ms,
                                               .commits = order->commits};
     if (self->refusal.why || order->step == SERVICE_STEP_WAKE) return serving_end(self);
-    if (order->step == SERVICE_STEP_JOIN) return topics_join(self, serving_end);
-    coordinator_call(self, asked, begins ? on_begun : serving_end);
+    if (order->step == SERVICE_STEP_JOIN) return topics_add_to_txn(self, serving_end);
+    coordinator_call(self, asked, begins ? on_txn_begun : serving_end);
 }
 
 // AT A PARTICIPANT
@@ -161,7 +162,7 @@ static void call_serve(struct broker_remote_request *request) {
         return serving_end(self);
     }
     coordinator_call(self, (struct service_txn_request){.action = SERVICE_TXN_CONNECT},
-                     on_connected);
+                     on_coordinator_connected);
 }
 
 void service_txn_calls_serve(struct broker_service *service) {

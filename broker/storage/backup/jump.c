@@ -66,7 +66,7 @@ static const char *number_raise(struct jump *self, const struct proto_ml_info *i
 
 // Raises the offset floors. Includes topics without offsets, which may have got offsets after the
 // cut.
-static void floors_raise(struct jump *self, struct proto_ml_info *info) {
+static void offset_floors_raise(struct jump *self, struct proto_ml_info *info) {
     const char *floor = number_raise(self, info, BACKUP_OFFSET_FLOOR,
                                      property_number(self, info, OFFSETS_PROPERTY));
     const int64_t first = info->ledger_count ? info->ledgers[info->ledger_count - 1].ledger + 1 : 0;
@@ -80,7 +80,7 @@ void backup_jump_topic(struct rt_bytes path, struct proto_ml_info *info, int64_t
                        struct rt_arena *arena) {
     struct jump self = {seconds, arena};
     if (!rt_bytes_starts_with(path, RT_BYTES_LITERAL(TRANSACTION_LOGS)))
-        return floors_raise(&self, info);
+        return offset_floors_raise(&self, info);
     property_set(&self, info, TRANSACTIONS_PROPERTY,
                  number_raise(&self, info, TRANSACTIONS_PROPERTY, 0));
 }

@@ -140,7 +140,7 @@ static size_t objects_sort(struct backup_object *objects, size_t count) {
     return distinct;
 }
 
-static void found_publish(struct backup_listing *listing) {
+static void listing_result_build(struct backup_listing *listing) {
     struct backup_object *objects = rt_arena_alloc(listing->arena, listing->found.size + 1);
     if (listing->found.size) memcpy(objects, listing->found.data, listing->found.size);
     listing->objects = objects;
@@ -149,7 +149,7 @@ static void found_publish(struct backup_listing *listing) {
 
 static void listing_end(struct backup_listing *listing, rt_err err) {
     if (err) rt_buf_clear(&listing->found);
-    found_publish(listing);
+    listing_result_build(listing);
     rt_buf_fini(&listing->found);
     listing->done(listing, err);
 }
@@ -165,7 +165,7 @@ static void on_page_listed(struct object_list *list, rt_err err) {
     const bool has_roster = listing->kind == BACKUP_MANIFESTS || listing->kind == BACKUP_HOLDS;
     if (err || !has_roster || !listing->instance || listing->uploads)
         return listing_end(listing, err);
-    found_publish(listing);
+    listing_result_build(listing);
     backup_roster_consult(listing, listing_entry_add, listing_end);
 }
 

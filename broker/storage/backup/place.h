@@ -104,7 +104,7 @@ struct backup_save {
     void (*done)(struct backup_save *save, rt_err err);
     // ----
     struct rt_why why;
-    bool is_stored;         // after backup_save_enrolled, also if it has failed
+    bool is_stored;         // after backup_save_with_roster, also if it has failed
     struct object_put put;  // private, as is the next
     rt_err err;
 };

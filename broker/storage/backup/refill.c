@@ -77,7 +77,7 @@ static bool close_continue(struct backup_refill_state *self) {
 
 static void store_close(struct backup_refill_state *self);
 
-static void on_held(struct backup_save *save, rt_err err) {
+static void on_backup_hold_saved(struct backup_save *save, rt_err err) {
     struct backup_refill_state *self = rt_container_of(save, struct backup_refill_state, hold);
     self->is_at_hold = false;
     if (self->closed) return store_close(self);
@@ -86,7 +86,7 @@ static void on_held(struct backup_save *save, rt_err err) {
                     save->why.text);
 }
 
-static void on_released(struct object_delete *release, rt_err err) {
+static void on_backup_hold_deleted(struct object_delete *release, rt_err err) {
     if (err && err != RT_ECANCELED)
         rt_log_warn("restore", "the hold on the backup stays until it lapses why=\"%s\"",
                     release->why.text);
@@ -105,19 +105,19 @@ static bool place_open(struct backup_refill_state *self) {
     return !object_store_open(self->context->loop, &self->place.settings, &self->place.store, &why);
 }
 
-static void hold_renew(struct backup_refill_state *self) {
+static void backup_hold_renew(struct backup_refill_state *self) {
     bool is_fresh = self->held_ns && now_ns(self) - self->held_ns < HOLD_MS * RT_NS_PER_MS;
     if (is_fresh || self->is_at_hold || !place_open(self)) return;
     self->held_ns = now_ns(self);
     self->is_at_hold = true;
-    self->hold = (struct backup_save){.key = self->hold_key, .done = on_held};
-    backup_save_enrolled(&self->place, &self->hold, BACKUP_HOLDS, self->restored.instance);
+    self->hold = (struct backup_save){.key = self->hold_key, .done = on_backup_hold_saved};
+    backup_save_with_roster(&self->place, &self->hold, BACKUP_HOLDS, self->restored.instance);
 }
 
-static void hold_release(struct backup_refill_state *self) {
+static void backup_hold_release(struct backup_refill_state *self) {
     if (!place_open(self)) return;
-    self->release =
-        (struct object_delete){.keys = &self->hold_key, .key_count = 1, .done = on_released};
+    self->release = (struct object_delete){
+        .keys = &self->hold_key, .key_count = 1, .done = on_backup_hold_deleted};
     object_delete(self->place.store, &self->release);
 }
 
@@ -148,7 +148,7 @@ static uint64_t throttle_charge(struct ledger_fill *fill, size_t bytes) {
     return self->due_ns - now_ns(self);
 }
 
-static void on_filled(struct ledger_fill *fill, rt_err err) {
+static void on_ledger_filled(struct ledger_fill *fill, rt_err err) {
     struct refill_slot *slot = rt_container_of(fill, struct refill_slot, fill);
     struct backup_refill_state *self = slot->state;
     slot->is_busy = false;
@@ -179,7 +179,7 @@ static void fills_start(struct backup_refill_state *self) {
                                               .pause_ns = throttle_charge,
                                               .shape = self->refill->shape,
                                               .preference = backup_note_preference,
-                                              .done = on_filled},
+                                              .done = on_ledger_filled},
                                      .state = self,
                                      .is_busy = true};
         self->left.size -= sizeof(int64_t);
@@ -198,7 +198,7 @@ static void round_abandon(struct backup_refill_state *self) {
     self->step = READS;
 }
 
-static void failed_retry(struct backup_refill_state *self) {
+static void failed_ledgers_retry(struct backup_refill_state *self) {
     if (self->left.size || !self->failed.size || now_ns(self) < self->retry_ns) return;
     rt_buf_fini(&self->left);
     self->left = self->failed;
@@ -210,7 +210,7 @@ static void failed_retry(struct backup_refill_state *self) {
 
 // PROGRESS
 
-static void on_written(struct meta_record_op *op, rt_err err) {
+static void on_progress_written(struct meta_record_op *op, rt_err err) {
     struct backup_refill_state *self = rt_container_of(op, struct backup_refill_state, record);
     self->is_at_record = false;
     if (close_continue(self)) return;
@@ -243,7 +243,7 @@ static void progress_write(struct backup_refill_state *self) {
     self->has_news = false;
     self->is_at_record = true;
     meta_record_write(self->context->records, &self->record, RT_BYTES_LITERAL(BACKUP_RESTORED_PATH),
-                      rt_buf_bytes(&record), self->record.version, on_written);
+                      rt_buf_bytes(&record), self->record.version, on_progress_written);
     rt_buf_fini(&record);
 }
 
@@ -251,7 +251,7 @@ static void progress_write(struct backup_refill_state *self) {
 
 static void page_list(struct backup_refill_state *self, int64_t after);
 
-static void on_listed(struct ledger_store_op *op, rt_err err) {
+static void on_ledgers_listed(struct ledger_store_op *op, rt_err err) {
     struct backup_refill_state *self = rt_container_of(op, struct backup_refill_state, listing);
     size_t count = 0;
     self->is_listing = false;
@@ -268,10 +268,11 @@ static void on_listed(struct ledger_store_op *op, rt_err err) {
 static void page_list(struct backup_refill_state *self, int64_t after) {
     self->step = LISTS;
     self->is_listing = true;
-    ledger_store_list(self->context->store, &self->listing, after, self->page, PAGE, on_listed);
+    ledger_store_list(self->context->store, &self->listing, after, self->page, PAGE,
+                      on_ledgers_listed);
 }
 
-static void on_read(struct meta_record_op *op, rt_err err) {
+static void on_restore_record_read(struct meta_record_op *op, rt_err err) {
     struct backup_refill_state *self = rt_container_of(op, struct backup_refill_state, record);
     struct rt_why why;
     self->is_at_record = false;
@@ -286,19 +287,19 @@ static void record_read(struct backup_refill_state *self) {
     self->is_at_record = true;
     rt_arena_clear(&self->arena);
     meta_record_read(self->context->records, &self->record, RT_BYTES_LITERAL(BACKUP_RESTORED_PATH),
-                     &self->arena, NULL, on_read);
+                     &self->arena, NULL, on_restore_record_read);
 }
 
 static void on_tick(struct rt_timer *timer) {
     struct backup_refill_state *self = rt_container_of(timer, struct backup_refill_state, tick);
-    if (self->step == ENDS && !self->is_at_hold) return hold_release(self);
+    if (self->step == ENDS && !self->is_at_hold) return backup_hold_release(self);
     rt_timer_after(timer, TICK_MS * RT_NS_PER_MS);
     if (self->is_at_record || self->is_listing || self->step == ENDS) return;
     if (self->step == READS) return record_read(self);
     if (!self->refill->leads(self->refill)) return round_abandon(self);
-    hold_renew(self);
+    backup_hold_renew(self);
     recent_bytes_rotate(self);
-    failed_retry(self);
+    failed_ledgers_retry(self);
     self->is_full = false;
     fills_start(self);
     if (self->has_news) progress_write(self);

@@ -10,18 +10,18 @@ enum { FOLDER_TIMEOUT_MS = 3000 };
 
 // THE END
 
-static void on_ended(struct rt_task *task) {
+static void on_fetch_ended(struct rt_task *task) {
     struct backup_restore *self = rt_container_of(task, struct backup_restore, ended);
     self->done(self, self->err);
 }
 
 static void store_close(struct backup_restore *self) {
-    rt_task_init(&self->ended, on_ended, "restore.fetched");
+    rt_task_init(&self->ended, on_fetch_ended, "restore.fetched");
     if (self->place.store) return object_store_close(self->place.store, &self->ended);
     rt_defer(self->loop, &self->ended);
 }
 
-static void on_released(struct object_delete *release, rt_err err) {
+static void on_backup_hold_deleted(struct object_delete *release, rt_err err) {
     (void)err;  // the hold lapses by itself
     store_close(rt_container_of(release, struct backup_restore, release));
 }
@@ -31,8 +31,8 @@ static void fetch_end(struct backup_restore *self, rt_err err, const struct rt_w
     self->err = err;
     if (why) self->why = *why;
     if (!err || !self->hold.is_stored) return store_close(self);
-    self->release =
-        (struct object_delete){.keys = &self->hold.key, .key_count = 1, .done = on_released};
+    self->release = (struct object_delete){
+        .keys = &self->hold.key, .key_count = 1, .done = on_backup_hold_deleted};
     object_delete(self->place.store, &self->release);
 }
 
@@ -103,7 +103,7 @@ static void missing_packs_check(struct backup_restore *self) {
 
 static void next_pack_probe(struct backup_restore *self);
 
-static void on_probed(struct object_get *get, rt_err err) {
+static void on_pack_probed(struct object_get *get, rt_err err) {
     struct backup_restore *self = rt_container_of(get, struct backup_restore, probe);
     struct needed_pack *all = (void *)self->needed.data, *pack = &all[self->probed++];
     rt_slice_drop(&get->data);
@@ -133,13 +133,13 @@ static void next_pack_probe(struct backup_restore *self) {
                                                                    self->chosen.instance,
                                                                    pack->number, &self->arena),
                                           .size = 1,
-                                          .done = on_probed};
+                                          .done = on_pack_probed};
         return object_get(self->place.store, &self->probe);
     }
     missing_packs_check(self);
 }
 
-static void on_packs(struct backup_listing *packs, rt_err err) {
+static void on_packs_listed(struct backup_listing *packs, rt_err err) {
     struct backup_restore *self = rt_container_of(packs, struct backup_restore, listing);
     if (err) return fetch_end(self, err, &packs->list.why);
     self->why.text[0] = '\0';
@@ -159,14 +159,14 @@ static rt_err snapshot_check(struct backup_restore *self) {
     return err == RT_ENOTFOUND ? RT_OK : rt_why_prefix(&self->why, err, "%s", self->load.key);
 }
 
-static void on_snapshot(struct backup_load *load, rt_err err) {
+static void on_snapshot_loaded(struct backup_load *load, rt_err err) {
     struct backup_restore *self = rt_container_of(load, struct backup_restore, load);
     if (err) return fetch_end(self, err, &load->get.why);
     if ((err = snapshot_check(self))) return fetch_end(self, err, NULL);
-    objects_list(self, BACKUP_PACKS, self->chosen.instance, on_packs);
+    objects_list(self, BACKUP_PACKS, self->chosen.instance, on_packs_listed);
 }
 
-static void on_manifest(struct backup_load *load, rt_err err) {
+static void on_manifest_loaded(struct backup_load *load, rt_err err) {
     struct backup_restore *self = rt_container_of(load, struct backup_restore, load);
     if (err) return fetch_end(self, err, &load->get.why);
     err = backup_manifest_decode_checked(load, &self->chosen, &self->arena, &self->manifest,
@@ -185,15 +185,15 @@ static void on_manifest(struct backup_load *load, rt_err err) {
     self->restored.cut_ms = self->manifest.cut_ms;
     load->key = backup_object_key(&self->place, BACKUP_SNAPSHOTS, self->chosen.instance,
                                   self->chosen.number, &self->arena);
-    load->done = on_snapshot;
+    load->done = on_snapshot_loaded;
     backup_load(&self->place, load);
 }
 
 // Goes on even if the hold could not be written, so that a read-only location can be restored from.
-static void on_held(struct backup_save *hold, rt_err err) {
+static void on_backup_hold_saved(struct backup_save *hold, rt_err err) {
     struct backup_restore *self = rt_container_of(hold, struct backup_restore, hold);
     if (err) rt_why_write(&self->unheld, "%s (%s)", hold->why.text, rt_err_name(err));
-    self->load = (struct backup_load){.key = self->chosen.key, .done = on_manifest};
+    self->load = (struct backup_load){.key = self->chosen.key, .done = on_manifest_loaded};
     backup_load(&self->place, &self->load);
 }
 
@@ -240,7 +240,7 @@ static const char *instance_id_generate(struct backup_restore *self) {
         words[1] >> 16, words[1] & 0xffff, words[2] >> 16, words[2] & 0xffff, words[3]);
 }
 
-static void on_manifests(struct backup_listing *all, rt_err err) {
+static void on_manifests_listed(struct backup_listing *all, rt_err err) {
     struct backup_restore *self = rt_container_of(all, struct backup_restore, listing);
     if (err) return fetch_end(self, err, &all->list.why);
     if ((err = backup_choose(self, all))) return fetch_end(self, err, NULL);
@@ -251,9 +251,10 @@ static void on_manifests(struct backup_listing *all, rt_err err) {
         .problem = "",
         .backup = self->chosen.number,
         .restored_ms = rt_machine_wall_ns(rt_loop_machine(self->loop)) / RT_NS_PER_MS};
-    self->hold = (struct backup_save){
-        .key = backup_hold_key(&self->place, &self->restored, &self->arena), .done = on_held};
-    backup_save_enrolled(&self->place, &self->hold, BACKUP_HOLDS, self->restored.instance);
+    self->hold =
+        (struct backup_save){.key = backup_hold_key(&self->place, &self->restored, &self->arena),
+                             .done = on_backup_hold_saved};
+    backup_save_with_roster(&self->place, &self->hold, BACKUP_HOLDS, self->restored.instance);
 }
 
 void backup_restore_fetch(struct backup_restore *self, struct rt_loop *loop) {
@@ -269,7 +270,7 @@ void backup_restore_fetch(struct backup_restore *self, struct rt_loop *loop) {
         self->place.settings.wait_timeout_ms = FOLDER_TIMEOUT_MS;
     if (!err) err = object_store_open(loop, &self->place.settings, &self->place.store, &self->why);
     if (err) return fetch_end(self, err, NULL);
-    objects_list(self, BACKUP_MANIFESTS, self->instance, on_manifests);
+    objects_list(self, BACKUP_MANIFESTS, self->instance, on_manifests_listed);
 }
 
 void backup_restore_fini(struct backup_restore *self) {

@@ -127,7 +127,7 @@ static struct proto_ml_ledger row_copy(struct rt_arena *arena, struct proto_ml_l
 
 // Marks the row as followed by a gap, unless it is marked. row_copy has reserved a slot for the
 // property.
-static void gap_mark(struct rt_arena *arena, struct proto_ml_ledger *copy) {
+static void row_mark_before_gap(struct rt_arena *arena, struct proto_ml_ledger *copy) {
     if (broker_page_summarize(copy, 1, arena).before_gap >= 0) return;
     ((struct proto_ml_property *)copy->properties)[copy->property_count++] =
         (struct proto_ml_property){RT_BYTES_LITERAL(BROKER_BEFORE_GAP_KEY),
@@ -175,7 +175,7 @@ static rt_err pages_flatten(struct tree *self, struct rt_bytes topic,
             at += page->count;
         // A gap after the last ledger of a page may be recorded only in the directory.
         if (at && (is_lost || page->before_gap == page->last_ledger))
-            gap_mark(&self->arena, &all[at - 1]);
+            row_mark_before_gap(&self->arena, &all[at - 1]);
     }
     for (size_t i = 0; i < info->ledger_count; i++) all[at++] = info->ledgers[i];
     info->ledgers = all;
@@ -289,8 +289,9 @@ static rt_err ledger_node_add(struct tree *self, const struct backup_ledger *led
     if (ledger_is_archived(&metadata))
         preference = backup_note_preference(ledger_archive_note(&metadata));
     backup_note_write(preference, ledger, &self->data);
-    ledger_archive_describe(&metadata, backup_ledger_entries(ledger), ledger->length,
-                            rt_arena_copy(&self->arena, rt_buf_bytes(&self->data)), &self->arena);
+    ledger_archive_metadata_set(&metadata, backup_ledger_entries(ledger), ledger->length,
+                                rt_arena_copy(&self->arena, rt_buf_bytes(&self->data)),
+                                &self->arena);
     rt_buf_clear(&self->data);
     proto_ledger_metadata_encode(&metadata, &self->data);
     proto_ledger_path(ledger->id, path);

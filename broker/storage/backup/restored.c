@@ -101,32 +101,33 @@ void backup_note_write(struct ledger_preference preference, const struct backup_
     backup_pieces_write(&w, ledger->pieces, ledger->piece_count);
 }
 
-static bool is_sealed(struct rt_bytes note) {
+static bool is_sealed_note(struct rt_bytes note) {
     return note.size >= NOTE_HEAD_SIZE + RT_SEAL_KEY_SIZE && note.data[0] == NOTE_SEALED;
 }
 
-static bool is_known(struct rt_bytes note) {
-    return is_sealed(note) || (note.size >= NOTE_HEAD_SIZE && note.data[0] == NOTE_CLEAR);
+static bool is_known_note_format(struct rt_bytes note) {
+    return is_sealed_note(note) || (note.size >= NOTE_HEAD_SIZE && note.data[0] == NOTE_CLEAR);
 }
 
 bool backup_note_key(struct rt_bytes note, struct backup_key *key) {
-    if (is_sealed(note)) memcpy(key->bytes, note.data + NOTE_HEAD_SIZE, sizeof(key->bytes));
-    return is_sealed(note);
+    if (is_sealed_note(note)) memcpy(key->bytes, note.data + NOTE_HEAD_SIZE, sizeof(key->bytes));
+    return is_sealed_note(note);
 }
 
 struct ledger_preference backup_note_preference(struct rt_bytes note) {
-    if (!is_known(note) || note.data[1] > LEDGER_ENSEMBLE_MAX) return (struct ledger_preference){0};
+    if (!is_known_note_format(note) || note.data[1] > LEDGER_ENSEMBLE_MAX)
+        return (struct ledger_preference){0};
     return (struct ledger_preference){note.data[1], note.data[2]};
 }
 
 bool backup_note_find(struct rt_bytes note, int64_t entry, struct backup_piece *piece) {
-    const size_t head_size = NOTE_HEAD_SIZE + (is_sealed(note) ? RT_SEAL_KEY_SIZE : 0);
+    const size_t head_size = NOTE_HEAD_SIZE + (is_sealed_note(note) ? RT_SEAL_KEY_SIZE : 0);
     struct rt_reader r = rt_reader_over(rt_bytes_skip(note, head_size));
     struct rt_arena arena = {0};
     size_t count, at = 0;
     const struct backup_piece *pieces = backup_pieces_read(&r, &arena, &count);
     while (at < count && entry >= pieces[at].first_entry + pieces[at].entries) at++;
-    bool is_found = is_known(note) && rt_reader_done(&r) && entry >= 0 && at < count;
+    bool is_found = is_known_note_format(note) && rt_reader_done(&r) && entry >= 0 && at < count;
     if (is_found) *piece = pieces[at];
     rt_arena_fini(&arena);
     return is_found;

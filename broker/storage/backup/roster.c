@@ -39,7 +39,7 @@ static void roster_read_end(struct consulting *self, rt_err err, const struct rt
     done(listing, err);
 }
 
-static bool is_name(struct rt_bytes line) {
+static bool is_valid_object_name(struct rt_bytes line) {
     for (size_t i = 0; i < line.size; i++) {
         const uint8_t c = line.data[i];
         if (c != '-' && (c < '0' || c > '9') && ((c | ' ') < 'a' || (c | ' ') > 'z')) return false;
@@ -81,7 +81,7 @@ static void next_line_probe(struct consulting *self) {
     while (self->lines.size) {
         const struct rt_bytes line = proto_text_take(&self->lines, '\n');
         int64_t number;
-        if (!is_name(line)) continue;
+        if (!is_valid_object_name(line)) continue;
         if (proto_decimal_read(line, &number) && number > (int64_t)listing->enrolled)
             listing->enrolled = (uint64_t)number;
         const char *key = rt_arena_print(listing->arena, "%s%s/%s/%.*s", listing->place->prefix,
@@ -94,7 +94,7 @@ static void next_line_probe(struct consulting *self) {
     roster_read_end(self, RT_OK, NULL);
 }
 
-static void on_loaded(struct backup_load *load, rt_err err) {
+static void on_roster_loaded(struct backup_load *load, rt_err err) {
     struct consulting *self = rt_container_of(load, struct consulting, load);
     if (err && err != RT_ENOTFOUND && err != RT_EUNSUPPORTED)
         return roster_read_end(self, err, &load->get.why);
@@ -104,7 +104,7 @@ static void on_loaded(struct backup_load *load, rt_err err) {
 
 static void generation_find(struct consulting *self);
 
-static void on_probed(struct object_get *get, rt_err err) {
+static void on_generation_probed(struct object_get *get, rt_err err) {
     struct consulting *self = rt_container_of(get, struct consulting, get);
     rt_slice_drop(&get->data);
     if (!err || err == RT_EUNSUPPORTED)
@@ -121,11 +121,13 @@ static void generation_find(struct consulting *self) {
     const struct backup_listing *listing = self->listing;
     const uint32_t found = listing->roster_generation;
     if (self->missing == found + 1 || found >= GENERATIONS_MAX) {
-        self->load = (struct backup_load){.key = roster_key(listing, found), .done = on_loaded};
+        self->load =
+            (struct backup_load){.key = roster_key(listing, found), .done = on_roster_loaded};
         return backup_load(listing->place, &self->load);
     }
     self->probed = self->missing ? found + (self->missing - found) / 2 : 2 * found + 1;
-    self->get = (struct object_get){.key = roster_key(listing, self->probed), .done = on_probed};
+    self->get =
+        (struct object_get){.key = roster_key(listing, self->probed), .done = on_generation_probed};
     object_get(listing->place->store, &self->get);
 }
 
@@ -150,7 +152,7 @@ struct enrolling {
     bool is_new_generation;
 };
 
-static void enrolling_end(struct enrolling *self, rt_err err, const struct rt_why *why) {
+static void save_with_roster_end(struct enrolling *self, rt_err err, const struct rt_why *why) {
     struct backup_save *save = self->save;
     save->why = *why;
     rt_buf_fini(&self->lines);
@@ -161,17 +163,17 @@ static void enrolling_end(struct enrolling *self, rt_err err, const struct rt_wh
 
 static void roster_write(struct enrolling *self);
 
-static void on_stored(struct backup_save *object, rt_err err) {
+static void on_object_saved(struct backup_save *object, rt_err err) {
     struct enrolling *self = rt_container_of(object, struct enrolling, object);
     self->save->is_stored = !err;
     if (err || self->listing.kind == BACKUP_MANIFESTS)
-        return enrolling_end(self, err, &object->why);
+        return save_with_roster_end(self, err, &object->why);
     roster_write(self);
 }
 
 static void roster_save(struct enrolling *self);
 
-static void on_saved(struct backup_save *roster, rt_err err) {
+static void on_roster_saved(struct backup_save *roster, rt_err err) {
     struct enrolling *self = rt_container_of(roster, struct enrolling, roster);
     if (err == RT_EACCESS && !self->is_new_generation) {
         self->is_new_generation = true;
@@ -179,7 +181,7 @@ static void on_saved(struct backup_save *roster, rt_err err) {
     }
     if (!err && self->listing.kind == BACKUP_MANIFESTS)
         return backup_save(self->listing.place, &self->object);
-    enrolling_end(self, err, &roster->why);
+    save_with_roster_end(self, err, &roster->why);
 }
 
 static void roster_save(struct enrolling *self) {
@@ -187,7 +189,7 @@ static void roster_save(struct enrolling *self) {
     const uint32_t generation = listing->roster_generation + self->is_new_generation;
     self->roster = (struct backup_save){.key = roster_key(listing, generation),
                                         .bytes = rt_buf_bytes(&self->lines),
-                                        .done = on_saved};
+                                        .done = on_roster_saved};
     backup_save(listing->place, &self->roster);
 }
 
@@ -195,9 +197,9 @@ static void line_add(struct enrolling *self, const char *key) {
     rt_buf_print(&self->lines, "%s\n", strrchr(key, '/') + 1);
 }
 
-static void on_listed(struct backup_listing *listing, rt_err err) {
+static void on_objects_listed(struct backup_listing *listing, rt_err err) {
     struct enrolling *self = rt_container_of(listing, struct enrolling, listing);
-    if (err) return enrolling_end(self, err, &listing->list.why);
+    if (err) return save_with_roster_end(self, err, &listing->list.why);
     for (size_t i = 0; i < listing->count; i++) line_add(self, listing->objects[i].key);
     if (!is_listed(listing, self->save->key)) line_add(self, self->save->key);
     roster_save(self);
@@ -207,17 +209,18 @@ static void roster_write(struct enrolling *self) {
     backup_list(self->listing.place, &self->listing);
 }
 
-void backup_save_enrolled(const struct backup_place *place, struct backup_save *save,
-                          enum backup_kind kind, const char *instance) {
+void backup_save_with_roster(const struct backup_place *place, struct backup_save *save,
+                             enum backup_kind kind, const char *instance) {
     struct enrolling *self = RT_NEW(struct enrolling);
     save->is_stored = false;
     self->save = save;
-    self->object = (struct backup_save){.key = save->key, .bytes = save->bytes, .done = on_stored};
+    self->object =
+        (struct backup_save){.key = save->key, .bytes = save->bytes, .done = on_object_saved};
     self->listing =
         (struct backup_listing){.kind = kind,
                                 .instance = rt_arena_optional_text(&self->arena, instance),
                                 .arena = &self->arena,
-                                .done = on_listed,
+                                .done = on_objects_listed,
                                 .place = place};
     if (kind == BACKUP_HOLDS) return backup_save(place, &self->object);
     roster_write(self);

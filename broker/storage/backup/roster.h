@@ -20,8 +20,8 @@
 // objects and the new one. A manifest is stored after the roster. A hold is stored before the
 // roster, since in most stores it protects its backup even without one; a roster error is still
 // reported. `place` is borrowed, and its store must stay open, until `done`.
-void backup_save_enrolled(const struct backup_place *place, struct backup_save *save,
-                          enum backup_kind kind, const char *instance);
+void backup_save_with_roster(const struct backup_place *place, struct backup_save *save,
+                             enum backup_kind kind, const char *instance);
 
 // For backup_list: calls `take` for each object that only the roster names, then `done`.
 void backup_roster_consult(struct backup_listing *listing,

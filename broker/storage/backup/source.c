@@ -138,7 +138,7 @@ static void cache_trim(struct backup_source *self) {
         piece_drop(rt_container_of(self->cached.next, struct source_piece, link));
 }
 
-static void on_idle(struct rt_timer *timer) {
+static void on_cache_idle_timeout(struct rt_timer *timer) {
     pieces_drop(&rt_container_of(timer, struct backup_source, idle)->cached);
 }
 
@@ -192,7 +192,7 @@ static void on_piece_fetched(struct object_get *get, rt_err err) {
     gets_start(self);
 }
 
-static void on_record(struct meta_record_op *op, rt_err err) {
+static void on_restore_record_read(struct meta_record_op *op, rt_err err) {
     struct backup_source *self = rt_container_of(op, struct backup_source, record);
     struct rt_why *why = &self->problem;
     self->is_at_record = false;
@@ -215,7 +215,7 @@ static void gets_start(struct backup_source *self) {
         rt_arena_clear(&self->arena);
         return meta_record_read(self->records, &self->record,
                                 RT_BYTES_LITERAL(BACKUP_RESTORED_PATH), &self->arena, NULL,
-                                on_record);
+                                on_restore_record_read);
     }
     for (struct rt_list *node;
          self->gets < GETS_MAX && (node = rt_list_pop_front(&self->queued));) {
@@ -280,7 +280,7 @@ void backup_source_open(struct rt_loop *loop, struct meta_records *records,
     self->log.burst = 1;
     rt_list_init(&self->queued);
     rt_list_init(&self->cached);
-    rt_timer_init(&self->idle, loop, on_idle, "backup.source_idle");
+    rt_timer_init(&self->idle, loop, on_cache_idle_timeout, "backup.source_idle");
     ledger_client_set_archive(client, &self->archive);
 }
 

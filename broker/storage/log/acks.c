@@ -105,7 +105,8 @@ bool broker_acks_has(const struct broker_acks *acks, uint64_t ordinal) {
            block_has(block_find(acks, ordinal), (unsigned)(ordinal % BLOCK_BITS));
 }
 
-static uint64_t next_of(const struct broker_acks *acks, uint64_t from, bool acked) {
+static uint64_t next_ordinal_with_ack_state(const struct broker_acks *acks, uint64_t from,
+                                            bool acked) {
     uint64_t end = (acks->first_block + acks->block_count) * BLOCK_BITS;
     while (from < end) {
         unsigned bit = (unsigned)(from % BLOCK_BITS);
@@ -118,12 +119,12 @@ static uint64_t next_of(const struct broker_acks *acks, uint64_t from, bool acke
 }
 
 uint64_t broker_acks_next_open(const struct broker_acks *acks, uint64_t from) {
-    return next_of(acks, from > acks->done ? from : acks->done + 1, false);
+    return next_ordinal_with_ack_state(acks, from > acks->done ? from : acks->done + 1, false);
 }
 
 uint64_t broker_acks_next_acked(const struct broker_acks *acks, uint64_t from) {
     if (from && from <= acks->done) return from;
-    return next_of(acks, from > acks->done ? from : acks->done + 1, true);
+    return next_ordinal_with_ack_state(acks, from > acks->done ? from : acks->done + 1, true);
 }
 
 // Returns the word of the bitmap that contains this ordinal.
@@ -192,8 +193,9 @@ static void blocks_forget(struct broker_acks *acks) {
 // Returns how many entries from `first` to `last` have a set bit in the bitmap.
 static uint64_t acked_count(const struct broker_acks *acks, uint64_t first, uint64_t last) {
     uint64_t count = 0;
-    for (uint64_t at = next_of(acks, first, true); at && at <= last; at = next_of(acks, at, true)) {
-        uint64_t end = next_of(acks, at, false);
+    for (uint64_t at = next_ordinal_with_ack_state(acks, first, true); at && at <= last;
+         at = next_ordinal_with_ack_state(acks, at, true)) {
+        uint64_t end = next_ordinal_with_ack_state(acks, at, false);
         if (end > last + 1) end = last + 1;
         count += end - at;
         at = end;
@@ -203,7 +205,7 @@ static uint64_t acked_count(const struct broker_acks *acks, uint64_t first, uint
 
 // Moves `done` to `ordinal` and on over acknowledged entries that follow it directly.
 static void mark_delete_move(struct broker_acks *acks, uint64_t ordinal) {
-    uint64_t through = next_of(acks, ordinal + 1, false) - 1;
+    uint64_t through = next_ordinal_with_ack_state(acks, ordinal + 1, false) - 1;
     acks->behind -= acked_count(acks, acks->done + 1, through);
     batches_forget(acks, acks->done + 1, through);
     acks->done = through;

@@ -26,7 +26,7 @@ static bool has_capacity(const struct managed_close_queue *queue, enum managed_c
     return queue->lines[kind].admitted < max;
 }
 
-static void admit(struct managed_close_queue *queue, struct managed_close_ticket *ticket) {
+static void ticket_admit(struct managed_close_queue *queue, struct managed_close_ticket *ticket) {
     ticket->state = MANAGED_TICKET_ADMITTED;
     queue->lines[ticket->kind].admitted++;
 }
@@ -39,7 +39,7 @@ bool managed_close_queue_enter(struct managed_close_queue *queue,
     struct managed_close_line *line = &queue->lines[kind];
     ticket->kind = kind;
     if (rt_list_is_empty(&line->waiting) && has_capacity(queue, kind)) {
-        admit(queue, ticket);
+        ticket_admit(queue, ticket);
         return true;
     }
     line->on_admitted = on_admitted;
@@ -49,13 +49,13 @@ bool managed_close_queue_enter(struct managed_close_queue *queue,
 }
 
 // Admits one waiting ticket. Returns false if there is no capacity for any.
-static bool next_admit(struct managed_close_queue *queue) {
+static bool next_ticket_admit(struct managed_close_queue *queue) {
     for (unsigned kind = 0; kind < MANAGED_CLOSE_KINDS; kind++) {
         struct managed_close_line *line = &queue->lines[kind];
         if (rt_list_is_empty(&line->waiting) || !has_capacity(queue, kind)) continue;
         struct managed_close_ticket *ticket =
             rt_container_of(rt_list_pop_front(&line->waiting), struct managed_close_ticket, link);
-        admit(queue, ticket);
+        ticket_admit(queue, ticket);
         line->on_admitted(ticket);
         return true;
     }
@@ -73,6 +73,6 @@ void managed_close_queue_leave(struct managed_close_queue *queue,
     // A ticket may leave within its callback. The loop below then goes on, without recursion.
     if (queue->is_admitting) return;
     queue->is_admitting = true;
-    while (next_admit(queue)) continue;
+    while (next_ticket_admit(queue)) continue;
     queue->is_admitting = false;
 }

@@ -2,7 +2,7 @@
 #include "broker/storage/log/cursor_purge.h"
 #include "broker/storage/log/record_codec.h"
 
-struct cursor_work *managed_cursor_work(struct managed_cursor *cursor) {
+struct cursor_work *managed_cursor_work_get_or_create(struct managed_cursor *cursor) {
     if (!cursor->work) cursor->work = RT_NEW(struct cursor_work);
     cursor->work->owner = cursor;
     return cursor->work;
@@ -16,7 +16,7 @@ void managed_cursor_work_end(struct managed_cursor *cursor) {
     rt_buf_fini(&cursor->bytes);
 }
 
-rt_err managed_cursor_lost(const struct managed_cursor *cursor) {
+rt_err managed_cursor_loss_error(const struct managed_cursor *cursor) {
     return cursor->lost ? cursor->lost : cursor->ledger->lost;
 }
 
@@ -125,7 +125,7 @@ void managed_cursor_close(struct managed_cursor *cursor, struct rt_task *closed)
 void managed_cursor_delete(struct managed_cursor *cursor, rt_err *err, struct rt_task *closed) {
     cursor->is_deleting = true;
     cursor->deletion_err = err;
-    if (err) *err = managed_cursor_lost(cursor);
+    if (err) *err = managed_cursor_loss_error(cursor);
     managed_cursor_close(cursor, closed);
 }
 
@@ -176,7 +176,7 @@ static int64_t cursor_ledger_of(struct rt_bytes data, struct rt_arena *arena) {
     return cursor.cursor_ledger;
 }
 
-static void on_record(struct meta_record_op *op, rt_err err) {
+static void on_cursor_record_read(struct meta_record_op *op, rt_err err) {
     struct purge *self = rt_container_of(op, struct purge, record);
     if (err == RT_ENOTFOUND) return purge_next(self);
     if (err) return purge_end(self, err);
@@ -194,10 +194,10 @@ static void purge_next(struct purge *self) {
     rt_buf_print(&self->path, "%s/", self->ledger->path);
     rt_buf_append(&self->path, self->list.names[self->next++]);
     meta_record_read(self->ledger->context->records, &self->record, rt_buf_bytes(&self->path),
-                     &self->arena, NULL, on_record);
+                     &self->arena, NULL, on_cursor_record_read);
 }
 
-static void on_listed(struct meta_record_op *op, rt_err err) {
+static void on_cursors_listed(struct meta_record_op *op, rt_err err) {
     struct purge *self = rt_container_of(op, struct purge, list);
     if (err) return purge_end(self, err == RT_ENOTFOUND ? RT_ELOCKED : err);
     purge_next(self);
@@ -211,5 +211,5 @@ void managed_cursors_purge(struct managed_ledger *ledger, struct managed_op *op,
     self->ledger = ledger;
     self->op = op;
     meta_record_list(ledger->context->records, &self->list, rt_bytes_of(ledger->path), &self->names,
-                     NULL, on_listed);
+                     NULL, on_cursors_listed);
 }

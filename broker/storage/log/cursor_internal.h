@@ -76,7 +76,7 @@ struct managed_cursor {
 };
 
 // cursor.c
-struct cursor_work *managed_cursor_work(struct managed_cursor *cursor);
+struct cursor_work *managed_cursor_work_get_or_create(struct managed_cursor *cursor);
 void managed_cursor_work_end(struct managed_cursor *cursor);  // frees it with the buffers
 void managed_cursor_copy_properties(struct managed_cursor *cursor,
                                     const struct proto_ml_property *properties, size_t count);
@@ -84,7 +84,7 @@ void managed_cursor_copy_position_properties(struct managed_cursor *cursor,
                                              const struct proto_ml_number *numbers, size_t count);
 
 // Why the cursor or its topic is lost; RT_OK: it is not.
-rt_err managed_cursor_lost(const struct managed_cursor *cursor);
+rt_err managed_cursor_loss_error(const struct managed_cursor *cursor);
 
 // cursor_open.c
 void managed_cursor_free(struct managed_cursor *cursor);

@@ -58,7 +58,7 @@ static void on_ownership_taken(struct meta_record_op *op, rt_err err) {
 }
 
 static void ownership_take(struct managed_cursor *cursor) {
-    const struct proto_ml_acks *acks = &managed_cursor_work(cursor)->state;
+    const struct proto_ml_acks *acks = &managed_cursor_work_get_or_create(cursor)->state;
     broker_acks_load(&cursor->acks, &cursor->ledger->ledger_list, acks);
     managed_cursor_copy_position_properties(cursor, acks->properties, acks->property_count);
     managed_cursor_record_change(cursor, META_RECORD_WRITE, on_ownership_taken);
@@ -69,7 +69,7 @@ static void ownership_take(struct managed_cursor *cursor) {
 // state would drop their acknowledgements. The version of the topic's record tells the two cases
 // apart.
 
-static void on_topic_record(struct meta_record_op *op, rt_err err) {
+static void on_topic_record_read(struct meta_record_op *op, rt_err err) {
     struct managed_cursor *cursor = rt_container_of(op, struct cursor_work, record)->owner;
     struct managed_ledger *ledger = cursor->ledger;
     if (!err && op->made_zxid != ledger->made_zxid) err = RT_ENOTFOUND;
@@ -83,21 +83,22 @@ static void on_topic_record(struct meta_record_op *op, rt_err err) {
 }
 
 static void acks_load(struct managed_cursor *cursor, const struct proto_ml_acks *acks) {
-    struct cursor_work *work = managed_cursor_work(cursor);
+    struct cursor_work *work = managed_cursor_work_get_or_create(cursor);
     work->state = *acks;
     // Tells a shadow topic of the newest acknowledged entry, which must exist even if bookies have
     // not reported it yet.
-    if (cursor->ledger->shadow) managed_shadow_learn(cursor->ledger, broker_acks_newest(acks));
+    if (cursor->ledger->shadow)
+        managed_shadow_note_confirmed_entry(cursor->ledger, broker_acks_newest(acks));
     if (!broker_acks_has_unknown_ledger(&cursor->ledger->ledger_list, acks))
         return ownership_take(cursor);
     meta_record_read(cursor->context->records, &work->record, rt_bytes_of(cursor->ledger->path),
-                     &cursor->arena, NULL, on_topic_record);
+                     &cursor->arena, NULL, on_topic_record_read);
 }
 
 // Loads the state from the record itself. If the cursor has a ledger, this state is older than the
 // ledger's.
 static void load_record(struct managed_cursor *cursor) {
-    const struct proto_ml_cursor *record = &managed_cursor_work(cursor)->found;
+    const struct proto_ml_cursor *record = &managed_cursor_work_get_or_create(cursor)->found;
     struct proto_ml_acks acks = {.mark_delete = record->mark_delete,
                                  .ranges = record->ranges,
                                  .range_count = record->range_count,
@@ -122,7 +123,7 @@ static void load_record(struct managed_cursor *cursor) {
 enum { AWAY_MS = 5000 };
 
 static void load_recorded_position(struct managed_cursor *cursor, rt_err err) {
-    managed_cursor_work(cursor)->lost = err;
+    managed_cursor_work_get_or_create(cursor)->lost = err;
     load_record(cursor);
 }
 
@@ -155,8 +156,8 @@ static void on_metadata_read(struct ledger_store_op *op, rt_err err) {
     rt_timer_retry(&work->again, RT_RETRY_SHORT);
 }
 
-static void ledger_failed(struct managed_cursor *cursor, rt_err err) {
-    struct cursor_work *work = managed_cursor_work(cursor);
+static void ledger_failure_handle(struct managed_cursor *cursor, rt_err err) {
+    struct cursor_work *work = managed_cursor_work_get_or_create(cursor);
     const struct managed_context *context = cursor->context;
     if (err == RT_ENOTFOUND || cursor->ledger->options.forces_recovery)
         return load_recorded_position(cursor, err);
@@ -169,7 +170,7 @@ static void ledger_failed(struct managed_cursor *cursor, rt_err err) {
 
 // READING THE CURSOR'S LEDGER
 
-static void on_read(struct ledger_read *read, rt_err err) {
+static void on_last_entry_read(struct ledger_read *read, rt_err err) {
     struct managed_cursor *cursor = rt_container_of(read, struct cursor_work, read)->owner;
     struct proto_ml_acks acks;
     rt_err damage = RT_OK;
@@ -182,7 +183,7 @@ static void on_read(struct ledger_read *read, rt_err err) {
     ledger_free(cursor->own_ledger);
     cursor->own_ledger = NULL;
     if (err == RT_ECORRUPT) err = RT_ENOTFOUND;  // no replica has the entry undamaged
-    if (err) return ledger_failed(cursor, err);
+    if (err) return ledger_failure_handle(cursor, err);
     if (!damage) return acks_load(cursor, &acks);
     if (cursor->ledger->options.forces_recovery) return load_recorded_position(cursor, damage);
     rt_why_write(&cursor->opening->why, "cannot decode its state in ledger %lld",
@@ -190,11 +191,11 @@ static void on_read(struct ledger_read *read, rt_err err) {
     open_complete(cursor, RT_ECORRUPT);
 }
 
-static void on_recovered(struct ledger_open *open, rt_err err) {
+static void on_ledger_recovered(struct ledger_open *open, rt_err err) {
     struct managed_cursor *cursor = rt_container_of(open, struct cursor_work, create)->owner;
     if (err) {
         cursor->opening->why = open->why;
-        return ledger_failed(cursor, err);
+        return ledger_failure_handle(cursor, err);
     }
     int64_t last = ledger_last_confirmed(open->ledger);
     if (last < 0) {  // a record names a ledger only after its first entry was stored
@@ -202,14 +203,15 @@ static void on_recovered(struct ledger_open *open, rt_err err) {
         return load_recorded_position(cursor, RT_ENOTFOUND);
     }
     cursor->own_ledger = open->ledger;
-    struct ledger_read *read = &managed_cursor_work(cursor)->read;
+    struct ledger_read *read = &managed_cursor_work_get_or_create(cursor)->read;
     *read = (struct ledger_read){.first = last, .count_max = 1};
-    ledger_read(cursor->own_ledger, read, on_read);
+    ledger_read(cursor->own_ledger, read, on_last_entry_read);
 }
 
 static void ledger_recover(struct managed_cursor *cursor) {
-    ledger_open(cursor->context->ledgers, &managed_cursor_work(cursor)->create, cursor->stored,
-                cursor->ledger->options.recipe.password, LEDGER_RECOVER, on_recovered);
+    ledger_open(cursor->context->ledgers, &managed_cursor_work_get_or_create(cursor)->create,
+                cursor->stored, cursor->ledger->options.recipe.password, LEDGER_RECOVER,
+                on_ledger_recovered);
 }
 
 static void retry_fire(struct rt_timer *timer) {
@@ -218,7 +220,7 @@ static void retry_fire(struct rt_timer *timer) {
 
 // READING OR CREATING THE RECORD
 
-static void on_created(struct meta_record_op *op, rt_err err) {
+static void on_cursor_record_created(struct meta_record_op *op, rt_err err) {
     struct managed_cursor *cursor = rt_container_of(op, struct cursor_work, record)->owner;
     if (err == RT_EEXIST) return record_read(cursor);  // another broker created it at the same time
     if (err == RT_ENOTFOUND) {                         // another broker has deleted the topic
@@ -240,13 +242,14 @@ static void cursor_create(struct managed_cursor *cursor) {
         managed_cursor_copy_position_properties(cursor, &mark, 1);
     }
     managed_cursor_encode(cursor, true);
-    meta_record_create_child(cursor->context->records, &managed_cursor_work(cursor)->record,
-                             rt_bytes_of(cursor->path), rt_buf_bytes(&cursor->bytes), on_created);
+    meta_record_create_child(
+        cursor->context->records, &managed_cursor_work_get_or_create(cursor)->record,
+        rt_bytes_of(cursor->path), rt_buf_bytes(&cursor->bytes), on_cursor_record_created);
 }
 
 static rt_err record_apply(struct managed_cursor *cursor, struct rt_bytes data) {
     struct rt_bytes record;
-    struct proto_ml_cursor *found = &managed_cursor_work(cursor)->found;
+    struct proto_ml_cursor *found = &managed_cursor_work_get_or_create(cursor)->found;
     rt_err err = broker_record_decompress(data, &cursor->arena, &record, &cursor->compression);
     if (!err) err = proto_pb_decode(&proto_ml_cursor_message, record, &cursor->arena, found);
     if (err) return rt_why_set(&cursor->opening->why, RT_ECORRUPT, "cannot decode its record");
@@ -257,7 +260,7 @@ static rt_err record_apply(struct managed_cursor *cursor, struct rt_bytes data) 
     return RT_OK;
 }
 
-static void on_record(struct meta_record_op *op, rt_err err) {
+static void on_cursor_record_read(struct meta_record_op *op, rt_err err) {
     struct managed_cursor *cursor = rt_container_of(op, struct cursor_work, record)->owner;
     if (err == RT_ENOTFOUND && cursor->options.creates) return cursor_create(cursor);
     if (!err) err = record_apply(cursor, op->data);
@@ -271,10 +274,10 @@ static void on_record(struct meta_record_op *op, rt_err err) {
 
 static void record_read(struct managed_cursor *cursor) {
     broker_acks_fini(&cursor->acks);
-    managed_cursor_work(cursor)->lost = RT_OK;
+    managed_cursor_work_get_or_create(cursor)->lost = RT_OK;
     rt_arena_clear(&cursor->arena);
-    meta_record_read(cursor->context->records, &managed_cursor_work(cursor)->record,
-                     rt_bytes_of(cursor->path), &cursor->arena, NULL, on_record);
+    meta_record_read(cursor->context->records, &managed_cursor_work_get_or_create(cursor)->record,
+                     rt_bytes_of(cursor->path), &cursor->arena, NULL, on_cursor_record_read);
 }
 
 void managed_cursor_open(struct managed_ledger *ledger, struct managed_cursor_open *open,
@@ -291,7 +294,7 @@ void managed_cursor_open(struct managed_ledger *ledger, struct managed_cursor_op
     snprintf(cursor->path, path_size, "%s/%s", ledger->path, name);
     cursor->name = cursor->path + strlen(ledger->path) + 1;
     managed_cursor_write_init(cursor);
-    rt_timer_init(&managed_cursor_work(cursor)->again, ledger->context->loop, retry_fire,
-                  "managed.away");
+    rt_timer_init(&managed_cursor_work_get_or_create(cursor)->again, ledger->context->loop,
+                  retry_fire, "managed.away");
     record_read(cursor);
 }

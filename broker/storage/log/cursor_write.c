@@ -34,7 +34,7 @@ static bool has_many_holes(const struct broker_acks *acks) {
     return true;
 }
 
-static uint64_t last_touched(const struct broker_acks *acks) {
+static uint64_t last_acked_or_partly_acked(const struct broker_acks *acks) {
     uint64_t last = acks->done;
     for (uint64_t run; (run = broker_acks_next_acked(acks, last + 1));)
         last = broker_acks_next_open(acks, run) - 1;
@@ -89,7 +89,8 @@ void managed_cursor_encode(struct managed_cursor *cursor, bool in_record) {
     if (form == BROKER_ACKS_BITS) {
         bool is_long = managed_ledger_directory(cursor->ledger)->count;
         managed_ledger_list_kept(cursor->ledger, cursor->acks.done,
-                                 is_long ? last_touched(&cursor->acks) : UINT64_MAX, &kept);
+                                 is_long ? last_acked_or_partly_acked(&cursor->acks) : UINT64_MAX,
+                                 &kept);
     }
     broker_acks_save(&cursor->acks, kept.items ? &kept : &cursor->ledger->ledger_list, form,
                      &cursor->arena, &acks);
@@ -98,7 +99,7 @@ void managed_cursor_encode(struct managed_cursor *cursor, bool in_record) {
     acks.property_count = cursor->number_count;
     if (in_record) return record_encode(cursor, &acks, &w);
     bool is_full = proto_pb_size(&proto_ml_acks_message, &acks) > FULL_BYTES;
-    cursor->full_until = is_full ? last_touched(&cursor->acks) : 0;
+    cursor->full_until = is_full ? last_acked_or_partly_acked(&cursor->acks) : 0;
     while (is_full && proto_pb_size(&proto_ml_acks_message, &acks) > ENTRY_BYTES_MAX) {
         rt_log_warn("managed",
                     "the state of a subscription is too large to store, so acknowledgements of its "
@@ -132,7 +133,7 @@ static void close_if_idle(struct managed_cursor *cursor) {
     managed_cursor_free(cursor);
 }
 
-static void topic_lost(struct managed_cursor *cursor, rt_err err) {
+static void cursor_mark_lost(struct managed_cursor *cursor, rt_err err) {
     struct managed_events *events = cursor->options.events;
     cursor->lost = err;
     if (cursor->deletion_err) *cursor->deletion_err = err;
@@ -165,7 +166,7 @@ struct deletion {
     struct managed_cursor *cursor;
 };
 
-static void on_deleted(struct ledger_op *op, rt_err err) {
+static void on_former_ledger_deleted(struct ledger_op *op, rt_err err) {
     struct deletion *deletion = rt_container_of(op, struct deletion, op);
     struct managed_cursor *cursor = deletion->cursor;
     if (err && err != RT_ENOTFOUND)
@@ -181,7 +182,7 @@ static void ledger_delete_start(struct managed_cursor *cursor, int64_t id) {
     struct deletion *deletion = RT_NEW(struct deletion);
     deletion->cursor = cursor;
     cursor->deletions++;
-    ledger_delete(cursor->context->ledgers, &deletion->op, id, on_deleted);
+    ledger_delete(cursor->context->ledgers, &deletion->op, id, on_former_ledger_deleted);
 }
 
 // Stops writing to the cursor's ledger, and deletes it if no record can contain its id.
@@ -201,12 +202,12 @@ void managed_cursor_record_change(struct managed_cursor *cursor, enum meta_recor
     const struct meta_record_arguments change = {verb, rt_bytes_of(cursor->path),
                                                  rt_buf_bytes(&cursor->bytes), cursor->version,
                                                  .made_zxid = cursor->made_zxid};
-    meta_record_change(cursor->context->records, &managed_cursor_work(cursor)->record, &change,
-                       done);
+    meta_record_change(cursor->context->records, &managed_cursor_work_get_or_create(cursor)->record,
+                       &change, done);
 }
 
 // The stored record is unchanged and still names the former ledger.
-static void record_failed(struct managed_cursor *cursor, rt_err err) {
+static void record_write_failure_handle(struct managed_cursor *cursor, rt_err err) {
     rt_log_warn("managed", "could not write the record of a cursor path=%s err=%s", cursor->path,
                 rt_err_name(err));
     cursor->stored = cursor->former;
@@ -218,10 +219,10 @@ static void record_failed(struct managed_cursor *cursor, rt_err err) {
 }
 
 // The cursor is lost only if another broker has changed or deleted the record.
-static void on_record(struct meta_record_op *op, rt_err err) {
+static void on_record_written(struct meta_record_op *op, rt_err err) {
     struct managed_cursor *cursor = rt_container_of(op, struct cursor_work, record)->owner;
-    if (err == RT_EAGAIN || err == RT_ENOTFOUND) return topic_lost(cursor, RT_ELOCKED);
-    if (err) return record_failed(cursor, err);
+    if (err == RT_EAGAIN || err == RT_ENOTFOUND) return cursor_mark_lost(cursor, RT_ELOCKED);
+    if (err) return record_write_failure_handle(cursor, err);
     cursor->version = op->version;
     if (cursor->former != cursor->stored) ledger_delete_start(cursor, cursor->former);
     // A new ledger may be named only by the record's first write after its creation (origin.h).
@@ -235,7 +236,7 @@ static void record_write(struct managed_cursor *cursor, int64_t names) {
     cursor->stored = names;
     cursor->is_own_ledger_recorded |= cursor->own_ledger && ledger_id(cursor->own_ledger) == names;
     managed_cursor_encode(cursor, true);
-    managed_cursor_record_change(cursor, META_RECORD_WRITE, on_record);
+    managed_cursor_record_change(cursor, META_RECORD_WRITE, on_record_written);
 }
 
 // Writes the whole state to the record, which then names no ledger. Returns false if it is too
@@ -260,7 +261,8 @@ static bool state_write_in_record(struct managed_cursor *cursor, meta_record_don
 // too large for the record.
 static bool pinned_state_write(struct managed_cursor *cursor) {
     const uint64_t writing = cursor->writing;
-    if (cursor->pinned > cursor->written && state_write_in_record(cursor, on_record)) return true;
+    if (cursor->pinned > cursor->written && state_write_in_record(cursor, on_record_written))
+        return true;
     cursor->writing = writing;  // an entry that was just appended lacks later changes
     return false;
 }
@@ -285,7 +287,7 @@ static void own_ledger_failed(struct managed_cursor *cursor) {
     managed_cursor_write_now(cursor);
 }
 
-static void on_added(struct ledger_add *add, rt_err err) {
+static void on_state_appended(struct ledger_add *add, rt_err err) {
     struct managed_cursor *cursor = rt_container_of(add, struct managed_cursor, add);
     if (err) own_ledger_release(cursor);
     // Auto-recovery fences ledgers of idle cursors, so the state goes to a new ledger. If it was
@@ -306,7 +308,7 @@ static void own_ledger_append(struct managed_cursor *cursor) {
     cursor->writing = cursor->changes;
     managed_cursor_encode(cursor, false);
     struct rt_slice payload = rt_slice_copy(slabs, NULL, rt_buf_bytes(&cursor->bytes));
-    rt_err err = ledger_append(cursor->own_ledger, &cursor->add, payload, on_added);
+    rt_err err = ledger_append(cursor->own_ledger, &cursor->add, payload, on_state_appended);
     rt_slice_drop(&payload);
     if (!err) return;
     // The bookies are slow, or the state is too large for an entry: a new ledger would not help.
@@ -315,7 +317,7 @@ static void own_ledger_append(struct managed_cursor *cursor) {
     own_ledger_create(cursor);
 }
 
-static void on_created(struct ledger_open *open, rt_err err) {
+static void on_own_ledger_created(struct ledger_open *open, rt_err err) {
     struct managed_cursor *cursor = rt_container_of(open, struct cursor_work, create)->owner;
     if (err) {  // tries again later, when enough bookies may be available
         rt_log_warn("managed", "could not create a ledger for a cursor path=%s err=%s",
@@ -324,7 +326,7 @@ static void on_created(struct ledger_open *open, rt_err err) {
         // A pending flush, such as that of a seek, cannot wait for the retry, so the state goes to
         // the record.
         bool is_awaited = !cursor->is_closing && !rt_list_is_empty(&cursor->flushes);
-        if (is_awaited && state_write_in_record(cursor, on_record)) return;
+        if (is_awaited && state_write_in_record(cursor, on_record_written)) return;
         return own_ledger_failed(cursor);
     }
     cursor->own_ledger = open->ledger;
@@ -339,10 +341,10 @@ static void own_ledger_create(struct managed_cursor *cursor) {
         {RT_BYTES_LITERAL("component"), RT_BYTES_LITERAL("managed-ledger")},
         {RT_BYTES_LITERAL("pulsar/managed-ledger"), rt_bytes_of(cursor->ledger->name)},
         {RT_BYTES_LITERAL("pulsar/cursor"), rt_bytes_of(cursor->name)}};
-    managed_origin_create(cursor->context->ledgers, &managed_cursor_work(cursor)->create,
-                          cursor->ledger->options.recipe, custom,
-                          sizeof(custom) / sizeof(custom[0]),
-                          (struct managed_origin){cursor->path, cursor->version}, on_created);
+    managed_origin_create(
+        cursor->context->ledgers, &managed_cursor_work_get_or_create(cursor)->create,
+        cursor->ledger->options.recipe, custom, sizeof(custom) / sizeof(custom[0]),
+        (struct managed_origin){cursor->path, cursor->version}, on_own_ledger_created);
 }
 
 // CLOSING: the state goes into the record. DELETING: the record and the ledger are removed.
@@ -362,7 +364,7 @@ static void on_record_deleted(struct meta_record_op *op, rt_err err) {
     close_if_idle(cursor);
 }
 
-static void on_final_record(struct meta_record_op *op, rt_err err) {
+static void on_final_record_written(struct meta_record_op *op, rt_err err) {
     struct managed_cursor *cursor = rt_container_of(op, struct cursor_work, record)->owner;
     cursor->is_writing = false;
     if (err && err != RT_EAGAIN && err != RT_ENOTFOUND) {
@@ -399,7 +401,7 @@ static void final_state_to_ledger(struct managed_cursor *cursor) {
         return own_ledger_create(cursor);
     }
     if (cursor->own_ledger)
-        return ledger_close(cursor->own_ledger, &managed_cursor_work(cursor)->close,
+        return ledger_close(cursor->own_ledger, &managed_cursor_work_get_or_create(cursor)->close,
                             on_own_ledger_closed);
     cursor->is_writing = false;
     close_if_idle(cursor);
@@ -425,12 +427,12 @@ static void final_write(struct managed_cursor *cursor) {
         return managed_cursor_record_change(cursor, META_RECORD_DELETE, on_record_deleted);
     if (cursor->avoids_record || (prefers_ledger(cursor) && !cursor->avoids_ledger))
         return final_state_to_ledger(cursor);
-    if (!state_write_in_record(cursor, on_final_record)) final_state_to_ledger(cursor);
+    if (!state_write_in_record(cursor, on_final_record_written)) final_state_to_ledger(cursor);
 }
 
 // STARTING A WRITE
 
-static void write_refuse(struct managed_cursor *cursor) {
+static void pending_flushes_fail(struct managed_cursor *cursor) {
     cursor->is_writing = false;
     while (!rt_list_is_empty(&cursor->flushes))
         managed_op_end(
@@ -442,7 +444,7 @@ static void write_refuse(struct managed_cursor *cursor) {
 
 void managed_cursor_write_now(struct managed_cursor *cursor) {
     if (cursor->is_writing) return;
-    cursor->lost = managed_cursor_lost(cursor);  // cursors of a lost topic write nothing
+    cursor->lost = managed_cursor_loss_error(cursor);  // cursors of a lost topic write nothing
     if (cursor->lost) {
         flushes_complete(cursor);
         return close_if_idle(cursor);
@@ -451,7 +453,7 @@ void managed_cursor_write_now(struct managed_cursor *cursor) {
     cursor->is_writing = true;
     // Refuses to write for a partial log: the state would lack the acknowledgements of the missing
     // entries.
-    if (cursor->ledger->is_partial && !cursor->is_deleting) return write_refuse(cursor);
+    if (cursor->ledger->is_partial && !cursor->is_deleting) return pending_flushes_fail(cursor);
     if (cursor->is_closing) return final_write(cursor);
     if (cursor->changes == cursor->written) {
         cursor->writing = cursor->changes;

@@ -38,26 +38,28 @@ bool managed_info_has_attempt(const struct proto_ml_info *info,
 
 // STORING
 
-static bool has_objects(const struct managed_ledger *ledger, const struct proto_ml_ledger *item) {
+static bool has_offloaded_objects(const struct managed_ledger *ledger,
+                                  const struct proto_ml_ledger *item) {
     return item->has_offload && item->offload.has_uid_msb &&
            managed_source_tiered(ledger->context, item);
 }
 
 // Collects the dropped ledgers that have offloaded objects. A whole page that the record drops
 // serves as its own intent (pages/disposal.c).
-static void dropped_find(const struct managed_ledger *ledger, const struct proto_ml_info *next,
-                         struct rt_buf *dropped) {
+static void dropped_offloaded_ledgers_find(const struct managed_ledger *ledger,
+                                           const struct proto_ml_info *next,
+                                           struct rt_buf *dropped) {
     const struct proto_ml_info *info = &ledger->info->info;
     const struct managed_job_state *work = ledger->work;
     for (size_t i = 0; i < work->removal_count; i++) {
         const struct proto_ml_ledger *item = &work->removals[i].ledger;
-        if (has_objects(ledger, item) &&
+        if (has_offloaded_objects(ledger, item) &&
             broker_directory_find(&ledger->info->directory, item->ledger))
             rt_buf_append(dropped, RT_BYTES(item, sizeof(*item)));
     }
     for (size_t i = 0; i < info->ledger_count; i++) {
         const struct proto_ml_ledger *item = &info->ledgers[i];
-        if (has_objects(ledger, item) && !managed_info_has_attempt(next, item) &&
+        if (has_offloaded_objects(ledger, item) && !managed_info_has_attempt(next, item) &&
             !broker_directory_find(&work->directory, item->ledger))
             rt_buf_append(dropped, RT_BYTES(item, sizeof(*item)));
     }
@@ -82,7 +84,7 @@ static void intent_encode(const struct managed_ledger *ledger, const struct rt_b
 
 // Goes on even if the intent could not be stored: a topic that cannot be trimmed is worse than
 // leftover objects.
-static void on_stored(struct meta_record_op *op, rt_err err) {
+static void on_intent_stored(struct meta_record_op *op, rt_err err) {
     const struct managed_intent intent = *rt_container_of(op, struct managed_intent, op);
     if (err) {
         rt_log_warn("managed", "could not note the deletion of offloaded ledgers topic=%s err=%s",
@@ -163,7 +165,7 @@ void managed_intent_store(struct managed_ledger *ledger, const struct proto_ml_i
     struct rt_buf dropped = {0}, encoded = {0};
     restored_pages_record(ledger);
     pages_policy_record(ledger);
-    dropped_find(ledger, next, &dropped);
+    dropped_offloaded_ledgers_find(ledger, next, &dropped);
     if (!dropped.size) return intended(ledger);
     assert(!ledger->work->intent);
     struct managed_intent *intent = ledger->work->intent = RT_NEW(struct managed_intent);
@@ -177,7 +179,7 @@ void managed_intent_store(struct managed_ledger *ledger, const struct proto_ml_i
                  name);
     intent_encode(ledger, &dropped, &encoded);
     meta_record_create(intent->records, &intent->op, rt_buf_bytes(&intent->path),
-                       rt_buf_bytes(&encoded), on_stored);
+                       rt_buf_bytes(&encoded), on_intent_stored);
     rt_buf_fini(&dropped);
     rt_buf_fini(&encoded);
 }
@@ -188,7 +190,7 @@ struct managed_intent *managed_intent_adopt(struct managed_ledger *ledger, struc
     *intent = (struct managed_intent){.records = ledger->context->records, .holds = 1};
     rt_buf_append(&intent->path, path);
     for (size_t i = 0; i < dropped->ledger_count; i++)
-        intent->left += has_objects(ledger, &dropped->ledgers[i]);
+        intent->left += has_offloaded_objects(ledger, &dropped->ledgers[i]);
     return intent;
 }
 
@@ -199,7 +201,7 @@ static void intent_free(struct managed_intent *intent) {
     rt_free(intent);
 }
 
-static void on_deleted(struct meta_record_op *op, rt_err err) {
+static void on_intent_deleted(struct meta_record_op *op, rt_err err) {
     (void)err;  // then the collector deletes it
     intent_free(rt_container_of(op, struct managed_intent, op));
 }
@@ -215,7 +217,8 @@ void managed_intent_drop(struct managed_intent *intent, bool has_erased) {
     intent->left -= has_erased;
     if (--intent->holds) return;
     if (intent->left) return intent_free(intent);
-    meta_record_delete(intent->records, &intent->op, rt_buf_bytes(&intent->path), -1, on_deleted);
+    meta_record_delete(intent->records, &intent->op, rt_buf_bytes(&intent->path), -1,
+                       on_intent_deleted);
 }
 
 void managed_intent_end(struct managed_ledger *ledger) {

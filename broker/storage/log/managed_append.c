@@ -38,7 +38,7 @@ void managed_appends_fail(struct managed_ledger *ledger, rt_err err) {
 
 // THE CURRENT LEDGER
 
-static bool is_full_at(const struct managed_ledger *ledger, uint64_t now_ms) {
+static bool is_current_ledger_full_at(const struct managed_ledger *ledger, uint64_t now_ms) {
     const struct managed_options *options = &ledger->options;
     const struct broker_ledger_span *span =
         broker_ledger_list_at(&ledger->ledger_list, ledger->ledger_list.count - 1);
@@ -51,7 +51,7 @@ static bool is_full_at(const struct managed_ledger *ledger, uint64_t now_ms) {
 }
 
 bool managed_is_full(const struct managed_ledger *ledger) {
-    return is_full_at(ledger, managed_now_ms(ledger));
+    return is_current_ledger_full_at(ledger, managed_now_ms(ledger));
 }
 
 bool managed_ledger_is_fenced(const struct managed_ledger *ledger) {
@@ -79,7 +79,8 @@ size_t managed_ledger_payload_max(const struct managed_ledger *ledger) {
 // handled like any other failure, since auto-recovery fences the ledgers of idle topics. Only a
 // changed record proves that another broker owns the topic. FENCED_WAIT_MS gives a broker that is
 // taking over the topic time to change it.
-static void on_failed(struct managed_ledger *ledger, struct managed_add *add, rt_err err) {
+static void failed_append_requeue(struct managed_ledger *ledger, struct managed_add *add,
+                                  rt_err err) {
     if (!ledger->failure)
         rt_log_warn(
             "managed",
@@ -131,11 +132,11 @@ static void stored_adds_complete(struct managed_ledger *ledger) {
     }
 }
 
-static void on_added(struct ledger_add *ledger_add, rt_err err) {
+static void on_entry_added(struct ledger_add *ledger_add, rt_err err) {
     struct managed_add *add = rt_container_of(ledger_add, struct managed_add, add);
     struct managed_ledger *ledger = add->ledger;
     managed_window_leave(&ledger->appending, window_bytes(add));
-    if (err) return on_failed(ledger, add, err);
+    if (err) return failed_append_requeue(ledger, add, err);
     ledger->sent_count--;
     add->is_stored = true;
     managed_run_later(ledger);
@@ -153,7 +154,8 @@ static void retry_when_bookies_have_capacity(struct managed_ledger *ledger) {
 static bool may_send(const struct managed_ledger *ledger, uint64_t now_ms) {
     bool is_paused = ledger->is_paused && !managed_mirror_is_open(ledger);
     return !is_paused && !ledger->lost && !rt_list_is_empty(&ledger->queue) &&
-           managed_is_writable(ledger) && (ledger->exceeds_limits || !is_full_at(ledger, now_ms));
+           managed_is_writable(ledger) &&
+           (ledger->exceeds_limits || !is_current_ledger_full_at(ledger, now_ms));
 }
 
 // Entries have waited too long for the next ledger, so the metadata service is slow or unavailable.
@@ -185,8 +187,8 @@ void managed_wait_limit_end(struct managed_ledger *ledger) {
 }
 
 static rt_err append_send(struct ledger *writer, struct managed_add *add) {
-    if (!add->has_crc32c) return ledger_append(writer, &add->add, add->payload, on_added);
-    return ledger_append_summed(writer, &add->add, add->payload, add->crc32c, on_added);
+    if (!add->has_crc32c) return ledger_append(writer, &add->add, add->payload, on_entry_added);
+    return ledger_append_summed(writer, &add->add, add->payload, add->crc32c, on_entry_added);
 }
 
 // Returns whether the tenant's window admits the next append now. A rollover is never held up,
@@ -197,20 +199,21 @@ static bool window_admits(struct managed_ledger *ledger) {
            managed_window_admits(&ledger->appending, window_bytes(add_of(ledger->queue.next)));
 }
 
-static bool lacks_acks(const struct managed_ledger *ledger) {
+static bool is_ack_quorum_too_small(const struct managed_ledger *ledger) {
     return ledger->acks_min &&
            ledger_metadata(ledger->current->writer)->ack_quorum < ledger->acks_min;
 }
 
 // Sends the queued appends. Fails with RT_EBUSY if the bookies have no capacity, and with RT_EAGAIN
 // if the tenant has to wait for its turn.
-static rt_err queue_send(struct managed_ledger *ledger) {
+static rt_err queued_appends_send(struct managed_ledger *ledger) {
     if (rt_list_is_empty(&ledger->queue)) return RT_OK;
     const uint64_t now_ms = managed_now_ms(ledger);
     while (may_send(ledger, now_ms)) {
         if (!window_admits(ledger)) return RT_EAGAIN;
         struct managed_add *add = add_of(ledger->queue.next);
-        rt_err err = lacks_acks(ledger) ? RT_EUNREACHABLE : managed_mirror_append(ledger, add);
+        rt_err err =
+            is_ack_quorum_too_small(ledger) ? RT_EUNREACHABLE : managed_mirror_append(ledger, add);
         if (!err) err = append_send(ledger->current->writer, add);
         if (err == RT_EBUSY) {
             retry_when_bookies_have_capacity(ledger);
@@ -232,7 +235,7 @@ static rt_err queue_send(struct managed_ledger *ledger) {
 
 static void on_window_open(struct managed_window_user *user) {
     struct managed_ledger *ledger = rt_container_of(user, struct managed_ledger, appending);
-    RT_IGNORE(queue_send(ledger));
+    RT_IGNORE(queued_appends_send(ledger));
     managed_run_later(ledger);
 }
 
@@ -240,7 +243,7 @@ bool managed_append_advance(struct managed_ledger *ledger) {
     if (ledger->shadow) managed_shadow_adds_complete(ledger);
     stored_adds_complete(ledger);
     managed_mirror_finish_if_due(ledger);
-    rt_err err = queue_send(ledger);
+    rt_err err = queued_appends_send(ledger);
     if (err) return err == RT_EAGAIN;
     wait_limit_start(ledger);
     if (!ledger->appends_ended || !rt_list_is_empty(&ledger->sent)) return true;

@@ -9,7 +9,7 @@ struct losing {
     struct managed_ledger *ledger;
 };
 
-static void report_lost(struct rt_task *task) {
+static void topic_loss_report(struct rt_task *task) {
     struct losing *losing = rt_container_of(task, struct losing, task);
     struct managed_ledger *ledger = losing->ledger;
     rt_free(losing);
@@ -30,7 +30,7 @@ void managed_topic_lost(struct managed_ledger *ledger, rt_err err) {
     ledger->is_losing = true;
     struct losing *losing = RT_NEW(struct losing);
     losing->ledger = ledger;
-    rt_task_init(&losing->task, report_lost, "managed.lost");
+    rt_task_init(&losing->task, topic_loss_report, "managed.lost");
     rt_defer(ledger->context->loop, &losing->task);
 }
 
@@ -73,7 +73,7 @@ void managed_close_lost(struct managed_ledger *ledger) {
     managed_free(ledger);
 }
 
-static void on_final_record(struct managed_ledger *ledger, rt_err err) {
+static void on_final_record_written(struct managed_ledger *ledger, rt_err err) {
     if (err)
         rt_log_warn("managed", "closed without storing the end of the last ledger topic=%s err=%s",
                     ledger->name, rt_err_name(err));
@@ -88,9 +88,9 @@ void managed_close_record_write(struct managed_ledger *ledger, rt_err err) {
     struct managed_draft draft;
     bool others_wait =
         managed_close_queue_has_waiting(ledger->context->close_queue, MANAGED_CLOSE_LEDGER);
-    if (err || !ledger->has_closed || others_wait) return on_final_record(ledger, err);
+    if (err || !ledger->has_closed || others_wait) return on_final_record_written(ledger, err);
     managed_draft_begin(ledger, &draft);
-    managed_draft_write(&draft, on_final_record);
+    managed_draft_write(&draft, on_final_record_written);
 }
 
 void managed_ledger_close(struct managed_ledger *ledger, struct rt_task *closed) {

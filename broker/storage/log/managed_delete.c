@@ -35,7 +35,7 @@ static const char *source_name(const struct managed_source_kind *source) {
     return source->driver ? source->driver : "bookies";
 }
 
-static void on_erased(struct managed_source_erase *erase, rt_err err) {
+static void on_ledger_erased(struct managed_source_erase *erase, rt_err err) {
     struct deletion *deletion = rt_container_of(erase, struct deletion, erase);
     struct managed_ledger *owner = deletion->owner;
     if (!err || err == RT_ENOTFOUND) return deletion_end(deletion, true);
@@ -71,7 +71,7 @@ static void source_erase_start(struct managed_ledger *owner,
     deletion->erase = (struct managed_source_erase){.context = owner->context,
                                                     .ledger = &deletion->ledger,
                                                     .offload = owner->options.offload,
-                                                    .done = on_erased};
+                                                    .done = on_ledger_erased};
     rt_list_push_back(&owner->deletions, &deletion->link);
     rt_timer_init(&deletion->again, owner->context->loop, erase_retry_fire, "managed.delete");
     source->erase(&deletion->erase);

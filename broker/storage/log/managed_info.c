@@ -177,18 +177,19 @@ static struct proto_ml_property *property_remove(struct rt_arena *arena,
     return kept;
 }
 
-static void flag_set(struct rt_arena *arena, struct proto_ml_ledger *item, struct rt_bytes key) {
+static void flag_property_set(struct rt_arena *arena, struct proto_ml_ledger *item,
+                              struct rt_bytes key) {
     struct proto_ml_property *properties = property_remove(arena, item, key);
     properties[item->property_count++] = (struct proto_ml_property){key, rt_bytes_of("true")};
 }
 
 void managed_draft_mark_mirror(struct managed_draft *draft) {
-    flag_set(draft->arena, &draft->ledgers[draft->next.ledger_count - 1], MIRROR);
+    flag_property_set(draft->arena, &draft->ledgers[draft->next.ledger_count - 1], MIRROR);
 }
 
 void managed_draft_mark_gap(struct managed_draft *draft, size_t index) {
     if (!managed_info_is_before_gap(&draft->ledgers[index]))
-        flag_set(draft->arena, &draft->ledgers[index], BEFORE_GAP);
+        flag_property_set(draft->arena, &draft->ledgers[index], BEFORE_GAP);
 }
 
 bool managed_info_is_before_gap(const struct proto_ml_ledger *item) {
@@ -258,7 +259,7 @@ void managed_trimmed_remove(struct managed_ledger *ledger) {
     broker_ledger_list_trim(ledger_list, gone);
 }
 
-static void on_written(struct meta_record_op *op, rt_err err) {
+static void on_record_written(struct meta_record_op *op, rt_err err) {
     struct managed_job_state *work = rt_container_of(op, struct managed_job_state, record);
     struct managed_ledger *ledger = work->owner;
     if (!err) {
@@ -282,7 +283,7 @@ static void on_written(struct meta_record_op *op, rt_err err) {
 // only in memory, and otherwise with RT_ETOOBIG, since the record was too large.
 static void on_write_skipped(struct rt_task *task) {
     struct managed_job_state *work = rt_container_of(task, struct managed_job_state, write_skipped);
-    on_written(&work->record, work->owner->is_non_persistent ? RT_OK : RT_ETOOBIG);
+    on_record_written(&work->record, work->owner->is_non_persistent ? RT_OK : RT_ETOOBIG);
 }
 
 static void record_write(struct managed_ledger *ledger) {
@@ -290,7 +291,7 @@ static void record_write(struct managed_ledger *ledger) {
     const struct meta_record_arguments write = {META_RECORD_WRITE, rt_bytes_of(ledger->path),
                                                 rt_buf_bytes(&work->next), ledger->version,
                                                 .made_zxid = ledger->made_zxid};
-    meta_record_change(ledger->context->records, &work->record, &write, on_written);
+    meta_record_change(ledger->context->records, &work->record, &write, on_record_written);
 }
 
 void managed_draft_write(const struct managed_draft *draft,

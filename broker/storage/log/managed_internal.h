@@ -353,7 +353,8 @@ bool managed_shadow_begin(struct managed_ledger *ledger,
 // be offloaded rather than lost.
 bool managed_shadow_is_behind(const struct managed_ledger *ledger);
 // Records that the source topic has a confirmed entry at this position, which may not be known yet.
-void managed_shadow_learn(struct managed_ledger *ledger, struct proto_ml_position position);
+void managed_shadow_note_confirmed_entry(struct managed_ledger *ledger,
+                                         struct proto_ml_position position);
 // Whether the ledger list has entries of a mirror ledger that the source topic has since dropped.
 // Entries cannot be removed from the list, so the topic has to be reloaded.
 bool managed_shadow_has_read_mirror(const struct managed_ledger *ledger);

@@ -64,7 +64,7 @@ static void draft_write(struct managed_ledger *ledger, rt_err err) {
 
 static void change_apply(struct managed_ledger *ledger, rt_err err);
 
-static void on_page(struct managed_page_fetch *fetch, rt_err err) {
+static void on_page_fetched(struct managed_page_fetch *fetch, rt_err err) {
     change_apply(rt_container_of(fetch, struct managed_job_state, fetch)->owner, err);
 }
 
@@ -76,7 +76,8 @@ static void change_apply(struct managed_ledger *ledger, rt_err err) {
     if (ledger->is_partial) return change_end(ledger, RT_EUNREACHABLE);
     managed_draft_begin(ledger, &work->draft);
     bool has_changed = op->edit(op, &work->draft);
-    if (work->wanted) return managed_page_fetch(ledger, &work->fetch, work->wanted, on_page);
+    if (work->wanted)
+        return managed_page_fetch(ledger, &work->fetch, work->wanted, on_page_fetched);
     if (!has_changed && !ledger->has_closed) return change_end(ledger, RT_OK);
     managed_pages_create(ledger, draft_write);
 }
@@ -177,8 +178,8 @@ void managed_ledger_change(struct managed_ledger *ledger, struct managed_op *op,
     op_queue(ledger, op, done);
 }
 
-static void end_topic(struct managed_ledger *ledger, struct managed_op *op, managed_edit_fn *edit,
-                      managed_op_done_fn *done) {
+static void final_change_queue(struct managed_ledger *ledger, struct managed_op *op,
+                               managed_edit_fn *edit, managed_op_done_fn *done) {
     *op = (struct managed_op){.edit = edit, .is_last = true};
     ledger->is_terminating = true;
     op_queue(ledger, op, done);
@@ -193,14 +194,14 @@ static bool termination_edit(struct managed_op *op, struct managed_draft *draft)
 
 void managed_ledger_terminate(struct managed_ledger *ledger, struct managed_op *op,
                               managed_op_done_fn *done) {
-    if (!ledger->shadow) return end_topic(ledger, op, termination_edit, done);
+    if (!ledger->shadow) return final_change_queue(ledger, op, termination_edit, done);
     *op = (struct managed_op){.done = done};
     managed_op_end(ledger->context->loop, op, RT_EUNSUPPORTED);
 }
 
 void managed_ledger_delete(struct managed_ledger *ledger, struct managed_op *op,
                            managed_op_done_fn *done) {
-    end_topic(ledger, op, NULL, done);
+    final_change_queue(ledger, op, NULL, done);
 }
 
 // PROVING OWNERSHIP
@@ -212,7 +213,7 @@ struct managed_proof {
     struct managed_op write;
 };
 
-static bool unchanged_edit(struct managed_op *op, struct managed_draft *draft) {
+static bool edit_nothing(struct managed_op *op, struct managed_draft *draft) {
     (void)op;
     (void)draft;
     return true;
@@ -220,12 +221,12 @@ static bool unchanged_edit(struct managed_op *op, struct managed_draft *draft) {
 
 void managed_ledger_rewrite(struct managed_ledger *ledger, struct managed_op *op,
                             managed_op_done_fn *done) {
-    managed_ledger_change(ledger, op, unchanged_edit, done);
+    managed_ledger_change(ledger, op, edit_nothing, done);
 }
 
 void managed_ledger_seal(struct managed_ledger *ledger, struct managed_op *op,
                          managed_op_done_fn *done) {
-    end_topic(ledger, op, unchanged_edit, done);
+    final_change_queue(ledger, op, edit_nothing, done);
 }
 
 struct meta_record_arguments managed_ledger_removal(const struct managed_ledger *ledger) {

@@ -63,7 +63,7 @@ void managed_mirror_end(struct managed_ledger *ledger, bool is_unneeded,
     managed_run_later(ledger);
 }
 
-static void on_copied(struct ledger_add *add, rt_err err) {
+static void on_copy_appended(struct ledger_add *add, rt_err err) {
     struct copy *copy = rt_container_of(add, struct copy, add);
     struct managed_mirror *mirror = copy->mirror;
     rt_free(copy);
@@ -81,7 +81,7 @@ rt_err managed_mirror_append(struct managed_ledger *ledger, struct managed_add *
     if (!mirror || mirror->is_unneeded || add->copy) return RT_OK;
     struct copy *copy = RT_NEW(struct copy);
     copy->mirror = mirror;
-    rt_err err = ledger_append(mirror->ledger, &copy->add, add->payload, on_copied);
+    rt_err err = ledger_append(mirror->ledger, &copy->add, add->payload, on_copy_appended);
     if (!err) add->copy = ++mirror->sent;
     if (!err) return RT_OK;
     rt_free(copy);

@@ -37,7 +37,7 @@ static void open_complete(struct managed_ledger *ledger, rt_err err) {
     open->done(open, err);
 }
 
-static void spans_fill(struct managed_ledger *ledger) {
+static void ledger_list_fill(struct managed_ledger *ledger) {
     const struct proto_ml_info *info = &ledger->info->info;
     managed_pages_list(ledger, &ledger->info->directory);
     for (size_t i = 0; i < info->ledger_count; i++) {
@@ -54,7 +54,7 @@ static void on_ownership_taken(struct managed_ledger *ledger, rt_err err) {
     if (err) {
         rt_why_write(&ledger->opening->why, "taking ownership of %s", ledger->name);
     } else {
-        spans_fill(ledger);
+        ledger_list_fill(ledger);
     }
     open_complete(ledger, err);
 }
@@ -138,7 +138,7 @@ static void recovered_ledger_store(struct managed_ledger *ledger, struct ledger 
 
 static void recover_next(struct managed_ledger *ledger);
 
-static void on_recovered(struct ledger_open *open, rt_err err) {
+static void on_ledger_recovered(struct ledger_open *open, rt_err err) {
     struct managed_ledger *ledger = rt_container_of(open, struct managed_job_state, open)->owner;
     if (err && err != RT_ENOTFOUND) {
         ledger->opening->why = open->why;
@@ -161,24 +161,24 @@ static void recover_next(struct managed_ledger *ledger) {
         work->at++;
     if (work->at == work->draft.next.ledger_count) return ownership_take(ledger);
     ledger_open(ledger->context->ledgers, &work->open, work->draft.ledgers[work->at].ledger,
-                ledger->options.recipe.password, LEDGER_RECOVER, on_recovered);
+                ledger->options.recipe.password, LEDGER_RECOVER, on_ledger_recovered);
 }
 
 // Called when the record or its pages cannot be read. A forced opening goes on without them, and
 // leaves the record as it is. After the record's deletion, the collector of orphans finds the pages
 // and the ledgers.
-static void unreadable_open(struct managed_ledger *ledger, rt_err err) {
+static void unreadable_record_handle(struct managed_ledger *ledger, rt_err err) {
     if (!ledger->opening->is_forced) return open_complete(ledger, err);
     ledger->opening->unrecovered = err;
     managed_info_drop_pages(ledger);
-    spans_fill(ledger);
+    ledger_list_fill(ledger);
     open_complete(ledger, RT_OK);
 }
 
 static void recovery_begin(struct managed_ledger *ledger, rt_err err) {
     if (err) {
         rt_why_write(&ledger->opening->why, "reading the pages of %s", ledger->name);
-        return unreadable_open(ledger, err);
+        return unreadable_record_handle(ledger, err);
     }
     struct managed_job_state *work = managed_job_state(ledger);
     managed_draft_begin(ledger, &work->draft);
@@ -187,7 +187,7 @@ static void recovery_begin(struct managed_ledger *ledger, rt_err err) {
 }
 
 // The source topic's broker owns the ledgers of a shadow topic, so none is recovered.
-static void on_shadow_source(struct managed_ledger *ledger, rt_err err) {
+static void on_shadow_source_read(struct managed_ledger *ledger, rt_err err) {
     if (err) {
         rt_why_write(&ledger->opening->why, "reading the source topic of %s", ledger->name);
         return open_complete(ledger, err);
@@ -208,7 +208,7 @@ static void first_record_encode(const struct managed_ledger *ledger, struct rt_b
     if (ledger->options.is_automatic) proto_pb_encode(&proto_ml_info_message, &info, &w);
 }
 
-static void on_created(struct meta_record_op *op, rt_err err) {
+static void on_record_created(struct meta_record_op *op, rt_err err) {
     struct managed_ledger *ledger = rt_container_of(op, struct managed_job_state, record)->owner;
     // Reads the record if another broker created it at the same time, or if the shadow source still
     // has to be added to it.
@@ -227,19 +227,19 @@ static void on_created(struct meta_record_op *op, rt_err err) {
     open_complete(ledger, RT_OK);
 }
 
-static bool is_unfinished(const struct proto_ml_info *info, int32_t version) {
+static bool is_unfinished_restore(const struct proto_ml_info *info, int32_t version) {
     return version == 0 && info->property_count == 1 &&
            rt_bytes_equal(info->properties[0].key, RT_BYTES_LITERAL(MANAGED_UNFINISHED_MARK));
 }
 
-static void on_read(struct meta_record_op *op, rt_err err) {
+static void on_record_read(struct meta_record_op *op, rt_err err) {
     struct managed_ledger *ledger = rt_container_of(op, struct managed_job_state, record)->owner;
     if (err == RT_ENOTFOUND && ledger->options.creates) {
         struct rt_buf first = {0};
         first_record_encode(ledger, &first);
         (ledger->options.record_create ? ledger->options.record_create : meta_record_create)(
             ledger->context->records, &managed_job_state(ledger)->record, rt_bytes_of(ledger->path),
-            rt_buf_bytes(&first), on_created);
+            rt_buf_bytes(&first), on_record_created);
         return rt_buf_fini(&first);
     }
     if (err)
@@ -248,16 +248,18 @@ static void on_read(struct meta_record_op *op, rt_err err) {
     ledger->version = op->version;
     ledger->made_zxid = op->made_zxid;
     err = managed_info_load(ledger, op->data, &ledger->opening->why);
-    if (err) return unreadable_open(ledger, err);
+    if (err) return unreadable_record_handle(ledger, err);
     if (broker_record_is_claim(&ledger->info->info))
-        return unreadable_open(ledger, rt_why_set(&ledger->opening->why, RT_EBUSY,
-                                                  "it is being restored; let that restore "
-                                                  "end, repeat it, or delete the topic by force"));
-    if (ledger->options.spares_unfinished && is_unfinished(&ledger->info->info, op->version))
+        return unreadable_record_handle(ledger,
+                                        rt_why_set(&ledger->opening->why, RT_EBUSY,
+                                                   "it is being restored; let that restore "
+                                                   "end, repeat it, or delete the topic by force"));
+    if (ledger->options.spares_unfinished &&
+        is_unfinished_restore(&ledger->info->info, op->version))
         return open_complete(ledger, rt_why_set(&ledger->opening->why, RT_ENOTFOUND,
                                                 "%s is being restored", ledger->name));
     managed_info_add_source(ledger, ledger->options.shadow_source);
-    if (managed_shadow_begin(ledger, on_shadow_source)) return;
+    if (managed_shadow_begin(ledger, on_shadow_source_read)) return;
     if (!ledger->info->directory.count) return recovery_begin(ledger, RT_OK);
     managed_tables_load(ledger, &ledger->info->directory, recovery_begin);
 }
@@ -265,9 +267,9 @@ static void on_read(struct meta_record_op *op, rt_err err) {
 // A server that lags may lack a record that another broker has just created.
 static void on_read_unsynced(struct meta_record_op *op, rt_err err) {
     struct managed_ledger *ledger = rt_container_of(op, struct managed_job_state, record)->owner;
-    if (err != RT_ENOTFOUND || ledger->options.creates) return on_read(op, err);
+    if (err != RT_ENOTFOUND || ledger->options.creates) return on_record_read(op, err);
     meta_record_follow(ledger->context->records, op, rt_bytes_of(ledger->path),
-                       &ledger->work->arena, NULL, on_read);
+                       &ledger->work->arena, NULL, on_record_read);
 }
 
 static void record_read(struct managed_ledger *ledger) {

@@ -23,7 +23,7 @@ static void probe_end(struct managed_probe *self) {
     managed_run_later(ledger);  // closing waits for the users of handles
 }
 
-static void on_read(struct ledger_read *read, rt_err err) {
+static void on_probe_entry_read(struct ledger_read *read, rt_err err) {
     struct managed_probe *self = rt_container_of(read, struct managed_probe, read);
     ledger_read_fini(read);
     managed_bookies.release(self->open.source);
@@ -34,11 +34,11 @@ static void on_read(struct ledger_read *read, rt_err err) {
     probe_end(self);
 }
 
-static void on_opened(struct managed_source_open *open, rt_err err) {
+static void on_ledger_opened(struct managed_source_open *open, rt_err err) {
     struct managed_probe *self = rt_container_of(open, struct managed_probe, open);
     if (err) return rt_timer_retry(&self->pause, RT_RETRY_NORMAL);
     self->read = (struct ledger_read){.first = self->read.first, .count_max = 1};
-    managed_bookies.read(open->source, &self->read, on_read);
+    managed_bookies.read(open->source, &self->read, on_probe_entry_read);
 }
 
 static void pause_fire(struct rt_timer *timer) {
@@ -49,7 +49,7 @@ static void pause_fire(struct rt_timer *timer) {
                                               .ledger = &self->item,
                                               .password = ledger->options.recipe.password,
                                               .follows = true,
-                                              .done = on_opened};
+                                              .done = on_ledger_opened};
     managed_bookies.open(&self->open);
 }
 

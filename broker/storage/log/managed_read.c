@@ -52,7 +52,7 @@ static void waiting_reads_resume(struct managed_read *read, rt_err err) {
 }
 
 // Ends a read whose entries up to the ordinal `gone` are lost for good.
-static void read_end_gone(struct managed_read *read, uint64_t gone) {
+static void read_end_as_entries_gone(struct managed_read *read, uint64_t gone) {
     read->gone = gone;
     read_end_later(read, RT_ENOTFOUND);
 }
@@ -94,7 +94,7 @@ static void entries_charge(const struct managed_ledger *ledger, const struct led
     }
 }
 
-static void ledger_entries_move(struct managed_read *read) {
+static void entries_take_from_ledger_read(struct managed_read *read) {
     struct ledger_read *from = &read->read;
     entries_charge(read->ledger, from);
     read->entries = rt_alloc(from->count * sizeof(*read->entries));
@@ -166,7 +166,8 @@ static bool same_source_retry(struct managed_read *read) {
 }
 
 // Restarts the read at the bookies if they are back. Returns whether it has.
-static bool bookies_return_try(struct managed_read *read, const struct managed_handle *handle) {
+static bool read_try_switch_to_bookies(struct managed_read *read,
+                                       const struct managed_handle *handle) {
     if (!handle->are_bookies_back) return false;
     read->source = &managed_bookies;
     read->is_second = read->is_repeated = false;
@@ -180,7 +181,7 @@ static bool read_retry_prepare(struct managed_read *read, rt_err err) {
     bool is_closed = !source->kind->is_closed || source->kind->is_closed(source);
     bool is_lost = err == RT_ENOTFOUND && is_closed && !managed_shadow_is_behind(read->ledger);
     if (read->handle == read->ledger->current) return false;
-    if (bookies_return_try(read, read->handle)) return true;
+    if (read_try_switch_to_bookies(read, read->handle)) return true;
     if (same_source_retry(read) || source_fail_over(read, err, is_lost)) return true;
     if (!read->doubt) read->gone = read->first;
     return false;
@@ -197,12 +198,12 @@ static size_t window_bytes(const struct managed_read *read) {
     return size && size < SHARED_BYTES ? size : SHARED_BYTES;
 }
 
-static void on_read(struct ledger_read *ledger_read, rt_err err) {
+static void on_ledger_read_done(struct ledger_read *ledger_read, rt_err err) {
     struct managed_read *read = rt_container_of(ledger_read, struct managed_read, read);
     struct managed_handle *handle = read->handle;
     if (uses_window(read)) managed_window_leave(&read->ledger->reading, window_bytes(read));
     managed_probe_on_answer(handle);
-    if (!err) ledger_entries_move(read);
+    if (!err) entries_take_from_ledger_read(read);
     rt_charge_end(&read->charge);
     ledger_read_fini(ledger_read);
     if (err && read_retry_prepare(read, err)) {
@@ -267,7 +268,7 @@ static void read_send(struct managed_read *read) {
         broker_ledger_list_find(&read->ledger->ledger_list, read->handle->id);
     if (!span) {  // trimmed while the ledger was being opened
         managed_handle_release(read->handle);
-        return read_end_gone(read, broker_ledger_list_first(&read->ledger->ledger_list));
+        return read_end_as_entries_gone(read, broker_ledger_list_first(&read->ledger->ledger_list));
     }
     uint64_t skipped = read->first - span->before - 1, left = span->entries - skipped;
     struct managed_source *source = read->handle->source;
@@ -292,7 +293,8 @@ static void read_send(struct managed_read *read) {
                                       .size_max = size,
                                       .takes_unconfirmed = read->ledger->shadow != NULL};
     if (uses_window(read)) managed_window_enter(&read->ledger->reading, window_bytes(read));
-    (is_outlined ? source->kind->search : source->kind->read)(source, &read->read, on_read);
+    (is_outlined ? source->kind->search : source->kind->read)(source, &read->read,
+                                                              on_ledger_read_done);
 }
 
 static void queued_reads_send(struct managed_window_user *user) {
@@ -318,8 +320,8 @@ static void source_open_failed(struct managed_read *read, int64_t id, rt_err err
     if (source_fail_over(read, err, is_lost)) return read_restart(read);
     if (read->doubt) return read_end_later(read, read->doubt);
     const struct broker_ledger_span *span = broker_ledger_list_find(&read->ledger->ledger_list, id);
-    read_end_gone(read, span ? span->before + span->entries
-                             : broker_ledger_list_first(&read->ledger->ledger_list));
+    read_end_as_entries_gone(read, span ? span->before + span->entries
+                                        : broker_ledger_list_first(&read->ledger->ledger_list));
 }
 
 static void read_ahead(struct managed_handle *handle, size_t bytes) {
@@ -328,7 +330,7 @@ static void read_ahead(struct managed_handle *handle, size_t bytes) {
     next_read_ahead(handle);
 }
 
-static void on_opened(struct managed_source_open *open, rt_err err) {
+static void on_source_opened(struct managed_source_open *open, rt_err err) {
     struct managed_handle *handle = rt_container_of(open, struct managed_handle, open);
     struct managed_ledger *ledger = handle->owner;
     size_t ahead_bytes = handle->ahead_bytes, expected_bytes = handle->expected_bytes;
@@ -346,7 +348,7 @@ static void on_opened(struct managed_source_open *open, rt_err err) {
         struct managed_read *read = read_of(rt_list_pop_front(&waiting));
         if (!err)
             read_start(read);
-        else if (bookies_return_try(read, handle))
+        else if (read_try_switch_to_bookies(read, handle))
             read_restart(read);
         else
             source_open_failed(read, handle->id, err);
@@ -370,7 +372,7 @@ static void handle_open(struct managed_handle *handle, const struct proto_ml_led
                                                 .password = ledger->options.recipe.password,
                                                 .offload = ledger->options.offload,
                                                 .follows = ledger->shadow != NULL,
-                                                .done = on_opened};
+                                                .done = on_source_opened};
     handle->kind->open(&handle->open);
 }
 
@@ -421,7 +423,8 @@ bool managed_ledger_expect(struct managed_ledger *ledger, uint64_t first, size_t
     return true;
 }
 
-static bool row_suffices(struct managed_read *read, const struct proto_ml_ledger *item) {
+static bool is_answered_by_ledger_row(struct managed_read *read,
+                                      const struct proto_ml_ledger *item) {
     struct managed_outline outline = {.offsets = -1, .offset = -1};
     if (!read->suffices || !managed_ledger_times(item, &outline.earliest_ms, &outline.latest_ms))
         return false;
@@ -437,7 +440,7 @@ struct page_wait {
     struct managed_read *read;
 };
 
-static void on_page(struct managed_page_fetch *fetch, rt_err err) {
+static void on_page_fetched(struct managed_page_fetch *fetch, rt_err err) {
     struct page_wait *wait = rt_container_of(fetch, struct page_wait, fetch);
     struct managed_read *read = wait->read;
     rt_free(wait);
@@ -445,8 +448,8 @@ static void on_page(struct managed_page_fetch *fetch, rt_err err) {
     read_restart(read);
 }
 
-static bool summary_suffices(struct managed_read *read, const struct broker_page *page,
-                             uint64_t before, uint64_t end) {
+static bool is_answered_by_page_summary(struct managed_read *read, const struct broker_page *page,
+                                        uint64_t before, uint64_t end) {
     if (!read->suffices || !page->times.are_known) return false;
     const struct managed_outline outline = {.before = read->first - before - 1,
                                             .behind = end - read->first,
@@ -459,21 +462,21 @@ static bool summary_suffices(struct managed_read *read, const struct broker_page
 
 // Whether the summary of the entry's page answers a search. Avoids finding the entry's ledger,
 // which would unpack the spans of each page that is probed.
-static bool loaded_summary_suffices(struct managed_read *read) {
+static bool is_answered_by_loaded_summary(struct managed_read *read) {
     uint64_t before = 0, end = 0;
     const struct broker_page *page =
         read->suffices ? managed_loaded_page_at(read->ledger, read->first, &before, &end) : NULL;
     return page && !managed_page_rows(read->ledger, page) &&
-           summary_suffices(read, page, before, end);
+           is_answered_by_page_summary(read, page, before, end);
 }
 
 static void read_from_page(struct managed_read *read, const struct broker_page *page) {
-    if (summary_suffices(read, page, managed_page_before(read->ledger, page),
-                         managed_page_end(read->ledger, page)))
+    if (is_answered_by_page_summary(read, page, managed_page_before(read->ledger, page),
+                                    managed_page_end(read->ledger, page)))
         return read_end_later(read, RT_OK);
     struct page_wait *wait = RT_NEW(struct page_wait);
     wait->read = read;
-    managed_page_fetch(read->ledger, &wait->fetch, page, on_page);
+    managed_page_fetch(read->ledger, &wait->fetch, page, on_page_fetched);
 }
 
 static void read_from_ledger(struct managed_read *read) {
@@ -481,7 +484,7 @@ static void read_from_ledger(struct managed_read *read) {
     struct proto_ml_ledger item = ledger_of(read);
     const struct broker_page *page = unloaded_page_of(ledger, item.ledger);
     if (page) return read_from_page(read, page);
-    if (row_suffices(read, &item)) return read_end_later(read, RT_OK);
+    if (is_answered_by_ledger_row(read, &item)) return read_end_later(read, RT_OK);
     if (!read->source)
         read->source = managed_source_next(ledger->context, &item, NULL, prefers_bookies(ledger));
     if (ledger->has_left_tiered && read->source != &managed_bookies)
@@ -548,7 +551,7 @@ static bool read_from_tail(struct managed_read *read) {
 
 // SHARED READS. A read of entries that another read is about to fetch waits for that one.
 
-static bool other_read_join(struct managed_read *read) {
+static bool read_try_join_running_read(struct managed_read *read) {
     rt_list_each (node, &read->ledger->fetches) {
         struct managed_read *other = rt_container_of(node, struct managed_read, fetch);
         unsigned count =
@@ -564,18 +567,18 @@ static bool other_read_join(struct managed_read *read) {
 static void read_begin(struct managed_read *read) {
     const struct broker_ledger_list *ledger_list = &read->ledger->ledger_list;
     if (read->first <= broker_ledger_list_first(ledger_list))
-        return read_end_gone(read, broker_ledger_list_first(ledger_list));
+        return read_end_as_entries_gone(read, broker_ledger_list_first(ledger_list));
     if (read->first > broker_ledger_list_last(ledger_list))
         return read_end_later(read, RT_ENOTFOUND);
-    if (loaded_summary_suffices(read)) return read_end_later(read, RT_OK);
+    if (is_answered_by_loaded_summary(read)) return read_end_later(read, RT_OK);
     // An entry that thinning has dropped counts as gone even if it is cached: offsets must not
     // count entries that the next owner lacks.
     uint64_t thinned = managed_ledger_thinned_upto(read->ledger, read->first);
-    if (thinned) return read_end_gone(read, thinned);
+    if (thinned) return read_end_as_entries_gone(read, thinned);
     if (read_from_tail(read)) return;
     if (managed_read_cache_serve(read)) return read_end_later(read, RT_OK);
     if (!read->is_shared) return read_from_ledger(read);
-    if (other_read_join(read)) return;
+    if (read_try_join_running_read(read)) return;
     rt_list_push_back(&read->ledger->fetches, &read->fetch);
     read_from_ledger(read);
 }

@@ -52,7 +52,7 @@ void managed_read_cache_clear(struct managed_ledger *ledger, bool spares_used) {
 }
 
 // With prefetched entries the limit is that of two rounds.
-static bool is_too_large(const struct managed_ledger *ledger) {
+static bool is_cache_too_large(const struct managed_ledger *ledger) {
     if (ledger->round || ledger->former_round)
         return ledger->read_cache_bytes > 2 * ROUND_BYTES_MAX;
     return ledger->read_cache_bytes > READ_CACHE_BYTES_MAX;
@@ -60,7 +60,7 @@ static bool is_too_large(const struct managed_ledger *ledger) {
 
 void managed_read_cache_limit(struct managed_ledger *ledger) {
     while (!rt_list_is_empty(&ledger->read_cache) &&
-           (is_too_large(ledger) || !managed_tail_may_cache(&ledger->tail, 0)))
+           (is_cache_too_large(ledger) || !managed_tail_may_cache(&ledger->tail, 0)))
         chunk_free(ledger, chunk_of(ledger->read_cache.next));
 }
 
@@ -130,7 +130,7 @@ static size_t pinned_bytes(const struct managed_chunk *chunk) {
     return bytes;
 }
 
-static bool pins_much(const struct managed_chunk *chunk, size_t size) {
+static bool pins_too_much_slab_memory(const struct managed_chunk *chunk, size_t size) {
     return pinned_bytes(chunk) / PINNED_RATIO_MAX > size;
 }
 
@@ -165,7 +165,7 @@ void managed_read_cache_put(struct managed_read *read) {
     chunk->count = read->count;
     chunk->is_used = true;
     for (unsigned i = 0; i < chunk->count; i++) size += chunk->entries[i].payload.size;
-    if (pins_much(chunk, size)) chunk_compact(chunk, size, ledger);
+    if (pins_too_much_slab_memory(chunk, size)) chunk_compact(chunk, size, ledger);
     if (pinned_bytes(chunk) > size) size = pinned_bytes(chunk);
     chunk->bytes = sizeof(*chunk) + chunk->count * sizeof(chunk->entries[0]) + size;
     ledger->read_cache_bytes += chunk->bytes;

@@ -16,12 +16,13 @@ static bool is_newest(const struct managed_ledger *ledger, int64_t id) {
 }
 
 // Whether the ledger that ends at the ordinal `last` must stay on the bookies.
-static bool is_kept(const struct managed_release *release, uint64_t last) {
+static bool must_stay_on_bookies(const struct managed_release *release, uint64_t last) {
     uint64_t replayed = release->ledger->replayed_from;
     return (release->kept_from && last >= release->kept_from) || (replayed && last >= replayed);
 }
 
-static bool is_due(const struct managed_release *release, const struct proto_ml_ledger *item) {
+static bool is_due_for_release(const struct managed_release *release,
+                               const struct proto_ml_ledger *item) {
     const struct proto_ml_offload *offload = &item->offload;
     if (!offload->complete || offload->bookkeeper_deleted) return false;
     const struct broker_ledger_span *span =
@@ -30,7 +31,7 @@ static bool is_due(const struct managed_release *release, const struct proto_ml_
     int64_t now_ms = (int64_t)managed_now_ms(release->ledger);
     bool has_waited = release->lag_ms >= 0 && now_ms - offload->time_ms > release->lag_ms;
     return (has_waited || (last && last <= release->due_upto)) &&
-           !is_newest(release->ledger, item->ledger) && !is_kept(release, last) &&
+           !is_newest(release->ledger, item->ledger) && !must_stay_on_bookies(release, last) &&
            managed_source_tiered(release->ledger->context, item);
 }
 
@@ -44,7 +45,7 @@ static bool ledgers_mark(struct managed_op *op, struct managed_draft *draft) {
         bool is_readable = false;
         for (unsigned j = 0; j < release->released; j++)
             is_readable |= release->readable[j] == item->ledger;
-        if (!is_readable || !is_due(release, item)) continue;
+        if (!is_readable || !is_due_for_release(release, item)) continue;
         managed_draft_delete(draft, item, true);
         item->offload.bookkeeper_deleted = item->offload.has_bookkeeper_deleted = true;
         has_changed = true;
@@ -52,14 +53,14 @@ static bool ledgers_mark(struct managed_op *op, struct managed_draft *draft) {
     return has_changed;
 }
 
-static void on_marked(struct managed_op *op, rt_err err) {
+static void on_ledgers_marked_released(struct managed_op *op, rt_err err) {
     struct managed_release *release = rt_container_of(op, struct managed_release, op);
     release->done(release, err ? err : release->err);
 }
 
 // READING THE COPIES
 
-static void ledger_checked(struct managed_release *release, rt_err err) {
+static void offloaded_copy_check_end(struct managed_release *release, rt_err err) {
     if (!err) release->readable[release->released++] = release->checked;
     if (err && err != RT_ECANCELED &&
         !release->err)  // one line for all, since there may be thousands
@@ -72,23 +73,23 @@ static void ledger_checked(struct managed_release *release, rt_err err) {
     release_next(release);
 }
 
-static void on_read(struct ledger_read *read, rt_err err) {
+static void on_offloaded_copy_read(struct ledger_read *read, rt_err err) {
     struct managed_release *release = rt_container_of(read, struct managed_release, read);
     struct managed_source *source = release->open.source;
     release->is_reading = false;
     ledger_read_fini(read);
     source->kind->release(source);
-    ledger_checked(release, err);
+    offloaded_copy_check_end(release, err);
 }
 
-static void on_opened(struct managed_source_open *open, rt_err err) {
+static void on_offloaded_copy_opened(struct managed_source_open *open, rt_err err) {
     struct managed_release *release = rt_container_of(open, struct managed_release, open);
     release->opening = NULL;
-    if (err) return ledger_checked(release, err);
+    if (err) return offloaded_copy_check_end(release, err);
     const struct managed_source_kind *kind = open->source->kind;
     release->is_reading = true;
     if (release->stops && kind->cancel_reads) kind->cancel_reads(open->source);
-    (kind->check ? kind->check : kind->read)(open->source, &release->read, on_read);
+    (kind->check ? kind->check : kind->read)(open->source, &release->read, on_offloaded_copy_read);
 }
 
 static void ledger_check(struct managed_release *release, const struct proto_ml_ledger *item) {
@@ -100,7 +101,7 @@ static void ledger_check(struct managed_release *release, const struct proto_ml_
                                                  .ledger = item,
                                                  .name = ledger->name,
                                                  .offload = ledger->options.offload,
-                                                 .done = on_opened};
+                                                 .done = on_offloaded_copy_opened};
     release->opening = kind;
     kind->open(&release->open);
 }
@@ -111,11 +112,11 @@ static void release_next(struct managed_release *release) {
     bool goes_on = release->released < RELEASES_MAX && !release->stops && !ledger->lost;
     for (size_t i = 0; i < info->ledger_count && goes_on; i++) {
         const struct proto_ml_ledger *item = &info->ledgers[i];
-        if (item->ledger > release->checked && is_due(release, item))
+        if (item->ledger > release->checked && is_due_for_release(release, item))
             return ledger_check(release, item);
     }
     if (release->released)
-        managed_ledger_change(ledger, &release->op, ledgers_mark, on_marked);
+        managed_ledger_change(ledger, &release->op, ledgers_mark, on_ledgers_marked_released);
     else
         managed_op_end(ledger->context->loop, &release->op, RT_OK);
 }
@@ -127,7 +128,7 @@ void managed_ledger_release(struct managed_ledger *ledger, struct managed_releas
                                         .kept_from = release->kept_from,
                                         .done = done,
                                         .ledger = ledger,
-                                        .op = {.done = on_marked},
+                                        .op = {.done = on_ledgers_marked_released},
                                         .checked = -1};
     release_next(release);
 }

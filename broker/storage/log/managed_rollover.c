@@ -194,7 +194,7 @@ static void on_appends_ended(struct managed_ledger *ledger) {
     managed_run_later(ledger);  // limits how long appends wait
 }
 
-static void on_created(struct ledger_open *open, rt_err err) {
+static void on_next_ledger_created(struct ledger_open *open, rt_err err) {
     struct managed_ledger *ledger = rt_container_of(open, struct managed_job_state, open)->owner;
     if (err) return rollover_failed(ledger, err, open->why.text);
     ledger->is_paused = true;
@@ -264,8 +264,8 @@ void managed_rollover(struct managed_ledger *ledger) {
     if (ledger->acks_min && !ledger->demanding_bytes &&
         !next_can_have_acks(ledger, ledger->acks_min))
         ledger->acks_min = 0;
-    managed_origin_create(ledger->context->ledgers, &managed_job_state(ledger)->open,
-                          recipe_with_acks(ledger, ledger->acks_min), custom,
-                          sizeof(custom) / sizeof(custom[0]),
-                          (struct managed_origin){ledger->path, ledger->version}, on_created);
+    managed_origin_create(
+        ledger->context->ledgers, &managed_job_state(ledger)->open,
+        recipe_with_acks(ledger, ledger->acks_min), custom, sizeof(custom) / sizeof(custom[0]),
+        (struct managed_origin){ledger->path, ledger->version}, on_next_ledger_created);
 }

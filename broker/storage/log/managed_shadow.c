@@ -51,7 +51,7 @@ bool managed_ledger_is_shadow(const struct managed_ledger *ledger) {
 
 // THE LIST OF LEDGERS
 
-static bool source_has(const struct managed_ledger *ledger, int64_t id) {
+static bool source_has_ledger(const struct managed_ledger *ledger, int64_t id) {
     const struct broker_page *page = managed_ledger_page(ledger, id);
     if (page) return managed_page_line(ledger, page, id);
     return managed_ledger_row(ledger, id);
@@ -62,7 +62,7 @@ static const struct broker_ledger_span *span_last(const struct broker_ledger_lis
 }
 
 // Grows the last ledger to `entries`. A smaller count is outdated, and ignored.
-static void last_grow(struct broker_ledger_list *list, int64_t ledger, int64_t entries) {
+static void last_ledger_grow(struct broker_ledger_list *list, int64_t ledger, int64_t entries) {
     const struct broker_ledger_span *last = span_last(list);
     if (last && last->ledger == ledger && entries > (int64_t)last->entries)
         broker_ledger_list_grow(list, (uint64_t)entries - last->entries);
@@ -70,7 +70,8 @@ static void last_grow(struct broker_ledger_list *list, int64_t ledger, int64_t e
 
 // Called when the source's broker has confirmed an entry at this position. If that is past the
 // recorded end of the second to last ledger, the last one is a mirror (managed_mirror.c).
-void managed_shadow_learn(struct managed_ledger *ledger, struct proto_ml_position position) {
+void managed_shadow_note_confirmed_entry(struct managed_ledger *ledger,
+                                         struct proto_ml_position position) {
     struct broker_ledger_list *list = &ledger->ledger_list;
     const struct proto_ml_info *info = managed_ledger_stored(ledger);
     if (list->count > 1 && managed_info_may_end_in_mirror(info)) {
@@ -78,15 +79,15 @@ void managed_shadow_learn(struct managed_ledger *ledger, struct proto_ml_positio
         if (former->ledger == position.ledger && position.entry >= (int64_t)former->entries)
             broker_ledger_list_drop_empty(list);
     }
-    if (position.entry < INT64_MAX) last_grow(list, position.ledger, position.entry + 1);
+    if (position.entry < INT64_MAX) last_ledger_grow(list, position.ledger, position.entry + 1);
 }
 
-static void list_follow(struct managed_shadow *self) {
+static void ledger_list_sync_with_source(struct managed_shadow *self) {
     const struct proto_ml_info *info = managed_ledger_stored(self->owner);
     struct broker_ledger_list *list = &self->owner->ledger_list;
     managed_trimmed_remove(self->owner);
     const struct broker_ledger_span *last = span_last(list);
-    if (last && !source_has(self->owner, last->ledger)) {
+    if (last && !source_has_ledger(self->owner, last->ledger)) {
         self->has_read_mirror |= last->entries && !self->known;
         broker_ledger_list_drop_empty(list);
     }
@@ -95,7 +96,7 @@ static void list_follow(struct managed_shadow *self) {
         const struct proto_ml_ledger *item = &info->ledgers[i];
         last = span_last(list);
         if (!last || item->ledger > last->ledger) broker_ledger_list_append(list, item->ledger, 0);
-        last_grow(list, item->ledger, item->entries);
+        last_ledger_grow(list, item->ledger, item->entries);
     }
 }
 
@@ -114,8 +115,8 @@ static void on_last_opened(struct ledger_open *open, rt_err err) {
     struct managed_shadow *self = rt_container_of(open, struct managed_shadow, last);
     self->is_opening_last = false;
     if (!err) {
-        last_grow(&self->owner->ledger_list, ledger_id(open->ledger),
-                  ledger_last_confirmed(open->ledger) + 1);
+        last_ledger_grow(&self->owner->ledger_list, ledger_id(open->ledger),
+                         ledger_last_confirmed(open->ledger) + 1);
         ledger_free(open->ledger);
     }
     // The source topic's broker may have deleted the ledger, because it was empty.
@@ -144,7 +145,7 @@ static rt_err source_info_adopt(struct managed_shadow *self, rt_err err) {
     }
     managed_info_free(self->source);
     self->source = next;
-    if (!err || !self->known) list_follow(self);
+    if (!err || !self->known) ledger_list_sync_with_source(self);
     return err;
 }
 
@@ -169,7 +170,7 @@ static void on_source_loaded(struct managed_ledger *ledger, rt_err err) {
     if (events && events->followed && !self->owner->is_closing) events->followed(events);
 }
 
-static void on_source(struct meta_record_op *op, rt_err err) {
+static void on_source_record_read(struct meta_record_op *op, rt_err err) {
     struct managed_shadow *self = rt_container_of(op, struct managed_shadow, record);
     struct managed_ledger *ledger = self->owner;
     if (!err) err = managed_info_decode(op->data, ledger->name, &self->coming, NULL);
@@ -186,10 +187,11 @@ static void source_read(struct managed_shadow *self) {
     if (self->is_reading || self->is_ending) return;
     self->is_reading = true;
     meta_record_follow(self->owner->context->records, &self->record, rt_buf_bytes(&self->path),
-                       &self->arena, &self->watch, on_source);
+                       &self->arena, &self->watch, on_source_record_read);
 }
 
-static void on_changed(struct meta_client_watch *watch, const struct proto_zk_event *event) {
+static void on_source_record_changed(struct meta_client_watch *watch,
+                                     const struct proto_zk_event *event) {
     struct managed_shadow *self = rt_container_of(watch, struct managed_shadow, watch);
     (void)event;  // this also happens when the session has ended
     self->reads_again = true;
@@ -208,7 +210,7 @@ static void path_fill(struct rt_bytes source, struct rt_buf *path) {
     broker_name_complete(source, &full);
     if (!broker_name_parse(rt_buf_bytes(&full), &name) && name.is_persistent) {
         rt_buf_print(path, "%s", records_path);
-        broker_name_managed(&name, path);
+        broker_name_to_managed_ledger(&name, path);
     }
     rt_buf_fini(&full);
 }
@@ -232,7 +234,7 @@ bool managed_shadow_begin(struct managed_ledger *ledger,
     size_t size = self->path.size ? self->path.size - strlen(records_path) : 0;
     self->name = rt_alloc_zero(size + 1, 1);
     if (size) memcpy(self->name, self->path.data + strlen(records_path), size);
-    self->watch.fired = on_changed;
+    self->watch.fired = on_source_record_changed;
     rt_list_init(&self->adds);
     rt_timer_init(&self->retry, ledger->context->loop, retry_fire, "managed.shadow");
     ledger->shadow = self;
@@ -261,7 +263,7 @@ void managed_shadow_adds_complete(struct managed_ledger *ledger) {
             err = RT_EACCESS;  // the source never had it, or has deleted it
         }
         self->has_looked = false;
-        if (!err) managed_shadow_learn(ledger, add->position);
+        if (!err) managed_shadow_note_confirmed_entry(ledger, add->position);
         if (!err) add->ordinal = broker_ordinal_of(list, add->position);
         rt_list_remove(&add->link);
         add->done(add, err);

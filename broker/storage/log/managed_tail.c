@@ -30,7 +30,7 @@ static struct managed_entry *entry_at(const struct managed_tail *tail, size_t in
 
 // Whether the entry is much smaller than its slab. Never true in the smallest slab, where a copy
 // would save nothing.
-static bool is_small(struct rt_slice payload) {
+static bool is_much_smaller_than_slab(struct rt_slice payload) {
     return payload.slab && payload.slab->capacity > RT_SLAB_1K &&
            payload.slab->capacity / PINNED_RATIO_MAX > payload.size;
 }
@@ -56,7 +56,7 @@ bool managed_tail_may_cache(const struct managed_tail *tail, size_t more) {
            managed_cache_share_fits(tail->share, more);
 }
 
-static size_t counted_if_put(const struct managed_tail *tail, struct rt_slice payload) {
+static size_t counted_bytes_if_added(const struct managed_tail *tail, struct rt_slice payload) {
     return counted_bytes(payload, tail->count ? entry_at(tail, tail->count - 1) : NULL);
 }
 
@@ -92,10 +92,10 @@ static bool has_capacity(const struct managed_tail *tail, struct rt_slice payloa
         all->bytes + payload.size > all->bytes_max / UNREAD_SHARE)
         return false;
     return tail->bytes + payload.size <= limit_bytes(tail) &&
-           managed_tail_may_cache(tail, counted_if_put(tail, payload));
+           managed_tail_may_cache(tail, counted_bytes_if_added(tail, payload));
 }
 
-static bool room_make(struct managed_tail *tail, struct rt_slice payload) {
+static bool room_make_by_eviction(struct managed_tail *tail, struct rt_slice payload) {
     while (!has_capacity(tail, payload)) {
         size_t size = tail->bytes + payload.size;
         bool is_wanted = !tail->is_unread && (size <= tail->bytes_max || size <= tail->lag_bytes);
@@ -142,15 +142,15 @@ static struct rt_slice payload_copy(struct managed_tail *tail, struct rt_slice p
 void managed_tail_put(struct managed_tail *tail, const struct managed_entry *entry,
                       struct rt_slab_pool *slabs) {
     struct rt_slice payload = entry->payload;
-    bool pins = is_small(payload);
+    bool pins = is_much_smaller_than_slab(payload);
     tail->idle_since = 0;
     tail->is_used = true;
     slab_run_record(tail, payload);
     if (tail->has_full_slabs) pins = false;
     if (!pins || !payload.size) tail->copy_room = 0;
     payload = pins ? payload_copy(tail, payload, slabs) : rt_slice_hold(payload);
-    if (!room_make(tail, payload)) return rt_slice_drop(&payload);
-    managed_tail_charge(tail, (ptrdiff_t)counted_if_put(tail, payload));
+    if (!room_make_by_eviction(tail, payload)) return rt_slice_drop(&payload);
+    managed_tail_charge(tail, (ptrdiff_t)counted_bytes_if_added(tail, payload));
     if (tail->count == tail->capacity)
         capacity_set(tail, tail->capacity ? 2 * tail->capacity : CAPACITY_FIRST);
     struct managed_entry *last = entry_at(tail, tail->count++);

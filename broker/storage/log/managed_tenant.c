@@ -42,7 +42,7 @@ static void caches_clear(struct managed_ledger *ledger) {
 
 // Visits the topics in turn and frees what was not used since the previous visit, until half of
 // the loop's memory is free.
-static void idle_evict(struct managed_tenant *tenant) {
+static void idle_caches_evict(struct managed_tenant *tenant) {
     const struct rt_list *last = tenant->caching.prev;
     for (unsigned i = 0; i < EVICTION_VISITS_MAX && !rt_list_is_empty(&tenant->caching); i++) {
         struct rt_list *node = tenant->caching.next;
@@ -73,7 +73,7 @@ static void cache_check_fire(struct rt_timer *timer) {
         while (!rt_list_is_empty(&tenant->caching))
             caches_clear(rt_container_of(tenant->caching.next, struct managed_ledger, caching));
     }
-    if (share->is_short) idle_evict(tenant);
+    if (share->is_short) idle_caches_evict(tenant);
     share->is_short = false;
     if (tenant->share.bytes) check_later(tenant);
 }

@@ -39,7 +39,7 @@ static uint64_t offloaded_pages_end(const struct managed_ledger *ledger,
 }
 
 // Returns the end of the entry's ledger or pages if a read of it goes to tiered storage, or else 0.
-static uint64_t tiered_upto(const struct managed_ledger *ledger, uint64_t ordinal) {
+static uint64_t tiered_range_end(const struct managed_ledger *ledger, uint64_t ordinal) {
     const struct broker_ledger_list *list = &ledger->ledger_list;
     if (ordinal <= broker_ledger_list_first(list) || ordinal > broker_ledger_list_last(list) ||
         managed_tail_find(&ledger->tail, ordinal))
@@ -56,11 +56,12 @@ static uint64_t tiered_upto(const struct managed_ledger *ledger, uint64_t ordina
 }
 
 bool managed_ledger_reads_tiered(const struct managed_ledger *ledger, uint64_t ordinal) {
-    return tiered_upto(ledger, ordinal) != 0;
+    return tiered_range_end(ledger, ordinal) != 0;
 }
 
 uint64_t managed_ledger_next_local(const struct managed_ledger *ledger, uint64_t ordinal) {
-    for (uint64_t end; (end = tiered_upto(ledger, ordinal)) && end >= ordinal;) ordinal = end + 1;
+    for (uint64_t end; (end = tiered_range_end(ledger, ordinal)) && end >= ordinal;)
+        ordinal = end + 1;
     return ordinal;
 }
 
@@ -85,7 +86,8 @@ uint64_t managed_ledger_time_estimate(const struct managed_ledger *ledger, uint6
                         page->entries);
 }
 
-uint64_t managed_ledger_end_beyond(const struct managed_ledger *ledger, int64_t ms, int64_t bytes) {
+uint64_t managed_ledger_last_beyond_age_or_size(const struct managed_ledger *ledger, int64_t ms,
+                                                int64_t bytes) {
     const struct proto_ml_info *info = managed_ledger_stored(ledger);
     int64_t now_ms = (int64_t)managed_now_ms(ledger);
     uint64_t later_bytes = 0;

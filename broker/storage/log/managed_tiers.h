@@ -26,6 +26,7 @@ uint64_t managed_ledger_time_estimate(const struct managed_ledger *ledger, uint6
 
 // Returns the last ordinal of the ledgers that were closed at least `ms` ago, or are followed by at
 // least `bytes`; 0 if there are none. A negative argument means no limit.
-uint64_t managed_ledger_end_beyond(const struct managed_ledger *ledger, int64_t ms, int64_t bytes);
+uint64_t managed_ledger_last_beyond_age_or_size(const struct managed_ledger *ledger, int64_t ms,
+                                                int64_t bytes);
 
 #endif

@@ -106,7 +106,7 @@ void managed_ledger_truncate(struct managed_ledger *ledger, struct managed_op *o
     managed_ledger_change(ledger, op, trim_edit, done);
 }
 
-static bool thin_edit(struct managed_op *op, struct managed_draft *draft) {
+static bool consumed_ledgers_thin_edit(struct managed_op *op, struct managed_draft *draft) {
     struct managed_thinning *thinning = rt_container_of(op, struct managed_thinning, op);
     const struct managed_ledger *ledger = draft->owner;
     int64_t now_ms = (int64_t)managed_now_ms(ledger), left = size_of(draft);
@@ -141,7 +141,7 @@ static bool thin_edit(struct managed_op *op, struct managed_draft *draft) {
 void managed_ledger_thin(struct managed_ledger *ledger, struct managed_thinning *thinning,
                          managed_op_done_fn *done) {
     thinning->op = (struct managed_op){0};
-    managed_ledger_change(ledger, &thinning->op, thin_edit, done);
+    managed_ledger_change(ledger, &thinning->op, consumed_ledgers_thin_edit, done);
 }
 
 void managed_ledger_set_retention(struct managed_ledger *ledger, int64_t ms, int64_t bytes) {

@@ -64,7 +64,7 @@ static void batch_flush(struct managed_record_writer *self, bool is_last) {
     rt_defer(self->loop, &batch->failed);
 }
 
-static void on_timer(struct rt_timer *timer) {
+static void on_batch_delay_over(struct rt_timer *timer) {
     batch_flush(rt_container_of(timer, struct managed_record_writer, timer), false);
 }
 
@@ -72,10 +72,10 @@ void managed_record_writer_init(struct managed_record_writer *self, struct rt_lo
                                 const struct managed_batching *batching) {
     *self = (struct managed_record_writer){.loop = loop, .batching = *batching};
     rt_list_init(&self->records);
-    rt_timer_init(&self->timer, loop, on_timer, "broker.records");
+    rt_timer_init(&self->timer, loop, on_batch_delay_over, "broker.records");
 }
 
-static void on_added(struct managed_add *add, rt_err err) {
+static void on_record_added(struct managed_add *add, rt_err err) {
     struct managed_record *record = rt_container_of(add, struct managed_record, add);
     record->ordinal = add->ordinal;
     record->index = record->size = 0;
@@ -110,7 +110,8 @@ rt_err managed_record_append(struct managed_record_writer *self, struct managed_
     rt_list_init(&record->link);
     if (self->count && (is_alone || is_full)) batch_flush(self, false);
     if (self->count && (is_alone || is_full)) return RT_EBUSY;
-    if (is_alone) return managed_ledger_append(self->ledger, &record->add, payload, on_added);
+    if (is_alone)
+        return managed_ledger_append(self->ledger, &record->add, payload, on_record_added);
     batch_add(self, record, rt_slice_bytes(payload));
     if (self->count >= batching->records_max) batch_flush(self, false);
     return RT_OK;

@@ -27,7 +27,7 @@ struct managed_source *managed_bookies_source(struct ledger *ledger) {
     return &self->source;
 }
 
-static void on_opened(struct ledger_open *ledger_open, rt_err err) {
+static void on_ledger_opened(struct ledger_open *ledger_open, rt_err err) {
     struct bk_opening *self = rt_container_of(ledger_open, struct bk_opening, open);
     struct managed_source_open *open = self->op;
     open->source = err ? NULL : managed_bookies_source(ledger_open->ledger);
@@ -39,7 +39,7 @@ static void bk_open(struct managed_source_open *open) {
     struct bk_opening *self = RT_NEW(struct bk_opening);
     self->op = open;
     ledger_open(open->context->ledgers, &self->open, open->ledger->ledger, open->password,
-                open->follows ? LEDGER_FOLLOW : LEDGER_RECOVER, on_opened);
+                open->follows ? LEDGER_FOLLOW : LEDGER_RECOVER, on_ledger_opened);
 }
 
 static void bk_read(struct managed_source *source, struct ledger_read *read,
@@ -61,7 +61,7 @@ struct bk_erase {
     struct managed_source_erase *erase;
 };
 
-static void on_erased(struct ledger_op *op, rt_err err) {
+static void on_ledger_erased(struct ledger_op *op, rt_err err) {
     struct bk_erase *self = rt_container_of(op, struct bk_erase, op);
     struct managed_source_erase *erase = self->erase;
     rt_free(self);
@@ -71,7 +71,7 @@ static void on_erased(struct ledger_op *op, rt_err err) {
 static void bk_erase(struct managed_source_erase *erase) {
     struct bk_erase *self = RT_NEW(struct bk_erase);
     self->erase = erase;
-    ledger_delete(erase->context->ledgers, &self->op, erase->ledger->ledger, on_erased);
+    ledger_delete(erase->context->ledgers, &self->op, erase->ledger->ledger, on_ledger_erased);
 }
 
 const struct managed_source_kind managed_bookies = {.open = bk_open,

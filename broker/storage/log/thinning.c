@@ -45,7 +45,7 @@ bool managed_ledger_has_linked_chunks(const struct managed_ledger *ledger, uint6
 // DROPPED LEDGERS: the current owner still has their ordinals, but the record lists only the
 // ledgers before and after them.
 
-static bool is_dropped(const struct managed_ledger *ledger, int64_t id) {
+static bool is_ledger_dropped(const struct managed_ledger *ledger, int64_t id) {
     const struct proto_ml_info *info = managed_ledger_stored(ledger);
     const struct broker_page *page = managed_ledger_page(ledger, id);
     if (page) return page->before_gap >= 0 && !managed_page_line(ledger, page, id);
@@ -59,7 +59,7 @@ uint64_t managed_ledger_thinned_upto(const struct managed_ledger *ledger, uint64
         ordinal > broker_ledger_list_last(spans))
         return 0;
     int64_t id = broker_position_of(spans, ordinal).ledger;
-    if (!is_dropped(ledger, id)) return 0;
+    if (!is_ledger_dropped(ledger, id)) return 0;
     return broker_ordinal_upto(spans, (struct proto_ml_position){id, INT64_MAX});
 }
 
@@ -99,7 +99,7 @@ void managed_ledger_list_kept(const struct managed_ledger *ledger, uint64_t firs
                       broker_ledger_list_at(spans, 0));
     for (bool is_over = false; at < spans->count && !is_over; at++) {
         const struct broker_ledger_span *span = broker_ledger_list_at(spans, at);
-        if (is_dropped(ledger, span->ledger)) continue;
+        if (is_ledger_dropped(ledger, span->ledger)) continue;
         rt_buf_append(&items, RT_BYTES(span, sizeof(*span)));
         is_over = span->before + span->entries >= last;
     }

@@ -80,7 +80,7 @@ static struct managed_window_user *first_of(const struct rt_list *users) {
 
 // Resumes the paused users first, since they have waited longest. One of them ignores the next
 // pause, so that a series of pauses cannot starve them.
-static void pause_end(struct managed_window *window) {
+static void paused_users_resume(struct managed_window *window) {
     if (rt_list_is_empty(&window->paused)) return;
     first_of(&window->paused)->next_bytes = 0;
     rt_list_splice(&window->paused, &window->waiting);
@@ -103,7 +103,7 @@ static void users_resume(struct rt_timer *timer) {
     struct managed_window *window = rt_container_of(timer, struct managed_window, timer);
     if (!has_capacity(window) && now_ns_of(window) - window->progress_ns >= overdue_ns)
         overdue_forget(window);
-    if (now_ns_of(window) >= window->pause_end_ns) pause_end(window);
+    if (now_ns_of(window) >= window->pause_end_ns) paused_users_resume(window);
     while (!rt_list_is_empty(&window->waiting) && has_capacity(window)) {
         struct managed_window_user *user = first_of(&window->waiting);
         if (must_pause(user)) {
@@ -119,7 +119,7 @@ static void users_resume(struct rt_timer *timer) {
 }
 
 // In simulations, makes a user wait at random, since few simulations have two busy tenants.
-static bool waits_by_chance(const struct managed_window *window) {
+static bool is_random_wait_injected(const struct managed_window *window) {
     return window->bytes && rt_machine_chance(rt_loop_machine(window->timer.loop), "managed.window",
                                               WAITS_PER_MILLION);
 }
@@ -131,7 +131,7 @@ bool managed_window_admits(struct managed_window_user *user, size_t bytes) {
     user->next_bytes = bytes;
     bool is_next =
         window->turn == user || (rt_list_is_empty(&window->waiting) && !must_pause(user));
-    if (is_next && has_capacity(window) && !waits_by_chance(window)) return true;
+    if (is_next && has_capacity(window) && !is_random_wait_injected(window)) return true;
     user->is_waiting = true;
     rt_list_push_back(&window->waiting, &user->link);
     rt_account_count_waiting(window->account, window->timer.loop, RT_WAITS_STORAGE, 1);

@@ -236,7 +236,7 @@ static rt_err error_read(struct web_try *try) {
 }
 
 // The properties of a blob are in an element inside that of the blob.
-static void leaf_read(struct object_answer *answer, const struct xml_leaf *leaf) {
+static void listing_xml_leaf_read(struct object_answer *answer, const struct xml_leaf *leaf) {
     if (xml_is(leaf->name, "Name") && xml_is(leaf->parent, "Blob"))
         web_entry_add(answer)->key = leaf->text;
     if (xml_is(leaf->name, "NextMarker") && leaf->text[0]) answer->next = leaf->text;
@@ -260,7 +260,7 @@ static void uploads_filter(struct object_answer *answer) {
 static rt_err list_reply_parse(struct web_try *try) {
     struct object_answer *answer = &try->request->answer;
     struct xml_reader reader = xml_reader_over(web_document(&try->fetch), &answer->arena);
-    for (struct xml_leaf leaf; xml_next(&reader, &leaf);) leaf_read(answer, &leaf);
+    for (struct xml_leaf leaf; xml_next(&reader, &leaf);) listing_xml_leaf_read(answer, &leaf);
     if (try->request->verb == OBJECT_LIST_UPLOADS) uploads_filter(answer);
     return web_page_check(try, &reader, xml_is(reader.root, "EnumerationResults"));
 }

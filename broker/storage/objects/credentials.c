@@ -66,18 +66,18 @@ void credentials_mark_refused(struct credentials *credentials,
 
 // WAITING
 
-static bool is_known(const struct credential_keys *keys) {
+static bool has_key_or_token(const struct credential_keys *keys) {
     return keys->key_id || keys->token;
 }
 
-static bool lives_longer_than(const struct credentials *credentials, uint64_t ms) {
+static bool keys_stay_valid_for(const struct credentials *credentials, uint64_t ms) {
     const struct credential_keys *keys = &credentials->keys;
-    if (!is_known(keys) || keys->expires_ms == 0) return is_known(keys);
+    if (!has_key_or_token(keys) || keys->expires_ms == 0) return has_key_or_token(keys);
     return rt_machine_wall_ns(credentials->machine) / RT_NS_PER_MS + ms < keys->expires_ms;
 }
 
 static void search_end(struct credentials *credentials, rt_err err) {
-    if (err && lives_longer_than(credentials, 0)) {
+    if (err && keys_stay_valid_for(credentials, 0)) {
         credentials->retry_at_ns =
             rt_loop_now(credentials->loop) + rt_retry_ns(credentials->loop, RT_RETRY_LONG, 1);
         err = RT_OK;  // the old ones are still valid
@@ -137,8 +137,8 @@ void credentials_found(struct credentials *credentials, rt_err err) {
 }
 
 static bool needs_lookup(const struct credentials *credentials) {
-    if (credentials->is_doubted || !lives_longer_than(credentials, 0)) return true;
-    return !lives_longer_than(credentials, RENEW_BEFORE_MS) && !credentials->is_looking &&
+    if (credentials->is_doubted || !keys_stay_valid_for(credentials, 0)) return true;
+    return !keys_stay_valid_for(credentials, RENEW_BEFORE_MS) && !credentials->is_looking &&
            rt_loop_now(credentials->loop) >= credentials->retry_at_ns;
 }
 
@@ -186,7 +186,7 @@ void credentials_read_file(struct credentials *credentials, const char *path,
                    "objects.credentials");
 }
 
-static void on_answer(struct rt_fetch *fetch, rt_err err) {
+static void on_http_response(struct rt_fetch *fetch, rt_err err) {
     struct credentials *credentials = rt_container_of(fetch, struct credentials, fetch);
     credentials->why = fetch->why;
     if (!err && fetch->status != 200) {
@@ -201,6 +201,6 @@ void credentials_send(struct credentials *credentials,
                       void (*then)(struct credentials *credentials, rt_err err)) {
     credentials->answered = then;
     credentials->fetch.headers = credentials->headers;
-    credentials->fetch.done = on_answer;
+    credentials->fetch.done = on_http_response;
     rt_fetch_start(&credentials->fetch, credentials->loop);
 }

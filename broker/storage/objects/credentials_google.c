@@ -90,7 +90,7 @@ static rt_err account_send(struct credentials *credentials, const json_t *accoun
     return RT_OK;
 }
 
-static void on_account_file(struct credentials *credentials, rt_err err) {
+static void on_account_file_read(struct credentials *credentials, rt_err err) {
     json_t *account = NULL;
     if (!err) {
         err = rt_json_parse(rt_buf_bytes(&credentials->content), &account, NULL);
@@ -109,7 +109,7 @@ static void account_lookup(struct credentials *credentials) {
     const char *path = credentials->key_file;
     if (!path) path = credentials_environment(credentials, "GOOGLE_APPLICATION_CREDENTIALS");
     if (path) {
-        credentials_read_file(credentials, path, on_account_file);
+        credentials_read_file(credentials, path, on_account_file_read);
     } else {
         credentials_found(credentials, RT_ENOTFOUND);
     }

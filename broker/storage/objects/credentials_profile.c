@@ -46,7 +46,7 @@ static void named_source_lookup(struct credentials *credentials, const char *nam
 
 // Follows source_profile up to a profile that has its own credentials. Keys take precedence over a
 // role in all profiles but the first, so a profile may name itself as its source.
-static void roles_follow(struct credentials *credentials, struct profile profile) {
+static void source_profiles_follow(struct credentials *credentials, struct profile profile) {
     do {
         const struct credential_role role = {profile.role, profile.role_session,
                                              profile.external_id};
@@ -79,7 +79,7 @@ static void profile_apply(struct credentials *credentials) {
     if (!profile.exists) {
         profile_fail(credentials, "neither ~/.aws/credentials nor ~/.aws/config has it", "");
     } else if (profile.role) {
-        roles_follow(credentials, profile);
+        source_profiles_follow(credentials, profile);
     } else {
         keys_apply(credentials, &profile);
     }
@@ -102,20 +102,20 @@ static void file_read(struct credentials *credentials, const char *variable, con
     }
 }
 
-static void on_credentials_file(struct credentials *credentials, rt_err err) {
+static void on_credentials_file_read(struct credentials *credentials, rt_err err) {
     if (err && err != RT_ENOTFOUND) return credentials_found(credentials, err);
     profile_apply(credentials);
 }
 
-static void on_config_file(struct credentials *credentials, rt_err err) {
+static void on_config_file_read(struct credentials *credentials, rt_err err) {
     if (err && err != RT_ENOTFOUND) return credentials_found(credentials, err);
     credentials->config_text =
         rt_arena_text(&credentials->arena, rt_buf_bytes(&credentials->content));
-    file_read(credentials, "AWS_SHARED_CREDENTIALS_FILE", "credentials", on_credentials_file);
+    file_read(credentials, "AWS_SHARED_CREDENTIALS_FILE", "credentials", on_credentials_file_read);
 }
 
 static void profile_lookup(struct credentials *credentials) {
-    file_read(credentials, "AWS_CONFIG_FILE", "config", on_config_file);
+    file_read(credentials, "AWS_CONFIG_FILE", "config", on_config_file_read);
 }
 
 const struct credential_source credential_source_profile = {"~/.aws/credentials and ~/.aws/config",

@@ -28,7 +28,7 @@ static void header_add(struct credentials *credentials, const char *name, const 
 }
 
 // Ends the lookup with the keys from a response, or with RT_EACCESS if they are incomplete.
-static void found_check(struct credentials *credentials, const char *from) {
+static void found_keys_check_and_finish(struct credentials *credentials, const char *from) {
     const struct credential_keys *found = &credentials->found;
     rt_err err = RT_OK;
     if (!found->key_id || !found->secret || !found->token)
@@ -61,7 +61,7 @@ static void on_sts_reply(struct credentials *credentials, rt_err err) {
         credentials_found(credentials, err);
         return;
     }
-    found_check(credentials, "the security token service");
+    found_keys_check_and_finish(credentials, "the security token service");
 }
 
 static void form_add(struct rt_buf *form, const char *name, const char *value) {
@@ -111,7 +111,7 @@ void credentials_assume_role(struct credentials *credentials, const struct crede
 
 // WEB IDENTITY: Kubernetes gives a pod a token in a file, which the service exchanges.
 
-static void on_identity_file(struct credentials *credentials, rt_err err) {
+static void on_identity_token_file_read(struct credentials *credentials, rt_err err) {
     if (err) {
         rt_why_prepend(&credentials->why, err, "%s",
                        credentials->profile ? "web_identity_token_file"
@@ -128,7 +128,7 @@ static void on_identity_file(struct credentials *credentials, rt_err err) {
 void credentials_assume_web_role(struct credentials *credentials, const char *path,
                                  const struct credential_role *role) {
     credentials->web_role = *role;
-    credentials_read_file(credentials, path, on_identity_file);
+    credentials_read_file(credentials, path, on_identity_token_file_read);
 }
 
 static void web_identity_lookup(struct credentials *credentials) {
@@ -160,7 +160,7 @@ static void json_reply_parse(struct credentials *credentials, const char *from) 
         found->expires_ms = expires ? text_parse_iso_time(expires) : 0;
     }
     json_decref(answer);
-    found_check(credentials, from);
+    found_keys_check_and_finish(credentials, from);
 }
 
 static void on_container_reply(struct credentials *credentials, rt_err err) {
@@ -183,7 +183,7 @@ static void container_send(struct credentials *credentials, const char *token) {
     credentials_send(credentials, on_container_reply);
 }
 
-static void on_container_token(struct credentials *credentials, rt_err err) {
+static void on_container_token_file_read(struct credentials *credentials, rt_err err) {
     if (err) {
         rt_why_prepend(&credentials->why, err, "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE");
         credentials_found(credentials, err == RT_ENOTFOUND ? RT_EACCESS : err);
@@ -201,7 +201,7 @@ static void container_lookup(struct credentials *credentials) {
         !credentials_environment(credentials, "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI")) {
         credentials_found(credentials, RT_ENOTFOUND);
     } else if (path) {
-        credentials_read_file(credentials, path, on_container_token);
+        credentials_read_file(credentials, path, on_container_token_file_read);
     } else {
         container_send(credentials,
                        credentials_environment(credentials, "AWS_CONTAINER_AUTHORIZATION_TOKEN"));

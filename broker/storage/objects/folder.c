@@ -43,8 +43,8 @@ static const char *path_parent(struct folder_job *job, const char *key) {
 
 enum { MARK_MAX = 16 << 10 };
 
-static rt_err mark_search(struct folder_job *job, struct rt_file *file, size_t *size,
-                          bool *has_id) {
+static rt_err mark_file_find_id(struct folder_job *job, struct rt_file *file, size_t *size,
+                                bool *has_id) {
     char *text = rt_arena_zero(&job->arena, MARK_MAX + 1, 1);
     rt_err err = rt_file_read_now(file, 0, text, MARK_MAX, size);
     *has_id = !err && strstr(text, job->mark.id);
@@ -69,7 +69,7 @@ static rt_err interrupted_error(struct folder_job *job) {
 
 // Finds out whether the marked folder has the file at `path`. The share may be mounted or unmounted
 // between two calls, so a single call checks both the file and the mark.
-static rt_err file_and_mark_check(struct folder_job *job, const char *path, bool *exists) {
+static rt_err file_and_mount_check(struct folder_job *job, const char *path, bool *exists) {
     char text[MARK_MAX + 1] = {0};
     struct rt_dir_look look = {.dir = job->folder,
                                .name = path + strlen(job->folder) + 1,
@@ -86,23 +86,23 @@ static rt_err file_and_mark_check(struct folder_job *job, const char *path, bool
     return RT_OK;
 }
 
-static rt_err mark_check(struct folder_job *job) {
+static rt_err mark_file_check(struct folder_job *job) {
     bool exists;
-    return file_and_mark_check(job, path_of(job, MARK), &exists);
+    return file_and_mount_check(job, path_of(job, MARK), &exists);
 }
 
 // Adds the id to the mark. Brokers that do this at the same time write the same line.
-static rt_err mark_extend(struct folder_job *job, struct rt_file *file) {
+static rt_err mark_file_add_id(struct folder_job *job, struct rt_file *file) {
     size_t size;
     bool has_id;
-    rt_err err = mark_search(job, file, &size, &has_id);
+    rt_err err = mark_file_find_id(job, file, &size, &has_id);
     if (err || has_id) return err;
     err = rt_file_write_now(file, size,
                             rt_bytes_of(rt_arena_print(&job->arena, "%s\n", job->mark.id)));
     return err ? err : rt_file_sync_now(file);
 }
 
-static rt_err mark_write(struct folder_job *job, bool creates) {
+static rt_err mark_file_write(struct folder_job *job, bool creates) {
     struct rt_file *file;
     unsigned flags =
         RT_FILE_READ | RT_FILE_WRITE | (creates ? RT_FILE_CREATE | RT_FILE_EXISTING : 0);
@@ -112,7 +112,7 @@ static rt_err mark_write(struct folder_job *job, bool creates) {
     if (err == RT_ENOTFOUND)
         return rt_why_set(&job->request->why, RT_EINVAL, "there is no folder %s", job->folder);
     if (err) return err;
-    if (job->mark.id) err = mark_extend(job, file);
+    if (job->mark.id) err = mark_file_add_id(job, file);
     rt_file_close_now(file);
     if (!err) err = rt_dir_sync_now(job->machine, job->folder);
     if (err == RT_ENOTFOUND) return interrupted_error(job);
@@ -120,8 +120,8 @@ static rt_err mark_write(struct folder_job *job, bool creates) {
     return err;
 }
 
-static rt_err mark_ensure(struct folder_job *job) {
-    return job->is_marked || job->mark.id ? mark_check(job) : mark_write(job, true);
+static rt_err mark_file_ensure(struct folder_job *job) {
+    return job->is_marked || job->mark.id ? mark_file_check(job) : mark_file_write(job, true);
 }
 
 // Checks the result of a file operation on `path`. RT_ENOTFOUND is passed on only if the marked
@@ -129,7 +129,7 @@ static rt_err mark_ensure(struct folder_job *job) {
 static rt_err not_found_confirm(struct folder_job *job, const char *path, rt_err err) {
     bool exists;
     if (err != RT_ENOTFOUND) return err;
-    err = file_and_mark_check(job, path, &exists);
+    err = file_and_mount_check(job, path, &exists);
     if (err) return err;
     if (exists) return interrupted_error(job);
     return rt_why_set(&job->request->why, RT_ENOTFOUND, "there is no such object");
@@ -137,9 +137,9 @@ static rt_err not_found_confirm(struct folder_job *job, const char *path, rt_err
 
 // Checks that a written file is in the marked folder: it may have gone to the bare mount point
 // under the share.
-static rt_err written_check(struct folder_job *job, const char *path) {
+static rt_err written_file_check(struct folder_job *job, const char *path) {
     bool exists;
-    rt_err err = file_and_mark_check(job, path, &exists);
+    rt_err err = file_and_mount_check(job, path, &exists);
     return err || exists ? err : interrupted_error(job);
 }
 
@@ -174,9 +174,9 @@ static rt_err metadata_write(struct folder_job *job) {
     return err;
 }
 
-static rt_err unfinished_create(struct folder_job *job, struct rt_bytes bytes) {
+static rt_err unfinished_file_create(struct folder_job *job, struct rt_bytes bytes) {
     struct object_request *request = job->request;
-    rt_err err = mark_ensure(job);
+    rt_err err = mark_file_ensure(job);
     if (!err && strchr(request->key, '/'))
         err = rt_dir_create_now(job->machine, path_parent(job, request->key), &request->why);
     if (!err) err = metadata_write(job);
@@ -185,28 +185,28 @@ static rt_err unfinished_create(struct folder_job *job, struct rt_bytes bytes) {
                      RT_FILE_CREATE | RT_FILE_EXISTING, 0, bytes);
 }
 
-static rt_err unfinished_publish(struct folder_job *job) {
+static rt_err unfinished_file_publish(struct folder_job *job) {
     const char *key = job->request->key, *unfinished = path_beside(job, key, UNFINISHED);
-    rt_err err = written_check(job, path_beside(job, key, METADATA));
+    rt_err err = written_file_check(job, path_beside(job, key, METADATA));
     if (err) return err;
     err = rt_path_rename_now(job->machine, unfinished, path_of(job, key));
     if (err) return not_found_confirm(job, unfinished, err);
     err = rt_dir_sync_now(job->machine, path_parent(job, key));
     if (err) return err == RT_ENOTFOUND ? interrupted_error(job) : err;
-    return written_check(job, path_of(job, key));
+    return written_file_check(job, path_of(job, key));
 }
 
 // Writers of one key share the unfinished file. If another one has renamed it, the request is
 // repeated.
 static rt_err write_run(struct folder_job *job) {
-    rt_err err = unfinished_create(job, job->request->body);
-    if (!err) err = unfinished_publish(job);
+    rt_err err = unfinished_file_create(job, job->request->body);
+    if (!err) err = unfinished_file_publish(job);
     return err == RT_ENOTFOUND ? interrupted_error(job) : err;
 }
 
 static rt_err upload_start_run(struct folder_job *job) {
     job->request->answer.upload = "file";
-    return unfinished_create(job, (struct rt_bytes){0});
+    return unfinished_file_create(job, (struct rt_bytes){0});
 }
 
 static rt_err upload_part_run(struct folder_job *job) {
@@ -231,7 +231,7 @@ static rt_err upload_cancel_run(struct folder_job *job) {
     rt_err err = file_remove(job, path_beside(job, key, UNFINISHED));
     if (err && err != RT_ENOTFOUND) return err;
     bool exists;
-    rt_err rest = file_and_mark_check(job, path_of(job, key), &exists);
+    rt_err rest = file_and_mount_check(job, path_of(job, key), &exists);
     if (!rest && !exists) rest = metadata_remove(job);
     return rest ? rest : err;
 }
@@ -363,7 +363,7 @@ static bool may_contain(const struct object_request *request, const char *folder
     return strncmp(folder_key, request->key, size < prefix ? size : prefix) == 0;
 }
 
-static bool has_mark(const struct rt_dir_listing *listing) {
+static bool has_mark_file(const struct rt_dir_listing *listing) {
     for (size_t i = 0; i < listing->count; i++) {
         if (strcmp(listing->entries[i].name, MARK) == 0) return true;
     }
@@ -379,7 +379,7 @@ static rt_err folder_walk(struct page *page, const char *key, unsigned depth) {
     if (err == RT_ENOTFOUND)
         return depth > 0 ? RT_OK : interrupted_error(job);  // removed meanwhile
     if (err) return err;
-    if (depth == 0 && !has_mark(&listing)) err = interrupted_error(job);
+    if (depth == 0 && !has_mark_file(&listing)) err = interrupted_error(job);
     for (size_t i = 0; i < listing.count && !err; i++) {
         const struct rt_dir_entry *entry = &listing.entries[i];
         if (entry->is_dir) {
@@ -401,7 +401,7 @@ static rt_err upload_find(struct page *page) {
     struct folder_job *job = page->job;
     const char *key = job->request->key;
     bool exists;
-    rt_err err = file_and_mark_check(job, path_beside(job, key, UNFINISHED), &exists);
+    rt_err err = file_and_mount_check(job, path_beside(job, key, UNFINISHED), &exists);
     if (!err && exists)
         page_add(page, rt_arena_text(&job->request->answer.arena, rt_bytes_of(key)), 0);
     return err;
@@ -412,7 +412,7 @@ static rt_err list_run(struct folder_job *job) {
     struct page page = {.job = job};
     page.entries = rt_arena_zero(&answer->arena, OBJECT_LIST_PAGE + 1, sizeof(page.entries[0]));
     answer->upload_ids = rt_arena_zero(&answer->arena, OBJECT_LIST_PAGE, sizeof(char *));
-    rt_err err = mark_check(job);
+    rt_err err = mark_file_check(job);
     if (!err) err = job->request->is_one ? upload_find(&page) : folder_walk(&page, "", 0);
     if (err) return err;
     for (size_t i = 0; i < page.count; i++) {
@@ -431,14 +431,14 @@ static rt_err list_run(struct folder_job *job) {
 
 rt_err folder_perform(struct folder_job *job) {
     if (job->mark.marking != OBJECT_MARK_REQUIRED && !job->is_marked) {
-        rt_err err = mark_write(job, job->mark.marking == OBJECT_MARK_CREATED);
+        rt_err err = mark_file_write(job, job->mark.marking == OBJECT_MARK_CREATED);
         if (err) return err;
     }
     switch (job->request->verb) {
     case OBJECT_WRITE: return write_run(job);
     case OBJECT_UPLOAD_START: return upload_start_run(job);
     case OBJECT_UPLOAD_PART: return upload_part_run(job);
-    case OBJECT_UPLOAD_FINISH: return unfinished_publish(job);
+    case OBJECT_UPLOAD_FINISH: return unfinished_file_publish(job);
     case OBJECT_UPLOAD_CANCEL: return upload_cancel_run(job);
     case OBJECT_READ:
     case OBJECT_LOOK: return read_run(job);

@@ -85,9 +85,9 @@ static void delete_end(struct object_removal *removal, rt_err err, const struct 
     rt_free(removal);
 }
 
-static void request_renew(struct object_removal *removal, struct object_request *request,
-                          enum object_verb verb,
-                          void (*done)(struct object_request *request, rt_err err)) {
+static void request_reinit_for_next_key(struct object_removal *removal,
+                                        struct object_request *request, enum object_verb verb,
+                                        void (*done)(struct object_request *request, rt_err err)) {
     const struct object_delete *delete = removal->delete;
     struct object_store *store = request->store;
     object_request_fini(request);
@@ -98,7 +98,7 @@ static void request_renew(struct object_removal *removal, struct object_request 
                                        .key = delete->keys[delete->deleted]};
 }
 
-static void on_removed(struct object_request *request, rt_err err) {
+static void on_object_deleted(struct object_request *request, rt_err err) {
     struct object_removal *removal = request->owner;
     if (err && err != RT_ENOTFOUND) {
         delete_end(removal, err, &request->why);
@@ -126,7 +126,8 @@ static void next_upload_cancel(struct object_removal *removal) {
     while (removal->upload < answer->entry_count) {
         size_t i = removal->upload++;
         if (strcmp(answer->entries[i].key, removal->listing.key) != 0) continue;
-        request_renew(removal, &removal->request, OBJECT_UPLOAD_CANCEL, on_upload_removed);
+        request_reinit_for_next_key(removal, &removal->request, OBJECT_UPLOAD_CANCEL,
+                                    on_upload_removed);
         removal->request.upload = answer->upload_ids[i];
         object_request_start(&removal->request);
         return;
@@ -135,7 +136,7 @@ static void next_upload_cancel(struct object_removal *removal) {
         uploads_list(removal, answer->next);
         return;
     }
-    request_renew(removal, &removal->request, OBJECT_REMOVE, on_removed);
+    request_reinit_for_next_key(removal, &removal->request, OBJECT_REMOVE, on_object_deleted);
     object_request_start(&removal->request);
 }
 
@@ -153,7 +154,7 @@ static void uploads_list(struct object_removal *removal, const char *after) {
     char *copy = after ? rt_strdup(after) : NULL;  // `after` belongs to the listing before
     rt_free(removal->after);
     removal->after = copy;
-    request_renew(removal, &removal->listing, OBJECT_LIST_UPLOADS, on_uploads_listed);
+    request_reinit_for_next_key(removal, &removal->listing, OBJECT_LIST_UPLOADS, on_uploads_listed);
     removal->listing.after = copy;
     removal->listing.is_one = true;
     object_request_start(&removal->listing);
@@ -165,7 +166,7 @@ static void delete_next(struct object_removal *removal) {
     } else if (removal->delete->uploads) {
         uploads_list(removal, NULL);
     } else {
-        request_renew(removal, &removal->request, OBJECT_REMOVE, on_removed);
+        request_reinit_for_next_key(removal, &removal->request, OBJECT_REMOVE, on_object_deleted);
         object_request_start(&removal->request);
     }
 }
@@ -182,7 +183,7 @@ void object_delete(struct object_store *store, struct object_delete *delete) {
 
 // LIST
 
-static void on_listed(struct object_request *request, rt_err err) {
+static void on_objects_listed(struct object_request *request, rt_err err) {
     struct object_list *list = request->owner;
     list->why = request->why;
     list->entries = request->answer.entries;
@@ -197,7 +198,7 @@ void object_list(struct object_store *store, struct object_list *list) {
     struct object_request *request =
         request_new(store, verb, list->prefix ? list->prefix : "", list);
     request->after = list->after;
-    request->done = on_listed;
+    request->done = on_objects_listed;
     list->request = request;
     object_request_start(request);
 }

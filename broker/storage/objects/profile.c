@@ -14,7 +14,7 @@ static char *trim(char *text) {
 }
 
 // Strips a comment from a line. After other text, a comment must be preceded by a blank.
-static char *without_comment(char *line) {
+static char *comment_strip(char *line) {
     for (char *at = line; *at; at++) {
         if ((*at != '#' && *at != ';') || (at > line && !strchr(BLANKS, at[-1]))) continue;
         *at = '\0';
@@ -63,7 +63,7 @@ void profile_read(struct rt_bytes file, bool is_config, const char *name, struct
     char *text = rt_arena_text(arena, file), *rest = NULL;
     bool is_inside = false;
     for (char *line = strtok_r(text, "\n", &rest); line; line = strtok_r(NULL, "\n", &rest)) {
-        line = without_comment(line);
+        line = comment_strip(line);
         char *mark = line + strcspn(line, "=:");
         if (line[0] == '[') {
             is_inside = section_is(line + 1, is_config, name);

@@ -192,7 +192,7 @@ static void region_learn(struct web_try *try, const char *region) {
     bool is_known = web->region && strcmp(web->region, region) == 0;
     // A store names its region in other errors, too; only a redirect asks for another host.
     if (is_known && (try->fetch.status == 400 || strcmp(endpoint, web->endpoint) == 0)) return;
-    web_move(try->request->store, endpoint, region);
+    web_set_endpoint(try->request->store, endpoint, region);
 }
 
 static rt_err error_read(struct web_try *try, bool *again) {
@@ -236,7 +236,7 @@ static rt_err part_reply_parse(struct web_try *try) {
 
 // Whether the response is an error. The store may begin a response before it knows the outcome, so
 // status 200 can carry an error. An object's own bytes are never parsed as the document.
-static bool is_error(struct web_try *try) {
+static bool is_error_response(struct web_try *try) {
     if (try->fetch.status / 100 != 2) return true;
     struct rt_arena arena = {0};
     bool has_error = xml_is(xml_reader_over(web_document(&try->fetch), &arena).root, "Error");
@@ -325,7 +325,7 @@ static rt_err s3_reply_parse(struct web_try *try, bool *again) {
         *again = request->verb == OBJECT_LOOK && try->step++ == 0;
         return RT_OK;
     }
-    if (is_error(try)) return error_read(try, again);
+    if (is_error_response(try)) return error_read(try, again);
     switch (request->verb) {
     case OBJECT_UPLOAD_START: return start_reply_parse(try);
     case OBJECT_UPLOAD_PART: return part_reply_parse(try);

@@ -40,7 +40,7 @@ static rt_err place_check(const struct web_options *options, const char *bucket,
 }
 
 // The bucket goes either before the host name, or after it as a part of the path.
-void web_move(struct object_store *store, const char *endpoint, const char *region) {
+void web_set_endpoint(struct object_store *store, const char *endpoint, const char *region) {
     struct web_store *web = store->state;
     char *base = rt_strdup(endpoint), *region_copy = region ? rt_strdup(region) : NULL;
     for (size_t size = strlen(base); base[size - 1] == '/';) base[--size] = '\0';
@@ -79,7 +79,7 @@ rt_err web_open(struct object_store *store, const struct object_store_settings *
     web->credentials = credentials_new(store->loop, options->sources, &credentials);
     store->state = web;
     store->bucket = rt_strdup(bucket);
-    web_move(store, options->endpoint, options->region);
+    web_set_endpoint(store, options->endpoint, options->region);
     return RT_OK;
 }
 
@@ -102,7 +102,7 @@ static void try_end(struct web_try *try, rt_err err) {
     object_request_answered(request, err);
 }
 
-static void on_answer(struct rt_fetch *fetch, rt_err err);
+static void on_http_response(struct rt_fetch *fetch, rt_err err);
 
 static void limits_set(struct web_try *try) {
     const struct object_request *request = try->request;
@@ -114,7 +114,7 @@ static void limits_set(struct web_try *try) {
 
 static void fetch_send(struct web_try *try) {
     rt_fetch_fini(&try->fetch);
-    try->fetch = (struct rt_fetch){.headers = try->headers, .done = on_answer};
+    try->fetch = (struct rt_fetch){.headers = try->headers, .done = on_http_response};
     try->code = try->message = "";
     try->moves = try->web->moves;
     limits_set(try);
@@ -135,7 +135,7 @@ static bool credentials_refusal_handle(struct web_try *try) {
     return try->keys.token && is_expired && !try->has_renewed;
 }
 
-static void on_answer(struct rt_fetch *fetch, rt_err err) {
+static void on_http_response(struct rt_fetch *fetch, rt_err err) {
     struct web_try *try = rt_container_of(fetch, struct web_try, fetch);
     bool again = false;
     try->is_fetching = false;
@@ -161,7 +161,7 @@ static const char *text_copy(struct web_try *try, const char *text) {
     return text ? rt_arena_text(&try->arena, rt_bytes_of(text)) : NULL;
 }
 
-static void on_credentials(struct credentials_wait *wait, rt_err err) {
+static void on_credentials_ready(struct credentials_wait *wait, rt_err err) {
     struct web_try *try = rt_container_of(wait, struct web_try, wait);
     if (!err && try->is_canceled) err = RT_ECANCELED;
     if (err) {
@@ -181,7 +181,7 @@ static void digest_compute(struct rt_work *work) {
     try->body_md5 = web_md5(&try->arena, try->request->body);
 }
 
-static void on_digest(struct rt_work *work) {
+static void on_digest_computed(struct rt_work *work) {
     struct web_try *try = rt_container_of(work, struct web_try, work);
     if (try->is_canceled) {
         try_end(try, RT_ECANCELED);
@@ -196,10 +196,10 @@ void web_send(struct object_request *request) {
     struct web_try *try = RT_NEW(struct web_try);
     try->request = request;
     try->web = request->store->state;
-    try->wait.ready = on_credentials;
+    try->wait.ready = on_credentials_ready;
     request->transfer = try;
     if (request->verb == OBJECT_WRITE || request->verb == OBJECT_UPLOAD_PART) {
-        rt_work_submit(&try->work, request->store->loop, digest_compute, on_digest,
+        rt_work_submit(&try->work, request->store->loop, digest_compute, on_digest_computed,
                        "objects.digest");
     } else {
         credentials_get(try->web->credentials, &try->wait);
@@ -283,7 +283,7 @@ static bool size_read(const struct rt_fetch *fetch, uint64_t *size) {
 }
 
 // An answer without a range begins at 0.
-static bool begins_at(struct web_try *try, uint64_t offset) {
+static bool content_range_begins_at(struct web_try *try, uint64_t offset) {
     const char *range = rt_arena_text(&try->arena, rt_fetch_field(&try->fetch, "content-range"));
     return strtoull(range + strcspn(range, "0123456789"), NULL, 10) == offset;
 }
@@ -294,7 +294,7 @@ rt_err web_content_read(struct web_try *try) {
     if (!size_read(&try->fetch, &answer->object_size))
         return rt_why_set(&request->why, RT_ECORRUPT, "the answer does not tell the object's size");
     if (request->verb == OBJECT_LOOK) return RT_OK;
-    if (!begins_at(try, request->offset) && try->fetch.memory_used > 0)
+    if (!content_range_begins_at(try, request->offset) && try->fetch.memory_used > 0)
         return rt_why_set(&request->why, RT_ECORRUPT, "the answer has another range of the object");
     uint64_t left =
         answer->object_size > request->offset ? answer->object_size - request->offset : 0;

@@ -60,7 +60,7 @@ struct web_options {
 rt_err web_open(struct object_store *store, const struct object_store_settings *settings,
                 const struct web_options *options, struct rt_why *why);
 // Sends further requests to this endpoint, and signs them for this region.
-void web_move(struct object_store *store, const char *endpoint, const char *region);
+void web_set_endpoint(struct object_store *store, const char *endpoint, const char *region);
 void web_close(struct object_store *store);
 void web_send(struct object_request *request);
 void web_cancel(struct object_request *request);

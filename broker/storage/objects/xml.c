@@ -57,7 +57,7 @@ static void on_doctype(void *parse, const char *, const char *, const char *, in
     parse_abort(parse);
 }
 
-static void on_start(void *context, const char *name, const char **) {
+static void on_element_start(void *context, const char *name, const char **) {
     struct parse *parse = context;
     const char *colon = strrchr(name, ':');
     if (parse->depth == XML_DEPTH_MAX) return parse_abort(parse);
@@ -67,12 +67,12 @@ static void on_start(void *context, const char *name, const char **) {
     rt_buf_clear(&parse->text);
 }
 
-static void on_text(void *context, const char *text, int size) {
+static void on_element_text(void *context, const char *text, int size) {
     struct parse *parse = context;
     rt_buf_append(&parse->text, RT_BYTES(text, (size_t)size));
 }
 
-static void on_end(void *context, const char *) {
+static void on_element_end(void *context, const char *) {
     struct parse *parse = context;
     if (parse->reader.failed) return;
     unsigned at = parse->depth--;
@@ -104,8 +104,8 @@ struct xml_reader xml_reader_over(struct rt_bytes text, struct rt_arena *arena) 
     parse.tail = &parse.reader.next;
     XML_SetUserData(parse.parser, &parse);
     XML_SetStartDoctypeDeclHandler(parse.parser, on_doctype);
-    XML_SetElementHandler(parse.parser, on_start, on_end);
-    XML_SetCharacterDataHandler(parse.parser, on_text);
+    XML_SetElementHandler(parse.parser, on_element_start, on_element_end);
+    XML_SetCharacterDataHandler(parse.parser, on_element_text);
     if (XML_Parse(parse.parser, (const char *)text.data, (int)text.size, XML_TRUE) != XML_STATUS_OK)
         parse.reader.failed = true;
     XML_ParserFree(parse.parser);

@@ -89,7 +89,7 @@ static struct offload_chunk *chunk_new(struct offload_object *object, uint64_t o
     return chunk;
 }
 
-static void chunk_unlist(const struct offload_chunk *chunk) {
+static void chunk_remove_from_object(const struct offload_chunk *chunk) {
     struct offload_object *object = chunk->object;
     size_t at = chunk_find(object, chunk->offset);
     assert(object->chunks[at] == chunk);
@@ -106,7 +106,7 @@ static void chunk_unpin(struct offload_chunk *chunk) {
 
 static void chunk_free(struct offload_chunk *chunk) {
     assert(!chunk->users && !chunk->keeper);
-    if (chunk->state != CHUNK_FAILED) chunk_unlist(chunk);
+    if (chunk->state != CHUNK_FAILED) chunk_remove_from_object(chunk);
     if (chunk->state == CHUNK_COMPLETE)
         chunk->object->cache->bytes -= rt_slab_charge_size(chunk->size);
     rt_list_remove(&chunk->link);
@@ -162,7 +162,7 @@ static rt_err chunk_check(const struct offload_chunk *chunk, struct object_get *
                       object->key, get->object_size, object->size);
 }
 
-static void on_loaded(struct object_get *get, rt_err err) {
+static void on_chunk_loaded(struct object_get *get, rt_err err) {
     struct offload_chunk *chunk = rt_container_of(get, struct offload_chunk, get);
     struct offload_object *object = chunk->object;
     struct offload_cache *cache = object->cache;
@@ -170,7 +170,7 @@ static void on_loaded(struct object_get *get, rt_err err) {
     chunk->state = err ? CHUNK_FAILED : CHUNK_COMPLETE;
     if (err) {
         rt_slice_drop(&get->data);
-        chunk_unlist(chunk);  // the next read tries again
+        chunk_remove_from_object(chunk);  // the next read tries again
         if (chunk->keeper) chunk_unpin(chunk);
     } else {
         chunk->data = get->data;
@@ -225,8 +225,10 @@ static void queue_serve(struct offload_cache *cache, struct rt_list *queue) {
         cache->requests[cache->loading++] = chunk;
         object->loading++;
         chunk->state = CHUNK_LOADING;
-        chunk->get = (struct object_get){
-            .key = object->key, .offset = chunk->offset, .size = chunk->size, .done = on_loaded};
+        chunk->get = (struct object_get){.key = object->key,
+                                         .offset = chunk->offset,
+                                         .size = chunk->size,
+                                         .done = on_chunk_loaded};
         object_get(object->store, &chunk->get);
     }
 }
@@ -296,7 +298,7 @@ bool offload_object_has(struct offload_object *object, uint64_t offset, size_t s
 }
 
 // Adds the chunks that the range lacks, and returns how many chunks cover it.
-static unsigned range_cover(const struct offload_range *range) {
+static unsigned range_add_missing_chunks(const struct offload_range *range) {
     unsigned count = 0;
     for (uint64_t at = range->offset, end = at + range->size; at < end; count++) {
         size_t size = (size_t)(end - at);
@@ -308,7 +310,7 @@ static unsigned range_cover(const struct offload_range *range) {
 
 void offload_object_read(struct offload_range *range) {
     struct offload_object *object = range->object;
-    range->hold_count = range_cover(range);
+    range->hold_count = range_add_missing_chunks(range);
     size_t first = chunk_find(object, range->offset);
     range->holds = rt_alloc_zero(range->hold_count, sizeof(struct offload_hold));
     range->missing = 0;

@@ -85,7 +85,7 @@ static void state_log(const struct offload_custody *self, bool was_denied) {
         rt_log_info("offload", "this cluster was adopted, and is no longer taken for a copy");
 }
 
-static void followed_check_all(struct offload_custody *self);
+static void followed_stores_check(struct offload_custody *self);
 
 static void state_update(struct offload_custody *self) {
     if (!self->is_read || self->storage->closed) return;
@@ -95,7 +95,7 @@ static void state_update(struct offload_custody *self) {
     if (state == self->state || (waits && self->state == OFFLOAD_CUSTODY_UNREAD)) return;
     self->state = state;
     if (self->logs) state_log(self, was_denied);
-    if (was_denied && state == OFFLOAD_CUSTODY_HELD) followed_check_all(self);
+    if (was_denied && state == OFFLOAD_CUSTODY_HELD) followed_stores_check(self);
     rt_list_each_safe (node, &self->watches) {
         struct offload_custody_watch *watch =
             rt_container_of(node, struct offload_custody_watch, link);
@@ -103,7 +103,7 @@ static void state_update(struct offload_custody *self) {
     }
 }
 
-static bool knows_claims(const struct offload_custody *self) {
+static bool knows_all_store_claims(const struct offload_custody *self) {
     rt_list_each (node, &self->followed) {
         if (!rt_container_of(node, struct followed, link)->ask.knows_claim) return false;
     }
@@ -126,7 +126,7 @@ static rt_err adoption_check(const struct offload_custody *self, const json_t *r
                           "the original has used the object storage %" PRId64
                           " s ago and may be running",
                           age_ms > 0 ? age_ms / 1000 : 0);
-    if (knows_claims(self)) return RT_OK;
+    if (knows_all_store_claims(self)) return RT_OK;
     return rt_why_set(why, RT_EBUSY,
                       "the object storage has not yet told whether the original is running");
 }
@@ -145,7 +145,7 @@ rt_err offload_custody_adopt(const struct offload_storage *storage, json_t *reco
 // THE RECORD
 
 static void record_read(struct offload_custody *self);
-static void greeting_begin(struct offload_custody *self);
+static void startup_claim_check_begin(struct offload_custody *self);
 
 static void on_home_recorded(struct meta_record_op *op, rt_err err) {
     struct offload_custody *self = rt_container_of(op, struct offload_custody, op);
@@ -161,7 +161,7 @@ static void on_home_recorded(struct meta_record_op *op, rt_err err) {
 // Updates the record's `home` (its metadata servers), so that it tracks servers that are replaced
 // one at a time, even if the cluster writes no claims. Each loop does so only once, since brokers
 // may have different server lists.
-static void home_record(struct offload_custody *self) {
+static void record_home_update(struct offload_custody *self) {
     const struct rt_bytes path = RT_BYTES_LITERAL(OFFLOAD_CUSTODY_PATH);
     if (!self->is_read || self->is_reading || self->has_noted_home || !*self->home) return;
     if (!self->record && !self->is_shared) return;
@@ -188,7 +188,7 @@ static void home_record(struct offload_custody *self) {
 void offload_custody_share(struct offload_storage *storage) {
     if (!storage || !storage->custody || storage->custody->is_shared || storage->closed) return;
     storage->custody->is_shared = true;
-    home_record(storage->custody);
+    record_home_update(storage->custody);
 }
 
 static void record_apply(struct offload_custody *self, const struct meta_record_op *op,
@@ -200,15 +200,15 @@ static void record_apply(struct offload_custody *self, const struct meta_record_
     offload_custody_record_seen(self, self->record);
     if (!self->is_read) {
         rt_timer_after(&self->timeout, GREETING_MS * RT_NS_PER_MS);
-        greeting_begin(self);
+        startup_claim_check_begin(self);
     }
     self->is_read = true;
     state_update(self);
     if (self->reads_again) record_read(self);
-    home_record(self);
+    record_home_update(self);
 }
 
-static void on_record(struct meta_record_op *op, rt_err err) {
+static void on_custody_record_read(struct meta_record_op *op, rt_err err) {
     struct offload_custody *self = rt_container_of(op, struct offload_custody, op);
     self->is_reading = false;
     if (!self->storage->closed) record_apply(self, op, err);
@@ -222,10 +222,11 @@ static void record_read(struct offload_custody *self) {
     rt_arena_clear(&self->arena);
     offload_storage_hold(self->storage);
     meta_record_follow(self->storage->records, &self->op, RT_BYTES_LITERAL(OFFLOAD_CUSTODY_PATH),
-                       &self->arena, &self->watch, on_record);
+                       &self->arena, &self->watch, on_custody_record_read);
 }
 
-static void on_changed(struct meta_client_watch *watch, const struct proto_zk_event *event) {
+static void on_custody_record_changed(struct meta_client_watch *watch,
+                                      const struct proto_zk_event *event) {
     (void)event;  // this also happens when the session has ended
     record_read(rt_container_of(watch, struct offload_custody, watch));
 }
@@ -236,54 +237,55 @@ static void retry_fire(struct rt_timer *timer) {
 
 // STORES THAT ARE FOLLOWED
 
-static void greeting_end(struct offload_custody *self) {
+static void startup_claim_check_end(struct offload_custody *self) {
     self->is_greeted = true;
     rt_timer_cancel(&self->timeout);
     state_update(self);
 }
 
 static void timeout_fire(struct rt_timer *timer) {
-    greeting_end(rt_container_of(timer, struct offload_custody, timeout));
+    startup_claim_check_end(rt_container_of(timer, struct offload_custody, timeout));
 }
 
 // After a rival's claim, waits for the changed record, which determines the state.
-static void on_followed(struct offload_custody_ask *ask, rt_err err) {
+static void on_followed_store_checked(struct offload_custody_ask *ask, rt_err err) {
     struct followed *followed = rt_container_of(ask, struct followed, ask);
     struct offload_custody *self = ask->storage->custody;
     bool awaits_record = err == RT_ELOCKED && self->rival_ms &&
                          offload_custody_judge(self->record, self->home) == OFFLOAD_CUSTODY_HELD;
     followed->is_asking = false;
-    if (followed->is_greeting && !awaits_record) greeting_end(self);
+    if (followed->is_greeting && !awaits_record) startup_claim_check_end(self);
 }
 
-static void followed_check(struct followed *followed) {
+static void followed_store_check(struct followed *followed) {
     if (followed->is_asking) return;
     followed->is_asking = true;
     offload_custody_ask(&followed->ask);
 }
 
-static void followed_check_all(struct offload_custody *self) {
+static void followed_stores_check(struct offload_custody *self) {
     rt_list_each (node, &self->followed)
-        followed_check(rt_container_of(node, struct followed, link));
+        followed_store_check(rt_container_of(node, struct followed, link));
 }
 
-static struct followed *followed_ensure(struct offload_custody *self, struct object_store *store,
-                                        const char *prefix) {
+static struct followed *followed_store_get_or_add(struct offload_custody *self,
+                                                  struct object_store *store, const char *prefix) {
     rt_list_each (node, &self->followed) {
         struct followed *known = rt_container_of(node, struct followed, link);
         if (known->ask.store == store && strcmp(known->ask.prefix, prefix) == 0) return known;
     }
     struct followed *followed = rt_arena_zero(&self->lasting, 1, sizeof(*followed));
-    followed->ask =
-        (struct offload_custody_ask){.storage = self->storage, .store = store, .done = on_followed};
+    followed->ask = (struct offload_custody_ask){
+        .storage = self->storage, .store = store, .done = on_followed_store_checked};
     followed->ask.prefix = rt_arena_optional_text(&self->lasting, prefix);
     rt_list_push_back(&self->followed, &followed->link);
-    followed_check(followed);
+    followed_store_check(followed);
     return followed;
 }
 
 void offload_custody_follow(struct offload_storage *storage, struct object_store *store) {
-    if (storage->custody && !storage->closed) followed_ensure(storage->custody, store, "");
+    if (storage->custody && !storage->closed)
+        followed_store_get_or_add(storage->custody, store, "");
 }
 
 static const char *or_empty(const char *text) {
@@ -314,31 +316,32 @@ void offload_custody_follow_place(struct offload_storage *storage,
     if (!storage->custody || storage->closed ||
         offload_custody_place_store(storage, place, &store, &why))
         return;  // the user of the place reports that it cannot be opened
-    followed_ensure(storage->custody, store, prefix);
+    followed_store_get_or_add(storage->custody, store, prefix);
 }
 
-static void on_greeting_identified(struct offload_identities *identities, rt_err err) {
+static void on_startup_identities_found(struct offload_identities *identities, rt_err err) {
     struct offload_custody *self = rt_container_of(identities, struct offload_custody, identities);
     const struct object_mark mark = {.id = *identities->folder ? identities->folder : NULL};
     struct object_store *store;
     if (err || self->storage->closed ||
         offload_store_at(self->storage, identities->settings, mark, &store, &identities->why))
-        return greeting_end(self);
-    struct followed *followed = followed_ensure(self, store, "");
+        return startup_claim_check_end(self);
+    struct followed *followed = followed_store_get_or_add(self, store, "");
     followed->is_greeting = true;
     self->lacks_store = false;
-    followed_check(followed);
+    followed_store_check(followed);
 }
 
 // A cluster that has never claimed a store learns from its topics which stores it uses.
-static void greeting_begin(struct offload_custody *self) {
+static void startup_claim_check_begin(struct offload_custody *self) {
     const struct offload_settings *settings =
         offload_settings_of(self->storage, &(struct offload_layers){0});
-    if (!json_object_get(self->record, "lineage") || !*settings->driver) return greeting_end(self);
+    if (!json_object_get(self->record, "lineage") || !*settings->driver)
+        return startup_claim_check_end(self);
     self->identities = (struct offload_identities){.storage = self->storage,
                                                    .settings = settings,
                                                    .needs_mark = true,
-                                                   .done = on_greeting_identified};
+                                                   .done = on_startup_identities_found};
     self->lacks_store = true;
     offload_identities_find(&self->identities);
 }
@@ -350,7 +353,7 @@ static void period_fire(struct rt_timer *timer) {
     uint64_t half_ms = (uint64_t)self->period_ms / 2;
     uint64_t pause_ms = half_ms + rt_random_below(rt_loop_random(self->storage->loop), half_ms);
     rt_timer_after(timer, pause_ms * RT_NS_PER_MS);
-    followed_check_all(self);
+    followed_stores_check(self);
 }
 
 // OPENING AND CLOSING
@@ -372,7 +375,7 @@ void offload_custody_open(struct offload_storage *storage, const char *home, uin
                                      .period_ms = (int64_t)period_ms,
                                      .opened_ns = rt_loop_now(storage->loop),
                                      .logs = logs,
-                                     .watch.fired = on_changed,
+                                     .watch.fired = on_custody_record_changed,
                                      .leftover.stop = on_storage_closing};
     self->home = rt_arena_text(&self->lasting, rt_bytes_of(home));
     self->opened_ms = offload_custody_now_ms(self);

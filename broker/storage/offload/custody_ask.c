@@ -146,7 +146,7 @@ static void on_claim_recorded(struct meta_record_op *op, rt_err err) {
     object_put_write(&self->put, &self->text, 1);
 }
 
-static bool is_due(const struct round *self, const json_t *record) {
+static bool is_claim_renewal_due(const struct round *self, const json_t *record) {
     int64_t now_ms = offload_custody_now_ms(self->custody), time_ms = self->found.time_ms;
     int64_t age_ms = now_ms > time_ms ? now_ms - time_ms : time_ms - now_ms;
     return !self->has_claim || time_ms < self->custody->opened_ms ||
@@ -196,7 +196,7 @@ static void custody_deny(struct round *self, json_t *record, bool exists, bool h
 
 // Whether the store has been watched for long enough. Compares the start of the round, since the
 // claim was read after it.
-static bool has_watched(const struct round *self) {
+static bool has_watched_store_long_enough(const struct round *self) {
     struct offload_custody *custody = self->custody;
     if (!custody->watched_ns) custody->watched_ns = rt_loop_now(custody->storage->loop);
     return self->began_ns >= custody->watched_ns + offload_custody_watch_ns(custody);
@@ -219,13 +219,13 @@ static void custody_decide(struct round *self, json_t *record, bool exists) {
                     self->found.proof == self->found.number
                         ? "; it may have deleted objects that this cluster needs"
                         : "");
-    self->is_proven = was_proven || has_watched(self);
-    if (overrules || self->is_proven != was_proven || is_due(self, record))
+    self->is_proven = was_proven || has_watched_store_long_enough(self);
+    if (overrules || self->is_proven != was_proven || is_claim_renewal_due(self, record))
         return claim_renew(self, record, exists, RT_OK);
     round_end(self, RT_OK);
 }
 
-static void on_record(struct meta_record_op *op, rt_err err) {
+static void on_custody_record_read(struct meta_record_op *op, rt_err err) {
     struct round *self = step_end(op);
     if (err && err != RT_ENOTFOUND) return metadata_failed(self, err);
     json_t *record = err ? json_object() : offload_custody_record_of(op->data);
@@ -235,14 +235,14 @@ static void on_record(struct meta_record_op *op, rt_err err) {
 
 static void record_follow(struct round *self) {
     meta_record_follow(step_begin(self), &self->op, RT_BYTES_LITERAL(OFFLOAD_CUSTODY_PATH),
-                       &self->arena, NULL, on_record);
+                       &self->arena, NULL, on_custody_record_read);
 }
 
 // READING THE CLAIM
 
 // An empty object counts as no claim: in a folder, two concurrent writers and a crash can leave an
 // empty file.
-static void on_claim(struct object_get *get, rt_err err) {
+static void on_claim_object_read(struct object_get *get, rt_err err) {
     struct round *self = rt_container_of(get, struct round, get);
     self->why = get->why;
     if (!err && get->data.size && offload_claim_decode(rt_slice_bytes(get->data), &self->found))
@@ -259,8 +259,8 @@ static void claim_read(struct round *self) {
     const char *lineage = self->custody->lineage;
     if (!*lineage) return record_follow(self);
     self->key = rt_arena_print(&self->arena, "%s" OFFLOAD_CLAIM_PREFIX "%s", self->prefix, lineage);
-    self->get =
-        (struct object_get){.key = self->key, .size = OFFLOAD_CLAIM_SIZE_MAX, .done = on_claim};
+    self->get = (struct object_get){
+        .key = self->key, .size = OFFLOAD_CLAIM_SIZE_MAX, .done = on_claim_object_read};
     object_get(self->store, &self->get);
 }
 
@@ -273,7 +273,7 @@ static void lineage_set(struct offload_custody *custody, const char *text) {
 
 // Derives the lineage from the root's creation time. The instance id would not do: clusters that
 // share their bookies have the same one.
-static void on_root(struct meta_record_op *op, rt_err err) {
+static void on_topics_root_read(struct meta_record_op *op, rt_err err) {
     struct round *self = step_end(op);
     if (err && err != RT_ENOTFOUND) return metadata_failed(self, err);
     if (!err)
@@ -282,7 +282,7 @@ static void on_root(struct meta_record_op *op, rt_err err) {
     claim_read(self);
 }
 
-static void on_lineage(struct meta_record_op *op, rt_err err) {
+static void on_lineage_read(struct meta_record_op *op, rt_err err) {
     struct round *self = step_end(op);
     if (err && err != RT_ENOTFOUND) return metadata_failed(self, err);
     json_t *record = err ? NULL : offload_custody_decode(op->data);
@@ -291,7 +291,7 @@ static void on_lineage(struct meta_record_op *op, rt_err err) {
     json_decref(record);
     if (*self->custody->lineage) return claim_read(self);
     meta_record_read(step_begin(self), op, RT_BYTES_LITERAL("/managed-ledgers"), &self->arena, NULL,
-                     on_root);
+                     on_topics_root_read);
 }
 
 static void round_begin(struct rt_task *task) {
@@ -304,7 +304,7 @@ static void round_begin(struct rt_task *task) {
     self->store_err = RT_OK;
     if (*self->custody->lineage) return claim_read(self);
     meta_record_follow(step_begin(self), &self->op, RT_BYTES_LITERAL(OFFLOAD_CUSTODY_PATH),
-                       &self->arena, NULL, on_lineage);
+                       &self->arena, NULL, on_lineage_read);
 }
 
 // ASKING

@@ -91,12 +91,12 @@ bool offload_custody_needs_proof(const json_t *record, const char *home) {
     return json_object_get(record, "lineage") && !has_stayed;
 }
 
-static bool is_copy_since(const json_t *record, const char *reason) {
+static bool is_marked_as_copy_for(const json_t *record, const char *reason) {
     return strcmp(rt_json_text_of(json_object_get(record, "copy"), "reason"), reason) == 0;
 }
 
 bool offload_custody_is_tied(const json_t *record) {
-    return is_copy_since(record, "tied");
+    return is_marked_as_copy_for(record, "tied");
 }
 
 // Takes the next word of a home, without the chroot that may follow the last server.
@@ -136,7 +136,7 @@ const char *offload_custody_explain(const json_t *record, const char *home) {
     if (offload_custody_is_tied(record))
         return "this cluster or another one is a copy: both have started from the same disks at "
                "about the same time";
-    return is_copy_since(record, "restored")
+    return is_marked_as_copy_for(record, "restored")
                ? "this cluster is a copy: it was restored from a backup"
                : "this cluster is a copy: another one has used its object storage after their "
                  "common past, and may have deleted objects that this one needs";

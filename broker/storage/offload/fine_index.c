@@ -84,7 +84,7 @@ static void outline_extend(struct managed_outline *outline, const struct managed
     }
 }
 
-static void mark_end(struct offload_fine_writer *writer, struct offload_place end) {
+static void mark_finish_and_encode(struct offload_fine_writer *writer, struct offload_place end) {
     struct rt_writer w = rt_writer_into(&writer->marks);
     rt_write_varint(&w, (uint64_t)(end.entry - writer->mark.entry));
     rt_write_varint(&w, end.offset - writer->mark.offset);
@@ -93,10 +93,10 @@ static void mark_end(struct offload_fine_writer *writer, struct offload_place en
     writer->mark = end;
 }
 
-static void row_end(struct offload_fine_writer *writer, struct offload_place end) {
+static void row_finish_and_encode(struct offload_fine_writer *writer, struct offload_place end) {
     const struct managed_outline *outline = &writer->outline;
     struct rt_writer w = rt_writer_into(&writer->rows);
-    mark_end(writer, end);
+    mark_finish_and_encode(writer, end);
     broker_sized_write(&w, rt_buf_bytes(&writer->marks));
     rt_buf_clear(&writer->marks);
     rt_write_varint(&w, outline->earliest_ms);
@@ -109,8 +109,8 @@ static void row_end(struct offload_fine_writer *writer, struct offload_place end
 }
 
 // Whether the entry from `place` to `end` begins a new mark.
-static bool mark_is_full(const struct offload_fine_writer *writer, struct offload_place place,
-                         uint64_t end) {
+static bool should_begin_new_mark(const struct offload_fine_writer *writer,
+                                  struct offload_place place, uint64_t end) {
     uint64_t size = place.offset - writer->mark.offset;
     uint64_t entries = (uint64_t)(place.entry - writer->mark.entry);
     return size >= writer->mark_min &&
@@ -125,10 +125,10 @@ void offload_fine_writer_add(struct offload_fine_writer *writer, uint64_t offset
     if (outline.earliest_ms < writer->earliest_ms) writer->earliest_ms = outline.earliest_ms;
     if (outline.latest_ms > writer->latest_ms) writer->latest_ms = outline.latest_ms;
     if (place.entry && end - writer->row.offset <= writer->row_max) {
-        if (mark_is_full(writer, place, end)) mark_end(writer, place);
+        if (should_begin_new_mark(writer, place, end)) mark_finish_and_encode(writer, place);
         outline_extend(&writer->outline, &outline);
     } else {
-        if (place.entry) row_end(writer, place);
+        if (place.entry) row_finish_and_encode(writer, place);
         writer->row = writer->mark = place;
         writer->outline = outline;
     }
@@ -138,7 +138,7 @@ void offload_fine_writer_add(struct offload_fine_writer *writer, uint64_t offset
 void offload_fine_writer_end(struct offload_fine_writer *writer, const struct offload_index *index,
                              struct rt_buf *out) {
     assert(writer->next == index->ledger.last_entry + 1);
-    row_end(writer, (struct offload_place){writer->next, index->data_size});
+    row_finish_and_encode(writer, (struct offload_place){writer->next, index->data_size});
     struct rt_writer w = rt_writer_into(&writer->rows);
     rt_write_be32(&w, rt_crc32c(0, rt_buf_bytes(&writer->rows)));
     struct offload_index whole = *index;
@@ -228,7 +228,7 @@ rt_err offload_fine_decode(const struct offload_index *index, struct rt_arena *a
     return RT_OK;
 }
 
-static bool is_behind(struct offload_place place, struct offload_place other) {
+static bool is_place_after(struct offload_place place, struct offload_place other) {
     return place.entry > other.entry || place.offset > other.offset;
 }
 
@@ -238,7 +238,7 @@ const struct offload_row *offload_fine_row(const struct offload_fine_index *fine
     size_t low = 0, high = fine->row_count;  // the answer is in [low, high)
     while (high - low > 1) {
         size_t middle = low + (high - low) / 2;
-        if (is_behind(fine->rows[middle].extent.begin, place))
+        if (is_place_after(fine->rows[middle].extent.begin, place))
             high = middle;
         else
             low = middle;
@@ -256,7 +256,7 @@ static struct offload_extent mark_find(const struct offload_fine_index *fine,
         mark.end.entry += (int64_t)rt_read_varint(&r);
         mark.end.offset += rt_read_varint(&r);
         *checksum = fine->has_checksums ? rt_read_be32(&r) : 0;
-    } while (rt_reader_left(&r) && !is_behind(mark.end, place));
+    } while (rt_reader_left(&r) && !is_place_after(mark.end, place));
     return mark;
 }
 

@@ -12,7 +12,7 @@ static struct offload_identities *identities_of(struct meta_record_op *op) {
     return self;
 }
 
-static void on_lookup_end(struct rt_task *task) {
+static void on_lookup_ended(struct rt_task *task) {
     struct offload_identities *self = rt_container_of(task, struct offload_identities, task);
     struct offload_storage *storage = self->storage;
     rt_list_remove(&self->leftover.link);
@@ -23,7 +23,7 @@ static void on_lookup_end(struct rt_task *task) {
 
 static void lookup_end(struct offload_identities *self, rt_err err) {
     self->err = err;
-    rt_task_init(&self->task, on_lookup_end, "offload.identities");
+    rt_task_init(&self->task, on_lookup_ended, "offload.identities");
     rt_defer(self->storage->loop, &self->task);
 }
 
@@ -59,7 +59,7 @@ static struct rt_bytes record_text(struct offload_identities *self, const char *
 }
 
 // Rereads the record, which says what to do next, whether this broker or another has changed it.
-static void on_changed(struct meta_record_op *op, rt_err err) {
+static void on_folder_record_written(struct meta_record_op *op, rt_err err) {
     struct offload_identities *self = identities_of(op);
     if (err && err != RT_EEXIST && err != RT_EAGAIN) return metadata_failed(self, err);
     folder_read(self);
@@ -67,13 +67,13 @@ static void on_changed(struct meta_record_op *op, rt_err err) {
 
 // RT_ENOTFOUND also proves the mark: a folder reports an object as missing only if its mark has the
 // id.
-static void on_marked(struct object_get *get, rt_err err) {
+static void on_folder_marked(struct object_get *get, rt_err err) {
     struct offload_identities *self = rt_container_of(get, struct offload_identities, get);
     self->why = get->why;
     if (err && err != RT_ENOTFOUND) return lookup_end(self, err);
     if (!query_begin(self)) return;
     meta_record_write(self->storage->records, &self->record, self->path,
-                      record_text(self, "marked"), self->record.version, on_changed);
+                      record_text(self, "marked"), self->record.version, on_folder_record_written);
 }
 
 static void folder_mark(struct offload_identities *self, enum object_marking marking) {
@@ -81,7 +81,7 @@ static void folder_mark(struct offload_identities *self, enum object_marking mar
     rt_err err = offload_store_for(self->storage, self->settings,
                                    (struct object_mark){self->folder, marking}, &store, &self->why);
     if (err) return lookup_end(self, err);
-    self->get = (struct object_get){.key = "mark", .done = on_marked};
+    self->get = (struct object_get){.key = "mark", .done = on_folder_marked};
     object_get(store, &self->get);
 }
 
@@ -91,28 +91,29 @@ static void folder_register(struct offload_identities *self) {
     (void)snprintf(self->folder, sizeof(self->folder), "%016" PRIx64 "%016" PRIx64, high, low);
     if (!query_begin(self)) return;
     meta_record_create(self->storage->records, &self->record, self->path,
-                       record_text(self, self->is_used ? "used" : "new"), on_changed);
+                       record_text(self, self->is_used ? "used" : "new"), on_folder_record_written);
 }
 
-static void on_mark_seen(struct object_get *get, rt_err err) {
+static void on_folder_mark_probed(struct object_get *get, rt_err err) {
     struct offload_identities *self = rt_container_of(get, struct offload_identities, get);
     if (err && err != RT_ENOTFOUND) return lookup_end(self, err);
     self->is_used = true;
     folder_register(self);
 }
 
-static void mark_look(struct offload_identities *self) {
+static void folder_mark_probe(struct offload_identities *self) {
     struct object_store *store;
     rt_err err = offload_store_at(self->storage, self->settings, (struct object_mark){0}, &store,
                                   &self->why);
     if (err) return lookup_end(self, err);
-    self->get = (struct object_get){.key = "mark", .done = on_mark_seen};
+    self->get = (struct object_get){.key = "mark", .done = on_folder_mark_probed};
     object_get(store, &self->get);
 }
 
-static void on_folder(struct meta_record_op *op, rt_err err) {
+static void on_folder_record_read(struct meta_record_op *op, rt_err err) {
     struct offload_identities *self = identities_of(op);
-    if (err == RT_ENOTFOUND) return self->needs_mark ? mark_look(self) : folder_register(self);
+    if (err == RT_ENOTFOUND)
+        return self->needs_mark ? folder_mark_probe(self) : folder_register(self);
     if (err) return metadata_failed(self, err);
     id_copy(self->folder, op->data);
     if (!*self->folder) return metadata_failed(self, RT_ECORRUPT);
@@ -125,7 +126,7 @@ static void on_folder(struct meta_record_op *op, rt_err err) {
 static void folder_read(struct offload_identities *self) {
     if (!query_begin(self)) return;
     meta_record_follow(self->storage->records, &self->record, self->path, &self->arena, NULL,
-                       on_folder);
+                       on_folder_record_read);
 }
 
 const char *offload_folder_record_path(const char *uri, struct rt_arena *arena) {
@@ -157,14 +158,14 @@ static void folder_find(struct offload_identities *self) {
 
 // THE CLUSTER
 
-static void on_cluster(struct meta_record_op *op, rt_err err) {
+static void on_cluster_id_read(struct meta_record_op *op, rt_err err) {
     struct offload_identities *self = identities_of(op);
     if (err && err != RT_ENOTFOUND) return metadata_failed(self, err);
     if (!err) id_copy(self->cluster, op->data);
     folder_find(self);
 }
 
-static void storage_closes(struct offload_leftover *leftover) {
+static void on_storage_closing(struct offload_leftover *leftover) {
     struct offload_identities *self =
         rt_container_of(leftover, struct offload_identities, leftover);
     if (self->is_asking) meta_record_cancel(&self->record);
@@ -173,17 +174,17 @@ static void storage_closes(struct offload_leftover *leftover) {
 void offload_identities_find(struct offload_identities *self) {
     struct offload_storage *storage = self->storage;
     offload_storage_hold(storage);
-    self->leftover.stop = storage_closes;
+    self->leftover.stop = on_storage_closing;
     rt_list_push_back(&storage->leftovers, &self->leftover.link);
     rt_err err =
         self->settings ? offload_storage_permits(storage, self->settings, &self->why) : RT_OK;
     if (err || !storage->records) return lookup_end(self, err);
     if (!query_begin(self)) return;
     meta_record_read(storage->records, &self->record, rt_bytes_of(storage->instance_path),
-                     &self->arena, NULL, on_cluster);
+                     &self->arena, NULL, on_cluster_id_read);
 }
 
-static void on_adopted(struct offload_identities *self, rt_err err) {
+static void on_folder_adopted(struct offload_identities *self, rt_err err) {
     (void)err;  // the next offload tries again, and reports it
     rt_free(self);
 }
@@ -196,6 +197,6 @@ void offload_folder_adopt(struct offload_storage *storage, const struct offload_
                                         .settings = settings,
                                         .is_used = is_used,
                                         .needs_mark = !is_used,
-                                        .done = on_adopted};
+                                        .done = on_folder_adopted};
     offload_identities_find(self);
 }

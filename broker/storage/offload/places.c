@@ -29,7 +29,7 @@ void offload_settings_of_broker(const json_t *broker, const char *driver, struct
 
 // LISTS
 
-static bool leaves_folder(const char *name) {
+static bool has_dot_dot_segment(const char *name) {
     size_t size = strlen(name);
     return strstr(name, "/../") || (size >= 3 && is_same(name + size - 3, "/.."));
 }
@@ -40,7 +40,7 @@ static bool name_matches(struct rt_bytes pattern, const char *name) {
     if (!pattern.size || pattern.data[pattern.size - 1] != '*')
         return rt_bytes_equal(pattern, whole);
     if (--pattern.size == 0) return true;
-    if (!rt_bytes_starts_with(whole, pattern) || leaves_folder(name)) return false;
+    if (!rt_bytes_starts_with(whole, pattern) || has_dot_dot_segment(name)) return false;
     return strncmp(name, "http", 4) != 0 || !strchr(name + pattern.size, '/');
 }
 
@@ -74,7 +74,7 @@ struct judging {
     struct rt_arena *arena;
 };
 
-static void judging_init(struct judging *self, const json_t *broker) {
+static void place_check_state_init(struct judging *self, const json_t *broker) {
     const char *driver = json_string_value(json_object_get(broker, "managedLedgerOffloadDriver"));
     offload_settings_of_broker(broker, self->settings->driver, self->arena, &self->own);
     self->has_other_driver = driver && !has_driver(self->settings, driver);
@@ -95,7 +95,7 @@ static const char *place_name(const struct offload_settings *settings, struct rt
     return rt_arena_print(arena, "%s://%s", scheme, settings->bucket);
 }
 
-static bool is_listed(const struct judging *self, const char *name) {
+static bool is_place_allowed(const struct judging *self, const char *name) {
     return list_has(self->places->operators, self->settings->tenant, name) ||
            list_has(self->places->tenants, self->settings->tenant, name);
 }
@@ -118,31 +118,32 @@ static bool has_own_keys(const struct judging *self) {
 
 // Whether the region is safe to use: region and bucket become parts of host names and paths. At
 // Amazon, a region that begins with "s3" would turn the rest of the host into a bucket name.
-static bool has_plain_region(const struct judging *self) {
+static bool has_safe_region_name(const struct judging *self) {
     const char *region = self->settings->region;
     return is_same(region, self->own.region) ||
            (consists_of(region, ALPHANUMERIC "-_") && strncasecmp(region, "s3", 2) != 0);
 }
 
-static bool has_plain_address(const struct judging *self) {
+static bool has_safe_region_and_bucket(const struct judging *self) {
     const struct offload_settings *settings = self->settings;
     return has_driver(settings, "filesystem") ||
-           (has_plain_region(self) && (is_same(settings->bucket, self->own.bucket) ||
-                                       consists_of(settings->bucket, ALPHANUMERIC "-_.")));
+           (has_safe_region_name(self) && (is_same(settings->bucket, self->own.bucket) ||
+                                           consists_of(settings->bucket, ALPHANUMERIC "-_.")));
 }
 
 // These return the name that the operator's list lacks, or NULL.
 
-static const char *role_unlisted(const struct judging *self) {
+static const char *unlisted_role_name(const struct judging *self) {
     const char *role = self->settings->role;
     const char *name = rt_arena_print(self->arena, "role:%s", role);
-    return !*role || is_same(role, self->own.role) || is_listed(self, name) ? NULL : name;
+    return !*role || is_same(role, self->own.role) || is_place_allowed(self, name) ? NULL : name;
 }
 
-static const char *key_file_unlisted(const struct judging *self) {
+static const char *unlisted_key_file_name(const struct judging *self) {
     const char *file = self->settings->key_file;
     const char *name = rt_arena_print(self->arena, "keyfile:%s", file);
-    return !*file || is_same(file, self->own.key_file) || is_listed(self, name) ? NULL : name;
+    return !*file || is_same(file, self->own.key_file) || is_place_allowed(self, name) ? NULL
+                                                                                       : name;
 }
 
 static rt_err unlisted_refuse(const char *name, const char *key, struct rt_why *why) {
@@ -163,17 +164,18 @@ static rt_err place_check(const struct judging *self, struct rt_why *why) {
     static const char operators[] = "managedLedgerOffloadOperatorPlaces",
                       tenants[] = "managedLedgerOffloadTenantPlaces";
     const struct offload_settings *settings = self->settings;
-    const char *name = role_unlisted(self);
-    if (!name) name = key_file_unlisted(self);
+    const char *name = unlisted_role_name(self);
+    if (!name) name = unlisted_key_file_name(self);
     if (name) return unlisted_refuse(name, operators, why);
-    if (!has_plain_address(self))
+    if (!has_safe_region_and_bucket(self))
         return rt_why_set(why, RT_EACCESS, "the bucket or the region has no valid name");
     name = place_name(settings, self->arena);
     if (is_brokers_place(self, name) || list_has(self->places->operators, settings->tenant, name))
         return RT_OK;
     if (!has_driver(settings, "filesystem") && !has_own_keys(self))
         return place_refuse(settings, name, operators, self->arena, why);
-    return is_listed(self, name) ? RT_OK : place_refuse(settings, name, tenants, self->arena, why);
+    return is_place_allowed(self, name) ? RT_OK
+                                        : place_refuse(settings, name, tenants, self->arena, why);
 }
 
 rt_err offload_places_check(const struct offload_places *places, const json_t *broker,
@@ -181,7 +183,7 @@ rt_err offload_places_check(const struct offload_places *places, const json_t *b
     if (!places->are_guarded) return RT_OK;
     struct rt_arena arena = {0};
     struct judging judging = {.places = places, .settings = settings, .arena = &arena};
-    judging_init(&judging, broker);
+    place_check_state_init(&judging, broker);
     rt_err err = place_check(&judging, why);
     rt_arena_fini(&arena);
     return err;
@@ -222,7 +224,7 @@ rt_err offload_places_check_policy(const struct offload_places *places, const js
 static bool may_use_brokers_credentials(const struct judging *self) {
     const struct offload_settings *settings = self->settings;
     const char *name = place_name(settings, self->arena);
-    if (!*settings->endpoint) return has_plain_address(self);
+    if (!*settings->endpoint) return has_safe_region_and_bucket(self);
     return is_same(settings->endpoint, self->own.endpoint) ||
            list_has(self->places->operators, settings->tenant, name);
 }
@@ -232,12 +234,13 @@ bool offload_places_restrict(const struct offload_places *places, const json_t *
                              struct rt_arena *arena) {
     if (!places->are_guarded || has_driver(settings, "filesystem")) return false;
     struct judging judging = {.places = places, .settings = settings, .arena = arena};
-    judging_init(&judging, broker);
-    bool loses_role = role_unlisted(&judging), loses_file = key_file_unlisted(&judging);
+    place_check_state_init(&judging, broker);
+    bool loses_role = unlisted_role_name(&judging), loses_file = unlisted_key_file_name(&judging);
     if (loses_role) settings->role = judging.own.role;
     if (loses_file) settings->key_file = judging.own.key_file;
     if (has_own_keys(&judging)) return false;
-    if ((was_operators && has_plain_address(&judging)) || may_use_brokers_credentials(&judging))
+    if ((was_operators && has_safe_region_and_bucket(&judging)) ||
+        may_use_brokers_credentials(&judging))
         return loses_role || loses_file;
     settings->is_anonymous = true;
     return true;

@@ -39,8 +39,9 @@ void offload_streams_fini(struct offload_streams *streams) {
     for (unsigned i = 0; i < OFFLOAD_STREAMS; i++) stream_stop(&streams->items[i]);
 }
 
-struct offload_place offload_streams_nearer(const struct offload_streams *streams,
-                                            struct offload_place place, int64_t entry) {
+struct offload_place offload_streams_nearest_known_place(const struct offload_streams *streams,
+                                                         struct offload_place place,
+                                                         int64_t entry) {
     for (unsigned i = 0; i < OFFLOAD_STREAMS; i++) {
         struct offload_place end = streams->items[i].last.end;
         if (end.entry > place.entry && end.entry <= entry) place = end;
@@ -50,7 +51,7 @@ struct offload_place offload_streams_nearer(const struct offload_streams *stream
 
 // Whether a read from `begin` continues the stream. It may begin among the entries of the last
 // read, if the reader could not use all of them.
-static bool continues(const struct offload_stream *stream, struct offload_place begin) {
+static bool read_continues_stream(const struct offload_stream *stream, struct offload_place begin) {
     const struct offload_extent *last = &stream->last;
     if (!last->end.offset || begin.entry < last->begin.entry) return false;
     return begin.entry <= last->end.entry || begin.offset <= last->end.offset + GAP_BYTES;
@@ -69,7 +70,8 @@ static struct offload_stream *stream_at(struct offload_streams *streams,
     struct offload_stream *found = NULL, *spare = streams->items;
     for (unsigned i = 0; i < OFFLOAD_STREAMS; i++) {
         struct offload_stream *stream = &streams->items[i];
-        if (continues(stream, begin) && (!found || is_less_useful(found, stream))) found = stream;
+        if (read_continues_stream(stream, begin) && (!found || is_less_useful(found, stream)))
+            found = stream;
         if (is_less_useful(stream, spare)) spare = stream;
     }
     if (found) return found;

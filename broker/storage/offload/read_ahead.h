@@ -33,8 +33,8 @@ void offload_streams_init(struct offload_streams *streams, struct offload_object
 void offload_streams_fini(struct offload_streams *streams);  // before the object is closed
 
 // Returns the end of a recent read if one lies between `place` and `entry`; otherwise `place`.
-struct offload_place offload_streams_nearer(const struct offload_streams *streams,
-                                            struct offload_place place, int64_t entry);
+struct offload_place offload_streams_nearest_known_place(const struct offload_streams *streams,
+                                                         struct offload_place place, int64_t entry);
 // Notes the entries that a read has returned, and reads ahead. `wanted` is the number of bytes that
 // it would fetch by itself. Returns how many bytes to read ahead in the next ledger.
 size_t offload_streams_record_read(struct offload_streams *streams, struct offload_extent read,

@@ -214,8 +214,8 @@ static void moved_route_add(struct finding *self, const struct offload_settings 
 // of keys, so settings with another driver may have the right bucket and the wrong keys.
 enum { SAME_SERVER = 1, SAME_DRIVER = 2, SAME_BUCKET = 4, SAME_PLACE = 7 };
 
-static unsigned likeness_of(struct finding *self, const json_t *broker,
-                            const struct offload_settings *recorded) {
+static unsigned settings_match_score(struct finding *self, const json_t *broker,
+                                     const struct offload_settings *recorded) {
     const char *driver = rt_json_text_of(broker, "managedLedgerOffloadDriver");
     struct offload_settings own;
     offload_settings_of_broker(broker, recorded->driver, &self->arena, &own);
@@ -237,14 +237,14 @@ static void layer_route_add(struct finding *self, const json_t *broker,
 static void broker_routes_add(struct finding *self, const struct offload_settings *recorded) {
     const struct offload_storage *storage = self->storage;
     if (is_folder(recorded->driver) || !*recorded->bucket) return;
-    const unsigned current = likeness_of(self, storage->broker, recorded);
+    const unsigned current = settings_match_score(self, storage->broker, recorded);
     if (current & SAME_BUCKET) layer_route_add(self, storage->broker, recorded);
     if (current == SAME_PLACE) return;
     const json_t *best = NULL;
     unsigned most = 0;
     for (size_t i = 0; i < json_array_size(storage->formers) && most < SAME_PLACE; i++) {
         const json_t *former = json_array_get(storage->formers, i);
-        const unsigned likeness = likeness_of(self, former, recorded);
+        const unsigned likeness = settings_match_score(self, former, recorded);
         if (likeness <= most) continue;
         most = likeness;
         best = former;

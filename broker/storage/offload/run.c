@@ -40,20 +40,21 @@ static int64_t now_ms(const struct managed_context *context) {
 
 // SELECTING LEDGERS
 
-static bool is_open(const struct proto_ml_ledger *item) {
+static bool is_ledger_open_or_empty(const struct proto_ml_ledger *item) {
     return !item->closed_ms || item->entries <= 0;
 }
 
 // Calls `take` for each ledger that the thresholds select, from the newest to the oldest. Ledgers
 // that were offloaded before count towards the size, too, as in Pulsar.
-static void selected_each(const struct managed_context *context, const struct managed_ledger *log,
-                          const struct offload_settings *settings, void *to,
-                          void (*take)(void *to, int64_t ledger)) {
+static void due_ledgers_visit(const struct managed_context *context,
+                              const struct managed_ledger *log,
+                              const struct offload_settings *settings, void *to,
+                              void (*take)(void *to, int64_t ledger)) {
     const struct proto_ml_info *info = managed_ledger_info(log);
     int64_t sum = 0, now = now_ms(context);
     for (size_t i = info->ledger_count; i-- > 0;) {
         const struct proto_ml_ledger *item = &info->ledgers[i];
-        if (is_open(item)) continue;
+        if (is_ledger_open_or_empty(item)) continue;
         sum += item->size;
         bool is_much = settings->threshold_size >= 0 && sum > settings->threshold_size;
         bool is_old =
@@ -70,18 +71,18 @@ static void due_flag_set(void *to, int64_t ledger) {
 bool offload_is_due(const struct managed_context *context, const struct managed_ledger *log,
                     const struct offload_settings *settings) {
     bool is_due = false;
-    selected_each(context, log, settings, &is_due, due_flag_set);
+    due_ledgers_visit(context, log, settings, &is_due, due_flag_set);
     return is_due;
 }
 
-static bool is_unfinished(const struct proto_ml_ledger *item) {
+static bool has_unfinished_offload(const struct proto_ml_ledger *item) {
     return item->offload.has_uid_msb && !item->offload.complete;
 }
 
 bool offload_has_leftovers(const struct managed_ledger *log) {
     const struct proto_ml_info *info = managed_ledger_info(log);
     for (size_t i = 0; i < info->ledger_count; i++) {
-        if (is_unfinished(&info->ledgers[i])) return true;
+        if (has_unfinished_offload(&info->ledgers[i])) return true;
     }
     return false;
 }
@@ -93,11 +94,12 @@ static void id_add(void *to, int64_t ledger) {
 static void ids_fill(struct offload_run *run) {
     const struct proto_ml_info *info = managed_ledger_info(run->log);
     if (run->before < 0 && !run->cleans)
-        return selected_each(run->context, run->log, run->settings, &run->ids, id_add);
+        return due_ledgers_visit(run->context, run->log, run->settings, &run->ids, id_add);
     for (size_t i = info->ledger_count; i-- > 0;) {
         const struct proto_ml_ledger *item = &info->ledgers[i];
-        bool is_wanted = item->ledger < run->before && !is_open(item) && !item->offload.complete;
-        if (run->cleans ? is_unfinished(item) : is_wanted) id_add(&run->ids, item->ledger);
+        bool is_wanted =
+            item->ledger < run->before && !is_ledger_open_or_empty(item) && !item->offload.complete;
+        if (run->cleans ? has_unfinished_offload(item) : is_wanted) id_add(&run->ids, item->ledger);
     }
 }
 
@@ -111,17 +113,19 @@ static struct proto_ml_ledger *item_find(const struct offload_run *run,
     return NULL;
 }
 
-static bool is_attempt(const struct proto_ml_ledger *item, const struct proto_ml_ledger *attempt) {
+static bool has_same_attempt_id(const struct proto_ml_ledger *item,
+                                const struct proto_ml_ledger *attempt) {
     return item->has_offload && item->offload.uid_msb == attempt->offload.uid_msb &&
            item->offload.uid_lsb == attempt->offload.uid_lsb;
 }
 
 // Rewrites the record unchanged. Success proves that no earlier change of unknown outcome took
 // effect, and that no other broker owns the topic.
-static bool record_confirm(struct managed_op *op, struct managed_draft *draft) {
+static bool record_confirm_by_rewrite(struct managed_op *op, struct managed_draft *draft) {
     struct offload_run *run = rt_container_of(op, struct offload_run, op);
     const struct proto_ml_ledger *item = item_find(run, draft);
-    run->is_gone = !item || item->offload.complete || !is_attempt(item, &run->attempt->ledger);
+    run->is_gone =
+        !item || item->offload.complete || !has_same_attempt_id(item, &run->attempt->ledger);
     return true;
 }
 
@@ -131,7 +135,7 @@ static bool record_confirm(struct managed_op *op, struct managed_draft *draft) {
 static bool attempt_begin(struct managed_op *op, struct managed_draft *draft) {
     struct offload_run *run = rt_container_of(op, struct offload_run, op);
     struct proto_ml_ledger *item = item_find(run, draft);
-    run->is_gone = !item || is_open(item) || item->offload.complete;
+    run->is_gone = !item || is_ledger_open_or_empty(item) || item->offload.complete;
     if (run->is_gone) return false;
     const struct proto_ml_offload *attempt = &run->attempt->ledger.offload;
     struct proto_ml_offload *offload = &item->offload;
@@ -146,7 +150,7 @@ static bool attempt_begin(struct managed_op *op, struct managed_draft *draft) {
 static bool attempt_complete(struct managed_op *op, struct managed_draft *draft) {
     struct offload_run *run = rt_container_of(op, struct offload_run, op);
     struct proto_ml_ledger *item = item_find(run, draft);
-    run->is_gone = !item || !is_attempt(item, &run->attempt->ledger);
+    run->is_gone = !item || !has_same_attempt_id(item, &run->attempt->ledger);
     if (run->is_gone) return false;
     item->offload.complete = item->offload.has_complete = item->offload.has_time_ms = true;
     item->offload.time_ms = now_ms(run->context);
@@ -189,7 +193,7 @@ static void error_record(struct offload_run *run, rt_err err, const char *why, b
     rt_why_write(&run->why, "%s", why);
 }
 
-static void ledger_failed(struct offload_run *run, rt_err err, const char *why) {
+static void ledger_offload_fail(struct offload_run *run, rt_err err, const char *why) {
     error_record(run, err, why, true);
     ledger_end(run);
 }
@@ -201,8 +205,8 @@ static void record_change(struct offload_run *run, managed_edit_fn *edit,
     managed_ledger_change(run->log, &run->op, edit, done);
 }
 
-static void record_failed(struct offload_run *run, rt_err err) {
-    ledger_failed(run, err, "the topic's record could not be changed");
+static void record_change_failure_handle(struct offload_run *run, rt_err err) {
+    ledger_offload_fail(run, err, "the topic's record could not be changed");
 }
 
 // DELETING what an attempt has left
@@ -224,7 +228,7 @@ static void erase_repeat_if_failed(struct offload_attempt *attempt, rt_err err) 
 
 // Called after deleting an attempt that was canceled, or that the record no longer names. Other
 // deletions may have run before its objects were written, and missed them.
-static void on_own_erased(struct managed_source_erase *erase, rt_err err) {
+static void on_discarded_attempt_erased(struct managed_source_erase *erase, rt_err err) {
     struct offload_attempt *attempt = rt_container_of(erase, struct offload_attempt, erase);
     erase_repeat_if_failed(attempt, err);
     if (attempt->run)
@@ -235,18 +239,18 @@ static void on_own_erased(struct managed_source_erase *erase, rt_err err) {
 
 static bool has_attempt(const struct proto_ml_info *info, const struct offload_attempt *attempt) {
     for (size_t i = 0; i < info->ledger_count; i++) {
-        if (is_attempt(&info->ledgers[i], &attempt->ledger)) return true;
+        if (has_same_attempt_id(&info->ledgers[i], &attempt->ledger)) return true;
     }
     return false;
 }
 
 // Called after the deletion of a failed upload. While the record names the attempt, the next
 // attempt deletes what is left.
-static void on_failed_erased(struct managed_source_erase *erase, rt_err err) {
+static void on_failed_upload_erased(struct managed_source_erase *erase, rt_err err) {
     struct offload_attempt *attempt = rt_container_of(erase, struct offload_attempt, erase);
     if (attempt->run && has_attempt(managed_ledger_info(attempt->run->log), attempt))
         return ledger_end(attempt->run);
-    on_own_erased(erase, err);
+    on_discarded_attempt_erased(erase, err);
 }
 
 // AFTER THE TOPIC WAS LOST during an attempt's completion, the record tells whether the completion
@@ -260,25 +264,25 @@ static bool is_in_record(struct offload_attempt *attempt, struct rt_bytes data) 
     return has_attempt(&record.info, attempt);
 }
 
-static void on_record(struct meta_record_op *op, rt_err err) {
+static void on_topic_record_read(struct meta_record_op *op, rt_err err) {
     struct offload_attempt *attempt = rt_container_of(op, struct offload_attempt, record);
     bool is_unnamed = err == RT_ENOTFOUND || (!err && !is_in_record(attempt, op->data));
-    if (is_unnamed) return attempt_erase(attempt, on_own_erased);
-    on_own_erased(&attempt->erase, RT_OK);
+    if (is_unnamed) return attempt_erase(attempt, on_discarded_attempt_erased);
+    on_discarded_attempt_erased(&attempt->erase, RT_OK);
 }
 
-static void attempt_compare(struct offload_attempt *attempt) {
+static void attempt_compare_with_record(struct offload_attempt *attempt) {
     char *path =
         rt_arena_print(&attempt->arena, "/managed-ledgers/%s", attempt->upload.managed_name);
     attempt->is_busy = true;
     // Reads the latest record, since a stale one would lack the attempt or its completion.
     meta_record_follow(attempt->context->records, &attempt->record, rt_bytes_of(path),
-                       &attempt->arena, NULL, on_record);
+                       &attempt->arena, NULL, on_topic_record_read);
 }
 
 // COMPLETING
 
-static void on_completed(struct managed_op *op, rt_err err) {
+static void on_completion_recorded(struct managed_op *op, rt_err err) {
     struct offload_run *run = rt_container_of(op, struct offload_run, op);
     struct offload_attempt *attempt = run->attempt;
     bool is_lost = err == RT_ELOCKED || err == RT_ECLOSED;
@@ -286,9 +290,9 @@ static void on_completed(struct managed_op *op, rt_err err) {
         return rt_timer_backoff(&run->again, RT_RETRY_NORMAL, run->tries);
     }
     if (is_lost) error_record(run, err, "another broker owns the topic now", true);
-    if (is_lost) return attempt_compare(attempt);
-    if (err) return record_failed(run, err);
-    if (run->is_gone) return attempt_erase(attempt, on_own_erased);
+    if (is_lost) return attempt_compare_with_record(attempt);
+    if (err) return record_change_failure_handle(run, err);
+    if (run->is_gone) return attempt_erase(attempt, on_discarded_attempt_erased);
     struct offload_counts *counts = &run->context->offload->counts;
     run->offloaded++;
     run->last_ledger = attempt->ledger.ledger;
@@ -305,12 +309,12 @@ static void on_completed(struct managed_op *op, rt_err err) {
 // (pin.h).
 static void record_complete(struct offload_run *run) {
     run->attempt->ledger.offload.complete = true;
-    record_change(run, attempt_complete, on_completed);
+    record_change(run, attempt_complete, on_completion_recorded);
 }
 
 // UPLOADING
 
-static void on_uploaded(struct offload_upload *upload, rt_err err) {
+static void on_ledger_uploaded(struct offload_upload *upload, rt_err err) {
     struct offload_attempt *attempt = rt_container_of(upload, struct offload_attempt, upload);
     struct offload_run *run = attempt->run;
     struct offload_counts *counts = &attempt->context->offload->counts;
@@ -322,7 +326,7 @@ static void on_uploaded(struct offload_upload *upload, rt_err err) {
     counts->upload_errors += run != NULL;
     counts->write_errors += upload->is_of_store;
     if (run) error_record(run, err, upload->why.text, upload->is_of_store);
-    attempt_erase(attempt, on_failed_erased);
+    attempt_erase(attempt, on_failed_upload_erased);
 }
 
 static void upload_prepare(struct offload_run *run,
@@ -344,19 +348,19 @@ static void upload_prepare(struct offload_run *run,
                        ledger->ledger);
 }
 
-static void on_begun(struct managed_op *op, rt_err err) {
+static void on_attempt_recorded(struct managed_op *op, rt_err err) {
     struct offload_run *run = rt_container_of(op, struct offload_run, op);
     struct offload_attempt *attempt = run->attempt;
     struct offload_upload *upload = &attempt->upload;
-    if (err) return record_failed(run, err);
+    if (err) return record_change_failure_handle(run, err);
     if (run->is_gone || run->is_canceled) return ledger_end(run);
     run->spare_attempt = attempt->ledger.offload.uid_lsb;
-    upload_prepare(run, on_uploaded);
+    upload_prepare(run, on_ledger_uploaded);
     const struct object_mark mark = {.id = *attempt->identities.folder ? attempt->identities.folder
                                                                        : NULL};
     err =
         offload_store_for(run->context->offload, run->settings, mark, &upload->store, &upload->why);
-    if (err) return ledger_failed(run, err, upload->why.text);
+    if (err) return ledger_offload_fail(run, err, upload->why.text);
     attempt->is_busy = attempt->is_uploading = true;
     offload_upload_start(upload);
 }
@@ -365,12 +369,12 @@ static void on_begun(struct managed_op *op, rt_err err) {
 
 // Goes on even if the store's claim cannot be read, rather than keep ledgers on the bookies: new
 // objects overwrite nothing.
-static void on_custody(struct offload_custody_ask *ask, rt_err err) {
+static void on_custody_checked(struct offload_custody_ask *ask, rt_err err) {
     struct offload_attempt *attempt = rt_container_of(ask, struct offload_attempt, custody);
     const struct offload_identities *identities = &attempt->identities;
     struct offload_run *run = attempt->run;
     if (!run) return attempt_free(attempt);
-    if (err == RT_ELOCKED) return ledger_failed(run, err, ask->why.text);
+    if (err == RT_ELOCKED) return ledger_offload_fail(run, err, ask->why.text);
     struct rt_random *random = rt_loop_random(run->context->loop);
     uint64_t msb = rt_random_u64(random), lsb = rt_random_u64(random);
     attempt->ledger.has_offload = true;
@@ -380,22 +384,22 @@ static void on_custody(struct offload_custody_ask *ask, rt_err err) {
         .uid_lsb = (int64_t)((lsb & ~(UINT64_C(3) << 62)) | UINT64_C(2) << 62),
         .driver = offload_place_build(run->context->offload, run->settings, identities->folder,
                                       &attempt->arena)};
-    record_change(run, attempt_begin, on_begun);
+    record_change(run, attempt_begin, on_attempt_recorded);
 }
 
-static void on_identified(struct offload_identities *identities, rt_err err) {
+static void on_identities_found(struct offload_identities *identities, rt_err err) {
     struct offload_attempt *attempt =
         rt_container_of(identities, struct offload_attempt, identities);
     struct offload_run *run = attempt->run;
     if (!run) return attempt_free(attempt);
     struct offload_storage *storage = run->context->offload;
     const struct object_mark mark = {.id = *identities->folder ? identities->folder : NULL};
-    attempt->custody = (struct offload_custody_ask){.storage = storage, .done = on_custody};
+    attempt->custody = (struct offload_custody_ask){.storage = storage, .done = on_custody_checked};
     if (!err)
         err = offload_store_at(storage, run->settings, mark, &attempt->custody.store,
                                &identities->why);
     storage->counts.upload_errors += err != RT_OK;
-    if (err) return ledger_failed(run, err, identities->why.text);
+    if (err) return ledger_offload_fail(run, err, identities->why.text);
     offload_custody_ask(&attempt->custody);
     offload_custody_follow(storage, attempt->custody.store);
 }
@@ -408,7 +412,7 @@ static void attempt_new(struct offload_run *run) {
         (struct offload_identities){.storage = run->context->offload,
                                     .settings = run->settings,
                                     .is_used = offload_folder_is_inherited(run->settings, &places),
-                                    .done = on_identified};
+                                    .done = on_identities_found};
     offload_identities_find(&attempt->identities);
 }
 
@@ -416,14 +420,14 @@ static void attempt_new(struct offload_run *run) {
 
 // Starts a new attempt even if the deletion has failed: leftover objects only take space, while
 // ledgers that are not offloaded fill the bookies.
-static void on_last_erased(struct managed_source_erase *erase, rt_err err) {
+static void on_previous_attempt_erased(struct managed_source_erase *erase, rt_err err) {
     struct offload_attempt *attempt = rt_container_of(erase, struct offload_attempt, erase);
     if (!attempt->run) return attempt_free(attempt);
     bool cleans = attempt->run->cleans;
     if (cleans && (!err || err == RT_ENOTFOUND)) return ledger_end(attempt->run);
     if (cleans || err == RT_ELOCKED || err == RT_EBUSY)  // the record goes on naming them
-        return ledger_failed(attempt->run, err,
-                             "the objects of the last attempt may not be deleted yet");
+        return ledger_offload_fail(attempt->run, err,
+                                   "the objects of the last attempt may not be deleted yet");
     erase_repeat_if_failed(attempt, err);
     attempt_new(attempt->run);
 }
@@ -435,7 +439,7 @@ static void on_bookies_read(struct offload_upload *upload, rt_err err) {
     if (!run) return attempt_free(attempt);
     if (!err) {
         run->spare_attempt = attempt->ledger.offload.uid_lsb;
-        return attempt_erase(attempt, on_last_erased);
+        return attempt_erase(attempt, on_previous_attempt_erased);
     }
     if (err == RT_ENOTFOUND && attempt->has_copy) {
         rt_log_warn("offload",
@@ -456,20 +460,20 @@ static void on_copy_opened(struct managed_source_open *open, rt_err err) {
     struct offload_attempt *attempt = rt_container_of(open, struct offload_attempt, copy);
     if (!err) open->source->kind->release(open->source);
     if (!attempt->run) return attempt_free(attempt);
-    if (err == RT_ENOTFOUND) return attempt_erase(attempt, on_last_erased);
+    if (err == RT_ENOTFOUND) return attempt_erase(attempt, on_previous_attempt_erased);
     attempt->has_copy = !err;
     attempt->is_uploading = true;
     upload_prepare(attempt->run, on_bookies_read);
     offload_upload_start(&attempt->upload);
 }
 
-static void on_confirmed(struct managed_op *op, rt_err err) {
+static void on_record_confirmed(struct managed_op *op, rt_err err) {
     struct offload_run *run = rt_container_of(op, struct offload_run, op);
     struct offload_attempt *attempt = run->attempt;
-    if (err) return record_failed(run, err);
+    if (err) return record_change_failure_handle(run, err);
     if (run->is_gone || run->is_canceled) return ledger_end(run);
     if (run->spare_attempt && run->spare_attempt == attempt->ledger.offload.uid_lsb)
-        return attempt_erase(attempt, on_last_erased);
+        return attempt_erase(attempt, on_previous_attempt_erased);
     attempt->is_busy = true;
     attempt->copy = (struct managed_source_open){.context = run->context,
                                                  .ledger = &attempt->ledger,
@@ -495,7 +499,7 @@ static void on_turn_granted(struct offload_turn *turn) {
     attempt->entries = item->entries;
     attempt->ledger = managed_source_copy(&attempt->arena, item);
     if (item->offload.has_uid_msb && managed_source_tiered(run->context, item))
-        record_change(run, record_confirm, on_confirmed);
+        record_change(run, record_confirm_by_rewrite, on_record_confirmed);
     else if (run->cleans)
         ledger_end(run);
     else

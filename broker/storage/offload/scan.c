@@ -45,7 +45,7 @@ static void object_end(struct worker *worker, enum offload_scan_status status, c
     next_object_check(worker);
 }
 
-static void on_deleted(struct object_delete *delete, rt_err err) {
+static void on_orphan_deleted(struct object_delete *delete, rt_err err) {
     struct worker *worker = rt_container_of(delete, struct worker, delete);
     struct offload_guard *guard = worker->scan->context->offload->guard;
     if (guard && !err) guard->forget(guard, worker->permit.id);
@@ -53,7 +53,7 @@ static void on_deleted(struct object_delete *delete, rt_err err) {
     object_end(worker, worker->object->status, err ? delete->why.text : "");
 }
 
-static void on_permit(struct offload_permit *permit, rt_err err) {
+static void on_deletion_permit_decided(struct offload_permit *permit, rt_err err) {
     struct worker *worker = rt_container_of(permit, struct worker, permit);
     struct offload_scan_object *object = worker->object;
     object->awaits_standby = err == RT_EBUSY;
@@ -64,18 +64,20 @@ static void on_permit(struct offload_permit *permit, rt_err err) {
                               ? "the standby may still name it; try again when it has caught up"
                               : "it cannot be read whether a standby names it");
     worker->delete =
-        (struct object_delete){.keys = &object->key, .key_count = 1, .done = on_deleted};
+        (struct object_delete){.keys = &object->key, .key_count = 1, .done = on_orphan_deleted};
     object_delete(worker->scan->store, &worker->delete);
 }
 
 static void orphan_delete(struct worker *worker) {
     struct offload_guard *guard = worker->scan->context->offload->guard;
-    worker->permit = (struct offload_permit){
-        .id = rt_siphash(0, 0, rt_bytes_of(worker->object->key)), .done = on_permit};
-    guard ? guard->ask(guard, &worker->permit) : on_permit(&worker->permit, RT_OK);
+    worker->permit =
+        (struct offload_permit){.id = rt_siphash(0, 0, rt_bytes_of(worker->object->key)),
+                                .done = on_deletion_permit_decided};
+    guard ? guard->ask(guard, &worker->permit) : on_deletion_permit_decided(&worker->permit, RT_OK);
 }
 
-static bool is_old(const struct offload_scan *scan, const struct offload_scan_object *object) {
+static bool is_old_enough_to_delete(const struct offload_scan *scan,
+                                    const struct offload_scan_object *object) {
     uint64_t now_ms = rt_machine_wall_ns(rt_loop_machine(scan->context->loop)) / RT_NS_PER_MS;
     return object->modified_ms && object->modified_ms < now_ms &&
            now_ms - object->modified_ms >= scan->age_min_ms;
@@ -102,12 +104,12 @@ static void rows_compare(struct broker_ledger_walk *walk, const struct proto_ml_
     }
 }
 
-static void on_guard(struct broker_kept_guard *guard, bool spares) {
+static void on_kept_topics_checked(struct broker_kept_guard *guard, bool spares) {
     struct worker *worker = rt_container_of(guard, struct worker, guard);
     struct offload_scan *scan = worker->scan;
     if (spares)
         return object_end(worker, OFFLOAD_SCAN_UNKNOWN, "a deleted topic that is kept may need it");
-    if (!scan->deletes || !is_old(scan, worker->object))
+    if (!scan->deletes || !is_old_enough_to_delete(scan, worker->object))
         return object_end(worker, worker->object->status, "");
     if (worker->is_needed)  // metadata that were put back may not know that it left the bookies
         return object_end(worker, worker->object->status,
@@ -121,7 +123,7 @@ static void on_guard(struct broker_kept_guard *guard, bool spares) {
     orphan_delete(worker);
 }
 
-static void on_walked(struct broker_ledger_walk *walk, rt_err err) {
+static void on_topic_ledgers_walked(struct broker_ledger_walk *walk, rt_err err) {
     struct worker *worker = rt_container_of(walk, struct worker, walk);
     if (err == RT_ECORRUPT || (!err && walk->is_blank))
         return object_end(worker, OFFLOAD_SCAN_UNKNOWN, "the topic's record is damaged");
@@ -129,10 +131,10 @@ static void on_walked(struct broker_ledger_walk *walk, rt_err err) {
         return object_end(worker, OFFLOAD_SCAN_UNKNOWN, "the topic's record cannot be read");
     if (!offload_scan_is_orphan(worker->object))
         return object_end(worker, worker->object->status, "");
-    broker_kept_guard_check(&worker->guard, walk->path, true, on_guard);
+    broker_kept_guard_check(&worker->guard, walk->path, true, on_kept_topics_checked);
 }
 
-static void on_guard_begun(struct broker_kept_guard *guard, bool spares) {
+static void on_kept_topics_guard_ready(struct broker_kept_guard *guard, bool spares) {
     struct worker *worker = rt_container_of(guard, struct worker, guard);
     if (spares) return object_end(worker, OFFLOAD_SCAN_UNKNOWN, "the metadata cannot be read");
     broker_ledger_walk_start(&worker->walk);
@@ -145,13 +147,13 @@ static void topic_walk(struct worker *worker, const char *path) {
                                                .path = path,
                                                .wants = page_is_wanted,
                                                .visit = rows_compare,
-                                               .done = on_walked};
+                                               .done = on_topic_ledgers_walked};
     if (worker->guard.records) return broker_ledger_walk_start(&worker->walk);
-    broker_kept_guard_begin(&worker->guard, worker->walk.records, on_guard_begun);
+    broker_kept_guard_begin(&worker->guard, worker->walk.records, on_kept_topics_guard_ready);
 }
 
 // The names come from the metadata of the object, so they may be any text.
-static void on_metadata(struct object_get *get, rt_err err) {
+static void on_object_metadata_read(struct object_get *get, rt_err err) {
     struct worker *worker = rt_container_of(get, struct worker, get);
     const struct managed_context *context = worker->scan->context;
     if (err == RT_ENOTFOUND) return object_end(worker, OFFLOAD_SCAN_GONE, "");
@@ -183,7 +185,7 @@ static void on_metadata(struct object_get *get, rt_err err) {
 
 // WORKERS
 
-static void workers_drop(struct offload_scan *scan) {
+static void worker_end(struct offload_scan *scan) {
     if (--scan->workers) return;
     if (scan->awaits_standby && !scan->is_late && scan->passes++ < PASSES_MAX)
         return rt_timer_retry(&scan->again, RT_RETRY_NORMAL);
@@ -205,12 +207,13 @@ static void next_object_check(struct worker *worker) {
         worker->object->reason = !is_ledger ? "its name is not that of an offloaded ledger"
                                             : "there was no time to look at it";
         if (!is_ledger || scan->is_late) continue;
-        worker->get = (struct object_get){.key = worker->object->key, .done = on_metadata};
+        worker->get =
+            (struct object_get){.key = worker->object->key, .done = on_object_metadata_read};
         return object_get(scan->store, &worker->get);
     }
     broker_kept_guard_fini(&worker->guard);
     rt_free(worker);
-    workers_drop(scan);
+    worker_end(scan);
 }
 
 static void workers_start(struct offload_scan *scan) {
@@ -222,10 +225,10 @@ static void workers_start(struct offload_scan *scan) {
         worker->scan = scan;
         next_object_check(worker);
     }
-    workers_drop(scan);
+    worker_end(scan);
 }
 
-static void again_fire(struct rt_timer *timer) {
+static void next_pass_fire(struct rt_timer *timer) {
     workers_start(rt_container_of(timer, struct offload_scan, again));
 }
 
@@ -240,7 +243,7 @@ static void scan_fail(struct offload_scan *scan, rt_err err) {
     scan->done(scan, err);
 }
 
-static void on_listed(struct object_list *list, rt_err err) {
+static void on_objects_listed(struct object_list *list, rt_err err) {
     struct offload_scan *scan = rt_container_of(list, struct offload_scan, list);
     scan->why = list->why;
     if (err) return scan_fail(scan, err);
@@ -262,17 +265,17 @@ static void on_listed(struct object_list *list, rt_err err) {
     }
     rt_timer_init(&scan->deadline, scan->context->loop, on_deadline, "offload.scan");
     rt_timer_after(&scan->deadline, PAGE_MS * RT_NS_PER_MS);
-    rt_timer_init(&scan->again, scan->context->loop, again_fire, "offload.scan_again");
+    rt_timer_init(&scan->again, scan->context->loop, next_pass_fire, "offload.scan_again");
     scan->passes = 0;
     workers_start(scan);
 }
 
 static void objects_list(struct offload_scan *scan) {
-    scan->list = (struct object_list){.after = scan->after, .done = on_listed};
+    scan->list = (struct object_list){.after = scan->after, .done = on_objects_listed};
     object_list(scan->store, &scan->list);
 }
 
-static void on_root(struct meta_record_op *root, rt_err err) {
+static void on_topics_root_read(struct meta_record_op *root, rt_err err) {
     struct offload_scan *scan = rt_container_of(root, struct offload_scan, root);
     if (err) {
         rt_why_write(&scan->why, "the age of the cluster's metadata cannot be read: %s",
@@ -283,16 +286,16 @@ static void on_root(struct meta_record_op *root, rt_err err) {
     objects_list(scan);
 }
 
-static void on_custody(struct offload_custody_ask *ask, rt_err err) {
+static void on_custody_checked(struct offload_custody_ask *ask, rt_err err) {
     struct offload_scan *scan = rt_container_of(ask, struct offload_scan, custody);
     scan->why = ask->why;
     if (err) return scan_fail(scan, err);
     if (scan->deletes_older) return objects_list(scan);
     meta_record_read(scan->context->records, &scan->root, RT_BYTES_LITERAL("/managed-ledgers"),
-                     &scan->arena, NULL, on_root);
+                     &scan->arena, NULL, on_topics_root_read);
 }
 
-static void on_identified(struct offload_identities *identities, rt_err err) {
+static void on_identities_found(struct offload_identities *identities, rt_err err) {
     struct offload_scan *scan = rt_container_of(identities, struct offload_scan, identities);
     struct offload_storage *storage = scan->context->offload;
     scan->why = identities->why;
@@ -303,14 +306,14 @@ static void on_identified(struct offload_identities *identities, rt_err err) {
         return scan_fail(scan, RT_EINVAL);
     if (!scan->deletes) return objects_list(scan);
     scan->custody = (struct offload_custody_ask){
-        .storage = storage, .store = scan->store, .deletes = true, .done = on_custody};
+        .storage = storage, .store = scan->store, .deletes = true, .done = on_custody_checked};
     offload_custody_ask(&scan->custody);
 }
 
 void offload_scan_start(struct offload_scan *scan) {
     struct offload_storage *storage = scan->context->offload;
     offload_storage_hold(storage);
-    scan->identities = (struct offload_identities){.storage = storage, .done = on_identified};
+    scan->identities = (struct offload_identities){.storage = storage, .done = on_identities_found};
     offload_identities_find(&scan->identities);
 }
 

@@ -155,7 +155,7 @@ static bool is_bookies_first(const json_t *value) {
     return strcasecmp(name, "bookkeeper-first") == 0 || strcasecmp(name, "BOOKKEEPER_FIRST") == 0;
 }
 
-static int64_t between(int64_t value, int64_t low, int64_t high) {
+static int64_t clamp_to_range(int64_t value, int64_t low, int64_t high) {
     return value < low ? low : value > high ? high : value;
 }
 
@@ -184,11 +184,11 @@ void offload_settings_read(const json_t *merged, struct rt_arena *arena,
         .tenant = text_or_empty(json_object_get(merged, "tenant"), arena),
         .key_file = key_file,
         .bucket_in_host = json_is_true(json_object_get(merged, "bucketInHost")),
-        .block_max = (uint64_t)between(
+        .block_max = (uint64_t)clamp_to_range(
             number_or(MEMBER("MaxBlockSizeInBytes"), is_google ? block_google : block_standard),
             BLOCK_MIN, INT32_MAX),
-        .read_bytes = (uint64_t)between(number_or(MEMBER("ReadBufferSizeInBytes"), read_standard),
-                                        READ_MIN, READ_MAX),
+        .read_bytes = (uint64_t)clamp_to_range(
+            number_or(MEMBER("ReadBufferSizeInBytes"), read_standard), READ_MIN, READ_MAX),
         .threshold_size =
             number_or(json_object_get(merged, "managedLedgerOffloadThresholdInBytes"), -1),
         .threshold_s =

@@ -67,7 +67,8 @@ static const char *or_null(const char *text) {
 
 // Removes the AWS keys and role for stores with another protocol. The broker may have them for new
 // ledgers while older ones are in another cloud.
-static struct offload_settings own_keys_only(const struct offload_settings *settings) {
+static struct offload_settings settings_without_foreign_keys(
+    const struct offload_settings *settings) {
     struct offload_settings own = *settings;
     if (strcasecmp(own.driver, "azureblob") == 0 ||
         strcasecmp(own.driver, "google-cloud-storage") == 0)
@@ -81,7 +82,7 @@ static struct offload_settings own_keys_only(const struct offload_settings *sett
 }
 
 struct object_store_settings offload_store_settings(const struct offload_settings *settings) {
-    const struct offload_settings own = own_keys_only(settings);
+    const struct offload_settings own = settings_without_foreign_keys(settings);
     return (struct object_store_settings){.driver = own.driver,
                                           .bucket = or_null(own.bucket),
                                           .region = or_null(own.region),
@@ -114,7 +115,7 @@ static rt_err store_open(struct offload_storage *storage, const struct offload_s
 static rt_err store_get(struct offload_storage *storage, const struct offload_settings *wanted,
                         struct object_mark mark, uint64_t wait_timeout_ms,
                         struct object_store **store, struct rt_why *why) {
-    const struct offload_settings own = own_keys_only(wanted), *settings = &own;
+    const struct offload_settings own = settings_without_foreign_keys(wanted), *settings = &own;
     const char *const parts[] = {settings->driver,   settings->bucket, settings->region,
                                  settings->endpoint, settings->key_id, settings->key_secret,
                                  settings->role,     settings->folder, settings->key_file};

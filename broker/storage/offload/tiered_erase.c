@@ -94,7 +94,7 @@ static const struct offload_route *failed_route_find(const struct erasing *self)
     return failed;
 }
 
-static void pending_drop(struct erasing *self) {
+static void pending_deletion_end(struct erasing *self) {
     if (--self->pending) return;
     const struct offload_route *failed = failed_route_find(self);
     if (failed && is_deferral(failed->err)) {
@@ -111,7 +111,7 @@ static void pending_drop(struct erasing *self) {
     self->done(self, failed ? failed->err : RT_OK);
 }
 
-static void on_deleted(struct object_delete *delete, rt_err err) {
+static void on_objects_deleted(struct object_delete *delete, rt_err err) {
     struct route_erasing *own = rt_container_of(delete, struct route_erasing, delete);
     struct erasing *self = own->erasing;
     // Retries without removing unfinished uploads, since the permissions usually given to Pulsar do
@@ -126,22 +126,24 @@ static void on_deleted(struct object_delete *delete, rt_err err) {
     own->is_done = !err;
     own->route.err = err;
     own->route.why = delete->why;
-    pending_drop(self);
+    pending_deletion_end(self);
 }
 
-static void on_custody(struct offload_custody_ask *ask, rt_err err) {
+static void on_custody_checked(struct offload_custody_ask *ask, rt_err err) {
     struct route_erasing *own = rt_container_of(ask, struct route_erasing, ask);
     struct erasing *self = own->erasing;
-    own->delete = (struct object_delete){
-        .keys = self->names, .key_count = 2, .uploads = self->has_uploads, .done = on_deleted};
+    own->delete = (struct object_delete){.keys = self->names,
+                                         .key_count = 2,
+                                         .uploads = self->has_uploads,
+                                         .done = on_objects_deleted};
     if (!err) return object_delete(own->route.store, &own->delete);
     own->route.err = err;
     own->route.why = ask->why;
-    pending_drop(self);
+    pending_deletion_end(self);
 }
 
 static void on_deletes_started(struct rt_task *task) {
-    pending_drop(rt_container_of(task, struct erasing, task));
+    pending_deletion_end(rt_container_of(task, struct erasing, task));
 }
 
 // Deletes the objects on all routes if `refusal` is RT_OK. Otherwise all routes fail with that
@@ -158,7 +160,7 @@ static void routes_delete(struct erasing *self, rt_err refusal) {
         own->ask = (struct offload_custody_ask){.storage = self->storage,
                                                 .store = own->route.store,
                                                 .deletes = true,
-                                                .done = on_custody};
+                                                .done = on_custody_checked};
         offload_custody_ask(&own->ask);
     }
     rt_task_init(&self->task, on_deletes_started, "offload.erase");
@@ -166,7 +168,7 @@ static void routes_delete(struct erasing *self, rt_err refusal) {
 }
 
 // The topic's record has dropped the ledger by now, so a backup that begins later does not need it.
-static void on_pin(struct meta_record_op *op, rt_err err) {
+static void on_backup_pin_checked(struct meta_record_op *op, rt_err err) {
     struct erasing *self = rt_container_of(op, struct erasing, pin);
     rt_timer_cancel(&self->timeout);
     routes_delete(self, !err ? RT_ELOCKED : err == RT_ENOTFOUND ? RT_OK : RT_EUNREACHABLE);
@@ -176,14 +178,15 @@ static void timeout_fire(struct rt_timer *timer) {
     meta_record_cancel(&rt_container_of(timer, struct erasing, timeout)->pin);
 }
 
-static void on_permit(struct offload_permit *permit, rt_err err) {
+static void on_deletion_permit_decided(struct offload_permit *permit, rt_err err) {
     struct erasing *self = rt_container_of(permit, struct erasing, permit);
     struct offload_storage *storage = self->storage;
     self->awaits_standby = err == RT_EBUSY;
     if (err) return routes_delete(self, err);
     rt_timer_init(&self->timeout, storage->loop, timeout_fire, "offload.pin");
     rt_timer_after(&self->timeout, PIN_TIMEOUT_MS * RT_NS_PER_MS);
-    meta_record_stat(storage->records, &self->pin, RT_BYTES_LITERAL(OFFLOAD_PIN_PATH), on_pin);
+    meta_record_stat(storage->records, &self->pin, RT_BYTES_LITERAL(OFFLOAD_PIN_PATH),
+                     on_backup_pin_checked);
 }
 
 // An unfinished attempt is deleted without asking the standby: if a cut lists it as unfinished, the
@@ -193,8 +196,9 @@ static void objects_delete(struct erasing *self, void (*done)(struct erasing *se
     self->done = done;
     if (self->is_borrowed || !storage->records)
         return routes_delete(self, self->is_borrowed ? RT_ELOCKED : RT_OK);
-    if (!storage->guard || self->has_uploads) return on_permit(&self->permit, RT_OK);
-    self->permit.done = on_permit;
+    if (!storage->guard || self->has_uploads)
+        return on_deletion_permit_decided(&self->permit, RT_OK);
+    self->permit.done = on_deletion_permit_decided;
     storage->guard->ask(storage->guard, &self->permit);
 }
 
@@ -216,7 +220,7 @@ void offload_tiered_erase(struct managed_source_erase *erase) {
 
 // LATER, while the broker runs
 
-static void leftover_end(struct erasing *self, bool is_settled) {
+static void leftover_deletion_end(struct erasing *self, bool is_settled) {
     struct offload_storage *storage = self->storage;
     const bool has_standby = storage->guard && storage->guard->has_standby;
     if (!is_settled && !has_standby && !offload_custody_is_watching(storage))
@@ -229,21 +233,22 @@ static void leftover_end(struct erasing *self, bool is_settled) {
     offload_storage_drop(storage);
 }
 
-static void on_left_deleted(struct erasing *self, rt_err err) {
-    if (!err || err == RT_ELOCKED) return leftover_end(self, true);
-    if (++self->tries == TRIES || self->storage->closed) return leftover_end(self, false);
-    if (self->awaits_standby && self->tries >= STANDBY_TRIES) return leftover_end(self, true);
+static void on_leftover_deleted(struct erasing *self, rt_err err) {
+    if (!err || err == RT_ELOCKED) return leftover_deletion_end(self, true);
+    if (++self->tries == TRIES || self->storage->closed) return leftover_deletion_end(self, false);
+    if (self->awaits_standby && self->tries >= STANDBY_TRIES)
+        return leftover_deletion_end(self, true);
     rt_timer_backoff(&self->again, RT_RETRY_LONG, self->tries + 2);
 }
 
-static void again_fire(struct rt_timer *timer) {
-    objects_delete(rt_container_of(timer, struct erasing, again), on_left_deleted);
+static void deletion_retry_fire(struct rt_timer *timer) {
+    objects_delete(rt_container_of(timer, struct erasing, again), on_leftover_deleted);
 }
 
 // Called when the broker stops. A deletion that is under way ends by itself.
 static void leftover_stop(struct offload_leftover *leftover) {
     struct erasing *self = rt_container_of(leftover, struct erasing, leftover);
-    if (rt_timer_is_armed(&self->again)) leftover_end(self, false);
+    if (rt_timer_is_armed(&self->again)) leftover_deletion_end(self, false);
 }
 
 void offload_tiered_erase_later(const struct managed_source_erase *erase) {
@@ -252,8 +257,8 @@ void offload_tiered_erase_later(const struct managed_source_erase *erase) {
     storage->leftover_count++;
     self->leftover.stop = leftover_stop;
     rt_list_push_back(&storage->leftovers, &self->leftover.link);
-    rt_timer_init(&self->again, storage->loop, again_fire, "offload.erase_later");
+    rt_timer_init(&self->again, storage->loop, deletion_retry_fire, "offload.erase_later");
     if (!self->routes[0].route.store || storage->closed || storage->leftover_count > LEFTOVERS_MAX)
-        return leftover_end(self, false);
+        return leftover_deletion_end(self, false);
     rt_timer_backoff(&self->again, RT_RETRY_LONG, 2);
 }

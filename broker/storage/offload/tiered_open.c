@@ -60,7 +60,7 @@ static void search_drop(struct tiered_search *search) {
     offload_storage_drop(storage);
 }
 
-static void on_canceled(struct rt_task *task) {
+static void on_open_canceled(struct rt_task *task) {
     struct tiered_search *search = rt_container_of(task, struct tiered_search, cancel);
     if (search->open) open_complete(search, NULL, RT_ECANCELED);
     search_drop(search);
@@ -71,27 +71,27 @@ void offload_tiered_cancel_open(struct managed_source_open *open) {
     if (!search || search->is_canceled) return;
     search->is_canceled = true;
     search->pending++;
-    rt_task_init(&search->cancel, on_canceled, "offload.cancel");
+    rt_task_init(&search->cancel, on_open_canceled, "offload.cancel");
     rt_defer(search->storage->loop, &search->cancel);
 }
 
 // Ranks errors; the highest rank becomes the result. A ledger counts as missing only if the
 // recorded place says so, and no other place that may have it has failed to answer.
-static int error_weight(const struct offload_route *route, rt_err err) {
+static int error_priority(const struct offload_route *route, rt_err err) {
     if (err == RT_ENOTFOUND) return route->is_recorded ? 2 : 1;
     if (!route->is_recorded) return err == RT_EINVAL ? 1 : 4;
     return err == RT_EACCESS ? 3 : 5;
 }
 
-static void route_failed(struct tiered *tiered, rt_err err) {
+static void route_failure_handle(struct tiered *tiered, rt_err err) {
     struct tiered_search *search = tiered->search;
     const struct offload_route *route = &tiered->route;
     if (route->is_restricted && err == RT_ENOTFOUND) err = RT_EACCESS;
     if (route->is_restricted)
         rt_why_prepend(&tiered->get.why, err,
                        "its place, role or key file is not in managedLedgerOffloadOperatorPlaces");
-    if (error_weight(route, err) > search->weight) {
-        search->weight = error_weight(route, err);
+    if (error_priority(route, err) > search->weight) {
+        search->weight = error_priority(route, err);
         search->err = err;
         search->why = tiered->get.why;
     }
@@ -111,7 +111,7 @@ static void fine_index_load(struct tiered *tiered) {
             rt_alloc_zero((size_t)(object->size / object->chunk_size + 1), sizeof(*tiered->starts));
 }
 
-static void route_succeeded(struct tiered *tiered) {
+static void route_success_handle(struct tiered *tiered) {
     struct tiered_search *search = tiered->search;
     struct offload_object *object = &tiered->object;
     tiered->search = NULL;
@@ -139,16 +139,16 @@ static void object_stat(struct tiered *tiered, const char *key,
 }
 
 // Checks the size of the data object, since another place may have a copy that is still incomplete.
-static void on_data(struct object_get *get, rt_err err) {
+static void on_data_object_size_read(struct object_get *get, rt_err err) {
     struct tiered *tiered = rt_container_of(get, struct tiered, get);
     if (!err && get->object_size != tiered->index.data_size)
         err =
             rt_why_set(&get->why, RT_ECORRUPT, "%s has another size than its index says", get->key);
-    if (err) return route_failed(tiered, err);
-    route_succeeded(tiered);
+    if (err) return route_failure_handle(tiered, err);
+    route_success_handle(tiered);
 }
 
-static void on_hadoop_file(struct object_get *get, rt_err err) {
+static void on_hadoop_file_probed(struct object_get *get, rt_err err) {
     struct tiered *tiered = rt_container_of(get, struct tiered, get);
     if (!err)
         err = rt_why_set(&get->why, RT_EUNSUPPORTED,
@@ -159,7 +159,7 @@ static void on_hadoop_file(struct object_get *get, rt_err err) {
                          tiered->keys.index);
     else if (err == RT_ENOTFOUND)
         rt_why_write(&get->why, "the folder has no object %s", tiered->keys.index);
-    route_failed(tiered, err);
+    route_failure_handle(tiered, err);
 }
 
 static rt_err index_check(struct object_get *get) {
@@ -171,18 +171,18 @@ static rt_err index_check(struct object_get *get) {
     return rt_why_set(&get->why, RT_ECORRUPT, "%s has an impossible size", get->key);
 }
 
-static void on_index(struct object_get *get, rt_err err) {
+static void on_index_object_read(struct object_get *get, rt_err err) {
     struct tiered *tiered = rt_container_of(get, struct tiered, get);
     const struct tiered_search *search = tiered->search;
     tiered->is_index_unknown = err == RT_EUNREACHABLE;
     // A folder written by Pulsar has no mark file, and so looks like an unmounted one.
     bool may_be_pulsars = tiered->is_index_unknown && !tiered->route.has_folder_id;
     if (search->open && search->hadoop_key && (err == RT_ENOTFOUND || may_be_pulsars))
-        return object_stat(tiered, search->hadoop_key, on_hadoop_file);
+        return object_stat(tiered, search->hadoop_key, on_hadoop_file_probed);
     if (!err) err = index_check(get);
     if (!err) rt_buf_append(&tiered->index_bytes, rt_slice_bytes(get->data));
     rt_slice_drop(&get->data);
-    if (err) return route_failed(tiered, err);
+    if (err) return route_failure_handle(tiered, err);
     if (tiered->index_bytes.size < get->object_size) {
         get->offset = tiered->index_bytes.size;
         get->size = (size_t)(get->object_size - get->offset);
@@ -190,16 +190,18 @@ static void on_index(struct object_get *get, rt_err err) {
     }
     err = offload_index_decode(rt_buf_bytes(&tiered->index_bytes), &tiered->arena, &tiered->index,
                                &get->why);
-    if (err) return route_failed(tiered, rt_why_prefix(&get->why, err, "%s", tiered->keys.index));
+    if (err)
+        return route_failure_handle(tiered,
+                                    rt_why_prefix(&get->why, err, "%s", tiered->keys.index));
     if (!tiered->route.is_recorded || (search->open && search->open->checks_size))
-        return object_stat(tiered, tiered->keys.data, on_data);
-    route_succeeded(tiered);
+        return object_stat(tiered, tiered->keys.data, on_data_object_size_read);
+    route_success_handle(tiered);
 }
 
 static void route_fail(struct rt_task *task) {
     struct tiered *tiered = rt_container_of(task, struct tiered, task);
     tiered->get.why = tiered->route.why;
-    route_failed(tiered, tiered->route.err);
+    route_failure_handle(tiered, tiered->route.err);
 }
 
 static void route_begin(struct tiered *tiered) {
@@ -208,15 +210,15 @@ static void route_begin(struct tiered *tiered) {
         rt_task_init(&tiered->task, route_fail, "offload.open");
         return rt_defer(tiered->storage->loop, &tiered->task);
     }
-    tiered->get =
-        (struct object_get){.key = tiered->keys.index, .size = INDEX_FIRST_READ, .done = on_index};
+    tiered->get = (struct object_get){
+        .key = tiered->keys.index, .size = INDEX_FIRST_READ, .done = on_index_object_read};
     object_get(tiered->route.store, &tiered->get);
 }
 
-static bool has_messages(const char *managed) {
+static bool is_non_transaction_topic(const char *managed) {
     struct rt_buf full = {0};
     struct broker_name name;
-    bool is_of_transactions = !broker_name_of_managed(rt_bytes_of(managed), &full) &&
+    bool is_of_transactions = !broker_name_from_managed_ledger(rt_bytes_of(managed), &full) &&
                               !broker_name_parse(rt_buf_bytes(&full), &name) &&
                               broker_name_is_of_transactions(&name);
     rt_buf_fini(&full);
@@ -242,7 +244,7 @@ void offload_tiered_open(struct managed_source_open *open) {
     if (strcmp(kind->driver, "filesystem") == 0)
         search->hadoop_key = rt_arena_print(&search->arena, "%s/%" PRId64 "-%.*s/data", open->name,
                                             search->ledger, (int)UUID_SIZE, keys.data);
-    const bool is_of_messages = has_messages(open->name);
+    const bool is_of_messages = is_non_transaction_topic(open->name);
     offload_storage_hold(storage);
     for (unsigned i = 0; i < routes.count; i++) {
         struct tiered *tiered = RT_NEW(struct tiered);
@@ -268,7 +270,7 @@ static void on_object_closed(struct rt_task *task) {
     tiered_free(rt_container_of(task, struct tiered, task));
 }
 
-static void on_released(struct rt_task *task) {
+static void on_source_released(struct rt_task *task) {
     struct tiered *tiered = rt_container_of(task, struct tiered, task);
     rt_task_init(&tiered->task, on_object_closed, "offload.closed");
     offload_streams_fini(&tiered->streams);
@@ -278,6 +280,6 @@ static void on_released(struct rt_task *task) {
 // May be called while a read completes, so the object is closed in a later turn.
 void offload_tiered_release(struct managed_source *source) {
     struct tiered *tiered = rt_container_of(source, struct tiered, source);
-    rt_task_init(&tiered->task, on_released, "offload.release");
+    rt_task_init(&tiered->task, on_source_released, "offload.release");
     rt_defer(tiered->storage->loop, &tiered->task);
 }

@@ -57,7 +57,7 @@ static struct offload_place place_find(const struct tiered *tiered, int64_t entr
     struct offload_place place = tiered->fine.row_count
                                      ? offload_fine_mark(&tiered->fine, entry_at(entry)).begin
                                      : place_in_block(tiered, entry);
-    return offload_streams_nearer(&tiered->streams, place, entry);
+    return offload_streams_nearest_known_place(&tiered->streams, place, entry);
 }
 
 // WHAT A READ FETCHES by itself: the entries that it asks for, in one request
@@ -78,7 +78,7 @@ static uint64_t size_limit(const struct reading *self) {
 
 // Returns the size to fetch, which ends at a mark. Fetches more than requested only to fill a small
 // request, since the excess may be evicted before the next read.
-static uint64_t size_by_marks(const struct reading *self, uint64_t offset) {
+static uint64_t fetch_size_by_fine_index(const struct reading *self, uint64_t offset) {
     const struct offload_fine_index *fine = &self->tiered->fine;
     const struct offload_place limit = {last_wanted(self), offset + size_limit(self)};
     const struct offload_extent last = offload_fine_mark(fine, limit);
@@ -91,7 +91,8 @@ static uint64_t size_by_marks(const struct reading *self, uint64_t offset) {
     return end > offset ? end - offset : 0;
 }
 
-static uint64_t size_by_mean(const struct reading *self, struct offload_place from) {
+static uint64_t fetch_size_by_mean_entry_size(const struct reading *self,
+                                              struct offload_place from) {
     const struct tiered *tiered = self->tiered;
     uint64_t mean = tiered->object.size / ((uint64_t)tiered->index.ledger.last_entry + 1);
     uint64_t way = (uint64_t)(self->read->first - from.entry) * mean;
@@ -105,8 +106,8 @@ static uint64_t size_by_mean(const struct reading *self, struct offload_place fr
 // read.
 static size_t size_wanted(const struct reading *self, struct offload_place from) {
     uint64_t left = self->tiered->object.size - from.offset;
-    uint64_t size =
-        self->tiered->fine.row_count ? size_by_marks(self, from.offset) : size_by_mean(self, from);
+    uint64_t size = self->tiered->fine.row_count ? fetch_size_by_fine_index(self, from.offset)
+                                                 : fetch_size_by_mean_entry_size(self, from);
     return (size_t)(size < left ? size : left);
 }
 
@@ -169,7 +170,7 @@ static void bad_header_report(struct reading *self, const char *what) {
 
 static void reading_advance(struct reading *self);
 
-static void on_range(struct offload_range *range, rt_err err) {
+static void on_range_fetched(struct offload_range *range, rt_err err) {
     struct reading *self = rt_container_of(range, struct reading, range);
     if (err) return reading_end(self, err);
     reading_advance(self);
@@ -188,7 +189,7 @@ static void range_fetch(struct reading *self, uint64_t offset, uint64_t size) {
     self->range = (struct offload_range){.object = &tiered->object,
                                          .offset = begin,
                                          .size = (size_t)(end - begin),
-                                         .done = on_range};
+                                         .done = on_range_fetched};
     offload_object_read(&self->range);
 }
 
@@ -261,7 +262,7 @@ static enum step entry_consume(struct reading *self, const struct offload_entry 
 }
 
 // No entry is returned before all of its mark was checked.
-static enum step mark_verify(struct reading *self) {
+static enum step mark_checksum_verify(struct reading *self) {
     struct tiered *tiered = self->tiered;
     struct offload_object *object = &tiered->object;
     const int64_t entry = self->at.entry;
@@ -295,7 +296,7 @@ static void reading_advance(struct reading *self) {
         uint8_t header[OFFLOAD_ENTRY_HEADER_SIZE];
         struct offload_entry entry;
         if (self->at.entry > last) return reading_end(self, RT_OK);
-        if (mark_verify(self) == STEP_OVER) return;
+        if (mark_checksum_verify(self) == STEP_OVER) return;
         uint64_t left = tiered->object.size - self->at.offset;
         // The padding at the end of the second to last block may be shorter than a header.
         if (left < sizeof(header)) return bad_header_report(self, "the end of the object");
@@ -402,7 +403,7 @@ static bool has_last_entry(const struct reading *self) {
     return is_found;
 }
 
-static void on_tail(struct offload_range *range, rt_err err) {
+static void on_object_tail_fetched(struct offload_range *range, rt_err err) {
     struct reading *self = rt_container_of(range, struct reading, range);
     if (err || has_last_entry(self)) return reading_end(self, err);
     self->at.offset = 0;
@@ -425,7 +426,9 @@ void offload_tiered_check(struct managed_source *source, struct ledger_read *rea
     if (fine->has_checksums || object->size - self->at.offset <= SHORT_CHUNKS * size)
         return reading_start_later(self);
     self->at = (struct offload_place){read->first, object->size - size};
-    self->range = (struct offload_range){
-        .object = object, .offset = object->size - size, .size = size, .done = on_tail};
+    self->range = (struct offload_range){.object = object,
+                                         .offset = object->size - size,
+                                         .size = size,
+                                         .done = on_object_tail_fetched};
     offload_object_read(&self->range);
 }

@@ -19,7 +19,7 @@ static void upload_end(struct offload_upload *upload) {
     upload->done(upload, upload->err);
 }
 
-static void on_aborted(struct object_put *put, rt_err err) {
+static void on_upload_aborted(struct object_put *put, rt_err err) {
     (void)err;  // the next attempt deletes what is left
     upload_end(rt_container_of(put, struct offload_upload, put));
 }
@@ -29,7 +29,7 @@ static void upload_stop(struct offload_upload *upload) {
     if (upload->is_reading || upload->is_writing) return;
     if (!upload->is_put) return upload_end(upload);
     upload->is_put = false;
-    upload->put.done = on_aborted;
+    upload->put.done = on_upload_aborted;
     object_put_abort(&upload->put);
 }
 
@@ -56,7 +56,8 @@ static bool stop_if_failed(struct offload_upload *upload) {
 
 // COMPARING the objects with what was sent
 
-static rt_err object_check(struct object_get *get, uint64_t size, struct rt_bytes wanted) {
+static rt_err uploaded_object_verify(struct object_get *get, uint64_t size,
+                                     struct rt_bytes wanted) {
     const char *version = object_get_field(get, "s3managedledgeroffloaderformatversion");
     if (get->object_size != size)
         return rt_why_set(&get->why, RT_ECORRUPT, "%s has %" PRIu64 " bytes instead of %" PRIu64,
@@ -68,8 +69,9 @@ static rt_err object_check(struct object_get *get, uint64_t size, struct rt_byte
     return rt_why_set(&get->why, RT_ECORRUPT, "%s has other bytes than were sent", get->key);
 }
 
-static void object_compare(struct offload_upload *upload, const char *key, uint64_t offset,
-                           size_t size, void (*done)(struct object_get *get, rt_err err)) {
+static void uploaded_object_read_back(struct offload_upload *upload, const char *key,
+                                      uint64_t offset, size_t size,
+                                      void (*done)(struct object_get *get, rt_err err)) {
     upload->is_reading = true;
     upload->get = (struct object_get){.key = key, .offset = offset, .size = size, .done = done};
     object_get(upload->store, &upload->get);
@@ -79,7 +81,7 @@ static void object_compare(struct offload_upload *upload, const char *key, uint6
 static bool comparison_complete(struct offload_upload *upload, rt_err err, uint64_t size,
                                 struct rt_bytes wanted) {
     upload->is_reading = false;
-    if (!err) err = object_check(&upload->get, size, wanted);
+    if (!err) err = uploaded_object_verify(&upload->get, size, wanted);
     rt_slice_drop(&upload->get.data);
     if (err) store_failed(upload, err, &upload->get.why);
     return !err && !stop_if_failed(upload);
@@ -96,7 +98,8 @@ static void on_index_compared(struct object_get *get, rt_err err) {
     if (!comparison_complete(upload, err, upload->index.size, rt_buf_bytes(&upload->index))) return;
     // The last bytes that were sent are still in memory.
     size_t tail = upload->buffers[!upload->filling].size;
-    object_compare(upload, upload->keys.data, upload->size - tail, tail, on_data_compared);
+    uploaded_object_read_back(upload, upload->keys.data, upload->size - tail, tail,
+                              on_data_compared);
 }
 
 // SENDING
@@ -130,7 +133,7 @@ static void on_index_put(struct object_put *put, rt_err err) {
     if (is_written) return object_put_end(put);
     upload->is_put = false;
     if (stop_if_failed(upload)) return;
-    object_compare(upload, upload->keys.index, 0, upload->index.size, on_index_compared);
+    uploaded_object_read_back(upload, upload->keys.index, 0, upload->index.size, on_index_compared);
 }
 
 static void index_put(struct offload_upload *upload) {
@@ -158,7 +161,7 @@ static void on_data_ended(struct object_put *put, rt_err err) {
 
 static void upload_continue(struct offload_upload *upload);
 
-static void on_written(struct object_put *put, rt_err err) {
+static void on_data_written(struct object_put *put, rt_err err) {
     struct offload_upload *upload = rt_container_of(put, struct offload_upload, put);
     upload->is_writing = false;
     if (err) return store_failed(upload, err, &put->why);
@@ -191,7 +194,7 @@ static rt_err entries_buffer(struct offload_upload *upload) {
     return err;
 }
 
-static void on_read(struct ledger_read *read, rt_err err) {
+static void on_entries_read(struct ledger_read *read, rt_err err) {
     struct offload_upload *upload = rt_container_of(read, struct offload_upload, read);
     struct rt_why why = {""};
     upload->is_reading = false;
@@ -215,7 +218,7 @@ static void entries_read(struct offload_upload *upload) {
         .count_max = left < READ_ENTRIES ? (unsigned)left : READ_ENTRIES,
         .size_max = READ_BYTES,
     };
-    ledger_read(upload->source, &upload->read, on_read);
+    ledger_read(upload->source, &upload->read, on_entries_read);
 }
 
 static void data_end(struct offload_upload *upload) {
@@ -246,7 +249,7 @@ static void upload_continue(struct offload_upload *upload) {
     if (upload->writer.next < upload->writer.entries) entries_read(upload);
 }
 
-static void on_opened(struct ledger_open *open, rt_err err) {
+static void on_ledger_opened(struct ledger_open *open, rt_err err) {
     struct offload_upload *upload = rt_container_of(open, struct offload_upload, open);
     if (err) return upload_fail(upload, err, &open->why);
     upload->source = open->ledger;
@@ -264,12 +267,12 @@ static void on_opened(struct ledger_open *open, rt_err err) {
     if (!upload->store) return upload_continue(upload);
     put_begin(upload, upload->keys.data, "data",
               payload + (uint64_t)entries * OFFLOAD_ENTRY_HEADER_SIZE + OFFLOAD_BLOCK_HEADER_SIZE,
-              on_written);
+              on_data_written);
     upload_continue(upload);
 }
 
 void offload_upload_start(struct offload_upload *upload) {
     upload->err = RT_OK;
     ledger_open(upload->ledgers, &upload->open, upload->ledger, upload->password, LEDGER_RECOVER,
-                on_opened);
+                on_ledger_opened);
 }

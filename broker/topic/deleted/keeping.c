@@ -97,7 +97,7 @@ static bool is_user_topic(const struct broker_topic *topic) {
 }
 
 // Returns why the topic cannot be kept, or NULL if it can.
-static const char *obstacle_of(const struct broker_topic *topic) {
+static const char *reason_not_to_keep(const struct broker_topic *topic) {
     if (topic->err) return "it failed to load";
     if (broker_namespace_cluster(topic->name.space).size) return "its name has a cluster";
     if (topic->topics->storage->context.avoids_mirrors) return "the brokers' releases differ";
@@ -112,7 +112,7 @@ static void obstacle_log(const struct broker_topic *topic, const char *why) {
 
 // Whether this is a restored mirror whose name does not identify its group's namespace. Such a
 // mirror reports its offset itself.
-static bool awaits_its_group(const struct broker_subscription *mirror) {
+static bool is_mirror_without_known_group(const struct broker_subscription *mirror) {
     int64_t mark = 0;
     return broker_mirror_may_be_foreign(rt_bytes_of(mirror->name)) &&
            managed_cursor_number(mirror->cursor, BROKER_RESTORED_MIRROR, &mark);
@@ -121,7 +121,8 @@ static bool awaits_its_group(const struct broker_subscription *mirror) {
 static json_t *groups_of(const struct broker_topic *topic) {
     json_t *groups = json_object();
     for (const struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
-        if (at->is_mirror && broker_mirror_state(at).offset >= 0 && !awaits_its_group(at))
+        if (at->is_mirror && broker_mirror_state(at).offset >= 0 &&
+            !is_mirror_without_known_group(at))
             json_object_set_new(groups, at->name, json_integer(broker_mirror_state(at).offset));
     }
     return groups;
@@ -129,7 +130,7 @@ static json_t *groups_of(const struct broker_topic *topic) {
 
 // Whether the topic may hold dead letters of other topics. Also true if the table of origins cannot
 // tell.
-static bool has_origins(const struct broker_topic *topic) {
+static bool may_hold_dead_letters(const struct broker_topic *topic) {
     const struct broker_auth *auth = rules_of(topic->topics)->given.auth_of(topic->topics);
     const struct broker_origins *origins = NULL;
     return auth &&
@@ -140,8 +141,8 @@ void broker_keeping_begin(struct broker_topic *topic) {
     if (!broker_keeping_ms(topic->topics) || !is_user_topic(topic)) return;
     const bool is_empty = !topic->err && !has_messages(topic);
     if (is_empty && topic->name.partition < 0) return;
-    if (obstacle_of(topic)) {
-        if (!is_empty) obstacle_log(topic, obstacle_of(topic));
+    if (reason_not_to_keep(topic)) {
+        if (!is_empty) obstacle_log(topic, reason_not_to_keep(topic));
         return;
     }
     json_t *policies = NULL;
@@ -154,7 +155,7 @@ void broker_keeping_begin(struct broker_topic *topic) {
     self->name.content = is_empty ? BROKER_KEPT_EMPTY : BROKER_KEPT_LEDGERS;
     self->kept = json_pack("{ss so so* s{}}", "name", managed_ledger_name(topic->log), "groups",
                            groups_of(topic), "policies", policies, "cursors");
-    json_object_set_new(self->kept, "hasOrigins", json_boolean(has_origins(topic)));
+    json_object_set_new(self->kept, "hasOrigins", json_boolean(may_hold_dead_letters(topic)));
 }
 
 // ENDING
@@ -191,7 +192,7 @@ static void on_move_checked(struct meta_record_op *op, rt_err err) {
     keeping_end(self, err ? self->err : RT_OK);
 }
 
-static void on_moved(struct meta_record_op *op, rt_err err) {
+static void on_records_moved(struct meta_record_op *op, rt_err err) {
     struct broker_keeping *self = keeping_of(op);
     if (!err) return keeping_end(self, RT_OK);
     self->err = err;
@@ -215,10 +216,10 @@ static void records_move(struct meta_record_op *op, rt_err err) {
         return keeping_refuse(self, "its records are too large");
     self->changes[self->cursor_count + 2] =
         (struct meta_record_arguments){.verb = META_RECORD_CREATE, .path = path, .data = data};
-    meta_records_commit(self->records, op, self->changes, self->cursor_count + 3, on_moved);
+    meta_records_commit(self->records, op, self->changes, self->cursor_count + 3, on_records_moved);
 }
 
-static void on_root(struct meta_record_op *op, rt_err err) {
+static void on_kept_root_read(struct meta_record_op *op, rt_err err) {
     if (!err && op->child_count >= BROKER_KEPT_LOGS_MAX)
         return keeping_refuse(keeping_of(op), "too many are kept");
     if (err != RT_ENOTFOUND) return records_move(op, err);
@@ -230,7 +231,7 @@ static void on_root(struct meta_record_op *op, rt_err err) {
 
 static void next_cursor_read(struct broker_keeping *self);
 
-static void on_cursor(struct meta_record_op *op, rt_err err) {
+static void on_cursor_record_read(struct meta_record_op *op, rt_err err) {
     struct broker_keeping *self = keeping_of(op);
     if (err) return keeping_end(self, err);
     json_object_set_new(json_object_get(self->kept, "cursors"),
@@ -243,12 +244,12 @@ static void on_cursor(struct meta_record_op *op, rt_err err) {
 static void next_cursor_read(struct broker_keeping *self) {
     if (self->at == self->cursor_count)
         return meta_record_stat(self->records, &self->record, RT_BYTES_LITERAL(BROKER_KEPT_ROOT),
-                                on_root);
+                                on_kept_root_read);
     const char *path = rt_arena_print(&self->arena, "%s/%s", managed_ledger_path(self->topic->log),
                                       rt_arena_text(&self->arena, self->cursors[self->at]));
     self->changes[self->at + 1] =
         (struct meta_record_arguments){.verb = META_RECORD_DELETE, .path = rt_bytes_of(path)};
-    record_read(self, path, on_cursor);
+    record_read(self, path, on_cursor_record_read);
 }
 
 // Whether an offload policy has its own credentials. They are deleted with the policy, so a later
@@ -268,7 +269,7 @@ static void identity_set(struct broker_keeping *self, const struct meta_record_o
                        read->made_ms, read->made_zxid, rt_arena_text(&self->arena, whole))));
 }
 
-static void on_log(struct meta_record_op *op, rt_err err) {
+static void on_log_record_read(struct meta_record_op *op, rt_err err) {
     struct broker_keeping *self = keeping_of(op);
     const struct meta_record_arguments removal = managed_ledger_removal(self->topic->log);
     struct broker_log_record log;
@@ -295,12 +296,12 @@ static void on_log(struct meta_record_op *op, rt_err err) {
     next_cursor_read(self);
 }
 
-static void on_cursors(struct meta_record_op *op, rt_err err) {
+static void on_cursors_listed(struct meta_record_op *op, rt_err err) {
     struct broker_keeping *self = keeping_of(op);
     if (err) return keeping_end(self, err);
     self->cursors = op->names;
     self->cursor_count = op->name_count;
-    record_read(self, managed_ledger_path(self->topic->log), on_log);
+    record_read(self, managed_ledger_path(self->topic->log), on_log_record_read);
 }
 
 // THE SCHEMAS are copied, since their ledgers are deleted with the topic.
@@ -317,7 +318,7 @@ static json_t *schema_json(const struct broker_schema *schema) {
 }
 
 // If the schemas cannot be read, the topic is still deleted and its messages are still kept.
-static void on_schemas(struct broker_schema_op *op, rt_err err) {
+static void on_schemas_read(struct broker_schema_op *op, rt_err err) {
     struct broker_keeping *self = rt_container_of(op, struct broker_keeping, schemas);
     json_t *schemas = err && err != RT_ENOTFOUND ? json_null() : json_array();
     for (size_t i = 0; !err && i < op->count; i++)
@@ -326,7 +327,7 @@ static void on_schemas(struct broker_schema_op *op, rt_err err) {
     broker_schema_op_fini(op);
     meta_record_list(self->records, &self->record,
                      rt_bytes_of(managed_ledger_path(self->topic->log)), &self->arena, NULL,
-                     on_cursors);
+                     on_cursors_listed);
 }
 
 static void schemas_read(struct broker_keeping *self) {
@@ -334,20 +335,20 @@ static void schemas_read(struct broker_keeping *self) {
     const struct broker_schemas registry = {&topics->storage->context, &topics->options.recipe};
     struct rt_buf id = {0};
     broker_schema_id(&self->topic->name, &id);
-    broker_schema_list(&registry, &self->schemas, rt_buf_bytes(&id), on_schemas);
+    broker_schema_list(&registry, &self->schemas, rt_buf_bytes(&id), on_schemas_read);
     rt_buf_fini(&id);
 }
 
 // THE QUEUE, THE PARTITIONED TOPIC, THE NAMESPACE AND THE TENANT
 
-static void on_declaration(struct meta_record_op *op, rt_err err) {
+static void on_queue_declaration_read(struct meta_record_op *op, rt_err err) {
     struct broker_keeping *self = keeping_of(op);
     bool is_temporary = false;
     if (err && err != RT_ENOTFOUND) return keeping_end(self, err);
     if (!err && self->queues->declares(op->data, broker_topic_queue_id(self->topic), &is_temporary))
         json_object_set_new(self->kept, "queue", broker_kept_encode(op->data));
     else if (++self->at < BROKER_QUEUE_RECORDS)
-        return record_read(self, self->queue_paths[self->at], on_declaration);
+        return record_read(self, self->queue_paths[self->at], on_queue_declaration_read);
     if (is_temporary) return keeping_end(self, RT_EUNSUPPORTED);
     schemas_read(self);
 }
@@ -356,7 +357,7 @@ static void queue_read(struct broker_keeping *self) {
     const uint64_t id = broker_topic_queue_id(self->topic);
     if (!id || !self->queues->locate(&self->topic->name, id, &self->arena, self->queue_paths))
         return schemas_read(self);
-    record_read(self, self->queue_paths[0], on_declaration);
+    record_read(self, self->queue_paths[0], on_queue_declaration_read);
 }
 
 // Stores the JSON object that was read under `key`. Returns false if it has ended the operation
@@ -373,7 +374,7 @@ static bool json_member_store(struct broker_keeping *self, rt_err err, const cha
     return false;
 }
 
-static void on_partitioned(struct meta_record_op *op, rt_err err) {
+static void on_partitioned_record_read(struct meta_record_op *op, rt_err err) {
     struct broker_keeping *self = keeping_of(op);
     if (err != RT_ENOTFOUND) {
         if (!json_member_store(self, err, "whole")) return;
@@ -382,7 +383,7 @@ static void on_partitioned(struct meta_record_op *op, rt_err err) {
     schemas_read(self);
 }
 
-static void on_namespace(struct meta_record_op *op, rt_err err) {
+static void on_namespace_read(struct meta_record_op *op, rt_err err) {
     struct broker_keeping *self = keeping_of(op);
     struct rt_buf path = {0};
     char id[BROKER_NAMESPACE_ID_SIZE];
@@ -391,7 +392,7 @@ static void on_namespace(struct meta_record_op *op, rt_err err) {
     json_object_set_new(self->kept, "spaceId", json_string(id));
     if (self->topic->name.partition < 0) return queue_read(self);
     broker_partitions_path(&self->topic->name, &path);
-    record_read(self, rt_arena_text(&self->arena, rt_buf_bytes(&path)), on_partitioned);
+    record_read(self, rt_arena_text(&self->arena, rt_buf_bytes(&path)), on_partitioned_record_read);
     rt_buf_fini(&path);
 }
 
@@ -402,18 +403,18 @@ static void policies_read(struct broker_keeping *self, struct rt_bytes of,
                 done);
 }
 
-static void on_tenant(struct meta_record_op *op, rt_err err) {
+static void on_tenant_read(struct meta_record_op *op, rt_err err) {
     struct broker_keeping *self = keeping_of(op);
     if (err && err != RT_ENOTFOUND) return keeping_end(self, err);
     json_object_set_new(self->kept, "tenantMs", json_integer(err ? -1 : op->made_ms));
-    policies_read(self, broker_name_namespace(&self->topic->name), on_namespace);
+    policies_read(self, broker_name_namespace(&self->topic->name), on_namespace_read);
 }
 
-static void on_sealed(struct managed_op *op, rt_err err) {
+static void on_log_sealed(struct managed_op *op, rt_err err) {
     struct broker_keeping *self = rt_container_of(op, struct broker_keeping, seal);
     if (err == RT_ELOCKED || err == RT_ECANCELED) return keeping_end(self, err);
     if (err) return keeping_refuse(self, rt_err_text(err));
-    policies_read(self, self->topic->name.tenant, on_tenant);
+    policies_read(self, self->topic->name.tenant, on_tenant_read);
 }
 
 void broker_keeping_finish(struct broker_topic *topic, struct managed_op *op,
@@ -423,5 +424,5 @@ void broker_keeping_finish(struct broker_topic *topic, struct managed_op *op,
     self->done = done;
     self->name.path = broker_kept_hash(rt_bytes_of(managed_ledger_path(topic->log)));
     self->name.space = broker_kept_hash(broker_name_namespace(&topic->name));
-    managed_ledger_seal(topic->log, &self->seal, on_sealed);
+    managed_ledger_seal(topic->log, &self->seal, on_log_sealed);
 }

@@ -3,14 +3,14 @@
 #include "broker/topic/events.h"
 #include "broker/topic/subscription/internal.h"
 
-void broker_subscription_release(struct broker_subscription *subscription, uint64_t ordinal) {
+void broker_subscription_drop_pending(struct broker_subscription *subscription, uint64_t ordinal) {
     struct broker_pending *pending = broker_pending_of(subscription, ordinal);
     if (pending) broker_pending_drop(subscription, pending);
 }
 
-void broker_subscription_forget(struct broker_subscription *subscription, uint64_t ordinal) {
+void broker_subscription_forget_entry(struct broker_subscription *subscription, uint64_t ordinal) {
     struct broker_redelivery *redelivery = NULL;
-    broker_subscription_release(subscription, ordinal);
+    broker_subscription_drop_pending(subscription, ordinal);
     HASH_FIND(hh, subscription->redeliveries, &ordinal, sizeof(ordinal), redelivery);
     if (redelivery) broker_redelivery_drop(subscription, redelivery);
 }
@@ -26,7 +26,8 @@ static bool ack_one(struct broker_subscription *subscription, uint64_t ordinal,
 
 // Called when some messages of a batch were acknowledged. Removes them from the unacknowledged
 // counts.
-static void batch_shrink(struct broker_subscription *subscription, uint64_t ordinal) {
+static void batch_unacked_counts_update(struct broker_subscription *subscription,
+                                        uint64_t ordinal) {
     struct broker_pending *pending = broker_pending_of(subscription, ordinal);
     if (!pending) return;
     const struct broker_acks *acks = broker_subscription_acks(subscription);
@@ -42,18 +43,18 @@ bool broker_subscription_ack(struct broker_subscription *subscription, uint64_t 
                              const uint64_t *words, size_t count) {
     if (!ordinal) return false;
     bool is_done = ack_one(subscription, ordinal, words, count);
-    if (!is_done && count) batch_shrink(subscription, ordinal);
+    if (!is_done && count) batch_unacked_counts_update(subscription, ordinal);
     subscription->partial_acks += !is_done && count;
     if (!is_done) return false;
     broker_place_update(subscription);
-    broker_subscription_forget(subscription, ordinal);
+    broker_subscription_forget_entry(subscription, ordinal);
     // Wakes dispatch, which may have stopped at a limit of unacknowledged messages.
     broker_subscription_wake(subscription);
     return true;
 }
 
 // Whether the acknowledgement leaves out some messages of a batch.
-static bool has_unacked(const struct broker_entry_id *id) {
+static bool is_partial_batch_ack(const struct broker_entry_id *id) {
     for (size_t i = 0; i < id->unacked_words; i++) {
         if (id->unacked[i]) return true;
     }
@@ -65,7 +66,7 @@ void broker_consumer_ack(struct broker_consumer *consumer, const struct broker_e
     uint64_t ordinal = broker_ordinal_of(spans_of(subscription), id->position);
     uint64_t unacked = subscription->unacked;
     bool is_done = broker_subscription_ack(subscription, ordinal, id->unacked, id->unacked_words);
-    if (!ordinal && !has_unacked(id)) broker_place_ack(subscription, id->position, false);
+    if (!ordinal && !is_partial_batch_ack(id)) broker_place_ack(subscription, id->position, false);
     uint64_t count = unacked > subscription->unacked ? unacked - subscription->unacked : is_done;
     if (count) broker_stats_acked(consumer, count);
     if (is_done)
@@ -97,9 +98,9 @@ void broker_consumer_ack_upto(struct broker_consumer *consumer, const struct bro
     broker_subscription_ack_upto(subscription, ordinal, id->unacked,
                                  ordinal ? id->unacked_words : 0);
     BROKER_HAPPENED(subscription->topic, BROKER_EVENT_ACKED, first,
-                    has_unacked(id) && ordinal ? ordinal - 1 : ordinal,
+                    is_partial_batch_ack(id) && ordinal ? ordinal - 1 : ordinal,
                     .subscription = subscription, .consumer = consumer);
-    if (!has_unacked(id)) broker_place_ack(subscription, id->position, true);
+    if (!is_partial_batch_ack(id)) broker_place_ack(subscription, id->position, true);
     broker_stats_acked(consumer, backlog - broker_subscription_backlog(subscription));
 }
 
@@ -139,7 +140,7 @@ uint64_t broker_subscription_skip(struct broker_subscription *subscription, uint
     return count;
 }
 
-void broker_subscription_trimmed(struct broker_subscription *subscription) {
+void broker_subscription_skip_trimmed(struct broker_subscription *subscription) {
     uint64_t first = broker_ledger_list_first(spans_of(subscription));
     if (broker_subscription_acks(subscription)->done < first)
         (void)broker_subscription_pass(subscription, first);

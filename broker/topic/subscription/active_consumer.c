@@ -38,12 +38,14 @@ uint32_t broker_ring_distance(const struct broker_topic *topic, struct rt_bytes 
     return nearest;
 }
 
-static bool is_nearer(const struct broker_consumer *a, const struct broker_consumer *b) {
+static bool is_nearer_on_hash_ring(const struct broker_consumer *a,
+                                   const struct broker_consumer *b) {
     return a->distance < b->distance || (a->distance == b->distance && name_compare(a, b) >= 0);
 }
 
 // Partitions use the hash ring only with activeConsumerFailoverConsistentHashing.
-static struct broker_consumer *active_choose(const struct broker_subscription *subscription) {
+static struct broker_consumer *active_consumer_choose(
+    const struct broker_subscription *subscription) {
     const struct broker_topic *topic = subscription->topic;
     int32_t partition = topic->name.partition, priority = INT32_MAX;
     bool has_ring = partition < 0 || topic->settings.hashes_active;
@@ -58,41 +60,41 @@ static struct broker_consumer *active_choose(const struct broker_subscription *s
     rt_list_each (node, &subscription->consumers) {
         struct broker_consumer *consumer = consumer_of(node);
         if (consumer->priority != priority) continue;
-        if (has_ring && (!nearest || is_nearer(consumer, nearest))) nearest = consumer;
+        if (has_ring && (!nearest || is_nearer_on_hash_ring(consumer, nearest))) nearest = consumer;
         if (!has_ring && place++ == (unsigned)partition % count) return consumer;
     }
     return nearest;
 }
 
-static void active_notify(struct broker_consumer *consumer) {
+static void consumer_notify_active_state(struct broker_consumer *consumer) {
     if (consumer->subscription->type == BROKER_SUB_FAILOVER)
         consumer->events->activated(consumer, consumer == consumer->subscription->active);
 }
 
-static void takeover_apply(struct broker_subscription *subscription) {
+static void active_consumer_switch(struct broker_subscription *subscription) {
     rt_timer_cancel(&subscription->takeover);
-    rt_list_each (node, &subscription->consumers) active_notify(consumer_of(node));
+    rt_list_each (node, &subscription->consumers) consumer_notify_active_state(consumer_of(node));
     broker_subscription_rewind(subscription);
 }
 
 void broker_takeover_fire(struct rt_timer *timer) {
-    takeover_apply(rt_container_of(timer, struct broker_subscription, takeover));
+    active_consumer_switch(rt_container_of(timer, struct broker_subscription, takeover));
 }
 
 // With Failover, a new active consumer is notified and gets entries after a delay. Entries of
 // non-persistent topics are not stored and cannot wait, so there is no delay.
-void broker_active_update(struct broker_subscription *subscription,
-                          struct broker_consumer *joined) {
+void broker_active_consumer_update(struct broker_subscription *subscription,
+                                   struct broker_consumer *joined) {
     const struct broker_topic *topic = subscription->topic;
-    struct broker_consumer *chosen = active_choose(subscription);
+    struct broker_consumer *chosen = active_consumer_choose(subscription);
     bool has_changed = chosen != subscription->active;
     bool waits = chosen && subscription->type == BROKER_SUB_FAILOVER && topic->name.is_persistent &&
                  topic->settings.failover_delay_ms;
     subscription->active = chosen;
-    if (has_changed && !waits) return takeover_apply(subscription);
+    if (has_changed && !waits) return active_consumer_switch(subscription);
     if (rt_timer_is_armed(&subscription->takeover)) return;
     if (has_changed)
         rt_timer_after(&subscription->takeover, topic->settings.failover_delay_ms * RT_NS_PER_MS);
     else if (joined)
-        active_notify(joined);
+        consumer_notify_active_state(joined);
 }

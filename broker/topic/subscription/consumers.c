@@ -5,8 +5,8 @@
 // JOINING AND LEAVING
 
 // The first consumer determines the Key_Shared mode, and all slots are assigned anew.
-static rt_err keys_join(struct broker_subscription *subscription,
-                        struct broker_consumer *consumer) {
+static rt_err key_shared_join(struct broker_subscription *subscription,
+                              struct broker_consumer *consumer) {
     struct broker_keys *keys = &subscription->keys;
     bool is_loose = consumer->is_loose || has_bug(subscription, BROKER_BUG_LOOSE_KEYS);
     if (!subscription->consumer_count) {
@@ -25,7 +25,7 @@ rt_err broker_subscription_join(struct broker_subscription *subscription,
     bool is_taken = subscription->consumer_count > 0;
     if (subscription->is_fenced) return RT_EAGAIN;
     if (is_taken && (type != subscription->type || type == BROKER_SUB_EXCLUSIVE)) return RT_EBUSY;
-    rt_err err = type == BROKER_SUB_KEY_SHARED ? keys_join(subscription, consumer) : RT_OK;
+    rt_err err = type == BROKER_SUB_KEY_SHARED ? key_shared_join(subscription, consumer) : RT_OK;
     if (err) return err;
     subscription->type = type;
     if (!consumer->reads_compacted && !is_taken) {
@@ -47,7 +47,8 @@ rt_err broker_subscription_join(struct broker_subscription *subscription,
         consumer->distance = broker_ring_distance(subscription->topic, consumer->name);
     broker_consumer_insert(subscription, consumer);
     broker_ready_consumers_put_last(consumer);
-    if (!broker_subscription_is_shared(subscription)) broker_active_update(subscription, consumer);
+    if (!broker_subscription_is_shared(subscription))
+        broker_active_consumer_update(subscription, consumer);
     const struct broker_feature_kind *const *kind = subscription->topic->topics->features;
     for (; *kind; kind++) {
         if ((*kind)->on_consumer_added) (*kind)->on_consumer_added(consumer);
@@ -66,7 +67,7 @@ void broker_subscription_leave(struct broker_consumer *consumer) {
     rt_list_remove(&consumer->link);
     subscription->consumer_count--;
     broker_consumer_give_back(consumer, BROKER_RETURN_LEFT);
-    broker_chunking_depart(consumer);
+    broker_chunking_remove_consumer(consumer);
     broker_ready_consumers_remove(consumer);
     broker_read_window_leave(&subscription->window_place);
     consumer->subscription = NULL;
@@ -75,7 +76,7 @@ void broker_subscription_leave(struct broker_consumer *consumer) {
     if (subscription->type == BROKER_SUB_KEY_SHARED)
         broker_keys_leave(&subscription->keys, &consumer->member);
     if (!broker_subscription_is_shared(subscription))
-        broker_active_update(subscription, NULL);
+        broker_active_consumer_update(subscription, NULL);
     else if (!subscription->consumer_count)
         broker_subscription_rewind(subscription);
     broker_subscription_wake(subscription);

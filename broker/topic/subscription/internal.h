@@ -35,7 +35,8 @@ void broker_consumer_insert(struct broker_subscription *subscription,
                             struct broker_consumer *consumer);
 uint32_t broker_ring_distance(const struct broker_topic *topic, struct rt_bytes name);
 // Chooses the active consumer after `joined` has joined, or with NULL after a consumer has left.
-void broker_active_update(struct broker_subscription *subscription, struct broker_consumer *joined);
+void broker_active_consumer_update(struct broker_subscription *subscription,
+                                   struct broker_consumer *joined);
 void broker_takeover_fire(struct rt_timer *timer);
 
 #endif

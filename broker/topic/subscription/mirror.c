@@ -12,7 +12,7 @@
 // has undone.
 enum { WRITE_DELAY_MS = 60000 };
 
-static const int64_t *number_find(const struct managed_cursor *cursor, const char *name) {
+static const int64_t *cursor_property_find(const struct managed_cursor *cursor, const char *name) {
     size_t count = 0;
     const struct proto_ml_number *numbers = managed_cursor_position_properties(cursor, &count);
     for (size_t i = 0; i < count; i++) {
@@ -32,14 +32,15 @@ bool broker_mirror_is_of(const struct broker_subscription *subscription,
 }
 
 void broker_mirror_recognize(struct broker_subscription *subscription) {
-    subscription->is_mirror = number_find(subscription->cursor, BROKER_MIRROR_OFFSET) != NULL;
+    subscription->is_mirror =
+        cursor_property_find(subscription->cursor, BROKER_MIRROR_OFFSET) != NULL;
     if (subscription->is_mirror)
         managed_cursor_set_write_delay(subscription->cursor, WRITE_DELAY_MS);
 }
 
 struct broker_mirror_state broker_mirror_state(const struct broker_subscription *mirror) {
-    const int64_t *offset = number_find(mirror->cursor, BROKER_MIRROR_OFFSET);
-    const int64_t *is_idle = number_find(mirror->cursor, IDLE_NUMBER);
+    const int64_t *offset = cursor_property_find(mirror->cursor, BROKER_MIRROR_OFFSET);
+    const int64_t *is_idle = cursor_property_find(mirror->cursor, IDLE_NUMBER);
     return (struct broker_mirror_state){.offset = offset ? *offset : -1,
                                         .is_idle = is_idle && *is_idle};
 }

@@ -14,13 +14,13 @@ enum { MERGED_ENTRIES = 1000 };
 // other ranges.
 enum { SEPARATING_MS = 30000 };
 
-static bool is_trusted(const struct broker_topic *topic, uint64_t ordinal) {
+static bool are_batch_keys_trusted(const struct broker_topic *topic, uint64_t ordinal) {
     const struct broker_trusted_keys *trusted = topic->trusted_keys;
     return trusted && (trusted->are_all || (trusted->first <= ordinal && ordinal < trusted->end));
 }
 
-static void slots_merge(struct broker_subscription *subscription, uint64_t ordinal,
-                        const struct broker_entry_facts *facts) {
+static void key_slots_merge(struct broker_subscription *subscription, uint64_t ordinal,
+                            const struct broker_entry_facts *facts) {
     struct broker_keys *keys = &subscription->keys;
     uint64_t last = broker_topic_last_readable(subscription->topic);
     if (last > ordinal + MERGED_ENTRIES) last = ordinal + MERGED_ENTRIES;
@@ -30,12 +30,12 @@ static void slots_merge(struct broker_subscription *subscription, uint64_t ordin
     keys->separating_ns = 0;
 }
 
-static void separating_begin(struct broker_subscription *subscription) {
+static void slot_separation_begin(struct broker_subscription *subscription) {
     subscription->keys.separating_ns = rt_loop_now(subscription->topic->loop) + 1;  // never 0
     subscription->keys.separating_mark = broker_subscription_acks(subscription)->done;
 }
 
-bool broker_mixed_keys_wait(struct broker_subscription *subscription) {
+bool broker_mixed_keys_must_wait(struct broker_subscription *subscription) {
     struct broker_keys *keys = &subscription->keys;
     if (!keys->separating_ns) return false;
     if (broker_keys_separate(keys) || (subscription->consumer_count == 1 && !keys->is_sticky)) {
@@ -44,7 +44,7 @@ bool broker_mixed_keys_wait(struct broker_subscription *subscription) {
     }
     if (keys->is_sticky) return true;
     if (keys->separating_mark != broker_subscription_acks(subscription)->done)
-        separating_begin(subscription);
+        slot_separation_begin(subscription);
     uint64_t end_ns = keys->separating_ns + SEPARATING_MS * RT_NS_PER_MS;
     if (rt_loop_now(subscription->topic->loop) >= end_ns) return false;
     rt_timer_at(&subscription->throttle, end_ns);
@@ -59,9 +59,9 @@ static bool is_encrypted(struct rt_bytes entry, struct broker_entry_messages *sc
 
 // Whether the slots stay merged for this entry. With sticky ranges, a piece of a split batch ends
 // the merge: the topic now splits batches, so the consumers' ranges can apply again.
-static bool stays_merged(const struct broker_keys *keys, const struct managed_entry *entry,
-                         const struct broker_entry_facts *facts,
-                         struct broker_entry_messages *scratch) {
+static bool slots_stay_merged(const struct broker_keys *keys, const struct managed_entry *entry,
+                              const struct broker_entry_facts *facts,
+                              struct broker_entry_messages *scratch) {
     bool is_near = entry->ordinal <= keys->merged_last;
     if (keys->is_sticky) return is_near && !broker_piece_mark_find(facts->parts.metadata).count;
     return is_near || is_encrypted(rt_slice_bytes(entry->payload), scratch);
@@ -72,16 +72,16 @@ bool broker_mixed_keys_admit(struct broker_subscription *subscription,
                              struct broker_entry_messages *scratch) {
     struct broker_keys *keys = &subscription->keys;
     if (keys->is_loose) return true;
-    if (facts->is_batch && !is_trusted(subscription->topic, entry->ordinal) &&
+    if (facts->is_batch && !are_batch_keys_trusted(subscription->topic, entry->ordinal) &&
         broker_batch_keys(facts, scratch) != BROKER_KEYS_ONE) {
-        slots_merge(subscription, entry->ordinal, facts);
+        key_slots_merge(subscription, entry->ordinal, facts);
         return true;
     }
     if (!keys->merged || subscription->reads != BROKER_READS_NEW ||
-        stays_merged(keys, entry, facts, scratch))
+        slots_stay_merged(keys, entry, facts, scratch))
         return true;
-    if (!keys->separating_ns) separating_begin(subscription);
-    return !broker_mixed_keys_wait(subscription);
+    if (!keys->separating_ns) slot_separation_begin(subscription);
+    return !broker_mixed_keys_must_wait(subscription);
 }
 
 static bool has_encryption_keys(const struct broker_entry_facts *facts) {
@@ -93,8 +93,8 @@ static bool has_encryption_keys(const struct broker_entry_facts *facts) {
     return false;
 }
 
-void broker_mixed_keys_pass(struct broker_subscription *subscription,
-                            const struct broker_entry_facts *facts) {
+void broker_mixed_keys_merge_if_encrypted(struct broker_subscription *subscription,
+                                          const struct broker_entry_facts *facts) {
     struct broker_keys *keys = &subscription->keys;
     if (keys->merged || keys->is_loose || keys->is_sticky || facts->messages < 2) return;
     const struct broker_trusted_keys *trusted = subscription->topic->trusted_keys;

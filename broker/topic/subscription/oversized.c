@@ -31,7 +31,7 @@ bool broker_consumer_stop_if_oversized(struct broker_consumer *consumer,
 }
 
 // Not every acknowledgement wakes dispatch, so a timer repeats this check.
-void broker_oversized_review(struct broker_subscription *subscription) {
+void broker_oversized_consumers_recheck(struct broker_subscription *subscription) {
     const struct broker_acks *acks = broker_subscription_acks(subscription);
     subscription->has_oversized = false;
     rt_list_each (node, &subscription->consumers) {

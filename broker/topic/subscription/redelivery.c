@@ -37,7 +37,7 @@ void broker_redelivery_drop(struct broker_subscription *subscription,
     rt_free(redelivery);
 }
 
-static void redelivery_count(struct broker_subscription *subscription, uint64_t ordinal) {
+static void redelivery_count_increment(struct broker_subscription *subscription, uint64_t ordinal) {
     struct broker_redelivery *redelivery = NULL;
     HASH_FIND(hh, subscription->redeliveries, &ordinal, sizeof(ordinal), redelivery);
     if (!redelivery && subscription->topic->topics->redeliveries >= REDELIVERIES_MAX &&
@@ -81,7 +81,7 @@ static void entry_give_back(struct broker_subscription *subscription,
     uint64_t ordinal = pending->ordinal;
     uint32_t slot = pending->slot;
     const struct broker_returned returned = {subscription, pending->consumer, ordinal, slot, cause};
-    if (cause == BROKER_RETURN_REFUSED) redelivery_count(subscription, ordinal);
+    if (cause == BROKER_RETURN_REFUSED) redelivery_count_increment(subscription, ordinal);
     broker_pending_drop(subscription, pending);
     if (is_kept_by_feature(&returned)) return;
     if (subscription->type == BROKER_SUB_KEY_SHARED &&
@@ -104,27 +104,28 @@ static void chunks_give_back(struct broker_subscription *subscription,
     broker_chunked_drop(message);
 }
 
-static void give_back(struct broker_subscription *subscription, struct broker_pending *pending,
-                      enum broker_return cause) {
+static void entry_or_chunks_give_back(struct broker_subscription *subscription,
+                                      struct broker_pending *pending, enum broker_return cause) {
     struct broker_chunked_message *message = broker_chunked_of(subscription, pending->ordinal);
     if (message) return chunks_give_back(subscription, message, cause);
     entry_give_back(subscription, pending, cause);
 }
 
 void broker_consumer_give_back(struct broker_consumer *consumer, enum broker_return cause) {
-    while (consumer->held) give_back(consumer->subscription, consumer->held, cause);
+    while (consumer->held) entry_or_chunks_give_back(consumer->subscription, consumer->held, cause);
 }
 
 // REQUESTS
 
-void broker_subscription_return(struct broker_subscription *subscription, uint64_t ordinal) {
+void broker_subscription_return_withheld(struct broker_subscription *subscription,
+                                         uint64_t ordinal) {
     if (broker_acks_has(broker_subscription_acks(subscription), ordinal)) return;
-    redelivery_count(subscription, ordinal);
+    redelivery_count_increment(subscription, ordinal);
     // The entry is still pending at a consumer if the aborted transaction held only part of the
     // batch.
     struct broker_pending *pending = broker_pending_of(subscription, ordinal);
     if (pending) {
-        give_back(subscription, pending, BROKER_RETURN_ABORTED);
+        entry_or_chunks_give_back(subscription, pending, BROKER_RETURN_ABORTED);
         return broker_subscription_wake(subscription);
     }
     struct broker_chunked_message *message = broker_chunked_of(subscription, ordinal);
@@ -151,11 +152,11 @@ void broker_consumer_redeliver(struct broker_consumer *consumer, const struct br
         uint64_t ordinal = broker_ordinal_of(spans_of(subscription), ids[i].position);
         struct broker_pending *pending = broker_pending_of(subscription, ordinal);
         if (!pending || pending->consumer != consumer) continue;
-        give_back(subscription, pending, BROKER_RETURN_REFUSED);
+        entry_or_chunks_give_back(subscription, pending, BROKER_RETURN_REFUSED);
     }
     if (!count) {
         for (const struct broker_pending *held = consumer->held; held; held = held->after)
-            redelivery_count(subscription, held->ordinal);
+            redelivery_count_increment(subscription, held->ordinal);
         broker_consumer_give_back(consumer, BROKER_RETURN_ALL);
     }
     broker_subscription_wake(subscription);
@@ -163,7 +164,7 @@ void broker_consumer_redeliver(struct broker_consumer *consumer, const struct br
 
 void broker_pending_time_out(struct broker_pending *pending) {
     struct broker_subscription *subscription = pending->consumer->subscription;
-    give_back(subscription, pending, BROKER_RETURN_TIMED_OUT);
+    entry_or_chunks_give_back(subscription, pending, BROKER_RETURN_TIMED_OUT);
     broker_subscription_wake(subscription);
 }
 

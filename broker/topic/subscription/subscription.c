@@ -98,7 +98,7 @@ void broker_subscription_free(struct broker_subscription *subscription) {
 
 // Sets a flag on a queue's cursor if a reset brings acknowledged entries back. Counts cannot show
 // this, since other entries may be acknowledged before the queue is reopened.
-static void queue_rewind_record(struct broker_subscription *subscription, uint64_t done) {
+static void queue_mark_rewound(struct broker_subscription *subscription, uint64_t done) {
     const struct broker_acks *acks = broker_subscription_acks(subscription);
     int64_t flags = 0;
     if (!broker_acks_next_acked(acks, done + 1) && !acks->batches) return;
@@ -112,7 +112,7 @@ void broker_subscription_reset(struct broker_subscription *subscription, uint64_
     // The caller has disconnected the consumers, but the subscription may have been deleted and
     // recreated with new ones since.
     broker_subscription_disconnect(subscription);
-    if (subscription->cursor) queue_rewind_record(subscription, done);
+    if (subscription->cursor) queue_mark_rewound(subscription, done);
     if (subscription->cursor)
         managed_cursor_reset(subscription->cursor, done);
     else

@@ -32,11 +32,11 @@ struct own_writes {
     uint64_t before;  // all entries behind it are theirs; UINT64_MAX: another producer has come
 };
 
-static uint64_t least(uint64_t a, uint64_t b) {
+static uint64_t min_u64(uint64_t a, uint64_t b) {
     return a < b ? a : b;
 }
 
-static uint64_t most(uint64_t a, uint64_t b) {
+static uint64_t max_u64(uint64_t a, uint64_t b) {
     return a > b ? a : b;
 }
 
@@ -44,7 +44,7 @@ static bool is_empty(struct range range) {
     return range.before >= range.last;
 }
 
-static uint64_t last_of(const struct broker_topic *topic) {
+static uint64_t last_ordinal(const struct broker_topic *topic) {
     return broker_ledger_list_last(managed_ledger_spans(topic->log));
 }
 
@@ -57,8 +57,8 @@ bool broker_topic_keeps_unclaimed(const struct broker_topic *topic) {
 }
 
 // `except` may be NULL.
-static bool is_subscribed(const struct broker_topic *topic,
-                          const struct broker_subscription *except) {
+static bool has_durable_subscription(const struct broker_topic *topic,
+                                     const struct broker_subscription *except) {
     for (const struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
         if (at->cursor && at != except) return true;
     }
@@ -85,7 +85,7 @@ static struct record record_load(const struct broker_topic *topic) {
                        ordinal_parse(topic, &text, &record.early.last) &&
                        ordinal_parse(topic, &text, &record.had)))
         return record;
-    return (struct record){.early.last = last_of(topic)};
+    return (struct record){.early.last = last_ordinal(topic)};
 }
 
 struct saving {
@@ -95,7 +95,7 @@ struct saving {
     struct rt_buf text;
 };
 
-static void on_saved(struct managed_op *op, rt_err err) {
+static void on_record_saved(struct managed_op *op, rt_err err) {
     struct saving *saving = rt_container_of(op, struct saving, op);
     struct broker_topic *topic = saving->topic;
     if (err)
@@ -121,7 +121,7 @@ static void record_save(struct broker_topic *topic, struct record record,
     if (change) broker_cursor_creation_delay(change);
     broker_topic_hold(topic);
     managed_ledger_set_property(topic->log, &saving->op, RT_BYTES_LITERAL(PROPERTY),
-                                rt_buf_bytes(&saving->text), on_saved);
+                                rt_buf_bytes(&saving->text), on_record_saved);
 }
 
 // WHAT IS KEPT
@@ -129,41 +129,43 @@ static void record_save(struct broker_topic *topic, struct record record,
 // Returns the range without its trimmed or expired entries. A ledger's age counts from its closing,
 // as for any retention.
 static struct range unexpired_range(const struct broker_topic *topic, struct range range) {
-    range.before = most(range.before, broker_ledger_list_first(managed_ledger_spans(topic->log)));
+    range.before =
+        max_u64(range.before, broker_ledger_list_first(managed_ledger_spans(topic->log)));
     if (is_empty(range)) return range;
     const uint64_t now_ms = broker_stats_now_ms(topic->topics);
     uint64_t kept_ms = BROKER_LOG_RETENTION_MS, expired = 0;
-    if (topic->settings.ttl_s) kept_ms = least(kept_ms, topic->settings.ttl_s * UINT64_C(1000));
+    if (topic->settings.ttl_s) kept_ms = min_u64(kept_ms, topic->settings.ttl_s * UINT64_C(1000));
     if (now_ms > kept_ms)
         (void)managed_ledger_closed_before(topic->log, now_ms - kept_ms, &expired);
-    range.before = most(range.before, expired);
+    range.before = max_u64(range.before, expired);
     return range;
 }
 
 // Returns the entries that were stored since the topic was left without a subscription.
-static struct range late_range(const struct broker_topic *topic, const struct record *record) {
-    if (is_subscribed(topic, NULL)) return (struct range){0};
+static struct range range_since_last_unsubscribe(const struct broker_topic *topic,
+                                                 const struct record *record) {
+    if (has_durable_subscription(topic, NULL)) return (struct range){0};
     const struct broker_feature *feature = broker_feature_of(topic, &broker_feature_unclaimed);
     const uint64_t own =
         feature ? rt_container_of(feature, struct own_writes, feature)->before : UINT64_MAX;
-    return unexpired_range(topic, (struct range){record->had, least(last_of(topic), own)});
+    return unexpired_range(topic, (struct range){record->had, min_u64(last_ordinal(topic), own)});
 }
 
-static uint64_t next_in(struct range range, uint64_t after) {
-    range.before = most(range.before, after);
+static uint64_t next_ordinal_in_range(struct range range, uint64_t after) {
+    range.before = max_u64(range.before, after);
     return is_empty(range) ? UINT64_MAX : range.before + 1;
 }
 
 uint64_t broker_topic_next_unclaimed(const struct broker_topic *topic, uint64_t after) {
     if (!broker_topic_keeps_unclaimed(topic)) return UINT64_MAX;
     const struct record record = record_load(topic);
-    return least(next_in(unexpired_range(topic, record.early), after),
-                 next_in(late_range(topic, &record), after));
+    return min_u64(next_ordinal_in_range(unexpired_range(topic, record.early), after),
+                   next_ordinal_in_range(range_since_last_unsubscribe(topic, &record), after));
 }
 
 // SUBSCRIPTIONS COME AND GO
 
-static bool is_followed(const struct broker_topic *topic, struct rt_bytes subscription) {
+static bool can_claim_entries(const struct broker_topic *topic, struct rt_bytes subscription) {
     return topic->state == BROKER_TOPIC_READY && broker_topic_keeps_unclaimed(topic) &&
            !broker_subscription_is_reserved(topic->topics, subscription);
 }
@@ -173,22 +175,22 @@ static bool is_followed(const struct broker_topic *topic, struct rt_bytes subscr
 // had.
 static void before_cursor_create(struct broker_topic *topic, struct rt_bytes subscription,
                                  struct broker_cursor_change *change) {
-    if (!is_followed(topic, subscription)) return;
+    if (!can_claim_entries(topic, subscription)) return;
     struct record record = record_load(topic);
     const struct range early = unexpired_range(topic, record.early);
-    struct range late = late_range(topic, &record);
-    late.last = least(late.last, broker_cursor_creation_start(change));
+    struct range late = range_since_last_unsubscribe(topic, &record);
+    late.last = min_u64(late.last, broker_cursor_creation_start_ordinal(change));
     if (is_empty(late)) return;
     record.early = late;
     if (!is_empty(early))
         record.early =
-            (struct range){least(early.before, late.before), most(early.last, late.last)};
+            (struct range){min_u64(early.before, late.before), max_u64(early.last, late.last)};
     record_save(topic, record, change);
 }
 
-static void unclaimed_claim(struct broker_subscription *subscription) {
+static void unclaimed_range_shrink(struct broker_subscription *subscription) {
     struct broker_topic *topic = subscription->topic;
-    if (!subscription->cursor || !is_followed(topic, rt_bytes_of(subscription->name))) return;
+    if (!subscription->cursor || !can_claim_entries(topic, rt_bytes_of(subscription->name))) return;
     struct record record = record_load(topic);
     const uint64_t done = broker_subscription_acks(subscription)->done;
     if (is_empty(record.early) || done >= record.early.last) return;
@@ -200,11 +202,11 @@ static void unclaimed_claim(struct broker_subscription *subscription) {
 static void before_subscription_close(struct broker_subscription *subscription, bool deletes) {
     struct broker_topic *topic = subscription->topic;
     if (!deletes || !subscription->cursor || topic->keeping ||
-        !is_followed(topic, rt_bytes_of(subscription->name)) ||
-        is_subscribed(topic, subscription) || broker_topic_subscribing_count(topic))
+        !can_claim_entries(topic, rt_bytes_of(subscription->name)) ||
+        has_durable_subscription(topic, subscription) || broker_topic_subscribing_count(topic))
         return;
     struct record record = record_load(topic);
-    record.had = last_of(topic);
+    record.had = last_ordinal(topic);
     if (record.had > broker_ledger_list_first(managed_ledger_spans(topic->log)))
         record_save(topic, record, NULL);
 }
@@ -217,7 +219,7 @@ static void before_producer_add(struct broker_topic *topic,
         !rt_list_is_empty(&topic->producers) || broker_feature_of(topic, &broker_feature_unclaimed))
         return;
     struct own_writes *self = RT_NEW(struct own_writes);
-    self->before = last_of(topic);
+    self->before = last_ordinal(topic);
     broker_feature_add(topic, &self->feature, &broker_feature_unclaimed);
 }
 
@@ -234,9 +236,9 @@ const struct broker_feature_kind broker_feature_unclaimed = {
     .name = "unclaimed",
     .before_producer_add = before_producer_add,
     .before_cursor_create = before_cursor_create,
-    .on_subscription_open = unclaimed_claim,
+    .on_subscription_open = unclaimed_range_shrink,
     .before_subscription_close = before_subscription_close,
-    .on_cursor_reset = unclaimed_claim,
+    .on_cursor_reset = unclaimed_range_shrink,
     .destroy = destroy,
     .on_producer_added = on_producer_added,
 };

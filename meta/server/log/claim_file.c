@@ -80,27 +80,27 @@ rt_err meta_log_claim_file_open_now(struct meta_log *log, const char *path, stru
     return err ? rt_why_set(why, err, "cannot write %s: %s", path, rt_err_text(err)) : RT_OK;
 }
 
-static void versions_report(struct meta_log *log, struct raft_needs durable) {
+static void durable_writes_notify(struct meta_log *log, struct raft_needs durable) {
     if (durable.hard_state && !log->is_closing && !log->failed)
         log->events->hard_state_written(log->events, durable.hard_state);
     if (durable.log && !log->is_closing && !log->failed)
         log->events->log_written(log->events, durable.log);
 }
 
-static void on_written(struct rt_file_op *op, rt_err err) {
+static void on_claim_file_written(struct rt_file_op *op, rt_err err) {
     struct meta_log *log = rt_container_of(op, struct meta_log, claim_file.op);
     const struct raft_needs durable = log->claim_file.writing;
     log->claim_file.is_writing = false;
     err = write_error_handle(log, err);
     if (err) meta_log_fail(log, err, "writing the claim file");
     if (log->claim_file.is_wanted) meta_log_claim_file_write(log, (struct raft_needs){0});
-    versions_report(log, durable);
+    durable_writes_notify(log, durable);
     meta_log_close_if_idle(log);
 }
 
 void meta_log_claim_file_write(struct meta_log *log, struct raft_needs durable) {
     struct meta_log_claim_file *claim = &log->claim_file;
-    if (!claim->file) return versions_report(log, durable);
+    if (!claim->file) return durable_writes_notify(log, durable);
     if (durable.hard_state) claim->waiting.hard_state = durable.hard_state;
     if (durable.log) claim->waiting.log = durable.log;
     claim->is_wanted = claim->is_writing;
@@ -109,5 +109,5 @@ void meta_log_claim_file_write(struct meta_log *log, struct raft_needs durable) 
     claim->is_writing = true;
     claim->writing = claim->waiting;
     claim->waiting = (struct raft_needs){0};
-    rt_file_write(&claim->op, claim->file, 0, &claim->part, 1, false, on_written);
+    rt_file_write(&claim->op, claim->file, 0, &claim->part, 1, false, on_claim_file_written);
 }

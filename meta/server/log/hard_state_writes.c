@@ -4,7 +4,8 @@
 
 #define CLAIM_DELAY_NS RT_NS_PER_S
 
-static void slot_fill(struct meta_log *log, uint64_t segment, struct raft_position durable) {
+static void hard_state_slot_fill(struct meta_log *log, uint64_t segment,
+                                 struct raft_position durable) {
     struct meta_log_hard *hard = &log->hard;
     hard->slot.sequence++;
     hard->slot.cluster = log->cluster;
@@ -31,7 +32,7 @@ bool meta_log_hard_is_settled(const struct meta_log *log) {
     return log->failed || (!hard->is_wanted && claim_is_stored(log));
 }
 
-static void written(struct rt_file_op *op, rt_err err) {
+static void on_hard_state_written(struct rt_file_op *op, rt_err err) {
     struct meta_log_hard *hard = rt_container_of(op, struct meta_log_hard, op);
     struct meta_log *log = rt_container_of(hard, struct meta_log, hard);
     hard->is_writing = false;
@@ -52,19 +53,19 @@ static void written(struct rt_file_op *op, rt_err err) {
 void meta_log_hard_write(struct meta_log *log) {
     struct meta_log_hard *hard = &log->hard;
     if (hard->is_writing || log->failed) return;
-    slot_fill(log, log->written->header.id.number, meta_log_claim(log));
+    hard_state_slot_fill(log, log->written->header.id.number, meta_log_claim(log));
     meta_hard_slot_encode(&hard->slot, hard->bytes);
     hard->part = RT_BYTES(hard->bytes, META_HARD_SLOT_SIZE);
     hard->version_writing = hard->wanted.version;
     hard->is_wanted = false;
     hard->is_writing = true;
     rt_file_write(&hard->op, hard->file, meta_hard_slot_offset(&hard->slot), &hard->part, 1,
-                  log->sync, written);
+                  log->sync, on_hard_state_written);
 }
 
 rt_err meta_log_hard_write_now(struct meta_log *log, uint64_t segment,
                                struct raft_position durable) {
-    slot_fill(log, segment, durable);
+    hard_state_slot_fill(log, segment, durable);
     rt_err err = meta_hard_state_write_now(log->hard.file, &log->hard.slot, log->sync);
     if (!err) log->hard.stored = log->hard.slot;
     return err;

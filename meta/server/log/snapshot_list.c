@@ -77,7 +77,7 @@ static void removal_on_worker(struct rt_work *work) {
     if (err) rt_log_warn("snapshots", "old files could not be removed err=%s", rt_err_name(err));
 }
 
-static void removed_free(struct rt_list *list) {
+static void removed_snapshots_free(struct rt_list *list) {
     while (!rt_list_is_empty(list)) {
         struct rt_list *link = rt_list_pop_front(list);
         struct meta_removed *removed = rt_container_of(link, struct meta_removed, link);
@@ -89,7 +89,7 @@ static void removed_free(struct rt_list *list) {
 static void on_removal_done(struct rt_work *work) {
     struct meta_snapshot_removal *away = rt_container_of(work, struct meta_snapshot_removal, work);
     struct meta_snapshots *snapshots = rt_container_of(away, struct meta_snapshots, away);
-    removed_free(&away->removed);
+    removed_snapshots_free(&away->removed);
     away->is_busy = false;
     meta_snapshots_remove_old(snapshots);
     meta_install_start(snapshots);
@@ -146,8 +146,8 @@ rt_err meta_snapshot_publish_now(struct meta_snapshots *snapshots, const char *f
 void meta_snapshots_free(struct meta_snapshots *snapshots) {
     while (!rt_list_is_empty(&snapshots->items))
         rt_free(item_at(rt_list_pop_front(&snapshots->items)));
-    removed_free(&snapshots->away.removed);
-    removed_free(&snapshots->away.waiting);
+    removed_snapshots_free(&snapshots->away.removed);
+    removed_snapshots_free(&snapshots->away.waiting);
     rt_free(snapshots->installing.path);
     rt_free(snapshots->directory);
     rt_free(snapshots->store_path);

@@ -1,7 +1,7 @@
 // The tail segment, to which new entries go: starts the next one, and releases earlier segments.
 #include "meta/server/log/log_internal.h"
 
-static struct meta_log_segment *prepared_add(struct meta_log *log) {
+static struct meta_log_segment *prepared_segment_add(struct meta_log *log) {
     uint64_t salt;
     rt_machine_entropy(log->machine, &salt, sizeof(salt));
     struct meta_log_segment *segment = meta_log_segment_new(log, log->number_last + 1, salt);
@@ -13,7 +13,7 @@ static struct meta_log_segment *prepared_add(struct meta_log *log) {
 
 void meta_log_segment_next(struct meta_log *log, enum meta_segment_kind kind,
                            struct raft_position base) {
-    if (rt_list_is_empty(&log->prepared)) prepared_add(log);
+    if (rt_list_is_empty(&log->prepared)) prepared_segment_add(log);
     struct meta_log_segment *segment = meta_log_segment_at(rt_list_pop_front(&log->prepared));
     bool follows = kind == META_SEGMENT_CONTINUES;
     struct meta_segment_header *header = &segment->header;
@@ -27,7 +27,7 @@ void meta_log_segment_next(struct meta_log *log, enum meta_segment_kind kind,
     log->last = base;
     log->chain = header->chain;
     meta_log_batch_begin(log, segment, true);
-    if (rt_list_is_empty(&log->prepared)) prepared_add(log);
+    if (rt_list_is_empty(&log->prepared)) prepared_segment_add(log);
 }
 
 // RELEASING SEGMENTS

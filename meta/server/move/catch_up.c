@@ -23,7 +23,7 @@ struct loading {
     struct rt_arena arena;  // has the ACLs
 };
 
-static void exact_from_raise(struct meta_copy *copy, int64_t zxid) {
+static void exact_from_zxid_raise(struct meta_copy *copy, int64_t zxid) {
     if (zxid > copy->state.exact_from) copy->state.exact_from = zxid;
 }
 
@@ -49,8 +49,8 @@ static rt_err node_load(struct loading *loading, const struct proto_zk_item *ite
     struct rt_bytes path = item->node.path, acl = acl_find(loading, item->node.acl_key);
     const struct meta_znode node = meta_znode_import(&item->node.stat, item->node.data, acl);
     if (!rt_bytes_equal(path, RT_BYTES_LITERAL("/zookeeper/config"))) {
-        exact_from_raise(copy, node.mzxid);
-        exact_from_raise(copy, node.pzxid);
+        exact_from_zxid_raise(copy, node.mzxid);
+        exact_from_zxid_raise(copy, node.pzxid);
     }
     if (meta_copy_add(copy, path, &node) && !meta_store_failure(copy->store))
         return rt_why_set(why, RT_ECORRUPT, "it is damaged: a node comes twice or has no parent");
@@ -71,7 +71,7 @@ static rt_err item_load(struct meta_zk_items *items, const struct proto_zk_item 
         if (meta_store_totals(copy->store).nodes) break;
         return rt_why_set(why, RT_ECORRUPT, "it is damaged: it has no root");
     case PROTO_ZK_ITEM_DIGEST:
-        exact_from_raise(copy, item->digest.zxid);
+        exact_from_zxid_raise(copy, item->digest.zxid);
         if (item->digest.zxid && item->digest.zxid == copy->state.zxid)
             meta_copy_compare_digest(copy, item->digest.version, item->digest.value);
         break;
@@ -179,7 +179,7 @@ static rt_err log_replay(struct replay *replay, const struct meta_zk_file *file,
     return err;
 }
 
-static rt_err end_check(const struct replay *replay, struct rt_why *why) {
+static rt_err replay_completeness_check(const struct replay *replay, struct rt_why *why) {
     const struct meta_copy_state *state = &replay->copy->state;
     if (!replay->has_joined) return RT_ENOTFOUND;
     if (!replay->is_final) return RT_OK;
@@ -203,7 +203,7 @@ static rt_err logs_replay(struct meta_copy *copy, const struct meta_zk_files *fi
     rt_err err = RT_OK;
     for (size_t i = first; i < logs->count && !err; i++)
         err = log_replay(&replay, &logs->items[i], i + 1 == logs->count, why);
-    return err ? err : end_check(&replay, why);
+    return err ? err : replay_completeness_check(&replay, why);
 }
 
 rt_err meta_copy_catch_up_now(struct meta_copy *copy, const struct meta_zk_files *files,

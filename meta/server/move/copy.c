@@ -148,8 +148,8 @@ struct proto_zk_stored_stat meta_znode_export(const struct meta_znode *node) {
 // NODES AND SESSIONS
 
 // Adds a node to the sums of the state, or with UINT64_MAX as the factor subtracts it.
-static void node_count(struct meta_copy *copy, struct rt_bytes path, const struct meta_znode *node,
-                       uint64_t factor) {
+static void node_totals_update(struct meta_copy *copy, struct rt_bytes path,
+                               const struct meta_znode *node, uint64_t factor) {
     const struct proto_zk_stored_stat stat = meta_znode_export(node);
     copy->state.digest += factor * proto_zk_node_digest(path, node->data, &stat);
     copy->state.unknown_acls += factor * rt_bytes_equal(node->acl, META_COPY_UNKNOWN_ACL);
@@ -157,13 +157,13 @@ static void node_count(struct meta_copy *copy, struct rt_bytes path, const struc
 
 void meta_copy_put(struct meta_copy *copy, struct rt_bytes path, const struct meta_znode *node) {
     const struct meta_znode *old = meta_store_find_now(copy->store, path);
-    if (old) node_count(copy, path, old, UINT64_MAX);
-    node_count(copy, path, node, 1);
+    if (old) node_totals_update(copy, path, old, UINT64_MAX);
+    node_totals_update(copy, path, node, 1);
     meta_store_put(copy->store, path, node);
 }
 
 // The number of children is not part of ZooKeeper's digest.
-static bool children_count(struct meta_copy *copy, struct rt_bytes child, int32_t by) {
+static bool parent_child_count_adjust(struct meta_copy *copy, struct rt_bytes child, int32_t by) {
     struct rt_bytes path = proto_zk_path_parent(child);
     const struct meta_znode *found = meta_store_find_now(copy->store, path);
     if (!found) return false;
@@ -195,7 +195,7 @@ static void ledger_root_record(struct meta_copy *copy, struct rt_bytes path) {
 
 rt_err meta_copy_add(struct meta_copy *copy, struct rt_bytes path, const struct meta_znode *node) {
     if (meta_store_find_now(copy->store, path)) return RT_ECORRUPT;
-    if (path.size > 1 && !children_count(copy, path, 1)) return RT_ECORRUPT;
+    if (path.size > 1 && !parent_child_count_adjust(copy, path, 1)) return RT_ECORRUPT;
     meta_copy_put(copy, path, node);
     ledger_root_record(copy, path);
     return RT_OK;
@@ -247,9 +247,9 @@ static rt_err subtree_remove(struct meta_copy *copy, struct rt_bytes top) {
     for (size_t i = paths.count; i-- > 0 && !err && !meta_store_failure(copy->store);) {
         const struct meta_znode *node = meta_store_find_now(copy->store, paths.items[i]);
         if (!node) continue;
-        node_count(copy, paths.items[i], node, UINT64_MAX);
+        node_totals_update(copy, paths.items[i], node, UINT64_MAX);
         meta_store_remove(copy->store, paths.items[i]);
-        children_count(copy, paths.items[i], -1);
+        parent_child_count_adjust(copy, paths.items[i], -1);
     }
     rt_free(paths.items);
     return err;
@@ -286,7 +286,8 @@ static rt_err session_close(struct meta_copy *copy, const struct proto_zk_txn *t
 
 // TRANSACTIONS
 
-static int64_t owner_of(const struct proto_zk_txn *txn, const struct proto_zk_change *change) {
+static int64_t ephemeral_owner_of(const struct proto_zk_txn *txn,
+                                  const struct proto_zk_change *change) {
     if (change->type == PROTO_ZK_OP_CREATE_CONTAINER) return PROTO_ZK_OWNER_CONTAINER;
     if (change->type == PROTO_ZK_OP_CREATE_TTL) return proto_zk_owner_of_ttl(change->ttl_ms);
     return change->is_ephemeral ? txn->session : 0;
@@ -310,7 +311,7 @@ static rt_err node_create(struct meta_copy *copy, const struct proto_zk_txn *txn
                                               .pzxid = txn->zxid,
                                               .ctime_ms = txn->time_ms,
                                               .mtime_ms = txn->time_ms,
-                                              .owner = owner_of(txn, change)};
+                                              .owner = ephemeral_owner_of(txn, change)};
     const struct meta_znode node = meta_znode_import(&stat, change->data, acl);
     rt_err err = subtree_remove(copy, change->path);
     return err ? err : meta_copy_add(copy, change->path, &node);

@@ -23,11 +23,11 @@ static struct rt_bytes path_below(struct ledger_root *root, const char *rest) {
     return rt_bytes_of(rt_arena_print(&root->copy->arena, "%s%s", root->path, rest));
 }
 
-static const struct meta_znode *node_below(struct ledger_root *root, const char *rest) {
+static const struct meta_znode *node_under_ledger_root(struct ledger_root *root, const char *rest) {
     return meta_store_find_now(root->copy->store, path_below(root, rest));
 }
 
-static bool ledger_id_record(struct meta_scan *scan, struct rt_bytes path) {
+static bool on_ledger_path_found(struct meta_scan *scan, struct rt_bytes path) {
     struct ledger_root *root = rt_container_of(scan, struct ledger_root, scan);
     int64_t ledger;
     if (!proto_ledger_path_parse(rt_bytes_skip(path, strlen(root->path)), &ledger)) return true;
@@ -35,7 +35,7 @@ static bool ledger_id_record(struct meta_scan *scan, struct rt_bytes path) {
     return false;
 }
 
-static bool high_bits_record(struct meta_scan *scan, struct rt_bytes path) {
+static bool on_high_bits_node_found(struct meta_scan *scan, struct rt_bytes path) {
     struct ledger_root *root = rt_container_of(scan, struct ledger_root, scan);
     const char *name = rt_arena_text(&root->copy->arena, proto_zk_path_name(path));
     char *end;
@@ -45,32 +45,34 @@ static bool high_bits_record(struct meta_scan *scan, struct rt_bytes path) {
     return false;
 }
 
-static rt_err last_find(struct ledger_root *root, const char *prefix, const char *last,
-                        bool (*each)(struct meta_scan *scan, struct rt_bytes path)) {
+static rt_err paths_scan_backwards(struct ledger_root *root, const char *prefix, const char *last,
+                                   bool (*each)(struct meta_scan *scan, struct rt_bytes path)) {
     root->scan.each = each;
     return meta_view_level_backwards_now(&root->view, path_below(root, prefix),
                                          path_below(root, last), &root->scan);
 }
 
-static rt_err root_read(struct ledger_root *root) {
+static rt_err highest_ledger_ids_read(struct ledger_root *root) {
     rt_err err = meta_store_view_now(root->copy->store, &root->view);
-    if (!err) err = last_find(root, "/", "/999/9999/9999/9999/L9999", ledger_id_record);
-    root->has_long_form = root->highest >= 0;
-    if (!err) err = last_find(root, "/", "/99/9999/L9999", ledger_id_record);
     if (!err)
-        err = last_find(root, "/idgen-long/HOB-", "/idgen-long/HOB-9999999999", high_bits_record);
+        err = paths_scan_backwards(root, "/", "/999/9999/9999/9999/L9999", on_ledger_path_found);
+    root->has_long_form = root->highest >= 0;
+    if (!err) err = paths_scan_backwards(root, "/", "/99/9999/L9999", on_ledger_path_found);
+    if (!err)
+        err = paths_scan_backwards(root, "/idgen-long/HOB-", "/idgen-long/HOB-9999999999",
+                                   on_high_bits_node_found);
     return err;
 }
 
 static int64_t counter_of(struct ledger_root *root, const char *rest) {
-    const struct meta_znode *node = node_below(root, rest);
+    const struct meta_znode *node = node_under_ledger_root(root, rest);
     return node ? (uint32_t)node->creates : 0;
 }
 
 // Without a node HOB-, BookKeeper's hierarchical layout continues with HOB-0000000001, and its long
 // hierarchical layout counts in idgen-long itself.
 static int64_t next_ledger(struct ledger_root *root, const char **counter) {
-    *counter = node_below(root, "/idgen-long") ? "/idgen-long" : "/idgen";
+    *counter = node_under_ledger_root(root, "/idgen-long") ? "/idgen-long" : "/idgen";
     if (root->high_bits >= 0) {
         *counter =
             rt_arena_print(&root->copy->arena, "/idgen-long/HOB-%010" PRId64, root->high_bits);
@@ -80,11 +82,11 @@ static int64_t next_ledger(struct ledger_root *root, const char **counter) {
     return is_switching ? INT64_C(1) << 32 : counter_of(root, *counter);
 }
 
-static rt_err root_check(struct ledger_root *root, struct rt_why *why) {
+static rt_err ledger_root_check(struct ledger_root *root, struct rt_why *why) {
     const char *counter;
-    rt_err err = root_read(root);
+    rt_err err = highest_ledger_ids_read(root);
     int64_t next = next_ledger(root, &counter);
-    const struct meta_znode *instance = node_below(root, "/INSTANCEID");
+    const struct meta_znode *instance = node_under_ledger_root(root, "/INSTANCEID");
     if (!err) err = meta_store_failure(root->copy->store);
     if (err) return rt_why_set(why, err, "reading %s: %s", root->copy->directory, rt_err_text(err));
     if (root->highest < 0) return RT_OK;
@@ -133,7 +135,7 @@ rt_err meta_copy_check_now(struct meta_copy *copy, int64_t *highest_ledger, stru
         struct ledger_root root = {.copy = copy, .path = line, .highest = -1, .high_bits = -1};
         line += strcspn(line, "\n");
         *line++ = '\0';
-        err = root_check(&root, why);
+        err = ledger_root_check(&root, why);
         if (root.highest > *highest_ledger) *highest_ledger = root.highest;
     }
     return err;

@@ -22,8 +22,8 @@ struct exporting {
 
 // CHOOSING A MEMBER
 
-static rt_err member_compare(struct exporting *job, struct export_member *member,
-                             struct rt_why *why) {
+static rt_err member_choose_if_ahead(struct exporting *job, struct export_member *member,
+                                     struct rt_why *why) {
     const struct export_member *best = job->chosen;
     rt_log_info("export", "found a member from=%s id=%" PRIu64 " term=%" PRIu64 " zxid=0x%" PRIx64,
                 member->data_dir, member->identity.node, member->last.term, member->last.index);
@@ -41,7 +41,7 @@ static rt_err members_open(struct exporting *job, struct rt_why *why) {
         member->machine = job->machine;
         member->data_dir = options->sources[i];
         rt_err err = export_member_open_now(member, why);
-        if (!err) err = member_compare(job, member, why);
+        if (!err) err = member_choose_if_ahead(job, member, why);
         if (err && err != RT_ECORRUPT) return err;
         if (!err) continue;
         member->last = (struct raft_position){0};
@@ -51,7 +51,7 @@ static rt_err members_open(struct exporting *job, struct rt_why *why) {
     return job->chosen ? RT_OK : RT_ECORRUPT;
 }
 
-static bool is_given(const struct exporting *job, uint64_t id) {
+static bool is_member_among_sources(const struct exporting *job, uint64_t id) {
     for (size_t i = 0; i < job->options->source_count; i++) {
         const struct export_member *member = &job->members[i];
         if (member->last.index && member->identity.node == id) return true;
@@ -65,7 +65,7 @@ static rt_err majority_check(const struct exporting *job, unsigned role, struct 
     for (unsigned i = 0; i < config->count; i++) {
         if (!(config->members[i].roles & role)) continue;
         voters++;
-        given += is_given(job, config->members[i].id);
+        given += is_member_among_sources(job, config->members[i].id);
     }
     if (voters && job->options->servers) voters = job->options->servers;
     if (!voters || given > voters / 2) return RT_OK;
@@ -103,7 +103,7 @@ static rt_err target_check(struct exporting *job, const struct meta_zk_dirs *dir
         found);
 }
 
-static rt_err work_remove(struct exporting *job, struct rt_why *why) {
+static rt_err work_dirs_remove(struct exporting *job, struct rt_why *why) {
     for (size_t i = 0; i < job->options->target_count; i++) {
         const char *path = target_path(job, i, WORK_NAME);
         rt_err err = rt_path_remove_tree_now(job->machine, path);
@@ -112,11 +112,11 @@ static rt_err work_remove(struct exporting *job, struct rt_why *why) {
     return RT_OK;
 }
 
-static rt_err drafts_write(struct exporting *job, struct rt_why *why) {
+static rt_err draft_snapshots_write(struct exporting *job, struct rt_why *why) {
     size_t count = job->options->target_count, opened = 0;
     struct rt_file **files = rt_arena_zero(&job->arena, count, sizeof(*files));
     struct meta_store *store = NULL;
-    rt_err err = work_remove(job, why);
+    rt_err err = work_dirs_remove(job, why);
     while (!err && opened < count) {
         err = rt_dir_create_now(job->machine, target_path(job, opened, WORK_NAME), why);
         if (!err)
@@ -133,7 +133,7 @@ static rt_err drafts_write(struct exporting *job, struct rt_why *why) {
     return err;
 }
 
-static rt_err draft_publish(struct exporting *job, size_t at, struct rt_why *why) {
+static rt_err draft_snapshot_publish(struct exporting *job, size_t at, struct rt_why *why) {
     struct rt_machine *machine = job->machine;
     uint64_t zxid = (uint64_t)job->result->zxid;
     const char *folder = target_path(job, at, META_ZK_FOLDER);
@@ -157,12 +157,13 @@ static rt_err targets_write(struct exporting *job, struct rt_why *why) {
     const struct meta_export_options *options = job->options;
     const char *note =
         rt_arena_print(&job->arena, "exported to %s\n", options->targets[0].data_dir);
-    rt_err err = drafts_write(job, why);
+    rt_err err = draft_snapshots_write(job, why);
     for (size_t i = 0; i < options->source_count && !err; i++)
         err = meta_file_replace_now(job->machine, options->sources[i], META_MARK_EXPORTED,
                                     rt_bytes_of(note), why);
-    for (size_t i = 0; i < options->target_count && !err; i++) err = draft_publish(job, i, why);
-    rt_err removal = work_remove(job, err ? NULL : why);
+    for (size_t i = 0; i < options->target_count && !err; i++)
+        err = draft_snapshot_publish(job, i, why);
+    rt_err removal = work_dirs_remove(job, err ? NULL : why);
     return err ? err : removal;
 }
 

@@ -15,7 +15,8 @@ static void node_add(struct meta_copy *copy, struct rt_bytes path, const struct 
     meta_copy_put(copy, above, &parent);
 }
 
-static void parents_add(struct meta_copy *copy, struct rt_bytes path, struct meta_znode like) {
+static void missing_parents_add(struct meta_copy *copy, struct rt_bytes path,
+                                struct meta_znode like) {
     if (meta_store_find_now(copy->store, proto_zk_path_parent(path))) return;
     like.data = RT_BYTES(NULL, 0);
     like.version = like.aversion = like.creates = 0;
@@ -43,7 +44,7 @@ rt_err meta_import_add_now(struct meta_import *import, struct rt_bytes path, str
         if (node.creates < found->creates) node.creates = found->creates;
         meta_copy_put(copy, path, &node);
     } else {
-        parents_add(copy, path, node);
+        missing_parents_add(copy, path, node);
         node_add(copy, path, &node);
     }
     if (copy->state.zxid < stat->mzxid) copy->state.zxid = stat->mzxid;

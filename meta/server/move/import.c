@@ -116,14 +116,14 @@ static rt_err standalone_copy(struct meta_import *import, struct rt_why *why) {
     return meta_copy_standalone_now(&import->copy, import->source, why);
 }
 
-static rt_err copy_complete(struct meta_import *import, struct rt_why *why) {
+static rt_err copy_finish_from_source(struct meta_import *import, struct rt_why *why) {
     if (import->options.tree) return import_given_tree_now(import, why);
     if (meta_import_is_standalone_now(import->machine, import->options.sources[0].data_dir))
         return standalone_copy(import, why);
     return import_choose_now(import, why);
 }
 
-static rt_err state_check(const struct meta_import *import, struct rt_why *why) {
+static rt_err zxid_and_digest_check(const struct meta_import *import, struct rt_why *why) {
     const struct meta_copy_state *state = &import->copy.state;
     if (state->zxid < import->options.zxid_min)
         return rt_why_set(why, RT_EINVAL,
@@ -139,7 +139,7 @@ static rt_err state_check(const struct meta_import *import, struct rt_why *why) 
                       import->source);
 }
 
-static rt_err ends_check(const struct meta_import *import, struct rt_why *why) {
+static rt_err zookeeper_unchanged_check(const struct meta_import *import, struct rt_why *why) {
     struct rt_why reason = {{0}};
     rt_err err = meta_mark_ends_check_now(import->machine, rt_buf_bytes(&import->ends), &reason);
     if (!err) return RT_OK;
@@ -152,10 +152,10 @@ rt_err meta_import_finish_now(struct meta_import *import, struct meta_import_res
     struct raft_config config;
     bool is_rehearsal = import->options.rehearsal_dir != NULL;
     *result = (struct meta_import_result){0};
-    rt_err err = copy_complete(import, why);
-    if (!err) err = state_check(import, why);
+    rt_err err = copy_finish_from_source(import, why);
+    if (!err) err = zxid_and_digest_check(import, why);
     if (!err) err = meta_copy_check_now(copy, &result->highest_ledger, why);
-    if (!err && !is_rehearsal) err = ends_check(import, why);
+    if (!err && !is_rehearsal) err = zookeeper_unchanged_check(import, why);
     if (!err) err = import_seal_now(import, &config, why);
     if (err) return err;
     result->source = import->source;

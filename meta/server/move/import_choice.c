@@ -97,7 +97,7 @@ static unsigned usable_count(const struct choice *choice, uint64_t id) {
 
 // Counts the participants in /zookeeper/config, which ZooKeeper's first snapshot may lack.
 // Subtracts the sources that are observers from *given.
-static unsigned configured_voters(const struct choice *choice, unsigned *given) {
+static unsigned configured_voter_count(const struct choice *choice, unsigned *given) {
     struct meta_copy *copy = &choice->import->copy;
     const struct meta_znode *node =
         meta_store_find_now(copy->store, RT_BYTES_LITERAL("/zookeeper/config"));
@@ -118,7 +118,7 @@ static unsigned configured_voters(const struct choice *choice, unsigned *given) 
 static unsigned voters_count(const struct choice *choice, unsigned *given) {
     const struct meta_import_options *options = &choice->import->options;
     if (options->servers) return options->servers;
-    unsigned voters = configured_voters(choice, given);
+    unsigned voters = configured_voter_count(choice, given);
     if (voters || options->member_count <= 1) return voters;
     for (unsigned i = 0; i < options->member_count; i++) voters += !options->members[i].is_observer;
     return voters;
@@ -138,7 +138,8 @@ static rt_err majority_check(const struct choice *choice, struct rt_why *why) {
                       given, voters);
 }
 
-static rt_err copy_complete(struct choice *choice, struct candidate **chosen, struct rt_why *why) {
+static rt_err copy_catch_up_from_best(struct choice *choice, struct candidate **chosen,
+                                      struct rt_why *why) {
     struct meta_copy *copy = &choice->import->copy;
     copy->record.log = 0;  // offsets differ between the servers
     while ((*chosen = most_advanced(choice)) != NULL) {
@@ -157,7 +158,7 @@ rt_err import_choose_now(struct meta_import *import, struct rt_why *why) {
     rt_err err = RT_OK;
     for (size_t i = 0; i < choice.count && !err; i++) err = candidate_read(&choice, i, why);
     if (!err) err = duplicates_check(&choice, why);
-    if (!err) err = copy_complete(&choice, &chosen, why);
+    if (!err) err = copy_catch_up_from_best(&choice, &chosen, why);
     if (err) return err;
     import->source = chosen->files.name;
     import->epoch = chosen->files.epoch;

@@ -46,7 +46,7 @@ struct owners {
 
 // Faults of ZooKeeper can leave an ephemeral node without its session. Such a node gets a session
 // that expires.
-static bool owner_ensure(struct meta_scan *scan, struct rt_bytes path) {
+static bool ephemeral_session_ensure(struct meta_scan *scan, struct rt_bytes path) {
     struct owners *owners = rt_container_of(scan, struct owners, scan);
     (void)path;
     if (!meta_store_session(owners->copy->store, owners->session))
@@ -54,15 +54,16 @@ static bool owner_ensure(struct meta_scan *scan, struct rt_bytes path) {
     return true;
 }
 
-static rt_err owners_ensure(struct meta_copy *copy) {
-    struct owners owners = {.scan = {owner_ensure}, .copy = copy};
+static rt_err all_ephemeral_sessions_ensure(struct meta_copy *copy) {
+    struct owners owners = {.scan = {ephemeral_session_ensure}, .copy = copy};
     struct meta_view view;
     rt_err err = meta_store_view_now(copy->store, &view);
     return err ? err : meta_view_all_ephemerals_now(&view, &owners.scan, &owners.session);
 }
 
 // ZooKeeper 3.4 has no /zookeeper/config. Later versions stamp it with each server's own clock.
-static void builtins_set(struct meta_copy *copy, const struct raft_config *config, int64_t zxid) {
+static void builtin_znodes_set(struct meta_copy *copy, const struct raft_config *config,
+                               int64_t zxid) {
     static const char *const paths[] = {"/zookeeper", "/zookeeper/quota", "/zookeeper/config"};
     const struct meta_znode empty = {.has_data = true};
     for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++)
@@ -88,9 +89,9 @@ rt_err import_seal_now(struct meta_import *import, struct raft_config *config, s
     import->is_sealed = true;
     meta_founding_config(options->members, options->member_count, options->node_id, config);
     if (config->count > 1) config->index = (uint64_t)zxid;
-    builtins_set(copy, config, zxid);
+    builtin_znodes_set(copy, config, zxid);
     meta_apply_recount_quotas(copy->store);
-    rt_err err = owners_ensure(copy);
+    rt_err err = all_ephemeral_sessions_ensure(copy);
     meta_store_set_applied(copy->store, (struct meta_position){(uint64_t)zxid, RAFT_FIRST_TERM}, 0);
     if (!err) err = meta_store_flush_now(copy->store);
     return err ? rt_why_set(why, err, "writing to %s: %s", copy->directory, rt_err_text(err)) : err;
@@ -98,8 +99,8 @@ rt_err import_seal_now(struct meta_import *import, struct raft_config *config, s
 
 // THE FILES
 
-static uint64_t cluster_of(const struct meta_store_totals *totals,
-                           const struct raft_config *config) {
+static uint64_t cluster_id_derive(const struct meta_store_totals *totals,
+                                  const struct raft_config *config) {
     struct rt_buf bytes = {0};
     struct rt_writer w = rt_writer_into(&bytes);
     rt_write_be64(&w, totals->applied.index);
@@ -134,7 +135,7 @@ static rt_err snapshot_create(struct meta_import *import, struct meta_manifest *
 
 // Checks the store's lock first: a server that waits for its cluster has no log yet, but holds that
 // lock.
-static rt_err target_empty(struct meta_import *import, struct rt_why *why) {
+static rt_err target_dir_clear(struct meta_import *import, struct rt_why *why) {
     static const char *const names[] = {META_IDENTITY_NAME, META_MARK_IMPORTED, META_MARK_EXPORTED,
                                         META_CLAIM_NAME,    META_DOUBT_NAME,    "store",
                                         "snapshots"};
@@ -162,7 +163,8 @@ rt_err import_target_write_now(struct meta_import *import, const struct raft_con
     struct rt_machine *machine = import->machine;
     const char *data_dir = import->options.data_dir;
     const struct meta_store_totals totals = meta_store_totals(import->copy.store);
-    const struct meta_identity identity = {cluster_of(&totals, config), import->options.node_id};
+    const struct meta_identity identity = {cluster_id_derive(&totals, config),
+                                           import->options.node_id};
     struct meta_manifest manifest = {.cluster = identity.cluster,
                                      .at = {totals.applied.index, totals.applied.term},
                                      .config = *config};
@@ -170,7 +172,7 @@ rt_err import_target_write_now(struct meta_import *import, const struct raft_con
     meta_manifest_fini(&manifest);
     meta_copy_close_now(&import->copy);
     if (!err) err = import_target_check_now(import, why);
-    if (!err) err = target_empty(import, why);
+    if (!err) err = target_dir_clear(import, why);
     if (!err) err = folder_move(import, "snapshots", why);
     if (!err) err = folder_move(import, "store", why);
     if (!err)

@@ -35,8 +35,8 @@ static char *field_cut(char **text, const char *separator) {
     return field;
 }
 
-static rt_err end_check(struct rt_machine *machine, char *line, struct rt_arena *arena,
-                        struct rt_why *why) {
+static rt_err zk_server_unchanged_check(struct rt_machine *machine, char *line,
+                                        struct rt_arena *arena, struct rt_why *why) {
     struct meta_zk_end end;
     struct meta_zk_dirs dirs;
     struct meta_zk_files files;
@@ -58,14 +58,15 @@ rt_err meta_mark_ends_check_now(struct rt_machine *machine, struct rt_bytes text
     struct rt_arena arena = {0};
     rt_err err = RT_OK;
     for (char *rest = rt_arena_text(&arena, text); !err && *rest;)
-        err = end_check(machine, field_cut(&rest, "\n"), &arena, why);
+        err = zk_server_unchanged_check(machine, field_cut(&rest, "\n"), &arena, why);
     rt_arena_fini(&arena);
     return err;
 }
 
 // THE START OF A SERVER
 
-static rt_err imported_check(struct rt_machine *machine, const char *data_dir, struct rt_why *why) {
+static rt_err import_still_current_check(struct rt_machine *machine, const char *data_dir,
+                                         struct rt_why *why) {
     struct rt_buf text = {0};
     struct rt_why reason = {{0}};
     char *path = meta_path(data_dir, META_MARK_IMPORTED);
@@ -85,8 +86,8 @@ static rt_err imported_check(struct rt_machine *machine, const char *data_dir, s
 
 // Removes the mark of an earlier import whose data were moved away. With the mark left, the next
 // start would refuse the data that the server gets from its cluster.
-static rt_err imported_remove(struct rt_machine *machine, const char *data_dir,
-                              struct rt_why *why) {
+static rt_err imported_mark_remove(struct rt_machine *machine, const char *data_dir,
+                                   struct rt_why *why) {
     char *path = meta_path(data_dir, META_MARK_IMPORTED);
     rt_err err = rt_path_remove_tree_now(machine, path);
     if (err) rt_why_write(why, "cannot remove %s: %s", path, rt_err_text(err));
@@ -94,8 +95,8 @@ static rt_err imported_remove(struct rt_machine *machine, const char *data_dir,
     return err;
 }
 
-static rt_err founding_check(struct rt_machine *machine, const char *data_dir, bool *may_found,
-                             struct rt_why *why) {
+static rt_err may_found_cluster_check(struct rt_machine *machine, const char *data_dir,
+                                      bool *may_found, struct rt_why *why) {
     const struct meta_zk_dirs dirs = {data_dir, data_dir};
     struct meta_zk_files files = {0};
     struct rt_arena arena = {0};
@@ -149,9 +150,10 @@ rt_err meta_marks_check_now(struct rt_machine *machine, const char *data_dir, bo
                           "these data are outdated: move IDENTITY, log, snapshots, store and "
                           "EXPORTED away. Otherwise discard the export and remove only EXPORTED",
                           data_dir);
-    if (marks.identity) return marks.imported ? imported_check(machine, data_dir, why) : RT_OK;
-    if (marks.imported) err = imported_remove(machine, data_dir, why);
-    if (!err && marks.zookeeper) err = founding_check(machine, data_dir, may_found, why);
+    if (marks.identity)
+        return marks.imported ? import_still_current_check(machine, data_dir, why) : RT_OK;
+    if (marks.imported) err = imported_mark_remove(machine, data_dir, why);
+    if (!err && marks.zookeeper) err = may_found_cluster_check(machine, data_dir, may_found, why);
     if (err || *may_found || !is_alone) return err;
     return rt_why_set(why, RT_EEXIST,
                       "%s has the data of ZooKeeper: run 'geminga meta import' first; or, to begin "

@@ -75,7 +75,7 @@ static rt_err snappy_header_read(struct reading *reading) {
     return RT_OK;
 }
 
-static rt_err plain_fill(struct reading *reading) {
+static rt_err uncompressed_queue_fill(struct reading *reading) {
     if (!reading->gunzip && !reading->is_snappy) return file_block_read(reading, &reading->plain);
     while (true) {
         rt_err err = reading->gunzip ? gzip_decompress(reading) : snappy_decompress(reading);
@@ -91,7 +91,8 @@ static rt_err item_read(struct reading *reading, struct proto_zk_snapshot *snaps
         rt_arena_clear(arena);
         rt_err err = proto_zk_snapshot_decode(snapshot, &reading->plain.unused, arena, item);
         if (err != RT_EAGAIN) return err;
-        err = reading->plain.unused.size > ITEM_SIZE_MAX ? RT_ECORRUPT : plain_fill(reading);
+        err = reading->plain.unused.size > ITEM_SIZE_MAX ? RT_ECORRUPT
+                                                         : uncompressed_queue_fill(reading);
         if (err) return err;
     }
 }

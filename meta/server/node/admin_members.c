@@ -47,7 +47,7 @@ static void change_submit(struct rt_http_request *http, const struct meta_member
     meta_replica_member_request(node->replica, &asked->request);
 }
 
-static bool is_allowed(struct rt_http_request *http) {
+static bool may_change_members(struct rt_http_request *http) {
     struct meta_node *node = rt_container_of(rt_http_owner(http), struct meta_node, admin_owner);
     return meta_admin_allows(node, http, META_ADMIN_MEMBERS);
 }
@@ -65,7 +65,7 @@ void meta_admin_member_put(struct rt_http_request *http) {
     struct meta_member_change goal = {.kind = META_MEMBER_ADD};
     const char *address = rt_http_query(http, "address");
     struct rt_why why = {{0}};
-    if (!is_allowed(http) || !id_parse(http, &goal.id)) return;
+    if (!may_change_members(http) || !id_parse(http, &goal.id)) return;
     if (meta_server_address(address ? address : "", goal.address, &why))
         rt_http_reply_reason(http, 400, why.text);
     else
@@ -74,5 +74,5 @@ void meta_admin_member_put(struct rt_http_request *http) {
 
 void meta_admin_member_delete(struct rt_http_request *http) {
     struct meta_member_change goal = {.kind = META_MEMBER_REMOVE};
-    if (is_allowed(http) && id_parse(http, &goal.id)) change_submit(http, &goal);
+    if (may_change_members(http) && id_parse(http, &goal.id)) change_submit(http, &goal);
 }

@@ -79,7 +79,7 @@ rt_err replica_receive_digest(struct meta_replica *replica, uint64_t from, struc
     return RT_OK;
 }
 
-static bool is_confirmed(const struct meta_replica *replica) {
+static bool majority_agrees_on_digest(const struct meta_replica *replica) {
     const struct raft_config *config = raft_config(replica->raft);
     unsigned voters = 0, agreeing = 0;
     for (unsigned i = 0; i < config->count; i++) {
@@ -112,14 +112,15 @@ static bool peer_compare(struct meta_replica *replica, struct peer_digest *peer)
         rt_log_error("meta", "another member has a different tree peer=%" PRIu64 " index=%" PRIu64,
                      peer->id, told.index);
     // Requires two mismatches in a row: the peer may have been damaged after it was confirmed.
-    return !(peer->differs && differed && told.is_confirmed && !is_confirmed(replica));
+    return !(peer->differs && differed && told.is_confirmed && !majority_agrees_on_digest(replica));
 }
 
 static void digest_send(struct meta_replica *replica) {
     const struct raft_config *config = raft_config(replica->raft);
     if (config->count == 1) return;
     const struct own_digest tree = tree_digest(replica->store);
-    const struct meta_peer_digest own = {tree.index, tree.digest, is_confirmed(replica)};
+    const struct meta_peer_digest own = {tree.index, tree.digest,
+                                         majority_agrees_on_digest(replica)};
     rt_buf_clear(&replica->frame);
     struct rt_writer w = rt_writer_into(&replica->frame);
     meta_peer_digest_encode(&own, &w);

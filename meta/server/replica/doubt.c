@@ -107,22 +107,23 @@ bool replica_is_apart(const struct meta_replica *replica) {
 
 // Raises the doubt because a peer knows of the lost entry `seen`. The bound comes from the peers'
 // logs instead: after a restore of all members from different moments, no log may have `seen`.
-void replica_doubt_outdated(struct meta_replica *replica, uint64_t witness,
-                            struct raft_position seen) {
+void replica_doubt_raise_for_old_data(struct meta_replica *replica, uint64_t witness,
+                                      struct raft_position seen) {
     struct rt_why why = {{0}};
     if (replica->doubt.is_raised && !replica->doubt.is_bounded) return;
     rt_why_write(&why,
                  "the data is an older copy: server %" PRIu64 " knows that it had entry %" PRIu64,
                  witness, seen.index);
-    replica_report(replica, RT_DAMAGE_FOUND, why.text);
+    replica_damage_report(replica, RT_DAMAGE_FOUND, why.text);
     const struct replica_doubt more = {.term = seen.term ? seen.term : RAFT_FIRST_TERM};
     rt_err err = replica_doubt_raise_now(replica, more, &why);
     if (err) return replica_fail(replica, err, why.text);
     replica_held_messages_drop(replica);
-    if (replica->raft) replica_core_restrict(replica);
+    if (replica->raft) replica_core_report_data_loss(replica);
 }
 
-void replica_doubt_hear(struct meta_replica *replica, const struct replica_peer_report *report) {
+void replica_doubt_on_peer_report(struct meta_replica *replica,
+                                  const struct replica_peer_report *report) {
     if (!report->cluster || report->cluster != replica->identity.cluster) return;
     struct replica_hearing *hearing = &replica->hearing;
     hearing->is_newcomer |= report->is_newcomer;
@@ -133,8 +134,8 @@ void replica_doubt_hear(struct meta_replica *replica, const struct replica_peer_
     hearing->last = replica_later_of(hearing->last, report->last);
 }
 
-void replica_doubt_hear_last(struct meta_replica *replica, uint64_t from,
-                             struct raft_position last) {
+void replica_doubt_on_peer_progress(struct meta_replica *replica, uint64_t from,
+                                    struct raft_position last) {
     replica->hearing.stored = replica_later_of(replica->hearing.stored, last);
     for (unsigned i = 0; i < replica->options.member_count; i++)
         replica->heard[i].has_told_progress |= replica->members[i].id == from;
@@ -143,7 +144,7 @@ void replica_doubt_hear_last(struct meta_replica *replica, uint64_t from,
 // Detects a leader that stays in office without this node's replies, and so has a majority of the
 // others. Heartbeats may be delayed, and reads add rounds, so both time and rounds must exceed the
 // election timeout.
-void replica_doubt_heartbeat(struct meta_replica *replica, const struct raft_message *message) {
+void replica_doubt_on_heartbeat(struct meta_replica *replica, const struct raft_message *message) {
     const struct meta_replica_options *options = &replica->options;
     struct replica_hearing *hearing = &replica->hearing;
     uint64_t now = rt_loop_now(replica->loop), round = message->heartbeat.round;
@@ -162,7 +163,7 @@ void replica_doubt_heartbeat(struct meta_replica *replica, const struct raft_mes
 
 // Whether all other voters have been heard. A joining server must hear at least two, since its
 // configuration may list only one member.
-static bool has_heard_all(const struct meta_replica *replica) {
+static bool has_heard_all_voters(const struct meta_replica *replica) {
     unsigned others = 0;
     for (unsigned i = 0; i < replica->options.member_count; i++) {
         const struct meta_member *member = &replica->members[i];
@@ -188,12 +189,12 @@ static rt_err newcomer_admit_now(struct meta_replica *replica, struct rt_why *wh
     return replica_doubt_write_now(replica, &next, why);
 }
 
-rt_err replica_doubt_bound_now(struct meta_replica *replica, bool is_initialized,
-                               struct rt_why *why) {
+rt_err replica_doubt_set_bound_now(struct meta_replica *replica, bool is_initialized,
+                                   struct rt_why *why) {
     const struct replica_hearing *hearing = &replica->hearing;
     if (hearing->is_newcomer && !replica->doubt.last.index) return newcomer_admit_now(replica, why);
     if (is_initialized && !replica->doubt.last.index) return replica_doubt_end_now(replica, why);
-    if (!hearing->has_lasting_leader && !has_heard_all(replica)) return RT_OK;
+    if (!hearing->has_lasting_leader && !has_heard_all_voters(replica)) return RT_OK;
     replica->doubt.is_bounded = true;
     // Without a leader the bound must be an existing entry, or no candidate could get this member's
     // vote.
@@ -219,6 +220,6 @@ rt_err replica_doubt_review_now(struct meta_replica *replica, struct rt_why *why
     if (!has_all || !is_term_stored || !replica->status.leader) return RT_OK;
     rt_log_info("meta", "this server has caught up and votes again applied=%" PRIu64, at.index);
     if (replica->has_reported_damage)
-        replica_report(replica, RT_DAMAGE_REPAIRED, "the leader has sent the lost data");
+        replica_damage_report(replica, RT_DAMAGE_REPAIRED, "the leader has sent the lost data");
     return replica_doubt_end_now(replica, why);
 }

@@ -24,7 +24,7 @@ void replica_discard(struct meta_replica *replica, enum rt_damage_kind kind, con
     struct rt_why why = {{0}};
     const struct raft_config *unused;
     (void)raft_snapshot_facts(replica->raft, replica->status.last, &doubt.last, &unused);
-    replica_report(replica, kind, what);
+    replica_damage_report(replica, kind, what);
     rt_err err = replica_doubt_raise_now(replica, doubt, &why);
     if (!err)
         err = rt_why_set(&why, RT_ECORRUPT,
@@ -260,7 +260,7 @@ static void snapshot_taken(struct meta_snapshots_events *events, rt_err err, uin
     if (replica->closing || err) return;
     replica->snapshots_taken++;
     replica->snapshot_ms = rt_machine_wall_ns(replica->machine) / RT_NS_PER_MS;
-    replica_space_limit(replica);
+    replica_space_limit_log(replica);
     complete(replica, &event);
 }
 

@@ -77,7 +77,7 @@ void replica_peer_report(struct meta_replica *replica, const struct meta_peer_he
                                          .is_newcomer = hello->is_newcomer,
                                          .has_data = hello->has_data,
                                          .last = hello->last};
-    replica_doubt_hear(replica, &report);
+    replica_doubt_on_peer_report(replica, &report);
     for (unsigned i = 0; i < replica->options.member_count; i++) {
         struct replica_peer_report *heard = &replica->heard[i];
         if (replica->members[i].id != hello->from) continue;
@@ -223,7 +223,7 @@ rt_err replica_settle(struct meta_replica *replica, uint64_t cluster, struct rt_
     rt_err err = RT_OK;
     replica->identity = (struct meta_identity){cluster, replica->options.node_id};
     for (unsigned i = 0; i < replica->options.member_count; i++)
-        replica_doubt_hear(replica, &replica->heard[i]);
+        replica_doubt_on_peer_report(replica, &replica->heard[i]);
     if (replica->hearing.has_history || replica->is_joining)
         err =
             replica_doubt_raise_now(replica, (struct replica_doubt){.term = RAFT_FIRST_TERM}, why);
@@ -275,10 +275,10 @@ static void known_cluster_tick(struct meta_replica *replica) {
     if (replica->discovery_ticks < DISCOVERY_TICKS && !are_all_connected(replica)) return;
     rt_err err = RT_OK;
     if (replica->doubt.is_raised)
-        err = replica_doubt_bound_now(replica, is_initialized(replica, false), &why);
+        err = replica_doubt_set_bound_now(replica, is_initialized(replica, false), &why);
     if (!err && replica->doubt.is_raised && !replica->doubt.is_bounded) return log_doubt(replica);
     if (!err && replica->raft)
-        replica_core_restrict(replica);
+        replica_core_report_data_loss(replica);
     else if (!err)
         err = replica_core_start(replica, &why);
     if (err) return replica_fail(replica, err, why.text);

@@ -49,7 +49,7 @@ rt_err meta_identity_read_now(struct rt_machine *machine, const char *data_dir,
 // Both IDENTITY and the hard state are damaged. A member goes on like one with an empty disk.
 static rt_err identity_give_up_now(struct meta_replica *replica, struct rt_why *why) {
     const char *what = "IDENTITY and the hard state are damaged";
-    replica_report(replica, RT_DAMAGE_FOUND, what);
+    replica_damage_report(replica, RT_DAMAGE_FOUND, what);
     if (replica->is_alone)
         return rt_why_set(why, RT_ECORRUPT,
                           "%s: %s. Restore a backup, or empty the directory to begin without "
@@ -71,7 +71,8 @@ static rt_err identity_restore_now(struct meta_replica *replica, bool is_damaged
     if (replica->identity.node != replica->options.node_id) return RT_OK;
     err = meta_identity_write_now(replica->machine, replica->data_dir, &replica->identity, why);
     if (!err)
-        replica_report(replica, RT_DAMAGE_REPAIRED, "IDENTITY was restored from the hard state");
+        replica_damage_report(replica, RT_DAMAGE_REPAIRED,
+                              "IDENTITY was restored from the hard state");
     return err;
 }
 

@@ -9,7 +9,8 @@ enum { ANSWER_MS = 2000 };
 
 // ON THE LEADER
 
-static void view_fill(const struct meta_replica *replica, struct meta_member_view *view) {
+static void membership_view_fill(const struct meta_replica *replica,
+                                 struct meta_member_view *view) {
     *view = (struct meta_member_view){.config = raft_config(replica->raft),
                                       .status = &replica->status,
                                       .is_alone = replica->is_alone};
@@ -37,7 +38,7 @@ static void next_step_execute(struct meta_replica *replica, const struct meta_me
     struct rt_why why = {{0}};
     rt_err err = RT_OK;
     raft_status(replica->raft, &replica->status);
-    view_fill(replica, &view);
+    membership_view_fill(replica, &view);
     meta_member_step(goal, &view, &step);
     if (step.changes) err = meta_replica_change_members(replica, &step.to, &why);
     if (step.transfers) err = meta_replica_transfer(replica, 0);
@@ -77,7 +78,7 @@ static void request_end(struct rt_task *task) {
     request->done(request);
 }
 
-static void end_later(struct meta_replica *replica, struct meta_member_request *request) {
+static void request_end_later(struct meta_replica *replica, struct meta_member_request *request) {
     rt_task_init(&request->task, request_end, "meta.member_request");
     rt_defer(replica->loop, &request->task);
 }
@@ -106,13 +107,13 @@ void meta_replica_member_request(struct meta_replica *replica,
         rt_list_push_back(&replica->member_requests, &request->link);
         return;
     }
-    end_later(replica, request);
+    request_end_later(replica, request);
 }
 
 static void request_abandon(struct meta_replica *replica, struct meta_member_request *request) {
     snprintf(request->answer.text, sizeof(request->answer.text), "the leader did not answer");
     rt_list_remove(&request->link);
-    end_later(replica, request);
+    request_end_later(replica, request);
 }
 
 void replica_member_requests_tick(struct meta_replica *replica) {
@@ -139,7 +140,7 @@ rt_err replica_receive_step(struct meta_replica *replica, struct rt_bytes frame)
         if (request->ticket != ticket) continue;
         request->answer = answer;
         rt_list_remove(&request->link);
-        end_later(replica, request);
+        request_end_later(replica, request);
         break;
     }
     return RT_OK;

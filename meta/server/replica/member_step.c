@@ -38,15 +38,15 @@ static void address_as_observer(const char *address, char *observer) {
 }
 
 // Length of "host:peerPort".
-static size_t place_size(const char *address) {
+static size_t host_and_port_length(const char *address) {
     size_t host = address[0] == '[' ? strcspn(address, "]") : 0;
     host += strcspn(address + host, ":");
     return address[host] ? host + 1 + strcspn(address + host + 1, ":") : host;
 }
 
-static bool is_same_place(const char *a, const char *b) {
-    size_t size = place_size(a);
-    return size == place_size(b) && memcmp(a, b, size) == 0;
+static bool is_same_host_and_port(const char *a, const char *b) {
+    size_t size = host_and_port_length(a);
+    return size == host_and_port_length(b) && memcmp(a, b, size) == 0;
 }
 
 // WHICH MEMBERS RUN
@@ -66,7 +66,7 @@ static struct count voters_count(const struct meta_member_view *view,
         const struct raft_member *now = raft_config_find(view->config, member->id);
         if (!(member->roles & RAFT_VOTER)) continue;
         count.voters++;
-        if (now && !is_same_place(member->address, now->address)) continue;
+        if (now && !is_same_host_and_port(member->address, now->address)) continue;
         if (member->id == view->status->id) {
             count.running++;
         } else if (now) {
@@ -131,11 +131,12 @@ static void member_promote(const struct meta_member_view *view,
     }
 }
 
-static const struct raft_member *member_at(const struct raft_config *config,
-                                           const struct meta_member_change *goal) {
+static const struct raft_member *other_member_at_address(const struct raft_config *config,
+                                                         const struct meta_member_change *goal) {
     for (unsigned i = 0; i < config->count; i++) {
         const struct raft_member *member = &config->members[i];
-        if (member->id != goal->id && is_same_place(member->address, goal->address)) return member;
+        if (member->id != goal->id && is_same_host_and_port(member->address, goal->address))
+            return member;
     }
     return NULL;
 }
@@ -143,7 +144,7 @@ static const struct raft_member *member_at(const struct raft_config *config,
 static void member_add(const struct meta_member_view *view, const struct meta_member_change *goal,
                        struct meta_member_step *step) {
     const struct raft_member *member = raft_config_find(view->config, goal->id);
-    const struct raft_member *other = member_at(view->config, goal);
+    const struct raft_member *other = other_member_at_address(view->config, goal);
     bool is_observer = has_role_observer(goal->address);
     unsigned role = is_observer ? RAFT_LEARNER : RAFT_VOTER;
     if (view->is_alone) {
@@ -155,7 +156,7 @@ static void member_add(const struct meta_member_view *view, const struct meta_me
         say(step, META_MEMBER_DONE, "server %" PRIu64 " is %s", goal->id,
             is_observer ? "an observer" : "a participant");
     } else if (member && member->roles == RAFT_LEARNER && !is_observer &&
-               is_same_place(member->address, goal->address)) {
+               is_same_host_and_port(member->address, goal->address)) {
         member_promote(view, goal, member, step);
     } else if (member && member->id == view->status->id && is_observer) {
         step->transfers = true;

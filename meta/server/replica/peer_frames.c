@@ -22,7 +22,7 @@ static const char *own_address(const struct meta_replica *replica) {
 // since this node may lack entries of that term. A log with only an import's snapshot reports the
 // first term: otherwise, after a failed election, empty members would wait for a log that nobody
 // has.
-static struct raft_position last_known(const struct meta_replica *replica) {
+static struct raft_position last_possibly_acked_position(const struct meta_replica *replica) {
     struct raft_status status = {.claimed_last = replica->doubt.last, .term = replica->doubt.term};
     if (replica->raft) {
         raft_status(replica->raft, &status);
@@ -42,13 +42,14 @@ static struct raft_position last_known(const struct meta_replica *replica) {
 bool replica_has_no_history(const struct meta_replica *replica) {
     const struct replica_doubt *doubt = &replica->doubt;
     bool may_lack_entries = doubt->term && (!doubt->is_bounded || doubt->last.index);
-    return replica->has_no_history && last_known(replica).index <= 1 && !may_lack_entries;
+    return replica->has_no_history && last_possibly_acked_position(replica).index <= 1 &&
+           !may_lack_entries;
 }
 
 static void hello_fill(struct meta_peers_events *events, struct meta_peer_hello *hello) {
     struct meta_replica *replica = rt_container_of(events, struct meta_replica, peer_events);
     hello->cluster = replica->identity.cluster;
-    hello->last = last_known(replica);
+    hello->last = last_possibly_acked_position(replica);
     hello->has_no_history = replica_has_no_history(replica);
     hello->has_data = replica_has_data(replica);
     hello->is_newcomer = replica_is_newcomer(replica, hello->to);
@@ -64,7 +65,7 @@ static bool has_member(const struct meta_replica *replica, uint64_t id) {
     return replica->raft && raft_config_find(raft_config(replica->raft), id);
 }
 
-static bool certifies_line(const struct rt_conn *conn, const char *member_address) {
+static bool certificate_matches_address(const struct rt_conn *conn, const char *member_address) {
     char url[RAFT_ADDRESS_SIZE + 24];
     struct rt_address address;
     return meta_peer_url(member_address, "tcp", false, url, sizeof(url)) &&
@@ -74,18 +75,20 @@ static bool certifies_line(const struct rt_conn *conn, const char *member_addres
 // Checks a peer's certificate against the configured server addresses, since the address in a hello
 // is only the peer's claim. A peer that was added while this member was away has no known address,
 // so its certificate must be valid for some other member.
-static bool is_certified(struct meta_peers_events *events, uint64_t peer,
-                         const struct rt_conn *conn) {
+static bool is_peer_certificate_valid(struct meta_peers_events *events, uint64_t peer,
+                                      const struct rt_conn *conn) {
     const struct meta_replica *replica = rt_container_of(events, struct meta_replica, peer_events);
     const struct raft_config *config = replica->raft ? raft_config(replica->raft) : NULL;
     bool is_known = has_member(replica, peer);
     for (unsigned i = 0; i < replica->options.member_count; i++) {
         const struct meta_member *member = &replica->members[i];
-        if ((!is_known || member->id == peer) && certifies_line(conn, member->address)) return true;
+        if ((!is_known || member->id == peer) && certificate_matches_address(conn, member->address))
+            return true;
     }
     for (unsigned i = 0; config && i < config->count; i++) {
         const struct raft_member *member = &config->members[i];
-        if ((!is_known || member->id == peer) && certifies_line(conn, member->address)) return true;
+        if ((!is_known || member->id == peer) && certificate_matches_address(conn, member->address))
+            return true;
     }
     return false;
 }
@@ -150,7 +153,7 @@ struct heard {  // owns the bytes of a message's entries
     struct rt_buf bytes;
 };
 
-static void heard_release(struct raft_payload *payload) {
+static void received_payload_release(struct raft_payload *payload) {
     struct heard *heard = rt_container_of(payload, struct heard, payload);
     rt_buf_fini(&heard->bytes);
     rt_free(heard);
@@ -160,10 +163,10 @@ static rt_err receive_progress(struct meta_replica *replica, uint64_t from, stru
     struct meta_peer_progress told;
     if (meta_peer_progress_decode(frame, &told)) return RT_EPROTO;
     if (!replica->log) return RT_OK;
-    replica_doubt_hear_last(replica, from, told.last);
+    replica_doubt_on_peer_progress(replica, from, told.last);
     replica_progress_record(replica, from, told.applied);
     if (!raft_position_covers(replica_last_stored(replica), told.seen))
-        replica_doubt_outdated(replica, from, told.seen);
+        replica_doubt_raise_for_old_data(replica, from, told.seen);
     return RT_OK;
 }
 
@@ -174,14 +177,14 @@ static void heartbeat_check(struct meta_replica *replica, const struct raft_mess
     uint64_t commit = message->heartbeat.commit;
     if (!replica->raft || replica->doubt.is_raised) return;
     if (commit > replica_last_stored(replica).index)
-        replica_doubt_outdated(replica, message->from, (struct raft_position){commit, 0});
+        replica_doubt_raise_for_old_data(replica, message->from, (struct raft_position){commit, 0});
 }
 
 static rt_err receive_raft(struct meta_replica *replica, uint64_t from, struct rt_bytes body) {
     struct heard *heard = RT_NEW(struct heard);
     struct rt_arena arena = {0};
     struct raft_message message;
-    raft_payload_init(&heard->payload, heard_release);
+    raft_payload_init(&heard->payload, received_payload_release);
     rt_buf_append(&heard->bytes, body);
     rt_err err = meta_wire_decode(replica->identity.cluster, rt_buf_bytes(&heard->bytes),
                                   &heard->payload, &arena, &message);
@@ -195,7 +198,7 @@ static rt_err receive_raft(struct meta_replica *replica, uint64_t from, struct r
                 replica, RT_DAMAGE_LOST,
                 "the cluster has gone on without entries that this server has committed");
     } else if (!err && message.kind == RAFT_HEARTBEAT) {
-        replica_doubt_heartbeat(replica, &message);
+        replica_doubt_on_heartbeat(replica, &message);
     }
     rt_arena_fini(&arena);
     raft_payload_drop(&heard->payload);
@@ -239,7 +242,8 @@ static rt_err receive_touched_sessions(struct meta_replica *replica, struct rt_b
     return err;
 }
 
-static rt_err on_received(struct meta_peers_events *events, uint64_t from, struct rt_bytes frame) {
+static rt_err on_frame_received(struct meta_peers_events *events, uint64_t from,
+                                struct rt_bytes frame) {
     struct meta_replica *replica = rt_container_of(events, struct meta_replica, peer_events);
     struct rt_bytes body = rt_bytes_skip(frame, 1);
     rt_err err = RT_OK;
@@ -268,7 +272,7 @@ static rt_err on_received(struct meta_peers_events *events, uint64_t from, struc
     return err;
 }
 
-static void on_connected(struct meta_peers_events *events, uint64_t peer) {
+static void on_peer_connected(struct meta_peers_events *events, uint64_t peer) {
     struct meta_replica *replica = rt_container_of(events, struct meta_replica, peer_events);
     replica_progress_greet(replica, peer);
 }
@@ -287,11 +291,11 @@ static void on_peer_lost(struct meta_peers_events *events, uint64_t peer) {
 }
 
 void replica_peer_events_init(struct meta_replica *replica) {
-    replica->peer_events = (struct meta_peers_events){.received = on_received,
+    replica->peer_events = (struct meta_peers_events){.received = on_frame_received,
                                                       .greeted = on_hello,
-                                                      .is_certified = is_certified,
+                                                      .is_certified = is_peer_certificate_valid,
                                                       .hello = hello_fill,
-                                                      .connected = on_connected,
+                                                      .connected = on_peer_connected,
                                                       .lost = on_peer_lost,
                                                       .is_member = is_member};
 }

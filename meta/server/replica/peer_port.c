@@ -13,7 +13,7 @@ static const struct meta_member *own_member(const struct meta_replica *replica) 
     return NULL;
 }
 
-static void host_set(char url[URL_SIZE], const char *scheme, const char *host) {
+static void url_set_scheme_and_host(char url[URL_SIZE], const char *scheme, const char *host) {
     char port[8];
     snprintf(port, sizeof(port), "%s", strrchr(url, ':') + 1);
     bool is_v6 = strchr(host, ':') != NULL;
@@ -38,7 +38,7 @@ rt_err replica_peers_open(struct meta_replica *replica, struct rt_why *why) {
             return rt_why_set(why, RT_EINVAL, "server.%" PRIu64 "=%s has no peer port", member->id,
                               member->address);
         snprintf(one, sizeof(one), "%s", all);
-        if (options->peer_host) host_set(one, scheme, options->peer_host);
+        if (options->peer_host) url_set_scheme_and_host(one, scheme, options->peer_host);
         peers.listen = one;
     }
     if (options->peer_listen) peers.listen = options->peer_listen;

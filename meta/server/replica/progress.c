@@ -103,7 +103,7 @@ static bool file_open_now(struct meta_replica *replica) {
     return true;
 }
 
-static void on_written(struct rt_file_op *op, rt_err err) {
+static void on_progress_file_written(struct rt_file_op *op, rt_err err) {
     struct replica_progress *progress = rt_container_of(op, struct replica_progress, op);
     progress->is_writing = false;
     if (err) {  // written again with the next sync, by a handle that has not failed
@@ -123,7 +123,8 @@ static void file_write(struct replica_progress *progress, uint64_t now) {
     progress->is_unsynced = !syncs;
     progress->is_writing = true;
     file_encode(progress);
-    rt_file_write(&progress->op, progress->file, 0, &progress->part, 1, syncs, on_written);
+    rt_file_write(&progress->op, progress->file, 0, &progress->part, 1, syncs,
+                  on_progress_file_written);
 }
 
 // WHAT THIS MEMBER REMEMBERS
@@ -154,7 +155,8 @@ void replica_progress_record(struct meta_replica *replica, uint64_t id,
 }
 
 // Forgets the progress of removed members, since their ids may be given to new servers.
-static void removed_forget(struct replica_progress *progress, const struct raft_config *config) {
+static void removed_members_forget(struct replica_progress *progress,
+                                   const struct raft_config *config) {
     for (unsigned i = progress->count; i-- > 0;) {
         if (raft_config_is_member(config, progress->peers[i].id)) continue;
         progress->peers[i] = progress->peers[--progress->count];
@@ -166,7 +168,8 @@ static void removed_forget(struct replica_progress *progress, const struct raft_
 // unnoticed. So elections respect what running voters have applied. If such a voter cannot lead,
 // stopping it ends the wait for it.
 
-static bool lacks_applied(const struct meta_replica *replica, struct raft_position last) {
+static bool is_behind_an_applied_entry(const struct meta_replica *replica,
+                                       struct raft_position last) {
     const struct replica_progress *progress = replica->progress;
     for (unsigned i = 0; i < progress->count; i++) {
         const struct peer_progress *peer = &progress->peers[i];
@@ -184,8 +187,10 @@ bool replica_progress_vetoes(const struct meta_replica *replica,
                              const struct raft_message *message) {
     bool asks = message->kind == RAFT_PRE_VOTE || message->kind == RAFT_VOTE;
     bool replies = message->kind == RAFT_PRE_VOTE_REPLY || message->kind == RAFT_VOTE_REPLY;
-    if (!(asks || replies) || !lacks_applied(replica, replica_last_stored(replica))) return false;
-    return asks ? lacks_applied(replica, message->vote.last) : message->vote_reply.granted;
+    if (!(asks || replies) || !is_behind_an_applied_entry(replica, replica_last_stored(replica)))
+        return false;
+    return asks ? is_behind_an_applied_entry(replica, message->vote.last)
+                : message->vote_reply.granted;
 }
 
 // Whether this member lacks applied entries and has had no leader for TIMEOUT_MS. One that merely
@@ -193,7 +198,7 @@ bool replica_progress_vetoes(const struct meta_replica *replica,
 static bool is_stalled(const struct meta_replica *replica, uint64_t now) {
     uint64_t since = replica->leaderless_ns;
     return replica->raft && since && now >= since + TIMEOUT_MS * RT_NS_PER_MS &&
-           lacks_applied(replica, replica_last_stored(replica));
+           is_behind_an_applied_entry(replica, replica_last_stored(replica));
 }
 
 // FRAMES
@@ -232,7 +237,7 @@ void replica_progress_tick(struct meta_replica *replica) {
     const struct raft_config *config = replica->raft ? raft_config(replica->raft) : NULL;
     const struct raft_position none = {0};
     uint64_t now = rt_loop_now(replica->loop);
-    if (config) removed_forget(progress, config);
+    if (config) removed_members_forget(progress, config);
     replica->awaits_longer_log = is_stalled(replica, now);
     file_write(progress, now);
     if (now < progress->send_ns) return;

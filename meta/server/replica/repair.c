@@ -3,7 +3,8 @@
 #include "meta/server/log/manifest.h"
 #include "meta/server/replica/replica_internal.h"
 
-void replica_report(struct meta_replica *replica, enum rt_damage_kind kind, const char *what) {
+void replica_damage_report(struct meta_replica *replica, enum rt_damage_kind kind,
+                           const char *what) {
     replica->has_reported_damage = true;
     if (kind == RT_DAMAGE_REPAIRED)
         rt_log_warn("meta", "damage was repaired what=\"%s\"", what);

@@ -201,7 +201,7 @@ rt_err replica_store_open_early(struct meta_replica *replica, struct rt_why *why
 rt_err replica_bring_up_now(struct meta_replica *replica, struct rt_why *why);
 rt_err replica_core_start(struct meta_replica *replica, struct rt_why *why);
 // Tells the running core what this node may have forgotten.
-void replica_core_restrict(struct meta_replica *replica);
+void replica_core_report_data_loss(struct meta_replica *replica);
 
 // doubt.c
 rt_err replica_doubt_read_now(struct meta_replica *replica, struct rt_why *why);
@@ -211,18 +211,19 @@ rt_err replica_doubt_write_now(struct meta_replica *replica, const struct replic
 rt_err replica_doubt_raise_now(struct meta_replica *replica, struct replica_doubt more,
                                struct rt_why *why);
 // The peer `witness` knows that this node once had the entry `seen`, which its log lacks.
-void replica_doubt_outdated(struct meta_replica *replica, uint64_t witness,
-                            struct raft_position seen);
+void replica_doubt_raise_for_old_data(struct meta_replica *replica, uint64_t witness,
+                                      struct raft_position seen);
 // Whether the node takes no part in Raft: its core has not started, or its doubt has no bound.
 bool replica_is_apart(const struct meta_replica *replica);
 // Bounds or ends the doubt if the peers have said enough.
-rt_err replica_doubt_bound_now(struct meta_replica *replica, bool is_initialized,
-                               struct rt_why *why);
+rt_err replica_doubt_set_bound_now(struct meta_replica *replica, bool is_initialized,
+                                   struct rt_why *why);
 rt_err replica_doubt_end_now(struct meta_replica *replica, struct rt_why *why);
-void replica_doubt_hear(struct meta_replica *replica, const struct replica_peer_report *report);
-void replica_doubt_hear_last(struct meta_replica *replica, uint64_t from,
-                             struct raft_position last);
-void replica_doubt_heartbeat(struct meta_replica *replica, const struct raft_message *message);
+void replica_doubt_on_peer_report(struct meta_replica *replica,
+                                  const struct replica_peer_report *report);
+void replica_doubt_on_peer_progress(struct meta_replica *replica, uint64_t from,
+                                    struct raft_position last);
+void replica_doubt_on_heartbeat(struct meta_replica *replica, const struct raft_message *message);
 // Ends the doubt if the node has caught up.
 rt_err replica_doubt_review_now(struct meta_replica *replica, struct rt_why *why);
 rt_err replica_data_discard_now(struct meta_replica *replica, struct rt_why *why);
@@ -242,7 +243,8 @@ struct raft_position replica_last_stored(const struct meta_replica *replica);
 void replica_progress_tick(struct meta_replica *replica);
 
 // repair.c
-void replica_report(struct meta_replica *replica, enum rt_damage_kind kind, const char *what);
+void replica_damage_report(struct meta_replica *replica, enum rt_damage_kind kind,
+                           const char *what);
 rt_err replica_file_remove_now(struct meta_replica *replica, const char *name, struct rt_why *why);
 // Sets store, snapshots and log aside, and removes the claim file.
 rt_err replica_data_put_aside_now(struct meta_replica *replica, struct rt_why *why);
@@ -325,7 +327,7 @@ void replica_hello_repeat(struct meta_replica *replica);  // after the node has 
 void replica_space_init(struct meta_replica *replica);
 void replica_space_fini(struct meta_replica *replica);
 // Before the Raft core learns of a snapshot.
-void replica_space_limit(struct meta_replica *replica);
+void replica_space_limit_log(struct meta_replica *replica);
 // Bytes of log between snapshots.
 uint64_t replica_space_log_max(const struct meta_replica *replica);
 

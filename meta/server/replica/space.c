@@ -19,16 +19,16 @@ enum {
 
 // LOG KEPT BEFORE A SNAPSHOT
 
-static uint64_t entry_bytes(const struct meta_replica *replica) {
+static uint64_t average_entry_bytes(const struct meta_replica *replica) {
     const struct raft_status *status = &replica->status;
     uint64_t entries = status->last - status->log_base.index;
     uint64_t bytes = meta_log_stats(replica->log).bytes;
     return entries && bytes > entries ? bytes / entries : 1;
 }
 
-void replica_space_limit(struct meta_replica *replica) {
+void replica_space_limit_log(struct meta_replica *replica) {
     uint64_t kept = replica->options.log_entries_kept;
-    uint64_t fits = KEPT_BYTES_MAX / entry_bytes(replica);
+    uint64_t fits = KEPT_BYTES_MAX / average_entry_bytes(replica);
     if (!kept) kept = KEPT_ENTRIES_DEFAULT;
     if (raft_config(replica->raft)->count == 1 || replica->is_short_of_space)
         fits = KEPT_ENTRIES_FEW;
@@ -48,7 +48,7 @@ uint64_t replica_space_log_max(const struct meta_replica *replica) {
 // SNAPSHOTS
 
 // Adds jitter, so that the members do not take snapshots at the same time.
-static void snapshot_plan(struct meta_replica *replica) {
+static void next_snapshot_schedule(struct meta_replica *replica) {
     struct rt_random *random = rt_loop_random(replica->loop);
     replica->snapshot_at = replica->status.applied;
     replica->checks_since_snapshot = 0;
@@ -59,7 +59,7 @@ static void snapshot_plan(struct meta_replica *replica) {
 bool meta_replica_snapshot(struct meta_replica *replica) {
     if (replica->snapshotting || !replica->raft || replica->closing || replica->failing)
         return false;
-    snapshot_plan(replica);
+    next_snapshot_schedule(replica);
     replica->snapshotting = meta_snapshots_take(replica->snapshots, meta_store_kv(replica->store));
     return replica->snapshotting;
 }

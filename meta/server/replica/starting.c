@@ -71,7 +71,8 @@ static rt_err snapshots_open(struct meta_replica *replica, struct meta_snapshots
                                                    .events = &replica->snapshot_events};
     rt_err err = meta_snapshots_open_now(replica->machine, replica->loop, &options,
                                          &replica->snapshots, found, why);
-    if (found->has_damaged) replica_report(replica, RT_DAMAGE_FOUND, "a snapshot was damaged");
+    if (found->has_damaged)
+        replica_damage_report(replica, RT_DAMAGE_FOUND, "a snapshot was damaged");
     return err ? rt_why_prefix(why, err, "snapshots") : RT_OK;
 }
 
@@ -89,8 +90,8 @@ static rt_err store_try_open(struct meta_replica *replica, struct rt_why *why) {
 }
 
 // Replaces the store by the latest snapshot, or by an empty one if there is none.
-static rt_err store_replace(struct meta_replica *replica, const struct opened *opened,
-                            struct rt_why *why) {
+static rt_err store_restore_from_snapshot(struct meta_replica *replica, const struct opened *opened,
+                                          struct rt_why *why) {
     if (replica->store) meta_store_close_files_now(replica->store);
     rt_err err = opened->snapshot.at.index
                      ? meta_snapshots_restore_now(replica->snapshots, why)
@@ -111,10 +112,10 @@ static rt_err store_open(struct meta_replica *replica, const struct opened *open
     struct rt_why damage = *why;
     if (replica->store) meta_store_close_files_now(replica->store);
     err = replica_put_aside_now(replica, replica->store_dir, why);
-    if (!err) err = store_replace(replica, opened, why);
+    if (!err) err = store_restore_from_snapshot(replica, opened, why);
     if (err) return err;
     rt_why_prepend(&damage, RT_ECORRUPT, "rebuilt from snapshot and log");
-    replica_report(replica, RT_DAMAGE_REPAIRED, damage.text);
+    replica_damage_report(replica, RT_DAMAGE_REPAIRED, damage.text);
     return RT_OK;
 }
 
@@ -140,8 +141,9 @@ static rt_err store_reconcile(struct meta_replica *replica, const struct opened 
                           "the log begins behind entry %" PRIu64 ", and no snapshot reaches it",
                           opened->log.base.index);
     bool is_behind = store_position(replica).index < opened->snapshot.at.index;
-    return is_behind || is_store_ahead(replica, opened) ? store_replace(replica, opened, why)
-                                                        : RT_OK;
+    return is_behind || is_store_ahead(replica, opened)
+               ? store_restore_from_snapshot(replica, opened, why)
+               : RT_OK;
 }
 
 // Whether the log is new although the server had one before. An import's snapshot does not count:
@@ -154,7 +156,7 @@ static bool is_log_lost(const struct meta_replica *replica, const struct opened 
 
 // A SINGLE SERVER
 
-static bool is_tree_of_one(struct meta_replica *replica) {
+static bool is_single_server_tree(struct meta_replica *replica) {
     const struct meta_znode *members =
         meta_store_find_now(replica->store, RT_BYTES_LITERAL("/zookeeper/config"));
     return members && !members->data.size;
@@ -166,7 +168,7 @@ static rt_err store_to_snapshot(struct meta_replica *replica, struct opened *ope
                                 struct rt_why *why) {
     struct meta_snapshots_found *snapshot = &opened->snapshot;
     struct raft_position at = store_position(replica);
-    if (at.index <= snapshot->at.index || !is_tree_of_one(replica)) return RT_OK;
+    if (at.index <= snapshot->at.index || !is_single_server_tree(replica)) return RT_OK;
     replica_founding_config(replica, &snapshot->config);
     snapshot->at = at;
     return meta_snapshots_take_now(replica->snapshots, meta_store_kv(replica->store), at,
@@ -188,7 +190,7 @@ static rt_err rescued_entry_apply(struct meta_log_replay *replay, const struct r
     (void)count, (void)why;
     bool adds_members = entry->kind == RAFT_CONFIG && entry->at.index > 1;
     if (entry->at.index != at.index + 1 || entry->at.term < at.term) return RT_OK;
-    if (adds_members || !is_tree_of_one(replica)) return RT_OK;
+    if (adds_members || !is_single_server_tree(replica)) return RT_OK;
     rt_arena_clear(&replica->arena);
     meta_entry_apply(replica->store, entry, &replica->arena, &outcome);
     return meta_store_flush_now(replica->store);
@@ -203,15 +205,15 @@ static rt_err store_roll_forward(struct meta_replica *replica, const struct open
     struct rescuing rescuing = {{rescued_entry_apply}, replica};
     rt_err err = store_open(replica, opened, why);
     if (!err && store_position(replica).index < opened->snapshot.at.index)
-        err = store_replace(replica, opened, why);
+        err = store_restore_from_snapshot(replica, opened, why);
     if (err) return err;
     if (!store_position(replica).index) meta_apply_genesis(replica->store);
     return meta_log_rescue_now(replica->machine, &options, &rescuing.replay, why);
 }
 
 // `why` says how the log is damaged.
-static rt_err single_log_reopen(struct meta_replica *replica, struct opened *opened,
-                                struct rt_why *why) {
+static rt_err single_server_log_recover(struct meta_replica *replica, struct opened *opened,
+                                        struct rt_why *why) {
     struct raft_position claimed = opened->log.claimed_last;
     struct rt_why damage = *why;
     rt_err err = snapshots_open(replica, &opened->snapshot, why);
@@ -224,26 +226,28 @@ static rt_err single_log_reopen(struct meta_replica *replica, struct opened *ope
     if (!is_whole && !replica->is_salvaging) return RT_ECORRUPT;
     err = log_open(replica, false, &opened->log, why);
     if (!err && is_whole)
-        replica_report(replica, RT_DAMAGE_REPAIRED,
-                       "the log was damaged, but the store had those entries");
+        replica_damage_report(replica, RT_DAMAGE_REPAIRED,
+                              "the log was damaged, but the store had those entries");
     else if (!err)
-        replica_report(replica, RT_DAMAGE_LOST, damage.text);
+        replica_damage_report(replica, RT_DAMAGE_LOST, damage.text);
     return err;
 }
 
-static rt_err single_gaps_close(struct meta_replica *replica, struct opened *opened,
-                                struct rt_why *why) {
+static rt_err single_server_log_gaps_repair(struct meta_replica *replica, struct opened *opened,
+                                            struct rt_why *why) {
     uint64_t applied = store_position(replica).index, base = opened->log.base.index;
     bool is_end_lost = is_log_lost(replica, opened) || is_store_ahead(replica, opened);
     if (is_end_lost && !replica->is_salvaging)
         return rt_why_set(why, RT_ECORRUPT, "the end of the log in %s is lost", replica->log_dir);
-    if (is_end_lost) replica_report(replica, RT_DAMAGE_LOST, "the end of the log is lost");
+    if (is_end_lost) replica_damage_report(replica, RT_DAMAGE_LOST, "the end of the log is lost");
     bool bridges = base > opened->snapshot.at.index && applied >= base;
     rt_err err = is_end_lost || bridges ? store_to_snapshot(replica, opened, why) : RT_OK;
     if (!err && bridges && base <= opened->snapshot.at.index)
-        replica_report(replica, RT_DAMAGE_REPAIRED, "a lost snapshot was taken from the store");
+        replica_damage_report(replica, RT_DAMAGE_REPAIRED,
+                              "a lost snapshot was taken from the store");
     if (err || base <= opened->snapshot.at.index || !replica->is_salvaging) return err;
-    replica_report(replica, RT_DAMAGE_LOST, "the beginning of the log is lost, and so all of it");
+    replica_damage_report(replica, RT_DAMAGE_LOST,
+                          "the beginning of the log is lost, and so all of it");
     meta_log_close_now(replica->log);
     replica->log = NULL;
     err = store_to_snapshot(replica, opened, why);
@@ -251,21 +255,22 @@ static rt_err single_gaps_close(struct meta_replica *replica, struct opened *ope
     return err ? err : log_open(replica, false, &opened->log, why);
 }
 
-static rt_err single_files_open(struct meta_replica *replica, struct opened *opened,
-                                struct rt_why *why) {
+static rt_err single_server_files_open(struct meta_replica *replica, struct opened *opened,
+                                       struct rt_why *why) {
     if (replica->doubt.is_raised && !replica->is_salvaging)
         return rt_why_set(why, RT_ECORRUPT, "%s has not caught up with its cluster after a loss",
                           replica->data_dir);
     rt_err err = replica->doubt.is_raised ? replica_doubt_end_now(replica, why) : RT_OK;
     if (!err) err = log_open(replica, true, &opened->log, why);
     if (err == RT_ECORRUPT && opened->log.claimed_last.index)
-        err = single_log_reopen(replica, opened, why);
+        err = single_server_log_recover(replica, opened, why);
     else if (!err)
         err = snapshots_open(replica, &opened->snapshot, why);
     if (!err && opened->summary.is_hard_state_lost)
-        replica_report(replica, RT_DAMAGE_REPAIRED, "the hard state was restored from CLAIM");
+        replica_damage_report(replica, RT_DAMAGE_REPAIRED,
+                              "the hard state was restored from CLAIM");
     if (!err) err = store_open(replica, opened, why);
-    return err ? err : single_gaps_close(replica, opened, why);
+    return err ? err : single_server_log_gaps_repair(replica, opened, why);
 }
 
 // A MEMBER OF A CLUSTER. It stores that it is in doubt (doubt.c) before a repair erases the
@@ -277,12 +282,13 @@ static rt_err member_log_open(struct meta_replica *replica, struct opened *opene
     struct replica_doubt doubt = {.term = newest->term, .last = newest->durable};
     rt_err err = RT_OK;
     if (opened->summary.is_hard_state_lost) {
-        replica_report(replica, RT_DAMAGE_FOUND, "the hard state is damaged, missing or older");
+        replica_damage_report(replica, RT_DAMAGE_FOUND,
+                              "the hard state is damaged, missing or older");
         err = replica_doubt_raise_now(replica, doubt, why);
     }
     if (!err) err = log_open(replica, false, &opened->log, why);
     if (err || !opened->log.claimed_last.index) return err;
-    replica_report(replica, RT_DAMAGE_FOUND, "the log has lost acknowledged entries");
+    replica_damage_report(replica, RT_DAMAGE_FOUND, "the log has lost acknowledged entries");
     doubt.is_bounded = true;
     doubt.last = opened->log.claimed_last;
     return replica_doubt_raise_now(replica, doubt, why);
@@ -298,7 +304,7 @@ static rt_err member_files_open(struct meta_replica *replica, struct opened *ope
     if (doubt.last.index < opened->snapshot.at.index) doubt.last = opened->snapshot.at;
     bool is_end_lost = is_log_lost(replica, opened) || is_store_ahead(replica, opened);
     if (is_end_lost && !raft_position_covers(opened->log.claimed_last, doubt.last)) {
-        replica_report(replica, RT_DAMAGE_FOUND, "the end of the log is lost");
+        replica_damage_report(replica, RT_DAMAGE_FOUND, "the end of the log is lost");
         return replica_doubt_raise_now(replica, doubt, why);
     }
     // Either the first start was interrupted, or all files but IDENTITY are lost. The doubt gets a
@@ -322,7 +328,7 @@ static rt_err entries_restore(struct meta_log_replay *replay, const struct raft_
     return raft_restore(restoring->raft, entries, count, why);
 }
 
-static struct raft_options core_options(struct meta_replica *replica) {
+static struct raft_options raft_core_options(struct meta_replica *replica) {
     const struct meta_replica_options *options = &replica->options;
     uint64_t seed;
     rt_machine_entropy(replica->machine, &seed, sizeof(seed));
@@ -339,13 +345,13 @@ static struct raft_options core_options(struct meta_replica *replica) {
     return core;
 }
 
-static struct raft_position claimed_last(const struct meta_replica *replica) {
+static struct raft_position claimed_last_position(const struct meta_replica *replica) {
     return replica->doubt.is_raised ? replica->doubt.last : replica->hearing.last;
 }
 
-void replica_core_restrict(struct meta_replica *replica) {
-    const struct raft_event loss = {.kind = RAFT_LOSS_FOUND,
-                                    .claimed = {claimed_last(replica), replica->doubt.term}};
+void replica_core_report_data_loss(struct meta_replica *replica) {
+    const struct raft_event loss = {
+        .kind = RAFT_LOSS_FOUND, .claimed = {claimed_last_position(replica), replica->doubt.term}};
     replica->hard_state_in_doubt = replica->hard_state_asked;
     RT_IGNORE(replica_step(replica, &loss));  // never refused
 }
@@ -353,7 +359,7 @@ void replica_core_restrict(struct meta_replica *replica) {
 rt_err replica_core_start(struct meta_replica *replica, struct rt_why *why) {
     struct meta_log_found log = replica->found_log;
     struct meta_snapshots_found *snapshot = &replica->found_snapshot;
-    struct raft_options options = core_options(replica);
+    struct raft_options options = raft_core_options(replica);
     struct raft_found found = {.hard_state = log.hard_state,
                                .snapshot = snapshot->at,
                                .config = snapshot->at.index ? &snapshot->config : NULL,
@@ -361,7 +367,7 @@ rt_err replica_core_start(struct meta_replica *replica, struct rt_why *why) {
                                .applied = meta_store_totals(replica->store).applied.index,
                                .claimed_last = log.claimed_last,
                                .claimed_term = replica->doubt.term};
-    struct raft_position claimed = claimed_last(replica);
+    struct raft_position claimed = claimed_last_position(replica);
     if (raft_position_covers(claimed, found.claimed_last) && claimed.index)
         found.claimed_last = claimed;
     if (claimed.index)
@@ -409,7 +415,7 @@ static rt_err files_open(struct meta_replica *replica, struct opened *opened, st
         err = meta_log_inspect_now(replica->machine, replica->log_dir, replica->claim_path,
                                    &opened->summary, why);
     if (!err)
-        err = replica->is_alone ? single_files_open(replica, opened, why)
+        err = replica->is_alone ? single_server_files_open(replica, opened, why)
                                 : member_files_open(replica, opened, why);
     if (!err) err = store_reconcile(replica, opened, why);
     if (!err && opened->log.is_new && founds) err = log_initialize(replica, &opened->log, why);
@@ -417,8 +423,8 @@ static rt_err files_open(struct meta_replica *replica, struct opened *opened, st
 }
 
 // Gives up all data of a member. `why` says how they are damaged.
-static rt_err files_begin_anew(struct meta_replica *replica, struct opened *opened,
-                               struct rt_why *why) {
+static rt_err damaged_data_discard(struct meta_replica *replica, struct opened *opened,
+                                   struct rt_why *why) {
     const struct meta_hard_slot *newest = &opened->summary.newest;
     struct replica_doubt doubt = {.discards = true, .last = REPLICA_FIRST_ENTRY};
     if (newest->cluster == replica->identity.cluster && newest->durable.index) {
@@ -426,7 +432,7 @@ static rt_err files_begin_anew(struct meta_replica *replica, struct opened *open
         doubt.term = newest->term;
         doubt.last = replica->log ? meta_log_claim(replica->log) : newest->durable;
     }
-    replica_report(replica, RT_DAMAGE_FOUND, why->text);
+    replica_damage_report(replica, RT_DAMAGE_FOUND, why->text);
     rt_err err = replica_doubt_raise_now(replica, doubt, why);
     return err ? err : files_open(replica, opened, why);
 }
@@ -441,9 +447,9 @@ static rt_err files_repair(struct meta_replica *replica, struct opened *opened,
         err = files_open(replica, opened, why);
         is_damaged = err == RT_ECORRUPT || (err == RT_EIO && strcmp(first.text, why->text) == 0);
     }
-    if (is_damaged && !replica->is_alone) return files_begin_anew(replica, opened, why);
+    if (is_damaged && !replica->is_alone) return damaged_data_discard(replica, opened, why);
     if (err != RT_ECORRUPT) return err;
-    replica_report(replica, RT_DAMAGE_FOUND, why->text);
+    replica_damage_report(replica, RT_DAMAGE_FOUND, why->text);
     return rt_why_set(why, err,
                       "%.330s. Restore a backup, or accept the loss as docs/run-book.md "
                       "describes in \"A disk is damaged\"",

@@ -16,7 +16,7 @@ struct sums {
     uint64_t far_data;                // checksums in the column "data", less those in the znodes
 };
 
-static rt_err node_count(struct sums *sums, struct rt_bytes key, struct rt_bytes value) {
+static rt_err node_add_to_sums(struct sums *sums, struct rt_bytes key, struct rt_bytes value) {
     struct meta_node_record record;
     if (key.size <= META_NODE_KEY_PATH || meta_node_record_decode(value, &record))
         return RT_ECORRUPT;
@@ -32,11 +32,11 @@ static rt_err node_count(struct sums *sums, struct rt_bytes key, struct rt_bytes
     return RT_OK;
 }
 
-static rt_err row_count(struct sums *sums, unsigned column, struct rt_bytes key,
-                        struct rt_bytes value) {
+static rt_err row_add_to_sums(struct sums *sums, unsigned column, struct rt_bytes key,
+                              struct rt_bytes value) {
     struct meta_session session;
     sums->rows[column]++;
-    if (column == META_COLUMN_NODES) return node_count(sums, key, value);
+    if (column == META_COLUMN_NODES) return node_add_to_sums(sums, key, value);
     if (column == META_COLUMN_DATA) sums->far_data += meta_hash_bytes(rt_crc32c(0, value), key);
     if (column != META_COLUMN_SESSIONS) return RT_OK;
     if (meta_session_decode(key, value, &session)) return RT_ECORRUPT;
@@ -44,11 +44,11 @@ static rt_err row_count(struct sums *sums, unsigned column, struct rt_bytes key,
     return RT_OK;
 }
 
-static rt_err column_count(struct rt_kv *kv, unsigned column, struct sums *sums) {
+static rt_err column_add_to_sums(struct rt_kv *kv, unsigned column, struct sums *sums) {
     struct rt_kv_iter *iter = rt_kv_iter_new(kv, NULL, column);
     rt_err err = RT_OK;
     for (rt_kv_iter_first(iter); !err && rt_kv_iter_valid(iter); rt_kv_iter_next(iter))
-        err = row_count(sums, column, rt_kv_iter_key(iter), rt_kv_iter_value(iter));
+        err = row_add_to_sums(sums, column, rt_kv_iter_key(iter), rt_kv_iter_value(iter));
     if (!err) err = rt_kv_iter_err(iter);
     rt_kv_iter_free(iter);
     return err;
@@ -58,7 +58,7 @@ rt_err meta_kv_verify_now(struct rt_kv *kv, const struct meta_store_totals *tota
                           struct rt_why *why) {
     struct sums sums = {0};
     for (unsigned column = 0; column < META_COLUMNS; column++) {
-        rt_err err = column_count(kv, column, &sums);
+        rt_err err = column_add_to_sums(kv, column, &sums);
         if (err) return rt_why_set(why, err, "cannot read all records: %s", rt_err_text(err));
     }
     bool fits = sums.digest == totals->digest && sums.far_data == 0 &&

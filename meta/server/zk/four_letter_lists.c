@@ -8,7 +8,7 @@
 
 enum { TEXT_MAX = 32 << 20, DEPTH_MAX = 4, PATH_SIZE = 512 };
 
-static bool is_long(const struct rt_buf *out) {
+static bool is_output_too_long(const struct rt_buf *out) {
     return out->size > TEXT_MAX;
 }
 
@@ -66,9 +66,10 @@ static void session_print(const struct meta_conn_facts *facts, struct rt_buf *ou
         (unsigned long long)facts->avg_latency_ms, (unsigned long long)facts->max_latency_ms);
 }
 
-static void connection_each(struct meta_conn_visit *visit, const struct meta_conn_facts *facts) {
+static void connection_line_print(struct meta_conn_visit *visit,
+                                  const struct meta_conn_facts *facts) {
     struct connections *list = rt_container_of(visit, struct connections, visit);
-    if (is_long(list->out)) return;
+    if (is_output_too_long(list->out)) return;
     rt_buf_print(list->out, " /%s[%d](queued=%llu,recved=%llu,sent=%llu", facts->peer,
                  facts->has_session ? 1 : 0, (unsigned long long)facts->queued,
                  (unsigned long long)facts->received, (unsigned long long)facts->sent);
@@ -77,7 +78,7 @@ static void connection_each(struct meta_conn_visit *visit, const struct meta_con
 }
 
 void meta_word_connections(struct meta_server *server, struct rt_buf *out, bool extended) {
-    struct connections list = {{connection_each}, out, extended};
+    struct connections list = {{connection_line_print}, out, extended};
     meta_server_visit(server, &list.visit);
 }
 
@@ -90,7 +91,7 @@ struct ephemerals {
     size_t sessions;
 };
 
-static bool ephemeral_each(struct meta_scan *scan, struct rt_bytes path) {
+static bool ephemeral_path_print(struct meta_scan *scan, struct rt_bytes path) {
     struct ephemerals *list = rt_container_of(scan, struct ephemerals, scan);
     if (!list->sessions || list->printed != list->session) {
         list->sessions++;
@@ -98,19 +99,20 @@ static bool ephemeral_each(struct meta_scan *scan, struct rt_bytes path) {
         rt_buf_print(&list->text, "0x%llx:\n", (unsigned long long)list->session);
     }
     rt_buf_print(&list->text, "\t%.*s\n", (int)path.size, (const char *)path.data);
-    return !is_long(&list->text);
+    return !is_output_too_long(&list->text);
 }
 
 static void sessions_print(struct meta_server *server, struct rt_buf *out) {
     rt_buf_print(out, "SessionTracker dump:\nGlobal Sessions(%zu):\n",
                  meta_store_session_count(server->store));
     const struct meta_session *session = meta_store_session_next(server->store, 0);
-    for (; session && !is_long(out); session = meta_store_session_next(server->store, session->id))
+    for (; session && !is_output_too_long(out);
+         session = meta_store_session_next(server->store, session->id))
         rt_buf_print(out, "0x%llx\t%dms\n", (unsigned long long)session->id, session->timeout_ms);
 }
 
 void meta_word_dump(struct meta_server *server, struct rt_buf *out) {
-    struct ephemerals list = {.scan = {ephemeral_each}};
+    struct ephemerals list = {.scan = {ephemeral_path_print}};
     struct meta_view view;
     sessions_print(server, out);
     rt_err err = meta_store_view_now(server->store, &view);
@@ -137,41 +139,44 @@ static void path_print(struct rt_buf *out, const char *before, struct rt_bytes p
     rt_buf_append(out, RT_BYTES_LITERAL("\n"));
 }
 
-static void by_path_each(struct meta_watch_visit *visit, struct rt_bytes path,
-                         struct meta_watcher *watcher, unsigned kinds) {
+static void path_watcher_print(struct meta_watch_visit *visit, struct rt_bytes path,
+                               struct meta_watcher *watcher, unsigned kinds) {
     struct watch_list *list = rt_container_of(visit, struct watch_list, paths);
     const struct meta_conn *conn = rt_container_of(watcher, struct meta_conn, watcher);
     (void)kinds;
-    if (is_long(list->out)) return;
+    if (is_output_too_long(list->out)) return;
     if (path.data != list->path.data) path_print(list->out, "", path);
     list->path = path;
     rt_buf_print(list->out, "\t0x%llx\n", (unsigned long long)conn->session);
 }
 
 void meta_word_watches_by_path(struct meta_server *server, struct rt_buf *out) {
-    struct watch_list list = {.paths = {by_path_each}, .server = server, .out = out};
+    struct watch_list list = {.paths = {path_watcher_print}, .server = server, .out = out};
     meta_watches_visit_paths(server->watches, &list.paths);
     rt_buf_append(out, RT_BYTES_LITERAL("\n"));
 }
 
-static void of_session_each(struct meta_watch_visit *visit, struct rt_bytes path,
-                            struct meta_watcher *watcher, unsigned kinds) {
+static void watched_path_print(struct meta_watch_visit *visit, struct rt_bytes path,
+                               struct meta_watcher *watcher, unsigned kinds) {
     struct watch_list *list = rt_container_of(visit, struct watch_list, paths);
     (void)watcher;
     (void)kinds;
-    if (!is_long(list->out)) path_print(list->out, "\t", path);
+    if (!is_output_too_long(list->out)) path_print(list->out, "\t", path);
 }
 
-static void by_session_each(struct meta_conn_visit *visit, const struct meta_conn_facts *facts) {
+static void session_watches_print(struct meta_conn_visit *visit,
+                                  const struct meta_conn_facts *facts) {
     struct watch_list *list = rt_container_of(visit, struct watch_list, connections);
-    if (!facts->watcher->count || is_long(list->out)) return;
+    if (!facts->watcher->count || is_output_too_long(list->out)) return;
     rt_buf_print(list->out, "0x%llx\n", (unsigned long long)facts->session);
     meta_watches_visit_watcher(list->server->watches, facts->watcher, &list->paths);
 }
 
 void meta_word_watches_by_session(struct meta_server *server, struct rt_buf *out) {
-    struct watch_list list = {
-        .paths = {of_session_each}, .connections = {by_session_each}, .server = server, .out = out};
+    struct watch_list list = {.paths = {watched_path_print},
+                              .connections = {session_watches_print},
+                              .server = server,
+                              .out = out};
     meta_server_visit(server, &list.connections);
     rt_buf_append(out, RT_BYTES_LITERAL("\n"));
 }

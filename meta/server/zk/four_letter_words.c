@@ -155,7 +155,8 @@ static unsigned voters_of(const struct meta_server *server) {
     return voters;
 }
 
-static void peer_print(const struct meta_server *server, const char *mode, struct rt_buf *out) {
+static void peer_state_print(const struct meta_server *server, const char *mode,
+                             struct rt_buf *out) {
     const char *doing = strcmp(mode, "leader") == 0     ? "leading"
                         : strcmp(mode, "observer") == 0 ? "observing"
                                                         : "following";
@@ -195,7 +196,7 @@ static void word_mntr(struct meta_server *server, struct rt_buf *out) {
     number_print(out, "throttled_ops", stats.throttled);
     number_print(out, "watch_bytes", meta_watches_totals(server->watches).bytes);
     number_print(out, "uptime", meta_server_wall_ms(server) - server->started_ms);
-    if (!status_of(server).is_alone) peer_print(server, mode, out);
+    if (!status_of(server).is_alone) peer_state_print(server, mode, out);
     if (strcmp(mode, "leader") == 0) followers_print(server, out);
 }
 
@@ -260,7 +261,7 @@ static void unreachable_print(const struct meta_server *server, struct rt_buf *o
     if (count) text_add(out, "\n");
 }
 
-static void certificate_end_print(struct rt_buf *out) {
+static void certificate_expiry_print(struct rt_buf *out) {
     struct rt_buf end = {0};
     rt_tls_first_end_print(&end);
     if (end.size) rt_buf_print(out, "certificate_end %s\n", (const char *)end.data);
@@ -277,7 +278,7 @@ static void word_hlth(struct meta_server *server, struct rt_buf *out) {
     if (problem) rt_buf_print(out, "problem %s\n", problem);
     if (server->options.open_ports)
         rt_buf_print(out, "open_ports %s\n", server->options.open_ports);
-    certificate_end_print(out);
+    certificate_expiry_print(out);
     if (server->options.scarcity && server->options.scarcity->text)
         rt_buf_print(out, "short_of %s\n", server->options.scarcity->text);
     unreachable_print(server, out);
@@ -328,16 +329,16 @@ bool meta_four_letter_is_known(const char word[4]) {
     return word_find(word) != NULL;
 }
 
-static bool shows_paths(const char *name) {
+static bool word_reveals_paths(const char *name) {
     return strcmp(name, "dump") == 0 || strcmp(name, "wchc") == 0 || strcmp(name, "wchp") == 0;
 }
 
 // The whitelist has words separated by commas, or "*". `hlth` is always allowed. So is `isro` in
 // read-only mode, since clients use it to find a server with a leader. These words carry no login,
 // so if clients need one, "*" excludes the words that show paths.
-static bool is_allowed(const struct meta_server *server, const char *name) {
+static bool is_word_allowed(const struct meta_server *server, const char *name) {
     struct rt_bytes rest = rt_bytes_of(server->options.words);
-    const bool needs_name = server->options.enforce_auth && shows_paths(name);
+    const bool needs_name = server->options.enforce_auth && word_reveals_paths(name);
     if (strcmp(name, "hlth") == 0) return true;
     if (server->options.read_only_mode && strcmp(name, "isro") == 0) return true;
     while (rest.size) {
@@ -356,7 +357,7 @@ static bool is_allowed(const struct meta_server *server, const char *name) {
 void meta_word_answer(struct meta_server *server, const char word[4], struct rt_buf *out) {
     const struct word *found = word_find(word);
     if (!found) return;
-    if (!is_allowed(server, found->name)) {
+    if (!is_word_allowed(server, found->name)) {
         rt_buf_print(out, "%s is not executed because it is not in the whitelist.\n", found->name);
     } else if (found->needs_service && !status_of(server).is_serving && !server->is_read_only) {
         text_add(out, "This ZooKeeper instance is not currently serving requests\n");

@@ -16,7 +16,7 @@ void meta_sasl_challenge(const uint8_t entropy[META_SASL_ENTROPY],
                  PROTO_ZK_SASL_REALM_NAME, nonce);
 }
 
-static bool is_sound(const struct proto_zk_sasl_token *answer, const char *nonce) {
+static bool is_valid_digest_response(const struct proto_zk_sasl_token *answer, const char *nonce) {
     return proto_zk_sasl_field_is(answer, PROTO_ZK_SASL_NONCE, nonce) &&
            proto_zk_sasl_field_is(answer, PROTO_ZK_SASL_REALM, PROTO_ZK_SASL_REALM_NAME) &&
            proto_zk_sasl_field_is(answer, PROTO_ZK_SASL_NC, "00000001") &&
@@ -39,7 +39,7 @@ const struct meta_sasl_user *meta_sasl_check(const struct meta_sasl_users *users
     struct proto_zk_sasl_token answer = {0};
     struct rt_buf proof = {0};
     const struct meta_sasl_user *user = NULL;
-    if (proto_zk_sasl_token_parse(text, &answer) && is_sound(&answer, nonce))
+    if (proto_zk_sasl_token_parse(text, &answer) && is_valid_digest_response(&answer, nonce))
         user = user_find(users, rt_buf_bytes(&answer.fields[PROTO_ZK_SASL_USERNAME]));
     if (user) proto_zk_sasl_proof_append(&answer, user->password, "AUTHENTICATE", &proof);
     if (user && !proto_zk_sasl_proofs_are_equal(

@@ -11,7 +11,7 @@ enum { MAGIC = 2, SIZED_FROM = 12, MAGIC_AT = 16, SUMMED_FROM = 21 };
 
 // Converts the records' checksum to the batch's, or back. It XORs in the head's contribution, so
 // applying it twice undoes it.
-static uint32_t crc_toggle_head(const uint8_t *head, uint32_t crc, size_t records_size) {
+static uint32_t crc_add_or_remove_header(const uint8_t *head, uint32_t crc, size_t records_size) {
     struct rt_bytes summed =
         RT_BYTES(head + SUMMED_FROM, PROTO_KAFKA_BATCH_HEAD_SIZE - SUMMED_FROM);
     return rt_crc32c_join(rt_crc32c(0, summed), crc, records_size);
@@ -35,7 +35,7 @@ rt_err proto_kafka_batch_decode(struct rt_bytes *rest, struct proto_kafka_batch 
     batch->count = (int32_t)rt_read_be32(&r);
     if (rt_reader_failed(&r)) return RT_ECORRUPT;
     batch->records = rt_read_rest(&r);
-    batch->records_crc = crc_toggle_head(rest->data, crc, batch->records.size);
+    batch->records_crc = crc_add_or_remove_header(rest->data, crc, batch->records.size);
     *rest = rt_read_rest(&all);
     return RT_OK;
 }
@@ -60,7 +60,7 @@ void proto_kafka_batch_head_encode(const struct proto_kafka_batch *batch,
     rt_write_be32(&w, (uint32_t)size);
     rt_write_be32(&w, (uint32_t)batch->leader_epoch);
     rt_write_u8(&w, MAGIC);
-    rt_write_be32(&w, crc_toggle_head(head, batch->records_crc, batch->records.size));
+    rt_write_be32(&w, crc_add_or_remove_header(head, batch->records_crc, batch->records.size));
 }
 
 void proto_kafka_batch_head_append(const struct proto_kafka_batch *batch, struct rt_buf *out) {

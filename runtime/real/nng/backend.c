@@ -66,9 +66,9 @@ struct peer {
 
 // THE END OF A SOCKET
 
-static void socket_advance(struct real_nng *self);
+static void socket_close_continue(struct real_nng *self);
 
-static void close_work(struct rt_work *work) {
+static void library_close_on_worker(struct rt_work *work) {
     struct real_nng *self = rt_container_of(work, struct real_nng, work);
     real_nng_inbox_stop_blocking(&self->inbox);
     real_nng_library_close_blocking(&self->library);
@@ -77,16 +77,17 @@ static void close_work(struct rt_work *work) {
 static void on_close_done(struct rt_work *work) {
     struct real_nng *self = rt_container_of(work, struct real_nng, work);
     self->library_state = LIBRARY_CLOSED;
-    socket_advance(self);
+    socket_close_continue(self);
 }
 
 // Takes the next step of closing, if the listeners and peers are gone. May free the socket.
-static void socket_advance(struct real_nng *self) {
+static void socket_close_continue(struct real_nng *self) {
     struct rt_nng_socket *socket = self->owner;
     if (self->listener_count || self->live_count || self->library_state == LIBRARY_CLOSING) return;
     if (self->library_state == LIBRARY_OPEN) {
         self->library_state = LIBRARY_CLOSING;
-        return rt_work_submit(&self->work, socket->loop, close_work, on_close_done, "nng close");
+        return rt_work_submit(&self->work, socket->loop, library_close_on_worker, on_close_done,
+                              "nng close");
     }
     if (!real_nng_inbox_is_done(&self->inbox)) return;
     real_nng_inbox_fini(&self->inbox);
@@ -95,7 +96,7 @@ static void socket_advance(struct real_nng *self) {
 }
 
 static void on_requests_delivered(struct real_nng_inbox *inbox) {
-    socket_advance(rt_container_of(inbox, struct real_nng, inbox));
+    socket_close_continue(rt_container_of(inbox, struct real_nng, inbox));
 }
 
 // THE END OF A PEER
@@ -106,7 +107,7 @@ static void peer_free(struct peer *peer) {
     real_nng_relay_fini(&peer->relay);
     rt_free(peer);
     self->live_count--;
-    socket_advance(self);
+    socket_close_continue(self);
 }
 
 static void peer_free_if_done(struct real_nng_inbox *inbox) {
@@ -116,35 +117,36 @@ static void peer_free_if_done(struct real_nng_inbox *inbox) {
     peer_free(peer);
 }
 
-static void leave_work(struct rt_work *work) {
+static void peer_disconnect_on_worker(struct rt_work *work) {
     struct peer *peer = PEER_OF(work, work);
     if (nng_listener_id(peer->listener) > 0) nng_listener_close(peer->listener);
     real_nng_inbox_stop_blocking(&peer->inbox);
     real_nng_library_close_blocking(&peer->library);
 }
 
-static void on_leave_done(struct rt_work *work) {
+static void on_peer_disconnect_done(struct rt_work *work) {
     struct peer *peer = PEER_OF(work, work);
     peer->state = PEER_LEFT;
     peer_free_if_done(&peer->inbox);
 }
 
-static void newcomer_state_set(struct peer *peer, enum peer_state state) {
+static void new_peer_admit_or_refuse(struct peer *peer, enum peer_state state) {
     rt_list_remove(&peer->link);
     peer->socket->newcomer_count--;
     peer->state = state;
     if (state == PEER_REFUSED) real_nng_relay_abort(&peer->relay);
 }
 
-static void on_ended(struct real_nng_relay *relay) {
+static void on_relay_ended(struct real_nng_relay *relay) {
     struct peer *peer = PEER_OF(relay, relay);
-    if (peer->state == PEER_NEW) newcomer_state_set(peer, PEER_REFUSED);
+    if (peer->state == PEER_NEW) new_peer_admit_or_refuse(peer, PEER_REFUSED);
     if (peer->state == PEER_REFUSED) return peer_free(peer);
     rt_list_remove(&peer->link);
     if (peer->state == PEER_JOINING) return;
     HASH_DELETE(joined_hh, peer->socket->joined, peer);
     peer->state = PEER_LEAVING;
-    rt_work_submit(&peer->work, peer->socket->owner->loop, leave_work, on_leave_done, "nng leave");
+    rt_work_submit(&peer->work, peer->socket->owner->loop, peer_disconnect_on_worker,
+                   on_peer_disconnect_done, "nng leave");
 }
 
 // MESSAGES
@@ -166,7 +168,7 @@ static void peer_log_in(struct peer *peer, struct rt_account *account) {
 }
 
 // A request begins with ids of 32 bits, the last of which has its highest bit set.
-static void on_head(struct real_nng_relay *relay, struct rt_bytes head) {
+static void on_message_head(struct real_nng_relay *relay, struct rt_bytes head) {
     struct peer *peer = PEER_OF(relay, relay);
     struct rt_nng_socket *socket = peer->socket->owner;
     struct rt_reader reader = rt_reader_over(head);
@@ -194,7 +196,7 @@ static void on_push(struct real_nng_inbox *inbox, uint32_t pipe, size_t size) {
 
 // NEW PEERS
 
-static void join_work(struct rt_work *work) {
+static void peer_connect_on_worker(struct rt_work *work) {
     struct peer *peer = PEER_OF(work, work);
     const struct rt_nng_options *options = &peer->socket->owner->options;
     bool is_pull = options->protocol == RT_NNG_PULL;
@@ -207,7 +209,7 @@ static void join_work(struct rt_work *work) {
     peer->code = code;
 }
 
-static void on_join_done(struct rt_work *work) {
+static void on_peer_connect_done(struct rt_work *work) {
     struct peer *peer = PEER_OF(work, work);
     struct real_nng *self = peer->socket;
     peer->state = PEER_JOINED;
@@ -216,7 +218,7 @@ static void on_join_done(struct rt_work *work) {
     if (peer->code && rt_log_allows(&self->log_limit, "nng"))
         rt_log_warn("nng", "cannot serve a connection why=\"%s\"", nng_strerror(peer->code));
     if (real_nng_relay_has_ended(&peer->relay))
-        on_ended(&peer->relay);
+        on_relay_ended(&peer->relay);
     else if (peer->code || self->owner->is_closing)
         real_nng_relay_abort(&peer->relay);
 }
@@ -226,31 +228,33 @@ static void on_greeting(struct real_nng_relay *relay) {
     struct real_nng *self = peer->socket;
     const struct rt_nng_options *options = &self->owner->options;
     if (HASH_COUNT(self->peers) >= options->peers_max) {
-        if (rt_list_is_empty(&self->anonymous)) return newcomer_state_set(peer, PEER_REFUSED);
+        if (rt_list_is_empty(&self->anonymous)) return new_peer_admit_or_refuse(peer, PEER_REFUSED);
         real_nng_relay_abort(&PEER_OF(rt_list_pop_front(&self->anonymous), link)->relay);
     }
-    newcomer_state_set(peer, PEER_JOINING);
+    new_peer_admit_or_refuse(peer, PEER_JOINING);
     if (options->needs_login)
         rt_list_push_back(&self->anonymous, &peer->link);
     else
         real_nng_relay_log_in(relay, options->account);
     HASH_ADD(hh, self->peers, id, sizeof(peer->id), peer);
-    rt_work_submit(&peer->work, self->owner->loop, join_work, on_join_done, "nng join");
+    rt_work_submit(&peer->work, self->owner->loop, peer_connect_on_worker, on_peer_connect_done,
+                   "nng join");
 }
 
-static unsigned newcomers_max(const struct rt_nng_options *options) {
+static unsigned new_peers_max(const struct rt_nng_options *options) {
     return options->peers_max > NEWCOMERS_MIN ? options->peers_max : NEWCOMERS_MIN;
 }
 
 // At the limit, the oldest newcomer is dropped, so that silent connections keep no client out.
 static void on_incoming(struct rt_listener *listener, struct rt_loop *loop,
                         struct rt_incoming *incoming) {
-    static const struct real_nng_relay_events events = {on_greeting, on_head, on_ended};
+    static const struct real_nng_relay_events events = {on_greeting, on_message_head,
+                                                        on_relay_ended};
     struct real_nng *self = rt_container_of(listener, struct real_nng_listener, listener)->socket;
     struct peer *peer = RT_NEW(struct peer);
     (void)loop;
-    if (self->newcomer_count == newcomers_max(&self->owner->options))
-        newcomer_state_set(PEER_OF(self->newcomers.next, link), PEER_REFUSED);
+    if (self->newcomer_count == new_peers_max(&self->owner->options))
+        new_peer_admit_or_refuse(PEER_OF(self->newcomers.next, link), PEER_REFUSED);
     peer->socket = self;
     peer->id = ++self->last_id;
     self->live_count++;
@@ -311,7 +315,7 @@ static unsigned socket_peer_count(struct rt_nng_socket *socket) {
 static void on_listener_closed(struct rt_listener *listener) {
     struct real_nng *self = rt_container_of(listener, struct real_nng_listener, listener)->socket;
     self->listener_count--;
-    socket_advance(self);
+    socket_close_continue(self);
 }
 
 // The listeners report their end in a later turn, so the socket outlives this call.
@@ -320,7 +324,7 @@ static void socket_close(struct rt_nng_socket *socket) {
     for (unsigned i = 0; i < self->listener_count; i++)
         rt_listener_close(&self->listeners[i].listener);
     while (self->newcomer_count)
-        newcomer_state_set(PEER_OF(self->newcomers.next, link), PEER_REFUSED);
+        new_peer_admit_or_refuse(PEER_OF(self->newcomers.next, link), PEER_REFUSED);
     socket_pause_changed(socket);
     for (struct peer *peer = self->peers, *next = NULL; peer; peer = next) {
         next = peer->hh.next;
@@ -362,11 +366,11 @@ static rt_err socket_open(struct rt_nng_socket *socket, struct rt_why *why) {
     rt_err err = listeners_open(self, why);
     if (!err) err = library_open(self, why);
     if (!err) return RT_OK;
-    close_work(&self->work);
+    library_close_on_worker(&self->work);
     self->library_state = LIBRARY_CLOSED;
     self->owner = NULL;
     socket_close(socket);
-    socket_advance(self);
+    socket_close_continue(self);
     return err;
 }
 

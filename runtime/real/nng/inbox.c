@@ -67,14 +67,14 @@ static bool may_deliver(const struct real_nng_inbox *inbox) {
     return inbox->owner->is_closing || (!inbox->is_held && !inbox->owner->is_paused);
 }
 
-static nng_msg *first_peek(struct real_nng_inbox *inbox) {
+static nng_msg *first_message_peek(struct real_nng_inbox *inbox) {
     pthread_mutex_lock(&inbox->lock);
     nng_msg *message = inbox->count ? *slot_of(inbox, 0) : NULL;
     pthread_mutex_unlock(&inbox->lock);
     return message;
 }
 
-static void first_drop(struct real_nng_inbox *inbox) {
+static void first_message_drop(struct real_nng_inbox *inbox) {
     pthread_mutex_lock(&inbox->lock);
     nng_msg *message = *slot_of(inbox, 0);
     inbox->first = (inbox->first + 1) % REAL_NNG_INBOX_MESSAGES;
@@ -105,13 +105,13 @@ static void message_deliver(struct real_nng_inbox *inbox, nng_msg *message) {
     inbox->on_message(inbox, pipe, rt_reader_left(&header) + body.size);
 }
 
-static void deliver_run(struct rt_task *task) {
+static void queued_messages_deliver(struct rt_task *task) {
     struct real_nng_inbox *inbox = rt_container_of(task, struct real_nng_inbox, deliver);
     for (unsigned i = 0; i < REAL_NNG_INBOX_MESSAGES && may_deliver(inbox); i++) {
-        nng_msg *message = first_peek(inbox);
+        nng_msg *message = first_message_peek(inbox);
         if (!message) break;
         if (!inbox->owner->is_closing) message_deliver(inbox, message);
-        if (!inbox->is_held || inbox->owner->is_closing) first_drop(inbox);
+        if (!inbox->is_held || inbox->owner->is_closing) first_message_drop(inbox);
     }
     pthread_mutex_lock(&inbox->lock);
     inbox->is_posted = false;
@@ -134,7 +134,7 @@ void real_nng_inbox_init(struct real_nng_inbox *inbox, struct rt_nng_socket *own
     *inbox =
         (struct real_nng_inbox){.owner = owner, .sender = sender, .on_delivered = on_delivered};
     pthread_mutex_init(&inbox->lock, NULL);
-    rt_task_init(&inbox->deliver, deliver_run, "nng messages");
+    rt_task_init(&inbox->deliver, queued_messages_deliver, "nng messages");
 }
 
 bool real_nng_inbox_is_done(struct real_nng_inbox *inbox) {
@@ -146,6 +146,6 @@ bool real_nng_inbox_is_done(struct real_nng_inbox *inbox) {
 }
 
 void real_nng_inbox_fini(struct real_nng_inbox *inbox) {
-    while (first_peek(inbox)) first_drop(inbox);
+    while (first_message_peek(inbox)) first_message_drop(inbox);
     pthread_mutex_destroy(&inbox->lock);
 }

@@ -41,7 +41,8 @@ void real_nng_library_close_blocking(struct real_nng_library *library) {
 
 // CONNECTING
 
-static int name_connect(const nng_sockaddr_abstract *name, struct rt_bytes greeting, int *fd) {
+static int abstract_socket_connect(const nng_sockaddr_abstract *name, struct rt_bytes greeting,
+                                   int *fd) {
     struct sockaddr_un address = {.sun_family = AF_UNIX};
     if (name->sa_len >= sizeof(address.sun_path)) return NNG_EADDRINVAL;
     memcpy(address.sun_path + 1, name->sa_name, name->sa_len);
@@ -63,5 +64,5 @@ int real_nng_library_connect(const struct real_nng_library *library, size_t mess
     if (!code) code = nng_listener_set_size(*listener, NNG_OPT_RECVMAXSZ, message_size_max);
     if (!code) code = nng_listener_start(*listener, 0);
     if (!code) code = nng_listener_get_addr(*listener, NNG_OPT_LOCADDR, &own);
-    return code ? code : name_connect(&own.s_abstract, greeting, fd);
+    return code ? code : abstract_socket_connect(&own.s_abstract, greeting, fd);
 }

@@ -67,7 +67,7 @@ static void message_time_check(struct rt_timer *timer) {
     rt_conn_close(&relay->peer.conn, RT_ETIMEDOUT);
 }
 
-static void header_pass(struct real_nng_relay *relay) {
+static void header_forward_to_library(struct real_nng_relay *relay) {
     struct rt_writer header =
         rt_writer_over(rt_conn_reserve(&relay->library.conn, IPC_HEADER_SIZE), IPC_HEADER_SIZE);
     rt_write_bytes(&header, IPC_PREFIX);
@@ -84,23 +84,23 @@ static void header_pass(struct real_nng_relay *relay) {
     peer_resume(relay);
 }
 
-static void on_reserved(struct rt_conn *conn) {
+static void on_login_memory_reserved(struct rt_conn *conn) {
     struct real_nng_relay *relay = SIDE_OF(conn)->relay;
-    if (relay->library.is_alive) header_pass(relay);
+    if (relay->library.is_alive) header_forward_to_library(relay);
 }
 
-static void on_memory(struct rt_account_wait *wait);
+static void on_memory_available(struct rt_account_wait *wait);
 
 // Passes the header on if there is room. Small messages always pass, since they include
 // acknowledgements.
-static void header_offer(struct real_nng_relay *relay) {
+static void header_forward_if_room(struct real_nng_relay *relay) {
     if (!relay->keeps_header || !rt_conn_is_open(&relay->peer.conn) || !relay->library.is_alive)
         return;
     size_t bytes = (size_t)relay->peer.body_rest + MESSAGE_OVERHEAD;
     bool is_small = relay->undelivered_bytes + bytes <= RT_LOGIN_SMALL_BYTES;
     if (relay->is_logged_in ? is_small || !rt_budget_is_tight(budget_of(relay))
                             : is_small && !relay->undelivered_bytes)
-        return header_pass(relay);
+        return header_forward_to_library(relay);
     // Refuses a huge message here, since a reservation is granted whatever its size, and
     // `message_size_max` may exceed the memory.
     if (!relay->is_logged_in && !relay->undelivered_bytes &&
@@ -108,13 +108,14 @@ static void header_offer(struct real_nng_relay *relay) {
         return rt_conn_close(&relay->peer.conn, RT_ETOOBIG);
     rt_conn_pause(&relay->peer.conn);
     if (relay->is_logged_in)
-        rt_account_await_memory(relay->account, relay->peer.conn.loop, &relay->room, on_memory);
+        rt_account_await_memory(relay->account, relay->peer.conn.loop, &relay->room,
+                                on_memory_available);
     else if (!relay->undelivered_bytes)
-        rt_conn_login_reserve(&relay->peer.conn, bytes, on_reserved);
+        rt_conn_login_reserve(&relay->peer.conn, bytes, on_login_memory_reserved);
 }
 
-static void on_memory(struct rt_account_wait *wait) {
-    header_offer(rt_container_of(wait, struct real_nng_relay, room));
+static void on_memory_available(struct rt_account_wait *wait) {
+    header_forward_if_room(rt_container_of(wait, struct real_nng_relay, room));
 }
 
 void real_nng_relay_delivered(struct real_nng_relay *relay, size_t size) {
@@ -122,7 +123,7 @@ void real_nng_relay_delivered(struct real_nng_relay *relay, size_t size) {
     relay->undelivered_bytes -= size + MESSAGE_OVERHEAD;
     rt_conn_login_unreserve(&relay->peer.conn);
     charge_update(relay);
-    header_offer(relay);
+    header_forward_if_room(relay);
 }
 
 void real_nng_relay_log_in(struct real_nng_relay *relay, struct rt_account *account) {
@@ -135,7 +136,7 @@ void real_nng_relay_log_in(struct real_nng_relay *relay, struct rt_account *acco
     rt_charge_end(&relay->charge);
     charge_update(relay);
     rt_account_drop(before);
-    header_offer(relay);
+    header_forward_if_room(relay);
 }
 
 // PASSING BYTES
@@ -170,7 +171,7 @@ static void header_handle(struct real_nng_relay *relay, struct rt_bytes header) 
     relay->peer.body_rest = size;
     relay->awaits_head = !relay->is_logged_in && size > HEAD_BYTES;
     relay->keeps_header = !relay->awaits_head;
-    header_offer(relay);
+    header_forward_if_room(relay);
 }
 
 // Offers the head of a large message for a login, so that a peer with valid credentials does not
@@ -181,7 +182,7 @@ static void head_handle(struct real_nng_relay *relay, struct rt_bytes head) {
     if (!relay->is_logged_in) relay->events->on_head(relay, head);
     relay->keeps_header = true;
     charge_update(relay);
-    header_offer(relay);
+    header_forward_if_room(relay);
 }
 
 static void peer_frame_pass(struct real_nng_relay *relay, struct rt_bytes bytes) {
@@ -237,7 +238,7 @@ void real_nng_relay_send(struct real_nng_relay *relay, struct real_nng_message *
 // ENDING
 
 // Half-closes the library's side once all is sent. It reads the rest, and hangs up.
-static void end_fire(struct rt_timer *timer) {
+static void on_half_close_timer(struct rt_timer *timer) {
     struct real_nng_relay *relay = rt_container_of(timer, struct real_nng_relay, end_timer);
     const struct rt_conn *conn = &relay->library.conn;
     if (!rt_conn_is_open(conn) || rt_conn_queued_bytes(conn))
@@ -306,7 +307,7 @@ void real_nng_relay_accept(struct real_nng_relay *relay, struct rt_incoming *inc
     *relay =
         (struct real_nng_relay){.events = events, .message_size_max = options->message_size_max};
     real_nng_outbox_init(&relay->outbox);
-    rt_timer_init(&relay->end_timer, incoming->loop, end_fire, "nng relay");
+    rt_timer_init(&relay->end_timer, incoming->loop, on_half_close_timer, "nng relay");
     rt_timer_init(&relay->message_timer, incoming->loop, message_time_check, "nng message");
     side_open(relay, &relay->peer, incoming, options->protocol == RT_NNG_PUB);
     rt_conn_await_login(&relay->peer.conn);

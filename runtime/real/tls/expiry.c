@@ -35,7 +35,7 @@ static const char *path_of(const struct rt_tls_context *context, bool is_trust) 
     return is_trust ? context->options.ca_file : context->options.cert_file;
 }
 
-static int64_t end_read(const struct file *file) {
+static int64_t expiry_time_of(const struct file *file) {
     struct rt_tls_context *context = file->context;
     atomic_fetch_add(&context->readers, 1);
     const struct rt_tls_made *made = atomic_load(&context->made);
@@ -80,10 +80,10 @@ void rt_tls_first_end_print(struct rt_buf *out) {
     const struct file *first = NULL;
     pthread_mutex_lock(&list.lock);
     for (size_t i = 0; i < list.count; i++) {
-        if (!first || end_read(list.files[i]) < end_read(first)) first = list.files[i];
+        if (!first || expiry_time_of(list.files[i]) < expiry_time_of(first)) first = list.files[i];
     }
     if (first)
-        rt_buf_print(out, "%s %s", rt_time_print((uint64_t)end_read(first) * 1000, time),
+        rt_buf_print(out, "%s %s", rt_time_print((uint64_t)expiry_time_of(first) * 1000, time),
                      path_of(first->context, first->is_trust));
     pthread_mutex_unlock(&list.lock);
 }
@@ -101,7 +101,7 @@ static void metric_register(struct file *file, struct rt_metrics *metrics) {
 }
 
 // Logs once a day before the certificate expires, and once after that.
-static void end_log(struct file *file, int64_t end_s, int64_t now_s) {
+static void expiry_warning_log(struct file *file, int64_t end_s, int64_t now_s) {
     char time[RT_TIME_TEXT_SIZE];
     int64_t days = end_s < now_s ? -1 : (end_s - now_s) / DAY_S;
     bool is_due = days < RT_TLS_EXPIRY_NOTICE_DAYS && days != file->logged_days;
@@ -120,11 +120,11 @@ static void files_check(struct rt_timer *timer) {
     pthread_mutex_unlock(&list.lock);
     for (size_t i = 0; i < count; i++) {
         struct file *file = list.files[i];
-        rt_tls_files_look(file->context, rt_loop_now(timer->loop));
-        int64_t end_s = end_read(file);
+        rt_tls_files_reload_if_due(file->context, rt_loop_now(timer->loop));
+        int64_t end_s = expiry_time_of(file);
         rt_gauge_set(&file->end, end_s);
         if (!file->end.metric.metrics) metric_register(file, machine->metrics);
-        end_log(file, end_s, (int64_t)(rt_machine_wall_ns(machine) / RT_NS_PER_S));
+        expiry_warning_log(file, end_s, (int64_t)(rt_machine_wall_ns(machine) / RT_NS_PER_S));
     }
     rt_timer_at_tick(timer, CHECK_S * RT_NS_PER_S);
 }

@@ -17,7 +17,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         assert(!broker_definition_is_newer(&record, &again));
         assert(!broker_definition_is_newer(&again, &record));
         json_t *identity = broker_topic_identity(record.value, 1, "east");
-        json_t *deletion = broker_deletion_next(record.value, identity, NULL, 2);
+        json_t *deletion = broker_deletion_extend(record.value, identity, NULL, 2);
         (void)broker_deletion_covers(record.value, identity);
         assert(json_array_size(json_object_get(deletion, "ids")) > 0);
         json_decref(deletion);

@@ -19,7 +19,7 @@ static void check_records(struct rt_bytes value) {
     struct proto_kafka_uuid id = {{0}};
     for (struct kafka_roster_topic *topic = roster.topics; topic;
          topic = topic->hh.next, id.bytes[0]++)
-        kafka_roster_learn_topic(&roster, topic->name, id, 3);
+        kafka_roster_set_topic_metadata(&roster, topic->name, id, 3);
     kafka_plan_build(&roster);
     kafka_roster_fini(&roster);
 }

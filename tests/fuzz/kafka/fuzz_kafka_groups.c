@@ -10,11 +10,12 @@ static void classic_try(struct rt_bytes value) {
     struct kafka_classic group = {0};
     struct rt_buf again = {0}, topics = {0};
     if (!kafka_classic_decode(&group, value)) return;
-    if (group.members) (void)kafka_classic_vote(&group);
+    if (group.members) (void)kafka_classic_elect_protocol(&group);
     for (struct kafka_classic_member *each = group.members; each; each = each->hh.next) {
-        (void)kafka_classic_subscription_decode(kafka_classic_metadata(&group, each), &topics);
+        (void)kafka_classic_subscription_decode(kafka_classic_member_metadata(&group, each),
+                                                &topics);
         struct kafka_classic_assignment has =
-            kafka_classic_assignment_over(rt_buf_bytes(&each->assignment));
+            kafka_classic_assignment_reader(rt_buf_bytes(&each->assignment));
         for (size_t count = 1; kafka_classic_assignment_next(&has); count++)
             assert(count * sizeof(has.partition) + has.topic.size < each->assignment.size);
     }
@@ -44,7 +45,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct rt_buf scratch = {0};
     uint64_t since_ms;
     if (coord_record_key_decode(RT_BYTES(data, key_size), &scratch, &key)) offset_try(&key, value);
-    (void)coord_emptiness_decode(value, &since_ms);
+    (void)coord_empty_since_decode(value, &since_ms);
     classic_try(value);
     rt_buf_fini(&scratch);
     return 0;

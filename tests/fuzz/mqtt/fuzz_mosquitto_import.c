@@ -20,15 +20,15 @@ bool users_import_read(struct users_import *import, const char *path, struct rt_
     return !strstr(path, "unreadable");
 }
 
-void users_import_user(struct users_import *import, const char *what, json_t *edit) {
+void users_import_add_user(struct users_import *import, const char *what, json_t *edit) {
     (void)import, (void)what;
     assert(!edit || json_string_length(json_object_get(edit, "name")));
     json_decref(edit);
 }
 
 // Only limits of size are left for the server to refuse.
-void users_import_rules(struct users_import *import, const char *what, const char *space,
-                        json_t *edit) {
+void users_import_add_rules(struct users_import *import, const char *what, const char *space,
+                            json_t *edit) {
     (void)import, (void)what, (void)space;
     const json_t *lines = json_object_get(json_object_get(edit, "add"), "mosquitto");
     assert(json_is_array(lines));

@@ -33,7 +33,7 @@ static void on_connect(void *context, struct mqtt_peer *peer, struct mqtt_connec
                        const struct mqtt_connect *connect) {
     on_claim(context, peer, id, &connect->device, (struct mqtt_stamp){0});
     assert(!connect->has_will || proto_mqtt_name_is_valid(connect->will.topic));
-    mqtt_peer_connected(peer, &(struct mqtt_connected){0});
+    mqtt_peer_send_connected(peer, &(struct mqtt_connected){0});
 }
 
 static void on_request(void *peer, const struct mqtt_request *request) {

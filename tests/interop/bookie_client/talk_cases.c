@@ -16,7 +16,7 @@ static enum bookies_result add(struct talk *talk, int64_t entry, unsigned flags)
     const struct rt_bytes bytes = RT_BYTES(payload, PAYLOAD);
     const struct proto_entry fields = {
         .ledger = talk->ledger, .entry = entry, .lac = entry - 1, .length = PAYLOAD * (entry + 1)};
-    size_t size = proto_entry_head(&talk->keys, &fields, &bytes, 1, head);
+    size_t size = proto_entry_head_encode(&talk->keys, &fields, &bytes, 1, head);
     const struct rt_slice part = rt_slice_static(bytes);
     return talk_ask(talk, &(struct bookies_request){.kind = PROTO_BK_ADD,
                                                     .flags = flags,

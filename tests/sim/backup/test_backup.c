@@ -501,8 +501,8 @@ Test(backup, the_newest_backups_are_kept_and_the_first_of_the_last_days_that_hav
     bool is_kept[COUNT];
     char kept[COUNT + 1] = {0};
     for (unsigned i = 0; i < COUNT; i++) objects[i].number = hours[i] * 3600000ULL;
-    backup_keeping_apply((struct backup_keeping){.newest = 2, .days = 2},
-                         &(struct backup_listing){.objects = objects, .count = COUNT}, is_kept);
+    backup_keeping_mark_kept((struct backup_keeping){.newest = 2, .days = 2},
+                             &(struct backup_listing){.objects = objects, .count = COUNT}, is_kept);
     for (unsigned i = 0; i < COUNT; i++) kept[i] = is_kept[i] ? 'k' : '-';
     cr_expect_str_eq(kept, "--k-k-kk");
 }

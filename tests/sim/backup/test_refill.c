@@ -81,8 +81,8 @@ static void node_make(struct meta_record_op *op, rt_err err) {
         return poll_fire(NULL);
     }
     if (self.made < LEDGERS) {
-        ledger_archive_describe(&metadata, ENTRIES, LEDGER_BYTES, RT_BYTES_LITERAL("-"),
-                                self.arena);
+        ledger_archive_metadata_set(&metadata, ENTRIES, LEDGER_BYTES, RT_BYTES_LITERAL("-"),
+                                    self.arena);
         proto_ledger_metadata_encode(&metadata, &data);
         proto_ledger_path(self.made, below);
         path = rt_arena_print(self.arena, "/ledgers%s", below);

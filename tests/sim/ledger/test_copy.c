@@ -91,8 +91,8 @@ static void on_read(struct ledger_read *read, rt_err err) {
 static void read_act(struct tester *self) {
     const struct ledger_cut_end end = end_of(self->count);
     struct ledger *reader;
-    cr_assert(!ledger_open_known(self->access.ledgers, &end, self->store.metadata,
-                                 self->store.version, &reader, NULL));
+    cr_assert(!ledger_open_with_known_end(self->access.ledgers, &end, self->store.metadata,
+                                          self->store.version, &reader, NULL));
     self->range = (struct ledger_read){.first = self->entry,
                                        .count_max = self->count - (unsigned)self->entry};
     ledger_read(reader, &self->range, on_read);

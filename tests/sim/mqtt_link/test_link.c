@@ -75,7 +75,7 @@ static unsigned flight_count(const struct flight *flights) {
 static void flight_send(struct session *session, uint16_t id) {
     const struct flight *flight = &session->flights[id];
     const struct mqtt_message message = message_of(draw(10) ? 1 : PAYLOAD_SIZE, 0);
-    if (flight->is_received) return mqtt_peer_release(session->peer, id, flight->tag, 0);
+    if (flight->is_received) return mqtt_peer_send_pubrel(session->peer, id, flight->tag, 0);
     mqtt_peer_deliver(
         session->peer, 0,
         &(struct mqtt_delivery){
@@ -105,7 +105,7 @@ static void on_connect(void *context, struct mqtt_peer *peer, struct mqtt_connec
     (void)context;
     session->age_ms = connect->age_ms;
     if (world.ignores_connects) return;
-    mqtt_peer_connected(peer, &(struct mqtt_connected){0});
+    mqtt_peer_send_connected(peer, &(struct mqtt_connected){0});
     flights_repeat(session);
 }
 
@@ -437,11 +437,11 @@ Test(mqtt_link, an_invalid_request_ends_only_its_own_connection) {
 }
 
 static void first_leave_check(void) {
-    CHECK(mqtt_channel_delegate_check(world.devices[0].channel));
+    CHECK(mqtt_channel_leave_checks_to_shard(world.devices[0].channel));
 }
 
 static void second_keep_check(void) {
-    CHECK(!mqtt_channel_delegate_check(world.devices[1].channel));
+    CHECK(!mqtt_channel_leave_checks_to_shard(world.devices[1].channel));
 }
 
 Test(mqtt_link, a_device_that_needs_checks_never_reaches_a_shard_without_them) {

@@ -116,7 +116,7 @@ json_t *shared_table_bundles(void) {
     json_t *record = NULL;
     cr_assert_eq(record_get("/admin/local-policies/t/n"), RT_OK);
     cr_assert_eq(rt_json_parse(act.op.data, &record, NULL), RT_OK);
-    json_t *bundles = broker_bundles_take(json_object_get(record, "bundles"), 0);
+    json_t *bundles = broker_bundles_normalize(json_object_get(record, "bundles"), 0);
     json_decref(record);
     cr_assert_not_null(bundles);
     return bundles;
@@ -137,7 +137,7 @@ static uint64_t expected_run;
 static void held_act(struct process *broker) {
     struct rt_arena arena = {0};
     size_t count = 0;
-    const char **names = broker_owners_held(broker->owners, &arena, &count);
+    const char **names = broker_owners_list_held_bundles(broker->owners, &arena, &count);
     for (size_t i = 0; i < count; i++) bundle_expect(names[i], expected, expected_run);
     held += (unsigned)count;
     rt_arena_fini(&arena);

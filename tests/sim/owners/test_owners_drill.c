@@ -147,7 +147,7 @@ static unsigned owners_count[STAGE_BUNDLES];
 static void held_act(struct process *broker) {
     struct rt_arena arena = {0};
     size_t count = 0;
-    const char **names = broker_owners_held(broker->owners, &arena, &count);
+    const char **names = broker_owners_list_held_bundles(broker->owners, &arena, &count);
     for (size_t i = 0; i < count; i++) {
         struct broker_range range = {0, 0};
         cr_assert(broker_range_parse(strrchr(names[i], '/') + 1, &range));

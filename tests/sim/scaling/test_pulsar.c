@@ -93,7 +93,8 @@ Test(sim_scaling, partitions_follow_the_brokers_with_the_extensible_load_manager
 Test(sim_scaling, new_brokers_get_their_share_although_the_leader_dies) {
     messages_open((const char *const[]){PEAKS_FLAGS, NULL});
     peaks_live(&messages, 30);
-    cr_assert(broker_peers_lead(broker_owners_peers(cluster_service(0, 0)->topics->owners)));
+    cr_assert(
+        broker_peers_is_self_leader(broker_owners_peers(cluster_service(0, 0)->topics->owners)));
     for (unsigned i = 3; i < CLUSTER_BROKERS_MAX; i++) cluster_start(i);
     peaks_live(&messages, 6);
     cluster_kill(0);

@@ -112,7 +112,7 @@ static void slot_add(struct slots *self, uint8_t type, size_t slot,
 static bool slots_write_images(void *state, bool is_first_step) {
     struct slots *self = state;
     if (is_first_step) self->imaged = 0;
-    for (; self->imaged < SLOTS && !mqtt_shard_step_is_full(self->shard); self->imaged++)
+    for (; self->imaged < SLOTS && !mqtt_shard_checkpoint_step_is_full(self->shard); self->imaged++)
         slot_add(self, RECORD_IMAGE, self->imaged, self->payloads[self->imaged]);
     return self->imaged == SLOTS;
 }

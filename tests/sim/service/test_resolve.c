@@ -303,7 +303,8 @@ Test(service_resolve, free_bundles_are_spread_without_redirects, .description = 
 
 Test(service_resolve, a_broker_stops_while_it_waits_for_the_leader) {
     fresh_topic_set(1);
-    unsigned other = broker_peers_lead(broker_owners_peers(stage_service(0, 0)->topics->owners));
+    unsigned other =
+        broker_peers_is_self_leader(broker_owners_peers(stage_service(0, 0)->topics->owners));
     rt_sim_cut(stage.world.sim, stage.brokers[other].sim_node, stage.brokers[1 - other].sim_node);
     stage_call(stage_service(other, 1), query_begin);
     stage_pass_ms(4000);

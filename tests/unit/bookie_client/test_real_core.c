@@ -85,7 +85,7 @@ static enum bookies_result add(struct fixture *fixture, int64_t entry, unsigned 
     const struct rt_bytes payload = RT_BYTES(talk.payload, PAYLOAD);
     const struct proto_entry fields = {
         .ledger = LEDGER, .entry = entry, .lac = entry - 1, .length = PAYLOAD * (entry + 1)};
-    size_t size = proto_entry_head(&talk.keys, &fields, &payload, 1, head);
+    size_t size = proto_entry_head_encode(&talk.keys, &fields, &payload, 1, head);
     const struct rt_slice part = rt_slice_static(payload);
     return ask(fixture, &(struct bookies_request){.kind = PROTO_BK_ADD,
                                                   .flags = flags,

@@ -194,7 +194,8 @@ rt_err bookie_store_put_direct(struct bookie_store *store, struct bookie_ledger 
     return err;
 }
 
-uint64_t bookie_store_pace_add(struct bookie_store *store, uint64_t took_ns, bool is_copy) {
+uint64_t bookie_store_record_add_latency(struct bookie_store *store, uint64_t took_ns,
+                                         bool is_copy) {
     (void)took_ns;  // the test decides
     return is_copy ? store->copy_delay_ns : 0;
 }

@@ -40,8 +40,8 @@ Test(bookie_core_add, a_large_payload_of_a_client_in_this_process_is_not_read_fo
         const struct proto_entry fields = {
             .ledger = 1, .entry = entry, .lac = -1, .payload = RT_BYTES(bytes, sizeof(bytes))};
         struct rt_buf body = {0};
-        rt_buf_append(&body,
-                      RT_BYTES(head, proto_entry_head(&keys, &fields, &fields.payload, 1, head)));
+        rt_buf_append(&body, RT_BYTES(head, proto_entry_head_encode(&keys, &fields, &fields.payload,
+                                                                    1, head)));
         rt_buf_append(&body, fields.payload);
         fixture_ask(fixture, (unsigned)entry,
                     &(struct proto_bk_request){.form = PROTO_BK_V2,

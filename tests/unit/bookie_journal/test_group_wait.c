@@ -28,7 +28,8 @@ static struct outcome stream_run(struct stream stream) {
                 wait.arrived_ns = next_ns;
                 next_ns = stream.awaits_answer ? UINT64_MAX : next_ns + stream.gap_ns;
             }
-            uint64_t until_ns = bookie_group_wait_until(&wait, now_ns, count, count * stream.size);
+            uint64_t until_ns =
+                bookie_group_wait_deadline(&wait, now_ns, count, count * stream.size);
             if (!until_ns) break;
             outcome.timers += until_ns < next_ns;
             now_ns = next_ns < until_ns ? next_ns : until_ns;

@@ -9,7 +9,7 @@ static unsigned extents_store(struct bookie_compression *compression, int64_t fi
     unsigned attempts = 0;
     for (int64_t ledger = first; ledger < first + count; ledger++) {
         if (!bookie_compression_should_try(compression, ledger)) continue;
-        bookie_compression_record(compression, ledger, shrinks);
+        bookie_compression_record_result(compression, ledger, shrinks);
         attempts++;
     }
     return attempts;
@@ -23,7 +23,7 @@ Test(bookie_store_compression, many_ledgers_of_random_bytes_are_only_sampled) {
 Test(bookie_store_compression, a_ledger_that_shrinks_is_always_tried_among_random_ones) {
     struct bookie_compression compression = {0};
     for (unsigned round = 0; round < 50; round++) {
-        cr_assert(bookie_compression_is_likely(&compression, 0));
+        cr_assert(bookie_compression_is_likely_to_shrink(&compression, 0));
         cr_assert_eq(extents_store(&compression, 0, 1, true), 1);
         cr_assert_lt(extents_store(&compression, 1, 500, false), 50);
     }
@@ -36,7 +36,7 @@ Test(bookie_store_compression, a_new_ledger_that_shrinks_is_found_among_any_numb
             extents_store(&compression, 1, others, false);
             if (round >= 300) extents_store(&compression, 0, 1, true);
         }
-        cr_assert(bookie_compression_is_likely(&compression, 0), "among %d", (int)others);
+        cr_assert(bookie_compression_is_likely_to_shrink(&compression, 0), "among %d", (int)others);
     }
 }
 

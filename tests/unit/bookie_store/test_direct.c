@@ -361,8 +361,8 @@ Test(bookie_store_direct, the_generation_of_a_batch_has_golden_bits) {
     cr_assert_eq(flush, 0x1ffffff);
     cr_assert_eq(bookie_direct_generation_after(flush), 0x2ffffff);
     cr_assert_eq(bookie_direct_generation(flush, 7, 2, 4096), 0x1fb4bf6);
-    cr_assert(bookie_direct_is_of_batch(0x1fb4bf6 + 1, 7, 2, 4096));
-    cr_assert_not(bookie_direct_is_of_batch(0x1fb4bf6, 7, 2, 8192));
+    cr_assert(bookie_direct_generation_matches_batch(0x1fb4bf6 + 1, 7, 2, 4096));
+    cr_assert_not(bookie_direct_generation_matches_batch(0x1fb4bf6, 7, 2, 8192));
 }
 
 // ERRORS AND SPACE

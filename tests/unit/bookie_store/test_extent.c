@@ -179,8 +179,8 @@ Test(bookie_store_extent, one_pass_finds_each_flipped_bit_by_the_checksum_or_by_
         for (int i = 0; i < COUNT; i++) {
             const struct proto_entry entry = {.ledger = 7, .entry = i * step};
             memset(bodies[i], i, BODY);
-            proto_entry_head(&keys, &entry, &RT_BYTES(bodies[i] + BODY - PAYLOAD, PAYLOAD), 1,
-                             bodies[i]);
+            proto_entry_head_encode(&keys, &entry, &RT_BYTES(bodies[i] + BODY - PAYLOAD, PAYLOAD),
+                                    1, bodies[i]);
             items[i] = (struct bookie_extent_item){entry.entry, RT_BYTES(bodies[i], BODY)};
         }
         struct rt_buf scratch = {0}, stored = {0};

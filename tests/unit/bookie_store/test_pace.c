@@ -66,7 +66,7 @@ static void on_next_add(struct rt_timer *timer) {
 }
 
 static void add_ended(struct fixture *self) {
-    (void)bookie_store_pace_add(self->store, MS / 2, false);
+    (void)bookie_store_record_add_latency(self->store, MS / 2, false);
     rt_timer_init(&next_add, self->store->loop, on_next_add, "test.add");
     rt_timer_after(&next_add, MS);
 }

@@ -22,7 +22,7 @@ static struct rt_bytes entry_make(int64_t entry, uint8_t body[static SIZE_MAX_BY
     const struct proto_entry ids = {.ledger = LEDGER, .entry = entry, .lac = entry - 1};
     fixture_body(LEDGER, entry, 0, payload, PAYLOAD);
     proto_ledger_keys_make(&keys, written.digest, RT_BYTES("", 0));
-    size_t head = proto_entry_head(&keys, &ids, &RT_BYTES(payload, PAYLOAD), 1, body);
+    size_t head = proto_entry_head_encode(&keys, &ids, &RT_BYTES(payload, PAYLOAD), 1, body);
     memcpy(body + head, payload, PAYLOAD);
     return RT_BYTES(body, head + PAYLOAD);
 }

@@ -152,8 +152,8 @@ static void digested_put_piece(struct fixture *fixture) {
     static uint8_t body[BODY];
     const struct rt_bytes payload = rt_bytes_skip(RT_BYTES(body, BODY), PROTO_ENTRY_CRC32C_HEAD);
     for (int64_t entry = 0; entry <= AHEAD; entry++) {
-        proto_entry_head(&keys, &(struct proto_entry){.ledger = LEDGER, .entry = entry}, &payload,
-                         1, body);
+        proto_entry_head_encode(&keys, &(struct proto_entry){.ledger = LEDGER, .entry = entry},
+                                &payload, 1, body);
         if (entry == WRONG_ENTRY) body[BODY - 1]++;
         cr_assert_eq(
             bookie_store_put(fixture->store, fixture->ledger, entry, -1, &RT_BYTES(body, BODY), 1),

@@ -53,7 +53,7 @@ Test(broker_chunks, a_missing_first_chunk_is_noticed_when_the_memory_is_used_up)
     cr_assert(!add(&chunks, slow, ++number, true));
     cr_expect_eq(chunks.headless.count, 0);
     cr_assert(!add(&chunks, 0, ++number, true));
-    cr_expect(broker_chunks_is_headless(&chunks, number));
+    cr_expect(broker_chunks_lacks_first_chunk(&chunks, number));
     broker_chunks_finish(&chunks, &kept);
     broker_ordinal_set_clear(&kept);
 }

@@ -82,7 +82,7 @@ static bool covers(const json_t *deletion, const char *properties, int64_t made_
 Test(broker_deletion, means_copies_and_old_namesakes_but_no_successor) {
     enum { MADE_MS = 5000000, DELETED_MS = 9000000, MINUTE_MS = 60000 };
     json_t *identity = broker_topic_identity(NULL, MADE_MS, "east"), *others = parsed("[\"west\"]");
-    json_t *deletion = broker_deletion_next(NULL, identity, others, DELETED_MS);
+    json_t *deletion = broker_deletion_extend(NULL, identity, others, DELETED_MS);
     const char *successor = "{\"geminga.kafkaNonce\":\"b\"}";
     cr_expect(covers(deletion, "{}", MADE_MS, "east"));
     cr_expect(covers(deletion, "{\"geminga.copyOf\":\"made-5000000\"}", DELETED_MS + 1, "west"));

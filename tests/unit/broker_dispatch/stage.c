@@ -117,7 +117,7 @@ static void open_now(struct stage *stage) {
     stage->ledger.ledger = STAGE_LEDGER;
     stage->log.tail.bytes_max = SIZE_MAX;
     broker_ledger_list_append(&stage->log.ledger_list, STAGE_LEDGER, 0);
-    stage->topics.released = broker_topic_released;
+    stage->topics.released = broker_topic_on_last_hold_dropped;
     stage->topics.features = broker_features;
     stage->topics.storage = &no_storage;
     stage->topic.topics = &stage->topics;
@@ -174,7 +174,7 @@ static void close_now(struct stage *stage) {
     for (struct broker_feature *feature = stage->topic.features; feature; feature = feature->next) {
         if (feature->kind->on_topic_close) feature->kind->on_topic_close(feature, false);
     }
-    broker_features_end(&stage->topic);
+    broker_features_destroy(&stage->topic);
     rt_free(stage->topic.in);
     rt_free(stage->topic.out);
     rt_free(stage->topic.writes);

@@ -251,7 +251,7 @@ Test(broker_ack_replay, redeliveries_are_counted_over_several_transactions) {
 }
 
 static void return_first(struct stage *stage) {
-    broker_subscription_return(stage->subscription, 1);
+    broker_subscription_return_withheld(stage->subscription, 1);
 }
 
 // A transaction has acknowledged some messages of the batch. The consumer still has the others.

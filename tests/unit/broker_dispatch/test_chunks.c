@@ -31,7 +31,7 @@ static void entry_put(struct stage *self, const char *uuid, int index, int count
     if (self->topic.name.is_persistent)
         stage_store(self, payload);
     else
-        broker_topic_pass_through(&self->topic, &facts, payload);
+        broker_topic_deliver_non_persistent(&self->topic, &facts, payload);
     rt_slice_drop(&payload);
     rt_buf_fini(&bytes);
 }
@@ -309,7 +309,7 @@ static void first_entry_hold(struct stage *self) {
 }
 
 static void first_entry_return(struct stage *self) {
-    broker_subscription_return(self->subscription, 1);
+    broker_subscription_return_withheld(self->subscription, 1);
 }
 
 // As a transaction that has acknowledged it, and aborts.

@@ -18,7 +18,7 @@ static void unload(struct stage *stage) {
     struct managed_cursor *cursor = dedup_of(stage)->cursor;
     dedup_of(stage)->state = BROKER_DEDUP_OFF;
     dedup_of(stage)->cursor = NULL;
-    broker_features_end(&stage->topic);
+    broker_features_destroy(&stage->topic);
     if (cursor) broker_acks_fini(&cursor->acks);
     rt_free(cursor);
 }

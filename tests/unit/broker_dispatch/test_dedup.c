@@ -37,7 +37,7 @@ static void end(struct stage *stage) {
     broker_feature_dedup.on_producer_removed(&dedup->feature, &producer);
     rt_list_remove(&producer.link);
     dedup->state = BROKER_DEDUP_OFF;
-    broker_features_end(&stage->topic);
+    broker_features_destroy(&stage->topic);
 }
 
 // Begins to publish an entry of the producer `p`. Returns whether it is to be stored.
@@ -147,7 +147,7 @@ static void cursor_free(struct stage *stage) {
     dedup->state = BROKER_DEDUP_OFF;
     broker_acks_fini(&dedup->cursor->acks);
     rt_free(dedup->cursor);
-    broker_features_end(&stage->topic);
+    broker_features_destroy(&stage->topic);
 }
 
 Test(broker_dedup, failed_cursor_is_opened_again_and_clients_of_the_topic_go_on) {

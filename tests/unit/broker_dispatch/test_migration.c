@@ -79,13 +79,13 @@ static void early_client(struct stage *stage) {
     struct broker_migration target;
     stage->info.info.has_terminated = true;
     configure(stage);
-    cr_expect(broker_migration_of(&stage->topic, &target) && !target.is_replicated);
+    cr_expect(broker_migration_get_target(&stage->topic, &target) && !target.is_replicated);
     cr_expect_eq(target.url.size, 0);
 }
 
 static void later_client(struct stage *stage) {
     struct broker_migration target;
-    cr_expect(broker_migration_of(&stage->topic, &target) && target.is_replicated);
+    cr_expect(broker_migration_get_target(&stage->topic, &target) && target.is_replicated);
     cr_expect(target.url.size);
 }
 

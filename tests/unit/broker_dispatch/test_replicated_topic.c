@@ -59,7 +59,7 @@ static void end(struct stage *stage) {
     struct broker_subscription *made = stage->topic.cursors;
     struct managed_cursor *cursor = made->cursor;
     broker_feature_replication.on_topic_close(stage->topic.features, false);
-    broker_features_end(&stage->topic);
+    broker_features_destroy(&stage->topic);
     HASH_DEL(stage->topic.cursors, made);
     broker_subscription_free(made);
     broker_acks_fini(&cursor->acks);

@@ -95,7 +95,7 @@ static bool pieces_give(void) {
         if (!own->is_wanted) continue;
         const struct broker_delay_piece *piece = &own->run->pieces[own->run->next_piece];
         struct rt_bytes bytes = RT_BYTES(own->bytes.data + piece->offset, piece->size);
-        cr_assert_eq(broker_delay_run_give(own->run, bytes), RT_OK);
+        cr_assert_eq(broker_delay_run_decode_piece(own->run, bytes), RT_OK);
         own->is_wanted = false;
         has_given = true;
     }
@@ -117,8 +117,9 @@ Test(broker_sparse, foreseen_entries_are_the_next_ones_and_come_exactly_when_due
     size_t total = 0;
     for (uint64_t now_ms = 1; now_ms <= SPAN_MS; now_ms++) {
         uint64_t goal = foreseen.count + ROUND;
-        bool plans = broker_delays_foreseen(&delays) < ROUND / 2;
-        while (plans && !broker_delays_foresee(&delays, SPAN_MS, goal - foreseen.count, &foreseen))
+        bool plans = broker_delays_prefetch_count(&delays) < ROUND / 2;
+        while (plans &&
+               !broker_delays_pick_for_prefetch(&delays, SPAN_MS, goal - foreseen.count, &foreseen))
             cr_assert(pieces_give());
         cr_assert_leq(foreseen.count, goal);
         size_t count = broker_delays_take(&delays, now_ms, taken, DELAYS);

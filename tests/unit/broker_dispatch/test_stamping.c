@@ -42,7 +42,7 @@ static void publish(struct stage *stage) {
 
 static void unload(struct stage *stage) {
     rt_slice_drop(&stored);
-    broker_features_end(&stage->topic);
+    broker_features_destroy(&stage->topic);
 }
 
 static void check(const struct stage *stage, uint64_t index) {
@@ -120,7 +120,7 @@ static int64_t offset_after_failures(struct stage *stage) {
                                                   RT_EUNREACHABLE);
         broker_feature_offsets.before_append(&offsets->feature, &publishes[i], &append);
     }
-    broker_features_end(&stage->topic);
+    broker_features_destroy(&stage->topic);
     return publishes[2].offset;
 }
 

@@ -139,7 +139,7 @@ Test(broker_transaction_buffer, open_transaction_holds_back_all_later_messages) 
 
 static void load_now(struct stage *stage) {
     static struct proto_ml_property property;
-    broker_features_end(&stage->topic);
+    broker_features_destroy(&stage->topic);
     stage->topic.held_from = 0;
     property = (struct proto_ml_property){RT_BYTES_LITERAL("geminga.transactions"),
                                           rt_bytes_of(stage->property)};
@@ -262,7 +262,7 @@ static void reload_now(struct stage *stage) {
     static struct proto_ml_property properties[] = {
         {RT_BYTES_LITERAL("geminga.transactions"), RT_BYTES_LITERAL("7:-1")},
         {RT_BYTES_LITERAL("geminga.transaction.0:7"), RT_BYTES_LITERAL("abort")}};
-    broker_features_end(&stage->topic);
+    broker_features_destroy(&stage->topic);
     stage->topic.held_from = 0;
     stage->info.info.properties = properties;
     stage->info.info.property_count = 2;

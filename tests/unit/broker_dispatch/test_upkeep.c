@@ -382,7 +382,7 @@ static void dedup_begin(struct stage *stage) {
 
 static void dedup_end(struct stage *stage) {
     dedup->state = BROKER_DEDUP_OFF;
-    broker_features_end(&stage->topic);
+    broker_features_destroy(&stage->topic);
 }
 
 static void snapshot_begin(struct stage *stage) {

@@ -47,7 +47,7 @@ static bool judge(const char *condition) {
 }
 
 static void cut(void) {
-    cr_assert(!filter_cut(&scene.batch, scene.mask, &scene.cut));
+    cr_assert(!filter_cut_batch(&scene.batch, scene.mask, &scene.cut));
     cr_assert(!broker_entry_messages_read(&scene.part, rt_buf_bytes(&scene.cut)));
     cr_assert(scene.part.form == BROKER_ENTRY_BATCH && scene.part.parts.has_checksum);
     cr_assert(proto_pulsar_entry_is_intact(&scene.part.parts));
@@ -114,10 +114,11 @@ Test(cut, masks_are_mapped_to_the_cut_batch_and_back) {
     uint64_t layout[WORDS] = {0}, left[WORDS] = {0}, projected[WORDS], spread[WORDS];
     for (uint32_t i = 0; i < COUNT; i += 7) filter_mask_set(layout, i);
     for (uint32_t i = 0; i < COUNT; i += 2) filter_mask_set(left, i);
-    filter_mask_project(projected, left, layout, COUNT);
+    filter_mask_to_cut_indexes(projected, left, layout, COUNT);
     cr_assert(projected[0] == UINT64_C(0x5555555555555555) && projected[2] == 0x5555);
-    filter_mask_spread(spread, projected, WORDS, layout, COUNT);
+    filter_mask_to_stored_indexes(spread, projected, WORDS, layout, COUNT);
     for (uint32_t i = 0; i < COUNT; i++) cr_assert(filter_mask_has(spread, i) == (i % 14 == 0));
-    filter_mask_spread(spread, projected, 1, layout, COUNT);  // clients leave out words that are 0
+    filter_mask_to_stored_indexes(spread, projected, 1, layout,
+                                  COUNT);  // clients leave out words that are 0
     cr_assert(filter_mask_size(spread, COUNT) == 32);
 }

@@ -24,7 +24,7 @@ static struct stage *stage_new(void) {
 }
 
 static void stage_free(struct stage *stage) {
-    front_route_end(&stage->client);
+    front_route_forget_all(&stage->client);
     rt_free(stage->front);
     rt_free(stage);
 }
@@ -47,7 +47,7 @@ static unsigned pass(struct stage *stage, enum direction direction,
     if (direction == SAYS)
         shard = front_route(&stage->client, type, body);
     else
-        front_route_answer(&stage->client, type, body);
+        front_route_track_shard_answer(&stage->client, type, body);
     rt_buf_fini(&frame);
     return shard;
 }

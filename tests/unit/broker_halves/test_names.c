@@ -53,12 +53,12 @@ Test(half_names, a_companion_with_delays_names_its_partition) {
         struct broker_name name;
         struct rt_buf staging = {0}, target = {0};
         cr_assert(!broker_name_parse(rt_bytes_of(cases[i][0]), &name));
-        broker_delays_staging(&name, 255, &staging);
+        broker_delays_staging_name(&name, 255, &staging);
         cr_assert(rt_bytes_equal(rt_buf_bytes(&staging), rt_bytes_of(cases[i][1])), "%s",
                   cases[i][1]);
         cr_assert(!broker_name_parse(rt_buf_bytes(&staging), &name));
         cr_assert(broker_name_holds_delays(&name) && !broker_name_is_staging(&name));
-        broker_delays_target(&name, &target);
+        broker_delays_target_name(&name, &target);
         cr_assert(rt_bytes_equal(rt_buf_bytes(&target), rt_bytes_of(cases[i][0])));
         rt_buf_fini(&staging);
         rt_buf_fini(&target);

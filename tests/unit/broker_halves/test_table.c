@@ -30,7 +30,7 @@ static void store(struct owner *owner, struct half_record record, bool is_copy) 
 
 static enum half_judgement request(struct owner *owner, uint64_t id, enum half_request what) {
     struct half_record record = {.key = key_of(id), .at_ms = owner->last};
-    enum half_judgement judgement = half_table_judge(&owner->table, what, 3, &record);
+    enum half_judgement judgement = half_table_classify_request(&owner->table, what, 3, &record);
     if (judgement == HALF_STORE) store(owner, record, false);
     return judgement;
 }
@@ -75,7 +75,7 @@ Test(halves_table, a_commit_after_a_forgotten_rollback_has_nothing_to_deliver) {
     cr_assert(!request(&owner, 1, HALF_PREPARE) && !request(&owner, 1, HALF_ROLLBACK));
     forget_first(&owner);
     cr_assert(!request(&owner, 1, HALF_COMMIT) && state_of(&owner, 1) == HALF_EARLY_COMMIT);
-    cr_assert(!half_table_unfinished(&owner.table));
+    cr_assert(!half_table_unfinished_count(&owner.table));
     forget_first(&owner);
     cr_assert(!owner.table.items.count);
 }
@@ -100,7 +100,7 @@ Test(halves_table, no_request_is_dropped_for_a_record_that_is_not_stored_yet) {
     cr_assert_eq(request(&owner, 2, HALF_COMMIT), HALF_WAITS);
     (void)half_table_end_append(&owner.table, &message, false, 0);
     (void)half_table_end_append(&owner.table, &verdict, false, 0);
-    cr_assert(!owner.table.items.count && !half_table_unfinished(&owner.table));
+    cr_assert(!owner.table.items.count && !half_table_unfinished_count(&owner.table));
 }
 
 // `step`: how far the stored cursor has got.

@@ -36,7 +36,7 @@ Test(broker_bundles, the_last_one_has_the_last_hash) {
 Test(broker_bundles, every_hash_has_one_also_when_they_differ_in_size) {
     json_t *given =
         parse("{\"boundaries\":[\"0x00000000\",\"0x00000010\",\"0x7fffffff\",\"0xffffffff\"]}");
-    json_t *bundles = broker_bundles_take(given, 4);
+    json_t *bundles = broker_bundles_normalize(given, 4);
     cr_assert_not_null(bundles);
     cr_expect_eq(broker_bundles_count(bundles), 3);
     expect_range(bundles, 0xf, "0x00000000_0x00000010");
@@ -60,7 +60,7 @@ Test(broker_bundles, what_makes_no_sense_is_refused) {
     for (size_t i = 0; i < sizeof(broken) / sizeof(broken[0]); i++) {
         json_t *given = parse(broken[i]);
         cr_assert_not_null(given, "%s", broken[i]);
-        cr_expect_null(broker_bundles_take(given, 4), "%s", broken[i]);
+        cr_expect_null(broker_bundles_normalize(given, 4), "%s", broken[i]);
         json_decref(given);
     }
 }
@@ -78,7 +78,7 @@ Test(broker_bundles, one_is_split_where_it_does_not_begin) {
 }
 
 Test(broker_bundles, splitting_a_copy_leaves_the_original_whole) {
-    json_t *given = broker_bundles_new(1), *taken = broker_bundles_take(given, 1);
+    json_t *given = broker_bundles_new(1), *taken = broker_bundles_normalize(given, 1);
     cr_assert(broker_bundles_split(taken, 0x80000000));
     cr_expect_eq(broker_bundles_count(taken), 2);
     cr_expect_eq(broker_bundles_count(given), 1);

@@ -11,7 +11,7 @@ static const struct broker_claim_view nothing = {0}, foreign = {.is_there = true
 static void expect(bool is_wanted, const struct broker_claim_view *view,
                    enum broker_claim_move move, enum broker_claim_state wanted) {
     enum broker_claim_state state = BROKER_CLAIM_OPEN;
-    cr_expect_eq(broker_claim_next(is_wanted, view, &state), move);
+    cr_expect_eq(broker_claim_next_action(is_wanted, view, &state), move);
     cr_expect_eq(state, wanted);
 }
 

@@ -93,13 +93,13 @@ Test(broker_registration, both_registrations_have_the_addresses_of_other_protoco
     for (size_t i = 0; i < 3; i++)
         cr_assert(!rt_json_parse(rt_buf_bytes(&texts[i]), &records[i], NULL));
     for (size_t i = 0; i < 2; i++) {
-        cr_expect(broker_records_name_one_broker(records[i], records[2]));
+        cr_expect(broker_records_are_of_same_broker(records[i], records[2]));
         cr_expect_not(broker_urls_read_protocol(records[i], "mqtt", &arena, &urls));
         cr_assert(broker_urls_read_protocol(records[i], "nng", &arena, &urls));
         cr_expect_str_eq(urls.service, "tcp://a:7");
         cr_expect_str_eq(urls.service_tls, "tls+tcp://a:8");
     }
-    cr_expect_not(broker_records_name_one_broker(NULL, NULL));
+    cr_expect_not(broker_records_are_of_same_broker(NULL, NULL));
     for (size_t i = 0; i < 3; i++) {
         json_decref(records[i]);
         rt_buf_fini(&texts[i]);

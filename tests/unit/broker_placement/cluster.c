@@ -23,7 +23,7 @@ void report(const char *id, double cpu, const struct load *loads) {
     json_object_set_new(record, "bundles", bundles);
     json_object_set_new(record, "lastUpdate", json_integer(1));
     broker_load_report_add(record, usage, names, stats, count);
-    broker_load_cluster_report(&cluster, id, record, 1);
+    broker_load_cluster_apply_report(&cluster, id, record, 1);
     json_decref(record);
 }
 

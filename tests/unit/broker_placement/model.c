@@ -136,7 +136,7 @@ static void report(unsigned index) {
     }
     broker_load_report_add(record, usage, names, stats, json_array_size(list));
     for (unsigned i = model.leader; i < 2; i++)
-        broker_load_cluster_report(&model.views[i].cluster, broker->id, record, now_ns());
+        broker_load_cluster_apply_report(&model.views[i].cluster, broker->id, record, now_ns());
     json_decref(record);
     broker->reported = totals_of(index);
     broker->report_s = 0;
@@ -164,7 +164,7 @@ static void move_carry_out(struct broker_load_move *move) {
     unsigned to = broker_of(move->to);
     cr_assert_eq(broker_of(move->from), bundle->owner, "seed %llu: %s is elsewhere", model.seed,
                  bundle->name);
-    broker_load_moved(move, now_ns());
+    broker_load_record_move(move, now_ns());
     model.moves++;
     if (model.now_s < model.brokers[to].refuses_until_s)
         return broker_load_move_failed(move->bundle, move->from, move->to, now_ns());

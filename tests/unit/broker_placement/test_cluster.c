@@ -14,7 +14,7 @@ Test(broker_load_cluster, a_report_of_apaches_broker_is_understood) {
         "\"producerCount\":1,\"topics\":2,\"cacheSize\":0}},"
         "\"bundles\":[\"public/default/0x00000000_0x10000000\"]}";
     json_t *record = json_loads(text, 0, NULL);
-    broker_load_cluster_report(&cluster, "b1:8080", record, 1);
+    broker_load_cluster_apply_report(&cluster, "b1:8080", record, 1);
     json_decref(record);
     const struct broker_load_member *member = broker_load_member_find(&cluster, "b1:8080");
     const struct broker_load_bundle *bundle =
@@ -53,9 +53,9 @@ Test(broker_load_cluster, bundles_that_are_given_up_or_left_behind_are_nowhere) 
     report("a", 0, one);
     broker_load_cluster_leave(&cluster, "a", 5);
     cr_expect_str_eq(where(BUNDLE), "");
-    broker_load_cluster_forget(&cluster, 5);
+    broker_load_cluster_forget_unowned(&cluster, 5);
     cr_expect_eq(HASH_COUNT(cluster.bundles), 1);
-    broker_load_cluster_forget(&cluster, 6);
+    broker_load_cluster_forget_unowned(&cluster, 6);
     cr_expect_eq(HASH_COUNT(cluster.bundles), 0);
     broker_load_cluster_fini(&cluster);
 }
@@ -75,7 +75,7 @@ Test(broker_load_cluster, a_hold_ends_with_its_broker) {
 static const struct broker_load_stats *with_cuts(const char *cuts) {
     json_t *record = json_pack("{s:[s], s:{s:{s:f, s:o}}}", "bundles", BUNDLE, "lastStats", BUNDLE,
                                "gemingaWork", 7.0, "gemingaCuts", json_loads(cuts, 0, NULL));
-    broker_load_cluster_report(&cluster, "a", record, 1);
+    broker_load_cluster_apply_report(&cluster, "a", record, 1);
     json_decref(record);
     return &broker_load_bundle_get(&cluster, BUNDLE)->stats;
 }

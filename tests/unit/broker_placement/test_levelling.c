@@ -42,7 +42,7 @@ static void end(void) {
 
 static void expect_even(unsigned brokers) {
     double topics[26] = {0}, sum = 0;
-    for (size_t i = 0; i < plan.count; i++) broker_load_moved(&plan.moves[i], 1);
+    for (size_t i = 0; i < plan.count; i++) broker_load_record_move(&plan.moves[i], 1);
     for (const struct broker_load_bundle *bundle = cluster.bundles; bundle;
          bundle = bundle->hh.next) {
         topics[bundle->at->id[0] - 'a'] += (double)bundle->stats.topics;
@@ -77,8 +77,8 @@ Test(broker_load_levelling, a_failed_move_to_a_new_broker_ends_only_its_own_hold
     level();
     struct broker_load_move moved = {.bundle = cluster.bundles, .from = a, .to = b};
     struct broker_load_move failed = {.bundle = moved.bundle->hh.next, .from = a, .to = b};
-    broker_load_moved(&moved, 2 * second_ns);
-    broker_load_moved(&failed, 2 * second_ns);
+    broker_load_record_move(&moved, 2 * second_ns);
+    broker_load_record_move(&failed, 2 * second_ns);
     broker_load_move_failed(failed.bundle, a, b, 3 * second_ns);
     moved.bundle->is_promised = false;  // b has reported it
     plan.now_ns = b->joined_ns + second_ns;
@@ -110,7 +110,7 @@ Test(broker_load_levelling, broker_that_joins_a_cluster_with_many_bundles_gets_i
     report("c", 0, none);
     for (int i = 0; i < 5; i++) {  // a plan moves a tenth of the bundles
         level();
-        for (size_t k = 0; k < plan.count; k++) broker_load_moved(&plan.moves[k], 1);
+        for (size_t k = 0; k < plan.count; k++) broker_load_record_move(&plan.moves[k], 1);
     }
     plan.count = 0;
     expect_even(3);

@@ -48,7 +48,7 @@ Test(broker_load_shedding, a_relieved_broker_is_not_relieved_again_on_old_report
     report("b", 0.2, none);
     report("c", 0.2, none);
     shed(1);
-    for (size_t i = 0; i < plan.count; i++) broker_load_moved(&plan.moves[i], 2);
+    for (size_t i = 0; i < plan.count; i++) broker_load_record_move(&plan.moves[i], 2);
     for (unsigned round = 0; round < 30; round++) {
         shed(3 + round);
         cr_expect_eq(plan.count, 0);

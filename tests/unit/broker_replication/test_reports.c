@@ -100,7 +100,8 @@ Test(broker_reports, items_that_make_no_sense_are_refused) {
 }
 
 static bool has(const char *log, int64_t ledger, int64_t entry) {
-    return replication_log_has(rt_bytes_of(log), (struct proto_ml_position){ledger, entry}, 500);
+    return replication_log_has_position(rt_bytes_of(log), (struct proto_ml_position){ledger, entry},
+                                        500);
 }
 
 Test(broker_reports, restored_log_lacks_what_it_has_sent_since) {

@@ -160,7 +160,7 @@ Test(broker_key_stats, draining_hashes_name_their_holder_until_it_has_acknowledg
     cr_assert_eq(broker_keys_join(&keys, &a, RT_BYTES_LITERAL("a"), NULL, 0), RT_OK);
     for (uint32_t slot = 1; slot <= 100; slot++) broker_keys_sent(&keys, slot * 600, slot);
     cr_assert_eq(broker_keys_join(&keys, &b, RT_BYTES_LITERAL("b"), NULL, 0), RT_OK);
-    size_t count = broker_key_stats_draining(&keys, &slots);
+    size_t count = broker_key_stats_draining_slots(&keys, &slots);
     cr_expect(count > 10 && count < 90, "%zu", count);
     for (size_t i = 0; i < count; i++) {
         cr_expect(slots[i].holder == &a && slots[i].unacked == 1 && !slots[i].waiting);
@@ -168,7 +168,7 @@ Test(broker_key_stats, draining_hashes_name_their_holder_until_it_has_acknowledg
     }
     cr_expect_eq(a.drained, count);
     rt_free(slots);
-    cr_expect_eq(broker_key_stats_draining(&keys, &slots), 0);
+    cr_expect_eq(broker_key_stats_draining_slots(&keys, &slots), 0);
     rt_free(slots);
     broker_keys_fini(&keys);
 }

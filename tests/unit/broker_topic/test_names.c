@@ -67,11 +67,11 @@ Test(broker_names, v1_topic_names_contain_a_cluster) {
     cr_expect(rt_bytes_equal(broker_namespace_local(name.space), RT_BYTES_LITERAL("n")));
     cr_expect_eq(broker_namespace_cluster(RT_BYTES_LITERAL("n")).size, 0);
     cr_expect(rt_bytes_equal(broker_namespace_local(RT_BYTES_LITERAL("n")), RT_BYTES_LITERAL("n")));
-    broker_name_managed(&name, &managed);
+    broker_name_to_managed_ledger(&name, &managed);
     cr_expect(rt_bytes_equal(rt_buf_bytes(&managed),
                              RT_BYTES_LITERAL("t/west/n/persistent/a%2Fb-partition-3")));
     rt_buf_clear(&full);
-    cr_expect_eq(broker_name_of_managed(rt_buf_bytes(&managed), &full), RT_OK);
+    cr_expect_eq(broker_name_from_managed_ledger(rt_buf_bytes(&managed), &full), RT_OK);
     cr_expect(rt_bytes_equal(rt_buf_bytes(&full),
                              RT_BYTES_LITERAL("persistent://t/west/n/a/b-partition-3")));
     rt_buf_fini(&full);
@@ -82,7 +82,7 @@ Test(broker_names, only_names_of_managed_ledgers_become_names_of_topics) {
     static const char *const others[] = {"", "t", "/persistent/t", "a/b/t", "a/b/persistent/%4"};
     for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++) {
         struct rt_buf full = {0};
-        cr_expect_eq(broker_name_of_managed(rt_bytes_of(others[i]), &full), RT_EINVAL);
+        cr_expect_eq(broker_name_from_managed_ledger(rt_bytes_of(others[i]), &full), RT_EINVAL);
         cr_expect_eq(full.size, 0);
         rt_buf_fini(&full);
     }

@@ -17,9 +17,9 @@ Test(broker_partitions, the_record_of_a_shadow_topic_names_the_source_of_each_pa
     static const char text[] =
         "{\"partitions\":3,\"properties\":{\"PULSAR.SHADOW_SOURCE\":\"persistent://t/n/a\"}}";
     struct rt_buf source = {0};
-    broker_partitions_source(RT_BYTES_LITERAL("{\"partitions\":3}"), 2, &source);
+    broker_partitions_shadow_source(RT_BYTES_LITERAL("{\"partitions\":3}"), 2, &source);
     cr_expect_eq(source.size, 0);
-    broker_partitions_source(rt_bytes_of(text), 2, &source);
+    broker_partitions_shadow_source(rt_bytes_of(text), 2, &source);
     cr_expect(
         rt_bytes_equal(rt_buf_bytes(&source), RT_BYTES_LITERAL("persistent://t/n/a-partition-2")));
     rt_buf_fini(&source);

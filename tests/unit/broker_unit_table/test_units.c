@@ -85,7 +85,7 @@ Test(broker_unit_loads, reports_pass_through_both_topics) {
         "\"msgThroughputOut\":20.0,\"numTopics\":2,\"numBundles\":1,"
         "\"lastStats\":{\"t/n/r\":{\"msgRateIn\":1.5,\"topics\":2}}}",
         0, NULL);
-    json_t *load = broker_unit_load_of(report, 0.25, 7), *top = broker_unit_top_of(report);
+    json_t *load = broker_unit_load_of(report, 0.25, 7), *top = broker_unit_top_bundles_of(report);
     cr_expect_eq(json_integer_value(json_object_get(load, "bundleCount")), 1);
     cr_expect_eq(json_real_value(json_object_get(load, "weightedMaxEMA")), 0.25);
     cr_expect_eq(json_real_value(json_object_get(load, "msgThroughputEMA")), 120);

@@ -35,7 +35,7 @@ static bool parks(void *context, const struct lease_entry *entry, uint32_t index
 
 static void park(void) {
     const int64_t offset = (int64_t)rt_random_below(&dice, OFFSETS);
-    lease_table_park_spent(&table, parks, NULL);
+    lease_table_park_exhausted(&table, parks, NULL);
     lease_table_finish_parked(&table, offset);
     if (model[offset].state == LEASE_PARKING) model[offset].state = LEASE_FINISHED;
 }

@@ -27,8 +27,8 @@ static void apply(struct kafka_roster *to, struct broker_record record) {
 
 static void plan(void) {
     for (unsigned t = 0; t < TOPICS; t++)
-        kafka_roster_learn_topic(&roster, names[t], (struct proto_kafka_uuid){{(uint8_t)(t + 1)}},
-                                 sizes[t]);
+        kafka_roster_set_topic_metadata(&roster, names[t],
+                                        (struct proto_kafka_uuid){{(uint8_t)(t + 1)}}, sizes[t]);
     if (!roster.needs_plan) return;
     size_t count;
     kafka_plan_build(&roster);

@@ -76,7 +76,7 @@ static void store_end(int16_t error) {
     if (!group.is_storing) return;
     if (!error) rt_buf_clear(&stored);
     if (!error) kafka_classic_encode(&group, &stored);
-    kafka_classic_stored(&group, error, now_ms);
+    kafka_classic_on_stored(&group, error, now_ms);
 }
 
 static void pass_ms(uint64_t ms) {
@@ -285,7 +285,7 @@ static void client_step(struct client *client) {
 
 static void client_restart(struct client *client) {
     for (struct kafka_classic_member *each = group.members; each; each = each->hh.next) {
-        if (each->request == client) kafka_classic_withdraw(&group, each->profile.id);
+        if (each->request == client) kafka_classic_withdraw_request(&group, each->profile.id);
     }
     client->error = PROTO_KAFKA_UNKNOWN_MEMBER_ID;
 }

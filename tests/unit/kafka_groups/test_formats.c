@@ -54,7 +54,7 @@ Test(kafka_group_formats, a_classic_group_has_these_bytes) {
     struct rt_buf out = {0};
     cr_assert(kafka_classic_decode(&group, value));
     cr_assert(group.generation == 7 &&
-              group.leader == kafka_classic_instance(&group, rt_bytes_of("i")));
+              group.leader == kafka_classic_member_by_instance_id(&group, rt_bytes_of("i")));
     cr_assert(group.leader && group.leader->profile.session_ms == 5 &&
               group.leader->assignment.size == 2);
     kafka_classic_encode(&group, &out);

@@ -28,7 +28,7 @@ static struct rt_bytes text_draw(bool is_filter) {
 
 static struct mqtt_retained_search search_for(struct rt_bytes filter, size_t visits) {
     return (struct mqtt_retained_search){
-        &topics, filter, mqtt_retained_from(&topics, RT_BYTES(NULL, 0)), visits, &scratch};
+        &topics, filter, mqtt_retained_at_or_after(&topics, RT_BYTES(NULL, 0)), visits, &scratch};
 }
 
 Test(mqtt_retained_index, finds_what_a_look_at_every_topic_finds) {

@@ -73,7 +73,7 @@ Test(mqtt_sessions, records_and_images_have_their_golden_bytes) {
     mqtt_record_scan(sessions, session, rt_bytes_of("a/#"), rt_bytes_of("k"));
     deliver(session, 9, 2, 2);
     deliver(session, 8, 1, 0);
-    mqtt_record_begun(sessions, session, 1);
+    mqtt_record_count_with_packet_ids(sessions, session, 1);
     mqtt_record_release(sessions, session, 0);
     mqtt_record_add_id(sessions, session, 42);
     mqtt_record_disconnect(sessions, session, 6, 7);
@@ -200,7 +200,7 @@ Test(mqtt_sessions, packet_ids_skip_those_that_are_never_acknowledged) {
     for (uint32_t i = 0; i < 3 * MQTT_INBOX_ID_MAX; i++) {
         uint32_t index = session->inbox.count;
         deliver(session, 1, 1, 0);
-        mqtt_record_begun(sessions, session, index + 1);
+        mqtt_record_count_with_packet_ids(sessions, session, index + 1);
         do {
             expected = (uint16_t)(expected % MQTT_INBOX_ID_MAX + 1);
         } while (is_stuck[expected]);
@@ -240,7 +240,7 @@ static void change_inbox(struct mqtt_session *session) {
     else if (below(2))
         mqtt_record_remove(sessions, session, index);
     else if (index >= inbox->begun)
-        mqtt_record_begun(sessions, session, index + 1);
+        mqtt_record_count_with_packet_ids(sessions, session, index + 1);
     else if (mqtt_inbox_at(inbox, index)->qos == 2)
         mqtt_record_release(sessions, session, index);
 }

@@ -111,7 +111,7 @@ void mqtt_channel_request(struct mqtt_channel *channel, const struct mqtt_reques
     if (!channel->count++) rt_timer_after(&channel->timer, echo_session.delay_ns);
 }
 
-bool mqtt_channel_delegate_check(struct mqtt_channel *channel) {
+bool mqtt_channel_leave_checks_to_shard(struct mqtt_channel *channel) {
     (void)channel;
     return false;
 }

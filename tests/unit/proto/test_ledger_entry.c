@@ -22,7 +22,7 @@ static struct rt_buf entry_bytes(const struct proto_ledger_keys *keys,
                                  const struct proto_entry *entry) {
     struct rt_buf buf = {0};
     uint8_t head[PROTO_ENTRY_HEAD + PROTO_ENTRY_DIGEST_MAX];
-    size_t size = proto_entry_head(keys, entry, &entry->payload, 1, head);
+    size_t size = proto_entry_head_encode(keys, entry, &entry->payload, 1, head);
     rt_buf_append(&buf, RT_BYTES(head, size));
     rt_buf_append(&buf, entry->payload);
     return buf;
@@ -82,7 +82,7 @@ Test(proto_ledger_entry, entries_whose_payload_is_split_into_parts_round_trip) {
         struct rt_bytes parts[] = {RT_BYTES(payload, cut), RT_BYTES(NULL, 0),
                                    RT_BYTES(payload + cut, size - cut)};
         uint8_t head[PROTO_ENTRY_HEAD + PROTO_ENTRY_DIGEST_MAX];
-        size_t head_size = proto_entry_head(&keys, &entry, parts, 3, head);
+        size_t head_size = proto_entry_head_encode(&keys, &entry, parts, 3, head);
         struct rt_buf body = {0};
         rt_buf_append(&body, RT_BYTES(head, head_size));
         rt_buf_append(&body, entry.payload);
@@ -105,7 +105,8 @@ Test(proto_ledger_entry, a_known_checksum_of_the_payload_replaces_reading_it) {
         const struct proto_entry entry = {5, 6, 4, 7000, RT_BYTES(payload, size)};
         struct rt_buf bytes = entry_bytes(&keys, &entry);
         uint8_t head[PROTO_ENTRY_HEAD + PROTO_ENTRY_DIGEST_MAX];
-        size_t head_size = proto_entry_head_summed(&entry, size, rt_crc32c(0, entry.payload), head);
+        size_t head_size =
+            proto_entry_head_encode_with_crc(&entry, size, rt_crc32c(0, entry.payload), head);
         cr_expect(rt_bytes_equal(RT_BYTES(head, head_size), RT_BYTES(bytes.data, head_size)));
         cr_expect_eq(proto_entry_crc32c(RT_BYTES(head, head_size), size),
                      rt_crc32c(0, rt_buf_bytes(&bytes)), "%zu bytes", size);

@@ -24,8 +24,8 @@ Test(retention, is_72_hours_unless_a_policy_or_the_source_says_otherwise) {
 // The topic has the property `own`, and its namespace one default and a retention of an hour.
 static bool needs_exemption(const char *own, const char *key, const char *value) {
     json_t *properties = json_pack("{s:s}", own, "1"), *space = json_pack("{s:s}", key, value);
-    const bool needs =
-        broker_log_needs_exemption(properties, space, (struct broker_retention){HOUR_MS, -1});
+    const bool needs = broker_log_needs_retention_exemption(properties, space,
+                                                            (struct broker_retention){HOUR_MS, -1});
     json_decref(properties);
     json_decref(space);
     return needs;

@@ -6,8 +6,8 @@ enum {
     LIVE_MAX = BROKER_LOOSE_CHUNKS_MAX
 };
 
-bool expiry_chunks_pass(struct expiry_chunks *chunks, const struct broker_acks *acks,
-                        uint64_t ordinal) {
+bool expiry_chunks_mark_seen(struct expiry_chunks *chunks, const struct broker_acks *acks,
+                             uint64_t ordinal) {
     if (!ordinal || chunks->has_forgotten) return false;
     if (broker_acks_next_open(acks, chunks->seen_upto + 1) == ordinal) chunks->seen_upto = ordinal;
     return ordinal <= chunks->seen_upto;
@@ -41,7 +41,7 @@ void expiry_chunks_clear(struct expiry_chunks *chunks) {
     broker_ordinal_set_clear(&chunks->live);
 }
 
-static void acknowledged_prune(struct expiry_chunks *chunks, const struct broker_acks *acks) {
+static void acked_chunks_prune(struct expiry_chunks *chunks, const struct broker_acks *acks) {
     struct expiry_chunked *message, *next;
     unsigned left = HASH_COUNT(chunks->messages);
     HASH_ITER (hh, chunks->messages, message, next) {
@@ -57,7 +57,7 @@ struct expiry_chunked *expiry_chunks_get(struct expiry_chunks *chunks,
                                          const struct broker_chunk_key *key,
                                          const struct broker_acks *acks) {
     struct expiry_chunked *message = NULL;
-    if (HASH_COUNT(chunks->messages) >= chunks->prune_at) acknowledged_prune(chunks, acks);
+    if (HASH_COUNT(chunks->messages) >= chunks->prune_at) acked_chunks_prune(chunks, acks);
     if (chunks->messages &&
         (HASH_COUNT(chunks->messages) > MESSAGES_MAX || chunks->live.count > LIVE_MAX))
         message_free(chunks, chunks->messages);

@@ -30,8 +30,8 @@ struct expiry_chunked *expiry_chunks_get(struct expiry_chunks *chunks,
                                          const struct broker_acks *acks);
 // Records that an entry was seen. Returns true if every unacknowledged chunk before it belongs to a
 // message in the table.
-bool expiry_chunks_pass(struct expiry_chunks *chunks, const struct broker_acks *acks,
-                        uint64_t ordinal);
+bool expiry_chunks_mark_seen(struct expiry_chunks *chunks, const struct broker_acks *acks,
+                             uint64_t ordinal);
 void expiry_chunks_add_live(struct expiry_chunks *chunks, struct expiry_chunked *message,
                             uint64_t ordinal);
 // Removes and returns the first live chunk; 0: there is none.

@@ -31,7 +31,8 @@ static uint64_t now_ms_of(const struct expiring *self) {
 // Returns whether an earlier feature withholds the entry, because an open transaction has
 // acknowledged it. Also true if the entry has used up its retries and waits as a dead letter,
 // unless there are Exclusive or Failover consumers, which would still get it.
-static bool is_held(const struct broker_subscription *subscription, uint64_t ordinal) {
+static bool is_entry_withheld_elsewhere(const struct broker_subscription *subscription,
+                                        uint64_t ordinal) {
     struct broker_feature *feature = subscription->topic->features;
     if ((!subscription->consumer_count || broker_subscription_is_shared(subscription)) &&
         queue_dead_letters_is_pending(subscription, ordinal))
@@ -68,7 +69,8 @@ static void other_chunks_expire(struct expiring *self, struct expiry_chunked *me
     for (uint64_t ordinal; (ordinal = expiry_chunks_take_live(&self->chunks, message));) {
         if (ordinal == own || queue_dead_letters_have(self->letters, ordinal) ||
             broker_acks_has(broker_subscription_acks(subscription), ordinal) ||
-            broker_pending_of(subscription, ordinal) || is_held(subscription, ordinal))
+            broker_pending_of(subscription, ordinal) ||
+            is_entry_withheld_elsewhere(subscription, ordinal))
             continue;
         if (self->makes_letters) (void)entry_expire(self, ordinal);
     }
@@ -84,7 +86,8 @@ static bool is_expired(struct expiring *self, uint64_t ordinal,
     if (is_chunk && deadline_ms == EXPIRY_NEVER) return false;
     struct expiry_chunked *message =
         is_chunk ? expiry_chunks_get(&self->chunks, &chunk.key, acks) : NULL;
-    bool knows_earlier = self->makes_letters && expiry_chunks_pass(&self->chunks, acks, ordinal);
+    bool knows_earlier =
+        self->makes_letters && expiry_chunks_mark_seen(&self->chunks, acks, ordinal);
     if (!message) return is_late;
     message->has_first |= !chunk.index;
     // An earlier owner of the topic may have made the first chunk a dead letter, so the other
@@ -103,7 +106,7 @@ static bool is_expired(struct expiring *self, uint64_t ordinal,
 
 // Returns whether the entry comes after a dead letter that is not stored yet, which a cumulative
 // acknowledgement would remove.
-static bool is_behind_dead_letter(const struct expiring *self, uint64_t ordinal) {
+static bool follows_unstored_dead_letter(const struct expiring *self, uint64_t ordinal) {
     if (!self->letters || broker_subscription_is_shared(self->subscription)) return false;
     uint64_t first = queue_dead_letters_first(self->letters);
     return first && first < ordinal;
@@ -117,8 +120,9 @@ enum broker_dispatch_decision expiring_filter_entry(struct expiring *self,
     if (deadline_ms != EXPIRY_NEVER) expiring_widen_sweep(self);
     if (queue_dead_letters_have(self->letters, ordinal)) return BROKER_DISPATCH_SEND;
     if (!is_expired(self, ordinal, facts, deadline_ms, true))
-        return is_behind_dead_letter(self, ordinal) ? BROKER_DISPATCH_WAIT : BROKER_DISPATCH_SEND;
-    if (is_held(self->subscription, ordinal)) return BROKER_DISPATCH_SEND;
+        return follows_unstored_dead_letter(self, ordinal) ? BROKER_DISPATCH_WAIT
+                                                           : BROKER_DISPATCH_SEND;
+    if (is_entry_withheld_elsewhere(self->subscription, ordinal)) return BROKER_DISPATCH_SEND;
     return entry_expire(self, ordinal) ? BROKER_DISPATCH_SKIP : BROKER_DISPATCH_SEND;
 }
 
@@ -205,8 +209,9 @@ static void timer_fire(struct rt_timer *timer) {
     alarms_clear(self);
 }
 
-static bool sweep_removes(struct queue_sweeper_owner *owner, const struct managed_entry *entry,
-                          const struct broker_entry_facts *facts) {
+static bool sweeper_entry_expire(struct queue_sweeper_owner *owner,
+                                 const struct managed_entry *entry,
+                                 const struct broker_entry_facts *facts) {
     struct expiring *self = rt_container_of(owner, struct expiring, sweeping);
     uint64_t deadline_ms = expiry_deadline(facts), now_ms = now_ms_of(self);
     if (deadline_ms == EXPIRY_NEVER || queue_dead_letters_have(self->letters, entry->ordinal))
@@ -217,7 +222,7 @@ static bool sweep_removes(struct queue_sweeper_owner *owner, const struct manage
         broker_subscription_is_replicated(self->subscription))
         deadline_ms += ORIGIN_FIRST_MS;
     if (is_expired(self, entry->ordinal, facts, deadline_ms, false) &&
-        !is_held(self->subscription, entry->ordinal))
+        !is_entry_withheld_elsewhere(self->subscription, entry->ordinal))
         return entry_expire(self, entry->ordinal);
     alarm_add(self, entry->ordinal, deadline_ms > now_ms ? deadline_ms : now_ms + HELD_MS);
     return false;
@@ -235,7 +240,7 @@ struct expiring *expiring_new(struct broker_subscription *subscription) {
     broker_note_add(&subscription->notes, &self->note, &broker_feature_expiry);
     self->subscription = subscription;
     self->sweeping = (struct queue_sweeper_owner){
-        .kind = &broker_feature_expiry, .removes = sweep_removes, .kept_max = NEAR};
+        .kind = &broker_feature_expiry, .removes = sweeper_entry_expire, .kept_max = NEAR};
     self->lettering = (struct queue_dead_letters_owner){.ended = on_dead_letter_ended};
     rt_timer_init(&self->timer, subscription->topic->loop, timer_fire, "broker.expiry");
     return self;

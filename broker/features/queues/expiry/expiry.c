@@ -85,7 +85,7 @@ static void destroy(struct broker_feature *feature) {
 
 // PUBLISHING
 
-static void deadline_seen_mark(struct expiry *self) {
+static void deadline_seen_record(struct expiry *self) {
     self->has_mortals = true;
     for (const struct broker_subscription *each = self->feature.topic->subscriptions; each;
          each = each->hh.next) {
@@ -118,7 +118,8 @@ static void entry_stamp(struct rt_loop *loop, struct broker_append *append,
     if (proto_pulsar_entry_decode(rt_slice_bytes(append->entry), &parts) ||
         broker_entry_edit(&parts, &edit, &made))
         return;
-    broker_append_replace(append, rt_slice_copy(rt_loop_slabs(loop), NULL, rt_buf_bytes(&made)));
+    broker_append_replace_entry(append,
+                                rt_slice_copy(rt_loop_slabs(loop), NULL, rt_buf_bytes(&made)));
     rt_buf_fini(&made);
 }
 
@@ -129,7 +130,7 @@ static void before_append(struct broker_feature *feature, struct broker_publish 
     const struct expiry_stamp stamp = expiry_stamp_of(
         publish->facts, broker_stats_now_ms(feature->topic->topics), self->ceiling_ms);
     if (stamp.wrong) invalid_ttl_report(self, publish, stamp.wrong);
-    if (stamp.is_mortal && !self->has_mortals) deadline_seen_mark(self);
+    if (stamp.is_mortal && !self->has_mortals) deadline_seen_record(self);
     if (stamp.property) entry_stamp(feature->topic->loop, append, &stamp);
 }
 
@@ -190,7 +191,7 @@ static bool get_blocked_reason(const struct broker_feature *feature,
                                struct broker_blocked_reason *why) {
     const struct expiring *expiring = expiring_of(subscription);
     (void)feature;
-    return expiring && queue_dead_letters_explain(expiring->letters, why);
+    return expiring && queue_dead_letters_get_blocked_reason(expiring->letters, why);
 }
 
 static void add_stats(const struct broker_feature *feature,

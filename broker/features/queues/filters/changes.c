@@ -59,7 +59,7 @@ static void record_write(const struct broker_subscription *subscription, struct 
     rt_free(numbers);
 }
 
-bool filter_change_lingers(const struct broker_subscription *subscription) {
+bool filter_change_has_lasting_effect(const struct broker_subscription *subscription) {
     const struct record record = record_read(subscription);
     return record.checksum || record.changed_last > broker_subscription_acks(subscription)->done;
 }
@@ -74,7 +74,7 @@ void filter_change_abandon(struct filter_subscription *self) {
 }
 
 // An error needs no handling: the cursor is then lost or deleted, and its subscription is closed.
-static void on_stored(struct managed_op *op, rt_err err) {
+static void on_cursor_stored(struct managed_op *op, rt_err err) {
     struct filter_storing *storing = rt_container_of(op, struct filter_storing, op);
     struct broker_topic *topic = storing->topic;
     struct filter_subscription *self = storing->owner;
@@ -98,5 +98,5 @@ void filter_change_record(struct filter_subscription *self) {
     self->storing = RT_NEW(struct filter_storing);
     *self->storing = (struct filter_storing){.topic = subscription->topic, .owner = self};
     broker_topic_hold(subscription->topic);
-    managed_cursor_flush(subscription->cursor, &self->storing->op, on_stored);
+    managed_cursor_flush(subscription->cursor, &self->storing->op, on_cursor_stored);
 }

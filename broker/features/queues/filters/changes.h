@@ -11,7 +11,7 @@
 
 // Returns whether a subscription without a filter may still get acknowledgements for cut batches
 // (cut.h).
-bool filter_change_lingers(const struct broker_subscription *subscription);
+bool filter_change_has_lasting_effect(const struct broker_subscription *subscription);
 // Sets `changed_last` and `was_divided` for the filter in `own`. Nothing may be sent while
 // `storing` is set.
 void filter_change_record(struct filter_subscription *self);

@@ -45,8 +45,8 @@ static rt_err batch_encode(const struct broker_entry_messages *batch, struct rt_
     return err;
 }
 
-rt_err filter_cut(const struct broker_entry_messages *batch, const uint64_t *layout,
-                  struct rt_buf *out) {
+rt_err filter_cut_batch(const struct broker_entry_messages *batch, const uint64_t *layout,
+                        struct rt_buf *out) {
     struct rt_buf plain = {0}, fields = {0};
     struct rt_writer w = rt_writer_into(&fields);
     bool has_placeholders = false;
@@ -69,8 +69,8 @@ static uint32_t padded_count(uint32_t count) {
     return count + (count < FILTER_MESSAGES_MAX);
 }
 
-rt_err filter_pad(const struct broker_entry_messages *batch, const uint64_t *shown,
-                  struct rt_buf *out) {
+rt_err filter_pad_batch(const struct broker_entry_messages *batch, const uint64_t *shown,
+                        struct rt_buf *out) {
     static const uint8_t filler[] = {
         0, 0, 0, 4, PROTO_SINGLE_PAYLOAD_SIZE << 3, 0, PROTO_SINGLE_COMPACTED_OUT << 3, 1};
     struct rt_buf plain = {0}, fields = {0};

@@ -9,11 +9,11 @@
 // Replaces the contents of `out` by an entry with the messages of the mask `layout`, which has at
 // least one. A large entry is compressed as the batch was. Fails with RT_EPROTO if the metadata
 // cannot be decoded.
-rt_err filter_cut(const struct broker_entry_messages *batch, const uint64_t *layout,
-                  struct rt_buf *out);
-// Like filter_cut, but the messages of `shown` keep their indexes. The batch has one more message
-// if possible; all other places hold empty fillers, marked as removed by a compaction.
-rt_err filter_pad(const struct broker_entry_messages *batch, const uint64_t *shown,
-                  struct rt_buf *out);
+rt_err filter_cut_batch(const struct broker_entry_messages *batch, const uint64_t *layout,
+                        struct rt_buf *out);
+// Like filter_cut_batch, but the messages of `shown` keep their indexes. The batch has one more
+// message if possible; all other places hold empty fillers, marked as removed by a compaction.
+rt_err filter_pad_batch(const struct broker_entry_messages *batch, const uint64_t *shown,
+                        struct rt_buf *out);
 
 #endif

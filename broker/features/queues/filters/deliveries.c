@@ -108,23 +108,25 @@ static enum filter_doubt ack_ambiguity_of(const struct filter_subscription *self
 // acknowledged messages are hidden only by padding, and only from a consumer whose partial
 // acknowledgements are known to count. A reader's batches never change form, because on
 // reconnecting it skips messages by index.
-static enum form form_choose(const struct filter_subscription *self,
-                             const struct filter_member *member, const struct filter_view *view,
-                             uint64_t ordinal, enum filter_doubt doubt) {
+static enum form batch_form_choose(const struct filter_subscription *self,
+                                   const struct filter_member *member,
+                                   const struct filter_view *view, uint64_t ordinal,
+                                   enum filter_doubt doubt) {
     uint32_t size = filter_mask_size(view->layout, view->count);
     enum form usual = size == view->count ? FORM_STORED : FORM_CUT;
     if (!self->subscription->cursor || !ordinal || (!doubt && usual == FORM_STORED)) return usual;
     if (doubt >= member->pads_from || ordinal == self->sought_padded) return FORM_PADDED;
     const struct filter_delivery *old = delivery_find(self, ordinal);
     bool may_hide = !member->may_sum || (old && old->is_in_txns);
-    bool hides = may_hide && filter_mask_common(view->ready, view->layout, view->count) < size;
+    bool hides =
+        may_hide && filter_mask_count_common(view->ready, view->layout, view->count) < size;
     return doubt && (hides || (old && old->pads_next)) ? FORM_PADDED : usual;
 }
 
 // Switches the consumer to padded batches, including redeliveries of the batches that it already
 // has.
-static void padding_begin(struct filter_subscription *self, struct filter_member *member,
-                          enum filter_doubt doubt) {
+static void consumer_switch_to_padding(struct filter_subscription *self,
+                                       struct filter_member *member, enum filter_doubt doubt) {
     if (!doubt || doubt >= member->pads_from) return;
     member->pads_from = doubt;
     for (struct filter_delivery *each = self->deliveries; each; each = each->hh.next) {
@@ -152,7 +154,7 @@ static bool may_narrow_layout(const struct filter_subscription *self,
 static bool layout_choose(struct filter_subscription *self, struct filter_group *group,
                           const struct filter_view *view, uint64_t ordinal) {
     const struct filter_delivery *old = delivery_find(self, ordinal);
-    const uint64_t *mask = filter_judge_mask(self->topic, &group->judge, view->opened);
+    const uint64_t *mask = filter_get_match_mask(self->topic, &group->judge, view->opened);
     filter_mask_and(view->layout, view->wanted, mask, view->count);
     uint32_t size = filter_mask_size(view->layout, view->count);
     // A redelivery to the same group keeps its layout, despite the group's own acknowledgements.
@@ -168,33 +170,37 @@ static bool layout_choose(struct filter_subscription *self, struct filter_group 
 
 // Gives a padded batch an `ack_set` that hides its fillers. The last filler has no bit, which also
 // hides it.
-static void fillers_hide(struct filter_subscription *self, const struct filter_view *view,
-                         struct broker_delivery *delivery) {
+static void padding_hide_in_ack_set(struct filter_subscription *self,
+                                    const struct filter_view *view,
+                                    struct broker_delivery *delivery) {
     filter_mask_and(view->other, view->ready, view->layout, view->count);
-    delivery->batch = filter_mask_lend(self->topic, false, view->other, view->count);
+    delivery->batch = filter_mask_as_batch_acks(self->topic, false, view->other, view->count);
 }
 
 // Gives the cut batch its `ack_set`, if it needs one.
-static void ack_set_project(struct filter_subscription *self, const struct filter_view *view,
-                            struct broker_delivery *delivery) {
+static void cut_batch_ack_set_build(struct filter_subscription *self,
+                                    const struct filter_view *view,
+                                    struct broker_delivery *delivery) {
     uint32_t size = filter_mask_size(view->layout, view->count);
     if (!delivery->batch) return;
-    filter_mask_project(view->other, view->ready, view->layout, view->count);
+    filter_mask_to_cut_indexes(view->other, view->ready, view->layout, view->count);
     bool is_whole = filter_mask_size(view->other, size) == size;
-    delivery->batch = is_whole ? NULL : filter_mask_lend(self->topic, false, view->other, size);
+    delivery->batch =
+        is_whole ? NULL : filter_mask_as_batch_acks(self->topic, false, view->other, size);
 }
 
-static void uncut_stats_record(struct filter_subscription *self, const struct filter_group *group,
-                               const struct broker_delivery *delivery, bool has_failed) {
+static void uncut_batch_stats_record(struct filter_subscription *self,
+                                     const struct filter_group *group,
+                                     const struct broker_delivery *delivery, bool has_failed) {
     self->counts.accepted += broker_batch_acks_left(delivery->batch, delivery->facts->messages);
     self->topic->opaque_entries += has_failed || self->own.has_failed || group->judge.has_failed;
 }
 
-static void cut_stats_record(struct filter_subscription *self, const struct filter_view *view,
-                             uint64_t ordinal, uint32_t rest) {
+static void cut_batch_stats_record(struct filter_subscription *self, const struct filter_view *view,
+                                   uint64_t ordinal, uint32_t rest) {
     uint32_t unacked = filter_mask_size(view->unacked, view->count);
-    uint32_t within = filter_mask_common(view->unacked, view->layout, view->count);
-    self->counts.accepted += filter_mask_common(view->ready, view->layout, view->count);
+    uint32_t within = filter_mask_count_common(view->unacked, view->layout, view->count);
+    self->counts.accepted += filter_mask_count_common(view->ready, view->layout, view->count);
     if (delivery_find(self, ordinal)) return;
     self->counts.rejected += unacked - within - (filter_keeps_rest(self) ? rest : 0);
 }
@@ -208,18 +214,20 @@ const struct broker_batch_acks *filter_entry_cut(struct filter_subscription *sel
     bool is_unsteady = layout_choose(self, group, &view, ordinal);
     enum filter_doubt doubt = ack_ambiguity_of(self, group, &view, ordinal, is_unsteady);
     // All chunks of a message are sent whole, also if the filter has changed since the first one.
-    enum form form =
-        delivery->facts->is_chunk ? FORM_STORED : form_choose(self, member, &view, ordinal, doubt);
+    enum form form = delivery->facts->is_chunk
+                         ? FORM_STORED
+                         : batch_form_choose(self, member, &view, ordinal, doubt);
     uint32_t rest = 0;
     // Most clients never acknowledge the whole entry if the batch came with an `ack_set`.
     if (doubt && form != FORM_PADDED && self->subscription->cursor) delivery->batch = NULL;
     if (form != FORM_STORED && filter_view_cut(self->topic, &view, form == FORM_PADDED, delivery)) {
-        (form == FORM_PADDED ? fillers_hide : ack_set_project)(self, &view, delivery);
+        (form == FORM_PADDED ? padding_hide_in_ack_set : cut_batch_ack_set_build)(self, &view,
+                                                                                  delivery);
         filter_mask_without(view.other, view.open, view.layout, view.count);
         rest = filter_mask_size(view.other, view.count);
-        cut_stats_record(self, &view, ordinal, rest);
+        cut_batch_stats_record(self, &view, ordinal, rest);
     } else {
-        uncut_stats_record(self, group, delivery, form != FORM_STORED);
+        uncut_batch_stats_record(self, group, delivery, form != FORM_STORED);
         filter_mask_fill(view.layout, view.count);
         form = FORM_STORED;
     }
@@ -229,13 +237,14 @@ const struct broker_batch_acks *filter_entry_cut(struct filter_subscription *sel
         made->doubt = doubt;
         made->has_rest = rest > 0;
     }
-    return rest && self->divides ? filter_mask_lend(self->topic, true, view.other, view.count)
-                                 : NULL;
+    return rest && self->divides
+               ? filter_mask_as_batch_acks(self->topic, true, view.other, view.count)
+               : NULL;
 }
 
 // ACKNOWLEDGEMENTS
 
-static bool is_partial(const struct broker_entry_id *id) {
+static bool is_partial_ack(const struct broker_entry_id *id) {
     for (size_t i = 0; i < id->unacked_words; i++) {
         if (id->unacked[i]) return true;
     }
@@ -271,15 +280,15 @@ static bool has_stored_indexes(const struct filter_member *member,
 
 // Decides whether an id without the stored indexes can be mapped. An id for a whole batch names no
 // indexes, so only a wrong size can rule it out.
-static enum broker_filters_mapping cut_id_classify(const struct filter_delivery *delivery,
-                                                   const struct broker_entry_id *id) {
+static enum broker_filters_mapping cut_batch_ack_classify(const struct filter_delivery *delivery,
+                                                          const struct broker_entry_id *id) {
     bool is_padded = delivery->form == FORM_PADDED;
     if (id->batch_size &&
         (is_padded || id->batch_size != filter_mask_size(delivery->masks, delivery->count)))
         return BROKER_FILTERS_UNKNOWN;
     bool is_sure =
         !is_padded && delivery->doubt <= (id->batch_size ? FILTER_DOUBT_SIZE : FILTER_DOUBT_NONE);
-    return is_sure || !is_partial(id) ? BROKER_FILTERS_MAPPED : BROKER_FILTERS_AMBIGUOUS;
+    return is_sure || !is_partial_ack(id) ? BROKER_FILTERS_MAPPED : BROKER_FILTERS_AMBIGUOUS;
 }
 
 // Whether an id with the stored indexes acknowledges any message of the layout.
@@ -302,7 +311,8 @@ static void id_map_to_stored(struct filter_subscription *self, struct filter_del
     if (is_stored)
         filter_mask_copy(mapped, count, id->unacked, id->unacked_words);
     else
-        filter_mask_spread(mapped, id->unacked, id->unacked_words, delivery->masks, count);
+        filter_mask_to_stored_indexes(mapped, id->unacked, id->unacked_words, delivery->masks,
+                                      count);
     filter_mask_and(open_mask_of(delivery), open_mask_of(delivery), mapped, count);
     filter_mask_fill(outside, count);
     filter_mask_without(outside, outside, delivery->masks, count);
@@ -315,15 +325,15 @@ static void id_map_to_stored(struct filter_subscription *self, struct filter_del
 }
 
 static void entry_redeliver(struct broker_subscription *subscription, uint64_t ordinal) {
-    broker_subscription_release(subscription, ordinal);
+    broker_subscription_drop_pending(subscription, ordinal);
     (void)broker_ordinal_set_add(&subscription->again, ordinal);
     broker_subscription_wake(subscription);
 }
 
 // Offers a padded batch again after an acknowledgement was ignored. The Go client never
 // acknowledges such a batch as a whole, so it would stay at the consumer.
-static void padded_redeliver(const struct broker_consumer *consumer,
-                             const struct filter_delivery *delivery) {
+static void padded_batch_redeliver(const struct broker_consumer *consumer,
+                                   const struct filter_delivery *delivery) {
     const struct broker_pending *pending =
         broker_pending_of(consumer->subscription, delivery->ordinal);
     if (delivery->form == FORM_PADDED && pending && pending->consumer == consumer &&
@@ -334,36 +344,36 @@ static void padded_redeliver(const struct broker_consumer *consumer,
 // Returns whether the `ack_set` may combine several deliveries of a batch. Outside transactions,
 // the Go client merges their indexes and sends no size. For a batch in doubt such a set proves
 // nothing, even if all bits are cleared.
-static bool may_be_summed(const struct filter_member *member,
-                          const struct filter_delivery *delivery,
-                          const struct broker_entry_id *id) {
+static bool ack_set_may_merge_deliveries(const struct filter_member *member,
+                                         const struct filter_delivery *delivery,
+                                         const struct broker_entry_id *id) {
     return member->may_sum && delivery->doubt && id->unacked_words && !id->batch_size;
 }
 
-static enum broker_filters_mapping id_map(struct filter_member *member,
-                                          struct filter_delivery *delivery,
-                                          struct broker_entry_id *id, bool is_in_txn,
-                                          struct rt_arena *arena) {
+static enum broker_filters_mapping ack_id_map(struct filter_member *member,
+                                              struct filter_delivery *delivery,
+                                              struct broker_entry_id *id, bool is_in_txn,
+                                              struct rt_arena *arena) {
     struct filter_subscription *self = filter_subscription_of(member->consumer->subscription);
-    if (!is_in_txn && may_be_summed(member, delivery, id)) {
+    if (!is_in_txn && ack_set_may_merge_deliveries(member, delivery, id)) {
         // For this client only an id for the whole entry can count, and padding would prevent that
         // id.
         member->pads_from = FILTER_DOUBT_NEVER;
         delivery->pads_next = delivery->is_in_txns = false;
-        padded_redeliver(member->consumer, delivery);
+        padded_batch_redeliver(member->consumer, delivery);
         return BROKER_FILTERS_AMBIGUOUS;
     }
     delivery->is_in_txns |= is_in_txn && id->unacked_words;
     bool is_stored = has_stored_indexes(member, delivery, id);
     enum broker_filters_mapping mapping =
-        is_stored ? BROKER_FILTERS_MAPPED : cut_id_classify(delivery, id);
+        is_stored ? BROKER_FILTERS_MAPPED : cut_batch_ack_classify(delivery, id);
     if (is_stored && is_in_txn && !id_acks_any_in_layout(delivery, id))
         mapping = BROKER_FILTERS_UNKNOWN;
-    if (is_partial(id) && (mapping || delivery->form == FORM_PADDED)) {
+    if (is_partial_ack(id) && (mapping || delivery->form == FORM_PADDED)) {
         delivery->pads_next = true;
-        padding_begin(self, member, delivery->doubt);
+        consumer_switch_to_padding(self, member, delivery->doubt);
     }
-    if (mapping && !is_in_txn) padded_redeliver(member->consumer, delivery);
+    if (mapping && !is_in_txn) padded_batch_redeliver(member->consumer, delivery);
     if (mapping) return mapping;
     bool leaves_rest = delivery->has_rest && filter_keeps_rest(self);
     if (id->unacked_words || leaves_rest) id_map_to_stored(self, delivery, id, is_stored, arena);
@@ -383,11 +393,11 @@ enum broker_filters_mapping broker_filters_map_ack(struct broker_consumer *consu
         return BROKER_FILTERS_MAPPED;
     struct filter_delivery *delivery = delivery_find(self, ordinal);
     if (!delivery || delivery->group != group) {
-        bool is_known = !is_partial(id) && may_remove_entry(self, consumer, ordinal);
+        bool is_known = !is_partial_ack(id) && may_remove_entry(self, consumer, ordinal);
         return is_known ? BROKER_FILTERS_MAPPED : BROKER_FILTERS_UNKNOWN;
     }
     if (delivery->count == 1) return BROKER_FILTERS_MAPPED;  // it is never cut
-    return id_map(filter_member_of(consumer), delivery, id, is_in_txn, arena);
+    return ack_id_map(filter_member_of(consumer), delivery, id, is_in_txn, arena);
 }
 
 // An entry that is not pending is already being redelivered.
@@ -425,7 +435,7 @@ void broker_filters_seek(struct broker_subscription *subscription,
                          const struct broker_entry_id *id) {
     struct filter_subscription *self = filter_subscription_of(subscription);
     filter_deliveries_rewind(self);
-    if (!is_partial(id) || self->divides || !subscription->topic->settings.acks_batch_indexes)
+    if (!is_partial_ack(id) || self->divides || !subscription->topic->settings.acks_batch_indexes)
         return;
     size_t size = id->unacked_words * sizeof(*id->unacked);
     self->sought.ordinal =
@@ -445,8 +455,8 @@ bool filter_seek_apply(struct filter_subscription *self, struct filter_group *gr
         if (is_padded)
             filter_mask_copy(view->other, view->count, self->sought.words, self->sought.word_count);
         else
-            filter_mask_spread(view->other, self->sought.words, self->sought.word_count,
-                               view->layout, view->count);
+            filter_mask_to_stored_indexes(view->other, self->sought.words, self->sought.word_count,
+                                          view->layout, view->count);
         (void)broker_subscription_ack(self->subscription, ordinal, view->other,
                                       filter_mask_words(view->count));
     }

@@ -43,35 +43,36 @@ static struct filter_value as_boolean(const struct evaluation *self, struct filt
 
 // COMPARISONS
 
-static bool has_order(unsigned orders, int order) {
+static bool operator_accepts_order(unsigned orders, int order) {
     return orders & (order < 0 ? FILTER_LESS : order > 0 ? FILTER_GREATER : FILTER_EQUAL);
 }
 
 // Values of different types are not equal in JMS. RocketMQ converts a text to the type of the other
 // value, and orders two texts as numbers.
-static struct filter_value compare(struct evaluation *self, unsigned orders, struct filter_value a,
-                                   struct filter_value b) {
+static struct filter_value values_compare(struct evaluation *self, unsigned orders,
+                                          struct filter_value a, struct filter_value b) {
     if (b.type == FILTER_INTEGER) a = as_number(self, a);
     if (a.type == FILTER_INTEGER && b.type == FILTER_INTEGER)
-        return filter_boolean(has_order(orders, (a.integer > b.integer) - (a.integer < b.integer)));
+        return filter_boolean(
+            operator_accepts_order(orders, (a.integer > b.integer) - (a.integer < b.integer)));
     bool is_unequal = orders == (FILTER_LESS | FILTER_GREATER);
     bool converts = self->expression->converts, is_equality = is_unequal || orders == FILTER_EQUAL;
     if (a.type == FILTER_TEXT && b.type == FILTER_TEXT && (is_equality || !converts)) {
         text_work_charge(self, filter_text_of(a.size < b.size ? a : b));
         return filter_boolean(
-            has_order(orders, rt_bytes_compare(filter_text_of(a), filter_text_of(b))));
+            operator_accepts_order(orders, rt_bytes_compare(filter_text_of(a), filter_text_of(b))));
     }
     bool has_boolean = a.type == FILTER_BOOLEAN || b.type == FILTER_BOOLEAN;
     if (converts) a = has_boolean ? as_boolean(self, a) : as_number(self, a);
     if (converts) b = has_boolean ? as_boolean(self, b) : as_number(self, b);
     if (a.type == FILTER_NULL || b.type == FILTER_NULL) return FILTER_UNKNOWN;
     if (filter_is_number(a) && filter_is_number(b))
-        return filter_boolean(has_order(orders, filter_numbers_compare(a, b)));
+        return filter_boolean(operator_accepts_order(orders, filter_numbers_compare(a, b)));
     if (a.type != b.type) return filter_boolean(is_unequal);
-    return filter_boolean(has_order(orders, a.boolean - b.boolean));
+    return filter_boolean(operator_accepts_order(orders, a.boolean - b.boolean));
 }
 
-static bool is_boolean(struct filter_value truth, bool boolean) {
+static bool equals_boolean(struct filter_value truth, bool boolean) {
     return truth.type == FILTER_BOOLEAN && truth.boolean == boolean;
 }
 
@@ -79,11 +80,11 @@ static struct filter_value between_evaluate(struct evaluation *self, const struc
                                             struct filter_value value) {
     value = as_number(self, value);
     const struct filter_value above =
-        compare(self, FILTER_GREATER | FILTER_EQUAL, value, evaluate(self, low));
-    if (is_boolean(above, false)) return above;
+        values_compare(self, FILTER_GREATER | FILTER_EQUAL, value, evaluate(self, low));
+    if (equals_boolean(above, false)) return above;
     const struct filter_value below =
-        compare(self, FILTER_LESS | FILTER_EQUAL, value, evaluate(self, low->next));
-    return is_boolean(below, true) ? above : below;
+        values_compare(self, FILTER_LESS | FILTER_EQUAL, value, evaluate(self, low->next));
+    return equals_boolean(below, true) ? above : below;
 }
 
 static struct filter_value numbers_search(struct evaluation *self, const struct filter_node *item,
@@ -130,7 +131,7 @@ static struct filter_value chain_evaluate(struct evaluation *self,
     struct filter_value result = filter_boolean(!decisive);
     for (; operand && self->work >= 0; operand = operand->next) {
         struct filter_value truth = as_boolean(self, evaluate(self, operand));
-        if (is_boolean(truth, decisive)) return truth;
+        if (equals_boolean(truth, decisive)) return truth;
         if (truth.type == FILTER_NULL) result = truth;
     }
     return result;
@@ -160,7 +161,7 @@ static struct filter_value operator_evaluate(struct evaluation *self,
     case FILTER_NODE_NOT: return negation(as_boolean(self, evaluate(self, first)));
     case FILTER_NODE_COMPARISON: {
         const struct filter_value left = evaluate(self, first);
-        return compare(self, node->orders, left, evaluate(self, first->next));
+        return values_compare(self, node->orders, left, evaluate(self, first->next));
     }
     case FILTER_NODE_BETWEEN: return between_evaluate(self, first->next, evaluate(self, first));
     case FILTER_NODE_IN_NUMBERS: return numbers_search(self, first->next, evaluate(self, first));
@@ -180,7 +181,7 @@ bool filter_expression_matches(struct filter_expression *expression,
     if (!expression->root) return true;
     struct evaluation self = {expression, *work};
     self.work -= (int64_t)filter_names_bind(&expression->names, message, producer);
-    bool matches = is_boolean(as_boolean(&self, evaluate(&self, expression->root)), true);
+    bool matches = equals_boolean(as_boolean(&self, evaluate(&self, expression->root)), true);
     *work = self.work;
     return matches;
 }

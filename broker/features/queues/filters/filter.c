@@ -45,7 +45,7 @@ static void identity_append_text(size_t kind, struct rt_bytes text, struct rt_bu
     rt_buf_append(identity, text);
 }
 
-void filter_request_identify(const struct filter_request *self, struct rt_buf *identity) {
+void filter_request_write_identity(const struct filter_request *self, struct rt_buf *identity) {
     for (size_t i = 0; i < FILTER_DIALECTS; i++)
         identity_append_text(i, text_of(self, i), identity);
     if (self->is_jms) identity_append_text(FILTER_DIALECTS, self->connection, identity);

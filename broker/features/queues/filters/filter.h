@@ -29,7 +29,7 @@ enum filter_unmatched filter_request_unmatched(const struct filter_request *self
 // Whether the consumer wants every message at its index in the stored batch.
 bool filter_request_keeps_indexes(const struct filter_request *self);
 // Appends bytes that are equal for requests with the same texts, and nothing if there is no text.
-void filter_request_identify(const struct filter_request *self, struct rt_buf *identity);
+void filter_request_write_identity(const struct filter_request *self, struct rt_buf *identity);
 
 // A message passes if it matches all expressions. A zeroed struct lets every message pass.
 struct filter {

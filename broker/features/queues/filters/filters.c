@@ -23,8 +23,9 @@ static struct filter_subscription *subscription_at(struct rt_list *node) {
 
 // STATE
 
-static bool sweeper_removes(struct queue_sweeper_owner *owner, const struct managed_entry *entry,
-                            const struct broker_entry_facts *facts) {
+static bool should_sweeper_remove(struct queue_sweeper_owner *owner,
+                                  const struct managed_entry *entry,
+                                  const struct broker_entry_facts *facts) {
     return filter_entry_is_rejected(rt_container_of(owner, struct filter_subscription, sweeping),
                                     entry, facts);
 }
@@ -42,8 +43,8 @@ static struct filter_subscription *subscription_new(struct broker_subscription *
     struct filter_subscription *self = RT_NEW(struct filter_subscription);
     self->subscription = subscription;
     self->topic = topic_get_or_create(subscription->topic);
-    self->sweeping =
-        (struct queue_sweeper_owner){.kind = &broker_feature_filters, .removes = sweeper_removes};
+    self->sweeping = (struct queue_sweeper_owner){.kind = &broker_feature_filters,
+                                                  .removes = should_sweeper_remove};
     self->forgotten_last = subscription->inherited_last;
     rt_list_push_back(&self->topic->subscriptions, &self->link);
     broker_note_add(&subscription->notes, &self->note, &broker_feature_filters);
@@ -89,7 +90,7 @@ static struct filter_request request_parse(const struct proto_ml_property *pairs
     struct filter_request request = {0};
     for (size_t i = 0; i < count; i++) filter_request_add(&request, pairs[i].key, pairs[i].value);
     request.connection = RT_BYTES(NULL, 0);
-    filter_request_identify(&request, identity);
+    filter_request_write_identity(&request, identity);
     return request;
 }
 
@@ -133,7 +134,7 @@ static void subscription_configure(struct broker_subscription *subscription) {
     const struct proto_ml_property *pairs = managed_cursor_properties(subscription->cursor, &count);
     const struct filter_request request = request_parse(pairs, count, &identity);
     if (!has_filter(subscription, rt_buf_bytes(&identity)) ||
-        (!subscription->is_filtered && filter_change_lingers(subscription)))
+        (!subscription->is_filtered && filter_change_has_lasting_effect(subscription)))
         filter_change(subscription, &request, rt_buf_bytes(&identity));
     rt_buf_fini(&identity);
 }
@@ -179,7 +180,7 @@ static struct filter_request consumer_request_parse(const struct proto_pulsar_pr
     return request;
 }
 
-bool broker_filters_are_named(const struct proto_pulsar_property *pairs, size_t count) {
+bool broker_filters_are_requested(const struct proto_pulsar_property *pairs, size_t count) {
     const struct filter_request request = consumer_request_parse(pairs, count);
     return request.texts[FILTER_TAGS].size || request.texts[FILTER_SQL].size ||
            request.texts[FILTER_JMS].size;
@@ -286,7 +287,7 @@ static void before_send(struct broker_feature *, struct broker_consumer *consume
 // Entries that were kept for a group are offered once nothing else waits for redelivery.
 static void before_shared_read(struct broker_feature *, struct broker_subscription *subscription) {
     if (subscription->is_filtered && !broker_ordinal_set_next(&subscription->again, 1))
-        filter_kept_requeue(filter_subscription_of(subscription));
+        filter_kept_entries_requeue(filter_subscription_of(subscription));
 }
 
 // REPORTING
@@ -297,7 +298,7 @@ static bool get_blocked_reason(const struct broker_feature *feature,
     struct filter_subscription *self = filter_subscription_of(subscription);
     (void)feature;
     if (!self) return false;
-    const struct filter_kept_counts kept = filter_kept_count(self);
+    const struct filter_kept_counts kept = filter_kept_entries_count(self);
     if (!kept.unmatched && !kept.waiting) return false;
     *why = (struct broker_blocked_reason){.block = kept.unmatched ? BROKER_BLOCK_UNMATCHED
                                                                   : BROKER_BLOCK_MATCHED,
@@ -320,7 +321,7 @@ static void add_stats(const struct broker_feature *feature,
     broker_stat_add(stats, BROKER_STAT_FILTER_RESCHEDULED, counts->rescheduled);
     broker_stat_add(stats, BROKER_STAT_FILTER_UNEXAMINED,
                     self->sweeper ? queue_sweeper_unexamined(self->sweeper) : 0);
-    broker_stat_add(stats, BROKER_STAT_FILTER_UNMATCHED, filter_kept_count(self).unmatched);
+    broker_stat_add(stats, BROKER_STAT_FILTER_UNMATCHED, filter_kept_entries_count(self).unmatched);
 }
 
 const struct broker_feature_kind broker_feature_filters = {

@@ -9,7 +9,7 @@
 
 // SUBSCRIBING
 
-bool broker_filters_are_named(const struct proto_pulsar_property *pairs, size_t count);
+bool broker_filters_are_requested(const struct proto_pulsar_property *pairs, size_t count);
 // Checks the filter in the properties of a consumer. Fails with RT_EINVAL if it is invalid; `why`
 // does not quote the filter.
 rt_err broker_filters_check_consumer(const struct proto_pulsar_property *pairs, size_t count,

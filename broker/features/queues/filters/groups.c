@@ -21,7 +21,7 @@ struct filter_request filter_consumer_request(const struct broker_consumer *cons
     struct proto_pulsar_property pair;
     struct rt_reader r = rt_reader_over(rt_buf_bytes(&consumer->party.metadata));
     while (broker_party_next(&r, &pair)) filter_request_add(&request, pair.key, pair.value);
-    filter_request_identify(&request, identity);
+    filter_request_write_identity(&request, identity);
     if (!identity->size && request.is_jms && type == BROKER_SUB_SHARED)
         rt_buf_append(identity, RT_BYTES_LITERAL("jms"));
     return request;
@@ -35,7 +35,7 @@ struct filter_group *filter_group_find(const struct filter_subscription *self,
     return group;
 }
 
-static void unseen_reset(const struct filter_subscription *self, struct filter_group *group) {
+static void unseen_range_reset(const struct filter_subscription *self, struct filter_group *group) {
     if (!self->kept.count) return;
     group->unseen = 1;
     group->unseen_last = broker_topic_last_readable(self->subscription->topic);
@@ -50,7 +50,7 @@ static struct filter_group *group_new(struct filter_subscription *self,
     rt_buf_append(&group->judge.identity, identity);
     group->number = identity.size ? ++self->group_numbers : 0;
     rt_list_init(&group->members);
-    unseen_reset(self, group);
+    unseen_range_reset(self, group);
     const void *key = identity.size ? (const void *)group->judge.identity.data : "";
     HASH_ADD_KEYPTR(hh, self->groups, key, identity.size, group);
     return group;
@@ -64,8 +64,8 @@ static bool client_has_prefix(const struct broker_consumer *consumer, const char
 // Returns the level of doubt from which the consumer gets padded batches. Geminga's client
 // acknowledges fillers by itself, so it can always finish one. It also merges the acknowledgements
 // of deliveries of equal size, so it needs padding when the layout is in doubt.
-static enum filter_doubt padding_threshold(const struct broker_consumer *consumer,
-                                           const struct filter_request *request) {
+static enum filter_doubt padding_doubt_threshold(const struct broker_consumer *consumer,
+                                                 const struct filter_request *request) {
     if (!consumer->subscription->cursor) return FILTER_DOUBT_NEVER;
     if (filter_request_keeps_indexes(request)) return FILTER_DOUBT_NONE;
     bool is_own =
@@ -84,7 +84,7 @@ void filter_member_add(struct filter_subscription *self, struct broker_consumer 
     struct filter_member *member = RT_NEW(struct filter_member);
     member->consumer = consumer;
     member->group = group;
-    member->pads_from = padding_threshold(consumer, &request);
+    member->pads_from = padding_doubt_threshold(consumer, &request);
     // Apache's C++ client, which Python and Node.js use, keeps a separate `ack_set` for each
     // delivery.
     member->may_sum =
@@ -103,7 +103,7 @@ void filter_member_add(struct filter_subscription *self, struct broker_consumer 
 static void group_free(struct filter_subscription *self, struct filter_group *group) {
     HASH_DEL(self->groups, group);
     for (struct filter_group *other = self->groups; other && !group->number; other = other->hh.next)
-        unseen_reset(self, other);
+        unseen_range_reset(self, other);
     if (!self->groups) broker_ordinal_set_clear(&self->kept);
     queue_waiting_clear(&group->waiting);
     filter_judge_fini(&group->judge);
@@ -156,14 +156,14 @@ bool filter_group_is_behind(const struct filter_group *group) {
     return group->waiting.count || group->unseen;
 }
 
-void filter_kept_add(struct filter_subscription *self, uint64_t ordinal) {
+void filter_kept_entry_add(struct filter_subscription *self, uint64_t ordinal) {
     (void)broker_ordinal_set_add(&self->kept, ordinal);
     for (struct filter_group *group = self->groups; group; group = group->hh.next) {
         if (group->is_owed) queue_waiting_add(&group->waiting, self->subscription, ordinal);
     }
 }
 
-bool filter_kept_remove(struct filter_subscription *self, uint64_t ordinal) {
+bool filter_kept_entry_remove(struct filter_subscription *self, uint64_t ordinal) {
     if (!self->kept.count || !broker_ordinal_set_remove(&self->kept, ordinal)) return false;
     for (struct filter_group *group = self->groups; group; group = group->hh.next)
         queue_waiting_remove(&group->waiting, ordinal);
@@ -171,17 +171,18 @@ bool filter_kept_remove(struct filter_subscription *self, uint64_t ordinal) {
 }
 
 // Forgets the oldest kept entries as long as they are acknowledged, as by a skip or an expiry.
-static void kept_trim(struct filter_subscription *self) {
+static void acked_kept_entries_trim(struct filter_subscription *self) {
     const struct broker_acks *acks = broker_subscription_acks(self->subscription);
     uint64_t ordinal = broker_ordinal_set_next(&self->kept, 1);
     for (; ordinal && broker_acks_has(acks, ordinal);
          ordinal = broker_ordinal_set_next(&self->kept, ordinal))
-        (void)filter_kept_remove(self, ordinal);
+        (void)filter_kept_entry_remove(self, ordinal);
 }
 
 // Removes and returns the next kept entry that is to be offered to the group, or 0 if there is
 // none.
-static uint64_t next_kept_pop(const struct filter_subscription *self, struct filter_group *group) {
+static uint64_t next_kept_entry_pop(const struct filter_subscription *self,
+                                    struct filter_group *group) {
     uint64_t waiting = queue_waiting_first(&group->waiting, self->subscription);
     uint64_t unseen = group->unseen ? broker_ordinal_set_next(&self->kept, group->unseen) : 0;
     group->unseen = unseen = unseen <= group->unseen_last ? unseen : 0;
@@ -191,15 +192,15 @@ static uint64_t next_kept_pop(const struct filter_subscription *self, struct fil
     return ordinal;
 }
 
-void filter_kept_requeue(struct filter_subscription *self) {
+void filter_kept_entries_requeue(struct filter_subscription *self) {
     struct broker_subscription *subscription = self->subscription;
     const struct broker_acks *acks = broker_subscription_acks(subscription);
     for (struct filter_group *group = self->groups; group; group = group->hh.next) {
         uint64_t room = filter_group_is_behind(group) ? permits_of(group) : 0;
         if (room && room < UNSEEN_MIN && group->unseen) room = UNSEEN_MIN;
-        for (uint64_t ordinal; room && (ordinal = next_kept_pop(self, group));) {
+        for (uint64_t ordinal; room && (ordinal = next_kept_entry_pop(self, group));) {
             if (broker_acks_has(acks, ordinal)) {
-                (void)filter_kept_remove(self, ordinal);
+                (void)filter_kept_entry_remove(self, ordinal);
                 continue;
             }
             (void)broker_ordinal_set_add(&subscription->again, ordinal);
@@ -208,9 +209,9 @@ void filter_kept_requeue(struct filter_subscription *self) {
     }
 }
 
-struct filter_kept_counts filter_kept_count(struct filter_subscription *self) {
+struct filter_kept_counts filter_kept_entries_count(struct filter_subscription *self) {
     uint64_t waiting = 0, backlog = broker_subscription_backlog(self->subscription);
-    kept_trim(self);
+    acked_kept_entries_trim(self);
     uint64_t kept = self->kept.count < backlog ? self->kept.count : backlog;
     for (const struct filter_group *group = self->groups; group; group = group->hh.next)
         waiting += group->waiting.count;

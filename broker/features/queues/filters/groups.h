@@ -25,17 +25,17 @@ struct broker_consumer *filter_group_recipient(const struct filter_group *group)
 bool filter_group_is_behind(const struct filter_group *group);
 
 // Keeps the entry, for the groups with `is_owed` and for groups that are made later.
-void filter_kept_add(struct filter_subscription *self, uint64_t ordinal);
+void filter_kept_entry_add(struct filter_subscription *self, uint64_t ordinal);
 // Returns whether the entry was kept.
-bool filter_kept_remove(struct filter_subscription *self, uint64_t ordinal);
+bool filter_kept_entry_remove(struct filter_subscription *self, uint64_t ordinal);
 // Adds kept entries to `again`, for the groups that have permits.
-void filter_kept_requeue(struct filter_subscription *self);
+void filter_kept_entries_requeue(struct filter_subscription *self);
 
 struct filter_kept_counts {
     uint64_t waiting;    // for a consumer without permits
     uint64_t unmatched;  // no connected consumer has accepted them
 };
 // The counts are exact unless filters overlap, or kept entries have expired.
-struct filter_kept_counts filter_kept_count(struct filter_subscription *self);
+struct filter_kept_counts filter_kept_entries_count(struct filter_subscription *self);
 
 #endif

@@ -28,15 +28,15 @@ void filter_mask_and(uint64_t *result, const uint64_t *a, const uint64_t *b, uin
 void filter_mask_or(uint64_t *result, const uint64_t *a, const uint64_t *b, uint32_t count);
 void filter_mask_without(uint64_t *result, const uint64_t *a, const uint64_t *b, uint32_t count);
 uint32_t filter_mask_size(const uint64_t *mask, uint32_t count);
-uint32_t filter_mask_common(const uint64_t *a, const uint64_t *b, uint32_t count);
+uint32_t filter_mask_count_common(const uint64_t *a, const uint64_t *b, uint32_t count);
 
 // `layout` has the messages of a stored batch that form a cut batch.
 // Turns a mask of the stored batch into one of the cut batch.
-void filter_mask_project(uint64_t *cut, const uint64_t *stored, const uint64_t *layout,
-                         uint32_t count);
+void filter_mask_to_cut_indexes(uint64_t *cut, const uint64_t *stored, const uint64_t *layout,
+                                uint32_t count);
 // Turns the `ack_set` of a cut batch into a mask of the stored batch, without messages outside the
 // layout.
-void filter_mask_spread(uint64_t *stored, const uint64_t *words, size_t word_count,
-                        const uint64_t *layout, uint32_t count);
+void filter_mask_to_stored_indexes(uint64_t *stored, const uint64_t *words, size_t word_count,
+                                   const uint64_t *layout, uint32_t count);
 
 #endif

@@ -108,7 +108,7 @@ static struct filter_value time_value(struct filter_names *self, const struct fi
 static struct filter_value producer_value(struct filter_names *self,
                                           const struct filter_name *name) {
     (void)name;
-    return filter_text(queue_first_producer(self->producer));
+    return filter_text(queue_original_producer_name(self->producer));
 }
 
 static const struct filter_field *field_find(const struct filter_field *fields,

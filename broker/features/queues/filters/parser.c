@@ -33,29 +33,29 @@ static void fail(struct parser *self, const char *fault) {
     fail_at(self, self->token.offset, fault);
 }
 
-static void advance(struct parser *self) {
+static void token_advance(struct parser *self) {
     if (self->fault) return;
     self->token = filter_token_next(&self->tokens);
     if (self->token.fault) fail(self, self->token.fault);
 }
 
 // Whether the next token is this keyword or sign.
-static bool is_at(const struct parser *self, const char *word) {
+static bool is_at_token(const struct parser *self, const char *word) {
     enum filter_token_kind kind = self->token.kind;
     return (kind == FILTER_TOKEN_WORD || kind == FILTER_TOKEN_SIGN) &&
            filter_is_word(self->token.text, word);
 }
 
 static bool skip_if_at(struct parser *self, const char *word) {
-    if (!is_at(self, word)) return false;
-    advance(self);
+    if (!is_at_token(self, word)) return false;
+    token_advance(self);
     return true;
 }
 
 static struct rt_bytes text_expect(struct parser *self) {
     struct rt_bytes text = self->token.text;
     if (self->token.kind != FILTER_TOKEN_TEXT) fail(self, "a text in single quotes is expected");
-    advance(self);
+    token_advance(self);
     return self->fault ? RT_BYTES_LITERAL("") : text;
 }
 
@@ -111,8 +111,8 @@ static struct filter_node *nested_parse(struct parser *self, rule_fn *rule, unsi
 }
 
 // Takes the memory of `list`, which has items of struct rt_bytes.
-static struct filter_node *texts_new(struct parser *self, struct filter_node *operand,
-                                     struct rt_buf *list) {
+static struct filter_node *in_list_node_new(struct parser *self, struct filter_node *operand,
+                                            struct rt_buf *list) {
     struct filter_node *node = node_new(self, FILTER_NODE_IN_TEXTS, operand);
     struct rt_bytes *items = rt_arena_alloc(&self->expression->arena, list->size);
     node->texts.items = memcpy(items, list->data, list->size);
@@ -133,7 +133,7 @@ static struct filter_node *number_parse(struct parser *self, bool is_negative) {
     else
         value = filter_token_number(self->token.text, is_negative, self->is_jms);
     if (!filter_is_number(value)) fail(self, "the number is malformed or too large");
-    advance(self);
+    token_advance(self);
     return literal_new(self, value);
 }
 
@@ -141,7 +141,7 @@ static bool is_at_keyword(const struct parser *self) {
     static const char *const keywords[] = {"AND", "OR", "NOT",  "BETWEEN",
                                            "IN",  "IS", "LIKE", "ESCAPE"};
     for (size_t i = 0; i < sizeof(keywords) / sizeof(keywords[0]); i++) {
-        if (is_at(self, keywords[i])) return true;
+        if (is_at_token(self, keywords[i])) return true;
     }
     return false;
 }
@@ -158,8 +158,8 @@ static struct filter_node *name_parse(struct parser *self) {
         node->name = filter_name_of_property(&expression->names, token.text, &expression->arena);
     else if (!filter_name_of_field(token.text, &node->name))
         fail(self, "the fields of a message are $key, $eventTime and $producer");
-    advance(self);
-    if (is_at(self, "(")) fail_at(self, token.offset, "functions are not supported");
+    token_advance(self);
+    if (is_at_token(self, "(")) fail_at(self, token.offset, "functions are not supported");
     return node;
 }
 
@@ -174,9 +174,9 @@ static struct filter_node *primary_parse(struct parser *self) {
         if (!skip_if_at(self, ")")) fail(self, "a closing parenthesis is expected");
         return node;
     }
-    if (is_at(self, "XPATH") || is_at(self, "XQUERY"))
+    if (is_at_token(self, "XPATH") || is_at_token(self, "XQUERY"))
         fail(self, "XPATH and XQUERY are not supported");
-    else if (is_at(self, "NULL"))
+    else if (is_at_token(self, "NULL"))
         fail(self, "NULL can only follow IS or IS NOT");
     else if (kind == FILTER_TOKEN_QUOTED_NAME ||
              (kind == FILTER_TOKEN_WORD && !is_at_keyword(self)))
@@ -207,7 +207,7 @@ static struct filter_node *arithmetic_parse(struct parser *self, const char *sig
     type_check(self, first, offset, NUMBER);
     for (struct filter_node *last = first; is_at_sign(self, signs); last = last->next) {
         char sign = (char)self->token.text.data[0];
-        advance(self);
+        token_advance(self);
         last->next = typed_parse(self, rule, NUMBER);
         last->next->sign = sign;
     }
@@ -258,7 +258,7 @@ static struct filter_node *in_parse(struct parser *self, struct filter_node *lef
     struct rt_buf texts = {0};
     struct filter_node *last = left;
     if (!skip_if_at(self, "(")) fail(self, "an opening parenthesis is expected");
-    bool has_numbers = self->token.kind == FILTER_TOKEN_NUMBER || is_at(self, "-");
+    bool has_numbers = self->token.kind == FILTER_TOKEN_NUMBER || is_at_token(self, "-");
     type_check(self, left, offset, has_numbers ? NUMBER : TEXT);
     do {
         if (has_numbers) {
@@ -270,7 +270,7 @@ static struct filter_node *in_parse(struct parser *self, struct filter_node *lef
     } while (skip_if_at(self, ","));
     if (!skip_if_at(self, ")")) fail(self, "a comma or a closing parenthesis is expected");
     return has_numbers ? node_new(self, FILTER_NODE_IN_NUMBERS, left)
-                       : texts_new(self, left, &texts);
+                       : in_list_node_new(self, left, &texts);
 }
 
 static struct filter_node *like_parse(struct parser *self, struct filter_node *left,
@@ -331,7 +331,7 @@ static struct filter_node *chain_parse(struct parser *self, const char *word,
                                        enum filter_node_kind kind, rule_fn *rule) {
     size_t offset = self->token.offset;
     struct filter_node *first = rule(self);
-    if (!is_at(self, word)) return first;
+    if (!is_at_token(self, word)) return first;
     type_check(self, first, offset, CONDITION);
     for (struct filter_node *last = first; skip_if_at(self, word); last = last->next)
         last->next = typed_parse(self, rule, CONDITION);
@@ -354,7 +354,7 @@ static struct filter_node *condition_parse(struct parser *self) {
     if (self->is_jms && rt_bytes_starts_with(self->tokens.text, prefix))
         self->tokens.at = prefix.size;
     self->expression->converts = !self->is_jms || self->tokens.at;
-    advance(self);
+    token_advance(self);
     if (self->token.kind == FILTER_TOKEN_END) return NULL;
     size_t offset = self->token.offset;
     struct filter_node *root = or_parse(self);
@@ -397,7 +397,7 @@ static struct filter_node *tags_parse(struct parser *self, bool is_strict) {
     struct filter_node *name = node_new(self, FILTER_NODE_NAME, NULL);
     name->name =
         filter_name_of_property(&expression->names, RT_BYTES_LITERAL("TAGS"), &expression->arena);
-    return texts_new(self, name, &tags);
+    return in_list_node_new(self, name, &tags);
 }
 
 // Columns count characters, from 1 on.

@@ -8,7 +8,7 @@
 static void rejection_record(struct filter_subscription *self, uint32_t messages,
                              uint64_t ordinal) {
     self->counts.rejected += messages;
-    (void)filter_kept_remove(self, ordinal);
+    (void)filter_kept_entry_remove(self, ordinal);
     BROKER_HAPPENED(self->subscription->topic, BROKER_EVENT_FILTERED, ordinal, ordinal,
                     .subscription = self->subscription);
 }
@@ -23,7 +23,7 @@ bool filter_entry_is_rejected(struct filter_subscription *self, const struct man
                               const struct broker_entry_facts *facts) {
     const struct broker_delivery delivery = {.entry = entry, .facts = facts};
     if (!facts->is_batch) {
-        if (filter_single_passes(self, &delivery)) return false;
+        if (filter_single_message_passes(self, &delivery)) return false;
         rejection_record(self, 1, entry->ordinal);
         return true;
     }
@@ -45,21 +45,22 @@ enum interest {
 // Returns whether the batch must stay whole because a consumer has no filter. That consumer would
 // get the rest of a divided batch with an `ack_set`, and most clients never acknowledge such a
 // batch.
-static bool avoids_dividing(const struct filter_subscription *self,
-                            const struct filter_view *view) {
+static bool should_keep_batch_whole(const struct filter_subscription *self,
+                                    const struct filter_view *view) {
     return view->count > 1 && !self->own.identity.size &&
            filter_mask_size(view->unacked, view->count) == view->count &&
            filter_group_find(self, RT_BYTES(NULL, 0));
 }
 
-static enum interest interest_of(struct filter_subscription *self, struct filter_group *group,
-                                 const struct filter_view *view) {
-    const uint64_t *mask = filter_judge_mask(self->topic, &group->judge, view->opened);
-    uint32_t accepted = filter_mask_common(mask, view->open, view->count);
+static enum interest group_interest_in_entry(struct filter_subscription *self,
+                                             struct filter_group *group,
+                                             const struct filter_view *view) {
+    const uint64_t *mask = filter_get_match_mask(self->topic, &group->judge, view->opened);
+    uint32_t accepted = filter_mask_count_common(mask, view->open, view->count);
     if (!accepted) return NO_INTEREST;
-    if (accepted < filter_mask_size(view->open, view->count) && avoids_dividing(self, view))
+    if (accepted < filter_mask_size(view->open, view->count) && should_keep_batch_whole(self, view))
         return LATENT_INTEREST;
-    return filter_mask_common(mask, view->ready, view->count) ? INTEREST : LATENT_INTEREST;
+    return filter_mask_count_common(mask, view->ready, view->count) ? INTEREST : LATENT_INTEREST;
 }
 
 // Returns whether the entry must wait behind the entries that are kept for the group. That applies
@@ -68,7 +69,7 @@ static bool must_wait_in_group(const struct filter_subscription *self,
                                const struct filter_group *group, uint64_t ordinal) {
     if (!filter_group_is_behind(group)) return false;
     return self->subscription->reads == BROKER_READS_NEW ||
-           queue_waiting_outranks(&group->waiting, self->subscription, ordinal);
+           queue_waiting_has_higher_priority(&group->waiting, self->subscription, ordinal);
 }
 
 // Returns the first consumer that accepts the entry and has permits, or NULL. Marks the groups for
@@ -78,7 +79,7 @@ static struct broker_consumer *recipient_find(struct filter_subscription *self,
                                               bool *is_of_interest) {
     struct broker_consumer *first = NULL;
     for (struct filter_group *group = self->groups; group; group = group->hh.next) {
-        enum interest interest = interest_of(self, group, view);
+        enum interest interest = group_interest_in_entry(self, group, view);
         *is_of_interest |= interest != NO_INTEREST;
         group->is_owed = interest == INTEREST;
         if (group->is_owed && !must_wait_in_group(self, group, ordinal))
@@ -89,12 +90,13 @@ static struct broker_consumer *recipient_find(struct filter_subscription *self,
 
 // Acknowledges the messages that are to be dropped. This cannot wait: transactions may hold the
 // other messages of the batch, and nothing reads it again after their commit.
-static void unwanted_drop(struct filter_subscription *self, const struct filter_view *view,
-                          uint64_t ordinal) {
+static void unwanted_messages_ack(struct filter_subscription *self, const struct filter_view *view,
+                                  uint64_t ordinal) {
     filter_mask_copy(view->other, view->count, NULL, 0);
     for (struct filter_group *group = self->groups; group; group = group->hh.next)
         filter_mask_or(view->other, view->other,
-                       filter_judge_mask(self->topic, &group->judge, view->opened), view->count);
+                       filter_get_match_mask(self->topic, &group->judge, view->opened),
+                       view->count);
     filter_mask_and(view->other, view->open, self->keepers ? view->open : view->other, view->count);
     if (filter_mask_size(view->other, view->count) < filter_mask_size(view->unacked, view->count))
         (void)broker_subscription_ack(self->subscription, ordinal, view->other,
@@ -115,10 +117,10 @@ enum broker_dispatch_decision filter_entry_accept(struct filter_subscription *se
         return BROKER_DISPATCH_WAIT;
     }
     if (!filter_mask_size(view.open, view.count)) return entry_drop(self, &view, ordinal);
-    bool is_taken =
-        interest_of(self, group, &view) == INTEREST && !must_wait_in_group(self, group, ordinal);
-    if (!is_taken && !filter_groups_judge(self, view.opened)) return BROKER_DISPATCH_WAIT;
-    bool was_kept = filter_kept_remove(self, ordinal), is_of_interest = false;
+    bool is_taken = group_interest_in_entry(self, group, &view) == INTEREST &&
+                    !must_wait_in_group(self, group, ordinal);
+    if (!is_taken && !filter_evaluate_for_groups(self, view.opened)) return BROKER_DISPATCH_WAIT;
+    bool was_kept = filter_kept_entry_remove(self, ordinal), is_of_interest = false;
     if (is_taken) return BROKER_DISPATCH_SEND;
     struct broker_consumer *recipient = recipient_find(self, &view, ordinal, &is_of_interest);
     if (recipient) {
@@ -128,10 +130,10 @@ enum broker_dispatch_decision filter_entry_accept(struct filter_subscription *se
     if (!is_of_interest && !self->keepers) return entry_drop(self, &view, ordinal);
     if (!was_kept) self->counts.rescheduled += filter_mask_size(view.open, view.count);
     if (ordinal && broker_subscription_is_shared(self->subscription))
-        filter_kept_add(self, ordinal);
+        filter_kept_entry_add(self, ordinal);
     if (ordinal &&
         filter_mask_size(view.ready, view.count) < filter_mask_size(view.open, view.count))
-        unwanted_drop(self, &view, ordinal);
+        unwanted_messages_ack(self, &view, ordinal);
     return BROKER_DISPATCH_DEFER;
 }
 
@@ -158,7 +160,8 @@ static struct broker_filters_tally messages_tally(struct filter_subscription *se
             (void)filter_apply(&group->judge.filter, messages, producer, mask, &work);
         filter_mask_or(accepted, accepted, mask, count);
     }
-    struct broker_filters_tally tally = {.accepted = filter_mask_common(wanted, accepted, count)};
+    struct broker_filters_tally tally = {.accepted =
+                                             filter_mask_count_common(wanted, accepted, count)};
     tally.unmatched = filter_mask_size(wanted, count) - tally.accepted;
     tally.rejected = filter_mask_size(asked, count) - filter_mask_size(wanted, count);
     rt_free(asked);

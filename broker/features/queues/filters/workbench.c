@@ -29,7 +29,7 @@ struct filter_workbench {
 
 // LIFE
 
-static void opened_clear(struct filter_opened *opened) {
+static void opened_entry_clear(struct filter_opened *opened) {
     rt_slice_drop(&opened->payload);
     broker_entry_messages_fini(&opened->messages);
     *opened = (struct filter_opened){0};
@@ -40,7 +40,7 @@ static void on_turn_ended(struct rt_task *task) {
     struct broker_topic *topic = self->topic->feature.topic;
     self->topic->workbench = NULL;
     if (self->wakes && topic->state == BROKER_TOPIC_READY) broker_topic_wake(topic);
-    for (size_t i = 0; i < OPENED_MAX; i++) opened_clear(&self->opened[i]);
+    for (size_t i = 0; i < OPENED_MAX; i++) opened_entry_clear(&self->opened[i]);
     rt_slice_drop(&self->cut.payload);
     rt_buf_fini(&self->encoded);
     rt_free(self->masks);
@@ -94,7 +94,7 @@ static const struct filter_opened *entry_open(struct filter_workbench *self,
         return opened;
     const struct broker_entry_messages *last = &self->last->messages;
     if (last->plain.capacity + last->converted.capacity > SHARED_PLAIN_MAX)
-        opened_clear(self->last);
+        opened_entry_clear(self->last);
     self->last = opened;
     rt_slice_drop(&opened->payload);
     opened->payload = rt_slice_hold(entry->payload);
@@ -111,15 +111,16 @@ static const struct filter_opened *entry_open(struct filter_workbench *self,
     return opened;
 }
 
-static bool has_judged(const struct filter_judge *judge, const struct filter_opened *opened) {
+static bool has_cached_filter_result(const struct filter_judge *judge,
+                                     const struct filter_opened *opened) {
     return judge->count == opened->messages.count &&
            memcmp(&judge->judged, &opened->key, sizeof(opened->key)) == 0;
 }
 
-const uint64_t *filter_judge_mask(struct filter_topic *topic, struct filter_judge *judge,
-                                  const struct filter_opened *opened) {
+const uint64_t *filter_get_match_mask(struct filter_topic *topic, struct filter_judge *judge,
+                                      const struct filter_opened *opened) {
     size_t words = filter_mask_words(opened->messages.count);
-    if (has_judged(judge, opened)) return judge->mask;
+    if (has_cached_filter_result(judge, opened)) return judge->mask;
     if (words > judge->mask_capacity) {
         judge->mask = rt_realloc(judge->mask, words * sizeof(*judge->mask));
         judge->mask_capacity = words;
@@ -131,15 +132,16 @@ const uint64_t *filter_judge_mask(struct filter_topic *topic, struct filter_judg
     return judge->mask;
 }
 
-bool filter_groups_judge(struct filter_subscription *self, const struct filter_opened *opened) {
+bool filter_evaluate_for_groups(struct filter_subscription *self,
+                                const struct filter_opened *opened) {
     bool has_progress = false;
     for (struct filter_group *group = self->groups; group; group = group->hh.next) {
-        if (has_judged(&group->judge, opened)) continue;
+        if (has_cached_filter_result(&group->judge, opened)) continue;
         if (has_progress && is_out_of_time(self->topic)) {
             filter_topic_wake_later(self->topic);
             return false;
         }
-        (void)filter_judge_mask(self->topic, &group->judge, opened);
+        (void)filter_get_match_mask(self->topic, &group->judge, opened);
         has_progress = true;
     }
     return true;
@@ -152,12 +154,12 @@ void filter_judge_fini(struct filter_judge *judge) {
     *judge = (struct filter_judge){0};
 }
 
-bool filter_single_passes(struct filter_subscription *self,
-                          const struct broker_delivery *delivery) {
+bool filter_single_message_passes(struct filter_subscription *self,
+                                  const struct broker_delivery *delivery) {
     const struct filter_opened *opened = entry_open(workbench_of(self->topic), delivery);
     self->viewed_turn = self->topic->turns;
     self->viewed = delivery->entry->payload.data;
-    const uint64_t *mask = filter_judge_mask(self->topic, &self->own, opened);
+    const uint64_t *mask = filter_get_match_mask(self->topic, &self->own, opened);
     return opened->messages.form != BROKER_ENTRY_SINGLE || *mask;
 }
 
@@ -187,7 +189,7 @@ struct filter_view filter_view_build(struct filter_subscription *self,
     view.ready = view.open + words;
     view.layout = view.ready + words;
     view.other = view.layout + words;
-    view.wanted = filter_judge_mask(self->topic, &self->own, view.opened);
+    view.wanted = filter_get_match_mask(self->topic, &self->own, view.opened);
     const struct broker_acks *acks = broker_subscription_acks(self->subscription);
     remaining_mask_copy(view.unacked, &view,
                         ordinal ? broker_acks_batch(acks, ordinal) : delivery->batch);
@@ -209,8 +211,8 @@ bool filter_view_cut(struct filter_topic *topic, const struct filter_view *view,
         topic->feature.topic->topics->spaces.settings.message_size_max + METADATA_ROOM;
     const struct broker_entry_messages *batch = &view->opened->messages;
     filter_mask_and(view->other, view->layout, view->unacked, view->count);
-    if (pads ? filter_pad(batch, view->other, &self->encoded)
-             : filter_cut(batch, view->layout, &self->encoded))
+    if (pads ? filter_pad_batch(batch, view->other, &self->encoded)
+             : filter_cut_batch(batch, view->layout, &self->encoded))
         return false;
     if (self->encoded.size > size_max && self->encoded.size > delivery->entry->payload.size)
         return false;
@@ -225,8 +227,8 @@ bool filter_view_cut(struct filter_topic *topic, const struct filter_view *view,
     return true;
 }
 
-const struct broker_batch_acks *filter_mask_lend(struct filter_topic *topic, bool is_rest,
-                                                 const uint64_t *mask, uint32_t count) {
+const struct broker_batch_acks *filter_mask_as_batch_acks(struct filter_topic *topic, bool is_rest,
+                                                          const uint64_t *mask, uint32_t count) {
     struct broker_batch_acks **lent = &workbench_of(topic)->lent[is_rest];
     size_t words = filter_mask_words(count);
     *lent = rt_realloc(*lent, sizeof(**lent) + words * sizeof(*mask));

@@ -30,13 +30,15 @@ struct filter_view {
 struct filter_view filter_view_build(struct filter_subscription *self,
                                      const struct broker_delivery *delivery);
 // Whether an entry that is no batch passes the subscription's filter. It needs no view.
-bool filter_single_passes(struct filter_subscription *self, const struct broker_delivery *delivery);
+bool filter_single_message_passes(struct filter_subscription *self,
+                                  const struct broker_delivery *delivery);
 // Returns the mask of the messages that pass a filter of the subscription.
-const uint64_t *filter_judge_mask(struct filter_topic *topic, struct filter_judge *judge,
-                                  const struct filter_opened *opened);
+const uint64_t *filter_get_match_mask(struct filter_topic *topic, struct filter_judge *judge,
+                                      const struct filter_opened *opened);
 // Lets the filters of all consumers judge the entry. Returns false if that takes more turns; then
 // the subscription is woken in the next one.
-bool filter_groups_judge(struct filter_subscription *self, const struct filter_opened *opened);
+bool filter_evaluate_for_groups(struct filter_subscription *self,
+                                const struct filter_opened *opened);
 void filter_judge_fini(struct filter_judge *judge);  // leaves it without a filter
 
 // Whether the entry has to wait for the next turn, because the filters of the topic have used up
@@ -46,12 +48,12 @@ bool filter_has_to_yield(struct filter_subscription *self, const struct managed_
 void filter_topic_wake_later(struct filter_topic *topic);
 
 // Points `delivery` to a batch with the messages of `view->layout`. Returns false, and changes
-// nothing, if a client could not receive that batch. `pads`: see filter_pad.
+// nothing, if a client could not receive that batch. `pads`: see filter_pad_batch.
 bool filter_view_cut(struct filter_topic *topic, const struct filter_view *view, bool pads,
                      struct broker_delivery *delivery);
 // Returns a copy of a mask, in one of two buffers that `is_rest` selects. It is valid until that
 // buffer is used again.
-const struct broker_batch_acks *filter_mask_lend(struct filter_topic *topic, bool is_rest,
-                                                 const uint64_t *mask, uint32_t count);
+const struct broker_batch_acks *filter_mask_as_batch_acks(struct filter_topic *topic, bool is_rest,
+                                                          const uint64_t *mask, uint32_t count);
 
 #endif

@@ -2,14 +2,15 @@
 #include "broker/features/queues/halves/staging.h"
 #include "broker/topic/events.h"
 
-enum half_judgement staging_judge(const struct broker_halves *self,
-                                  const struct half_message *message, uint64_t now_ms,
-                                  struct half_record *record) {
+enum half_judgement staging_classify_request(const struct broker_halves *self,
+                                             const struct half_message *message, uint64_t now_ms,
+                                             struct half_record *record) {
     *record = (struct half_record){.kind = HALF_RECORD_LETTER, .at_ms = now_ms};
     if (message->fault) return HALF_STORE;
     record->key = half_key_of(message->id);
     if (message->request == HALF_PREPARE) record->due_ms = now_ms + message->check_after_ms;
-    return half_table_judge(&self->table, message->request, self->settings.unfinished_max, record);
+    return half_table_classify_request(&self->table, message->request,
+                                       self->settings.unfinished_max, record);
 }
 
 // SETTLING. Settled records are acknowledged, so backlogs hold only current checks.
@@ -106,7 +107,7 @@ void staging_append_end(struct half_append *append, bool is_appended, uint64_t o
     rt_free(append);
 }
 
-static void on_added(struct managed_add *add, rt_err err) {
+static void on_record_appended(struct managed_add *add, rt_err err) {
     struct half_append *append = rt_container_of(add, struct half_append, add);
     struct broker_halves *self = append->staging;
     staging_append_end(append, true, add->ordinal, err);
@@ -118,7 +119,7 @@ rt_err staging_append(struct broker_halves *self, const struct half_append *want
     struct broker_topic *topic = self->feature.topic;
     struct half_append *append = staging_append_begin(self, wanted);
     struct rt_slice slice = rt_slice_copy(rt_loop_slabs(topic->loop), NULL, entry);
-    rt_err err = managed_ledger_append(topic->log, &append->add, slice, on_added);
+    rt_err err = managed_ledger_append(topic->log, &append->add, slice, on_record_appended);
     rt_slice_drop(&slice);
     if (err) staging_append_end(append, false, 0, err);
     return err;

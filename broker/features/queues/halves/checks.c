@@ -34,23 +34,23 @@ struct half_copying {
     struct pick picks[PICKS_MAX];
 };
 
-static struct broker_subscription *check_subscription(const struct broker_halves *self) {
+static struct broker_subscription *checks_subscription_of(const struct broker_halves *self) {
     return broker_topic_subscription(self->feature.topic, RT_BYTES_LITERAL(BROKER_HALF_CHECKS));
 }
 
 unsigned staging_checker_count(const struct broker_halves *self) {
-    const struct broker_subscription *checks = check_subscription(self);
+    const struct broker_subscription *checks = checks_subscription_of(self);
     return checks ? checks->consumer_count : 0;
 }
 
-static uint64_t prepared_ms(const struct half_item *item) {
+static uint64_t prepared_at_ms(const struct half_item *item) {
     return item->prepared_s * UINT64_C(1000);
 }
 
 // Returns when the message is to be parked. Adds a second, since the time of the prepare is known
 // in whole seconds only.
 static uint64_t park_deadline_ms(const struct broker_halves *self, const struct half_item *item) {
-    return prepared_ms(item) + 1000 + self->settings.age_max_ms;
+    return prepared_at_ms(item) + 1000 + self->settings.age_max_ms;
 }
 
 // COPYING
@@ -95,7 +95,7 @@ static void message_copy(struct broker_halves *self, const struct managed_entry 
     uint64_t now_ms = staging_now_ms(self);
     struct half_record record = {.kind = item->state == HALF_PARKED ? HALF_RECORD_PARKED : kind,
                                  .key = item->key,
-                                 .at_ms = prepared_ms(item),
+                                 .at_ms = prepared_at_ms(item),
                                  .due_ms = item->line == HALF_LINE_CHECKS ? item->rank : now_ms,
                                  .checks = item->checks};
     if (record.kind == HALF_RECORD_CHECK) {
@@ -120,7 +120,7 @@ static void unreadable_postpone(struct broker_halves *self, const struct pick *p
                              item->rank + self->settings.check_interval_ms);
 }
 
-static void on_read(struct managed_read *read, rt_err err) {
+static void on_picked_messages_read(struct managed_read *read, rt_err err) {
     struct half_copying *copying = rt_container_of(read, struct half_copying, read);
     struct broker_halves *self = copying->staging;
     unsigned at = 0;
@@ -138,27 +138,27 @@ static void on_read(struct managed_read *read, rt_err err) {
     broker_topic_drop(self->feature.topic);
 }
 
-static int pick_compare(const void *a, const void *b) {
+static int picked_message_compare(const void *a, const void *b) {
     const struct pick *left = a, *right = b;
     return (left->ordinal > right->ordinal) - (left->ordinal < right->ordinal);
 }
 
-static void picks_read(struct broker_halves *self, struct half_copying *copying) {
+static void picked_messages_read(struct broker_halves *self, struct half_copying *copying) {
     uint64_t ordinals[PICKS_MAX];
-    qsort(copying->picks, copying->count, sizeof(*copying->picks), pick_compare);
+    qsort(copying->picks, copying->count, sizeof(*copying->picks), picked_message_compare);
     for (unsigned i = 0; i < copying->count; i++) ordinals[i] = copying->picks[i].ordinal;
     copying->read.size_max = READ_BYTES;
     self->copying = copying;
     broker_topic_hold(self->feature.topic);
     managed_ledger_read_scattered(self->feature.topic->log, &copying->read, ordinals,
-                                  copying->count, on_read);
+                                  copying->count, on_picked_messages_read);
 }
 
 // PICKING
 
 // Returns how many more checks the checkers may get now.
 static uint64_t check_capacity_left(const struct broker_halves *self) {
-    const struct broker_subscription *checks = check_subscription(self);
+    const struct broker_subscription *checks = checks_subscription_of(self);
     if (!checks || !checks->consumer_count) return 0;
     uint64_t backlog = broker_subscription_backlog(checks) + self->copies;
     return backlog < BACKLOG_MAX ? BACKLOG_MAX - backlog : 0;
@@ -166,10 +166,10 @@ static uint64_t check_capacity_left(const struct broker_halves *self) {
 
 // Picks a due message for a check or for parking, or postpones it. A picked message stays queued,
 // so that it is picked again unless its copy is stored.
-static void due_pick(struct broker_halves *self, struct half_item *item, uint64_t *room,
-                     struct half_copying *copying) {
+static void due_message_pick_or_postpone(struct broker_halves *self, struct half_item *item,
+                                         uint64_t *room, struct half_copying *copying) {
     struct half_items *items = &self->table.items;
-    const struct broker_subscription *checks = check_subscription(self);
+    const struct broker_subscription *checks = checks_subscription_of(self);
     uint64_t now_ms = staging_now_ms(self);
     bool has_checker = checks && checks->consumer_count;
     bool is_unanswered = has_checker && item->checks &&
@@ -182,7 +182,7 @@ static void due_pick(struct broker_halves *self, struct half_item *item, uint64_
     }
     bool parks = is_old || (has_checker && item->checks >= self->settings.checks_max);
     if (!parks && !is_unanswered && !*room)
-        return half_items_set_queue(items, item, HALF_LINE_UNASKED, prepared_ms(item));
+        return half_items_set_queue(items, item, HALF_LINE_UNASKED, prepared_at_ms(item));
     half_items_set_queue(items, item, HALF_LINE_CHECKS, now_ms + RECHECK_MS);
     if (item->stores_verdict || item->stores_copy) return;
     if (!parks && !is_unanswered) --*room;
@@ -190,7 +190,7 @@ static void due_pick(struct broker_halves *self, struct half_item *item, uint64_
         (struct pick){item->message, item->key, parks ? HALF_RECORD_PARKED : HALF_RECORD_CHECK};
 }
 
-static void checks_pick(struct broker_halves *self, struct half_copying *copying) {
+static void due_messages_pick(struct broker_halves *self, struct half_copying *copying) {
     struct half_items *items = &self->table.items;
     uint64_t now_ms = staging_now_ms(self), room = check_capacity_left(self);
     for (unsigned i = 0; i < ITEMS_AT_ONCE && copying->count < PICKS_MAX; i++) {
@@ -200,11 +200,11 @@ static void checks_pick(struct broker_halves *self, struct half_copying *copying
             item = half_items_first(items, HALF_LINE_CHECKS);
             if (!item || item->rank > now_ms) return;
         }
-        due_pick(self, item, &room, copying);
+        due_message_pick_or_postpone(self, item, &room, copying);
     }
 }
 
-static void carry_forward_pick(struct broker_halves *self, struct half_copying *copying) {
+static void old_records_pick_for_copy(struct broker_halves *self, struct half_copying *copying) {
     const struct broker_acks *acks = managed_cursor_acks(self->cursor);
     while (self->carry_last && copying->count < PICKS_MAX) {
         uint64_t ordinal = broker_acks_next_open(acks, self->carry_next);
@@ -219,7 +219,7 @@ static void carry_forward_pick(struct broker_halves *self, struct half_copying *
 
 // Selects the old records to copy forward: those more than `distance` behind the end of the log.
 // The distance grows with the table, so that the copies are a small part of the log.
-void staging_carry_forward(struct broker_halves *self) {
+void staging_plan_carry_forward(struct broker_halves *self) {
     uint64_t last = broker_ledger_list_last(managed_ledger_spans(self->feature.topic->log));
     uint64_t distance = CARRY_MIN + 4 * (uint64_t)self->table.items.count;
     self->carry_next = managed_cursor_acks(self->cursor)->done + 1;
@@ -229,7 +229,7 @@ void staging_carry_forward(struct broker_halves *self) {
 
 // THE TIMER
 
-static bool may_pick(const struct broker_halves *self) {
+static bool can_pick_more_messages(const struct broker_halves *self) {
     return !self->copying && self->copies + PICKS_MAX <= COPIES_MAX;
 }
 
@@ -254,13 +254,13 @@ static void timer_fire(struct rt_timer *timer) {
     struct broker_halves *self = rt_container_of(timer, struct broker_halves, timer);
     if (!self->is_serving) return;
     outcomes_forget(self);
-    if (may_pick(self)) {
+    if (can_pick_more_messages(self)) {
         struct half_copying *copying = RT_NEW(struct half_copying);
         copying->staging = self;
-        checks_pick(self, copying);
-        if (!copying->count) carry_forward_pick(self, copying);
+        due_messages_pick(self, copying);
+        if (!copying->count) old_records_pick_for_copy(self, copying);
         if (copying->count)
-            picks_read(self, copying);
+            picked_messages_read(self, copying);
         else
             rt_free(copying);
     }
@@ -289,7 +289,7 @@ void staging_checks_schedule(struct broker_halves *self) {
     const struct half_item *outcome = half_items_first(items, HALF_LINE_OUTCOMES);
     uint64_t now_ms = staging_now_ms(self), next_ms = now_ms + RESEND_MS;
     if (!items->count) return rt_timer_cancel(&self->timer);
-    if (may_pick(self)) next_ms = min_ms(next_ms, next_pick_ms(self, now_ms));
+    if (can_pick_more_messages(self)) next_ms = min_ms(next_ms, next_pick_ms(self, now_ms));
     if (outcome && !outcome->stores_message && !outcome->stores_verdict) {
         uint64_t forget_ms = outcome->rank + self->settings.remember_ms + 1;
         if (forget_ms < resend_end_ms(self)) forget_ms = resend_end_ms(self);

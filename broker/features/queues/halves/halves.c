@@ -99,7 +99,7 @@ static void gaps_report(struct broker_gap_source *source, struct broker_gap_repo
     const struct broker_halves *self = rt_container_of(source, struct broker_halves, gaps);
     const struct broker_topic *topic = self->feature.topic;
     const struct broker_gap gap = {BROKER_GAP_HALF_MESSAGE, broker_name_namespace(&topic->name),
-                                   topic->name.full, half_table_unfinished(&self->table),
+                                   topic->name.full, half_table_unfinished_count(&self->table),
                                    !self->is_serving};
     if (gap.count) report->add(report, &gap);
 }
@@ -131,7 +131,7 @@ static void on_cursor_closed(struct rt_task *task) {
 static void on_topic_close(struct broker_feature *feature, bool deletes) {
     struct broker_halves *self = staging_of_feature(feature);
     struct managed_cursor *cursor = self->cursor;
-    size_t unfinished = half_table_unfinished(&self->table);
+    size_t unfinished = half_table_unfinished_count(&self->table);
     if (deletes && unfinished)
         rt_log_warn("broker", "half messages are deleted with their topic topic=%s count=%zu",
                     feature->topic->full, unfinished);
@@ -163,7 +163,7 @@ static void destroy(struct broker_feature *feature) {
 
 static bool is_in_use(const struct broker_feature *feature) {
     const struct broker_halves *self = staging_of_feature(feature);
-    return half_table_unfinished(&self->table) || self->waiting_letters.count ||
+    return half_table_unfinished_count(&self->table) || self->waiting_letters.count ||
            self->letters.count;
 }
 
@@ -183,7 +183,7 @@ static void on_periodic_check(struct broker_feature *feature) {
     for (struct broker_subscription *subscription = feature->topic->subscriptions; subscription;
          subscription = subscription->hh.next)
         (void)broker_subscription_pass(subscription, managed_cursor_acks(self->cursor)->done);
-    staging_carry_forward(self);
+    staging_plan_carry_forward(self);
 }
 
 struct truncation_refusal {

@@ -122,17 +122,18 @@ void half_items_remove(struct half_items *items, struct half_item *item) {
 
 // LINES are binary heaps.
 
-static bool ranks_lower(const void *a, const void *b, const void *items) {
+static bool has_lower_rank(const void *a, const void *b, const void *items) {
     return item_at(items, *(const uint32_t *)a)->rank < item_at(items, *(const uint32_t *)b)->rank;
 }
 
-static void heap_index_record(const void *number, size_t at, const void *items) {
+static void heap_position_record(const void *number, size_t at, const void *items) {
     item_at(items, *(const uint32_t *)number)->place = (uint32_t)at;
 }
 
 static void heap_sift(const struct half_items *items, struct half_heap *heap, size_t place,
                       uint32_t number) {
-    const struct rt_pqueue_order order = {sizeof(number), ranks_lower, heap_index_record, items};
+    const struct rt_pqueue_order order = {sizeof(number), has_lower_rank, heap_position_record,
+                                          items};
     rt_pqueue_settle(order, heap->numbers, heap->count, place, &number);
 }
 

@@ -118,9 +118,9 @@ static void commits_reroute(struct queue_mover_owner *owner, struct queue_routin
 
 // COMMITTED MESSAGES
 
-static bool commit_prepare(struct queue_mover_owner *owner, struct queue_move *core,
-                           const struct managed_entry *entry, struct rt_arena *arena,
-                           struct queue_move_edit *edit) {
+static bool commit_move_prepare(struct queue_mover_owner *owner, struct queue_move *core,
+                                const struct managed_entry *entry, struct rt_arena *arena,
+                                struct queue_move_edit *edit) {
     static const char *const removed[] = {HALF_PROPERTY_RECORD, HALF_PROPERTY_CHECK,
                                           HALF_PROPERTY_CHECK_AFTER, HALF_PROPERTY_PARTITION, NULL};
     struct half_move *move = move_of(core);
@@ -175,7 +175,7 @@ static void route_close(struct half_route *route) {
         move_free(route, rt_container_of(node, struct half_move, link));
 }
 
-static void commits_open(struct broker_halves *self) {
+static void commit_mover_open(struct broker_halves *self) {
     struct half_route *route = &self->commits;
     struct rt_buf target = {0};
     (void)broker_half_target(&self->feature.topic->name, &target);
@@ -200,7 +200,7 @@ static void commit_moves_start(struct broker_halves *self) {
         route_close(route);
     }
     while (route->count < MOVES_MAX && (item = half_items_first(items, HALF_LINE_MOVES))) {
-        if (!route->mover) commits_open(self);
+        if (!route->mover) commit_mover_open(self);
         move_add(route, item, item->message, item->rank);
         half_items_set_queue(items, item, HALF_LINE_NONE, 0);
     }
@@ -208,9 +208,9 @@ static void commit_moves_start(struct broker_halves *self) {
 
 // DEAD LETTERS
 
-static bool letter_prepare(struct queue_mover_owner *owner, struct queue_move *move,
-                           const struct managed_entry *entry, struct rt_arena *arena,
-                           struct queue_move_edit *edit) {
+static bool dead_letter_move_prepare(struct queue_mover_owner *owner, struct queue_move *move,
+                                     const struct managed_entry *entry, struct rt_arena *arena,
+                                     struct queue_move_edit *edit) {
     static const char *const removed[] = {HALF_PROPERTY_RECORD, "queue.ttl", "queue.expiresAt",
                                           "JMSExpiration", NULL};
     const struct broker_topic *topic = route_of(owner)->staging->feature.topic;
@@ -227,8 +227,8 @@ static bool letter_prepare(struct queue_mover_owner *owner, struct queue_move *m
     return true;
 }
 
-static void on_letter_moved(struct queue_mover_owner *owner, struct queue_move *move, rt_err err,
-                            const struct client_id *id) {
+static void on_dead_letter_moved(struct queue_mover_owner *owner, struct queue_move *move,
+                                 rt_err err, const struct client_id *id) {
     struct half_route *route = route_of(owner);
     struct broker_halves *self = route->staging;
     move_report(route, move, err, id);
@@ -238,7 +238,7 @@ static void on_letter_moved(struct queue_mover_owner *owner, struct queue_move *
     staging_changed(self);
 }
 
-static void letters_open(struct broker_halves *self) {
+static void dead_letter_mover_open(struct broker_halves *self) {
     struct rt_buf target = {0};
     rt_buf_print(&target, "%s" BROKER_HALF_LETTERS_SUFFIX, self->feature.topic->full);
     const struct queue_mover_options options = {.target = rt_buf_bytes(&target),
@@ -250,12 +250,12 @@ static void letters_open(struct broker_halves *self) {
     rt_buf_fini(&target);
 }
 
-static void letter_moves_start(struct broker_halves *self) {
+static void dead_letter_moves_start(struct broker_halves *self) {
     struct half_route *route = &self->letters;
     uint64_t ordinal = 0;
     while (route->count < MOVES_MAX &&
            (ordinal = broker_ordinal_set_next(&self->waiting_letters, 1))) {
-        if (!route->mover) letters_open(self);
+        if (!route->mover) dead_letter_mover_open(self);
         (void)broker_ordinal_set_remove(&self->waiting_letters, ordinal);
         move_add(route, NULL, ordinal, ordinal);
     }
@@ -265,9 +265,10 @@ static void letter_moves_start(struct broker_halves *self) {
 
 void staging_moves_init(struct broker_halves *self) {
     self->commits = (struct half_route){
-        .staging = self, .owner = {commit_prepare, on_commit_moved, commits_reroute}};
+        .staging = self, .owner = {commit_move_prepare, on_commit_moved, commits_reroute}};
     self->letters = (struct half_route){
-        .staging = self, .owner = {.prepare = letter_prepare, .moved = on_letter_moved}};
+        .staging = self,
+        .owner = {.prepare = dead_letter_move_prepare, .moved = on_dead_letter_moved}};
     rt_list_init(&self->commits.moves);
     rt_list_init(&self->letters.moves);
 }
@@ -275,7 +276,7 @@ void staging_moves_init(struct broker_halves *self) {
 void staging_moves_start(struct broker_halves *self) {
     if (self->is_routing_due && !has_unsettled_move(self)) routing_store(self);
     commit_moves_start(self);
-    letter_moves_start(self);
+    dead_letter_moves_start(self);
 }
 
 void staging_moves_close(struct broker_halves *self) {

@@ -28,7 +28,8 @@ static bool id_read(const struct broker_entry_facts *facts, struct rt_bytes *id)
 
 // Returns why the entry is no valid request, or NULL. Readable batches were split earlier, and the
 // outer properties of an unreadable batch are not reliable.
-static const char *fault_of(const struct broker_entry_facts *facts, struct rt_bytes *id) {
+static const char *invalid_request_reason(const struct broker_entry_facts *facts,
+                                          struct rt_bytes *id) {
     if (facts->is_batch) return "unreadableBatch";
     if (facts->is_chunk) return "chunk";
     if (facts->has_txn) return "transaction";
@@ -38,7 +39,7 @@ static const char *fault_of(const struct broker_entry_facts *facts, struct rt_by
 void half_message_read(const struct broker_entry_facts *facts, struct half_message *message) {
     struct rt_bytes value = {0};
     message->request = HALF_PREPARE;
-    message->fault = fault_of(facts, &message->id);
+    message->fault = invalid_request_reason(facts, &message->id);
     if (message->fault) return;
     if (!property_find(facts, HALF_PROPERTY_END, &value))
         message->has_wrong_check_after = property_find(facts, HALF_PROPERTY_CHECK_AFTER, &value) &&
@@ -74,7 +75,7 @@ static bool kind_parse(struct rt_bytes word, enum half_kind *kind) {
     return false;
 }
 
-static bool is_undecided(const struct broker_entry_facts *facts) {
+static bool has_undecided_reason(const struct broker_entry_facts *facts) {
     struct rt_bytes reason = {0};
     return property_find(facts, "queue.reason", &reason) &&
            rt_bytes_equal(reason, RT_BYTES_LITERAL(HALF_REASON_UNDECIDED));
@@ -92,7 +93,7 @@ bool half_record_read(const struct broker_entry_facts *facts, struct half_record
         !broker_queue_number_parse(word_pop(&stamp), &checks) || checks > UINT16_MAX)
         return false;
     record->checks = (uint16_t)checks;
-    if (record->kind == HALF_RECORD_LETTER && !is_undecided(facts)) return true;
+    if (record->kind == HALF_RECORD_LETTER && !has_undecided_reason(facts)) return true;
     if (!id_read(facts, &id)) return false;
     record->key = half_key_of(id);
     return true;

@@ -27,11 +27,13 @@ static void replay_end(struct replay *replay, rt_err err, const char *why) {
 
 // Judges an entry that a broker without this feature has stored. Returns false if the entry is to
 // be ignored.
-static bool unstamped_judge(const struct broker_halves *self,
-                            const struct broker_entry_facts *facts, struct half_record *record) {
+static bool unstamped_entry_classify(const struct broker_halves *self,
+                                     const struct broker_entry_facts *facts,
+                                     struct half_record *record) {
     struct half_message message = {.check_after_ms = self->settings.check_after_ms};
     half_message_read(facts, &message);
-    enum half_judgement judgement = staging_judge(self, &message, staging_now_ms(self), record);
+    enum half_judgement judgement =
+        staging_classify_request(self, &message, staging_now_ms(self), record);
     return judgement == HALF_STORE || judgement == HALF_FULL;
 }
 
@@ -43,7 +45,7 @@ static void entry_apply(struct broker_halves *self, const struct managed_entry *
     bool is_message =
         !broker_entry_facts(rt_slice_bytes(entry->payload), &facts) && !facts.is_marker;
     if (is_message &&
-        (half_record_read(&facts, &record) || unstamped_judge(self, &facts, &record))) {
+        (half_record_read(&facts, &record) || unstamped_entry_classify(self, &facts, &record))) {
         settled = half_table_apply(&self->table, &record, entry->ordinal);
         if (record.kind == HALF_RECORD_LETTER && facts.is_replicated)
             settled = (struct half_settled){{entry->ordinal}, 1};

@@ -34,7 +34,7 @@ static rt_err verdict_append(struct broker_halves *self, struct rt_bytes id,
 
 // Refuses a chunk or a message of a transaction. With a receipt, an application would take it for a
 // prepared message.
-static bool refuse_if_unfit(struct broker_publish *publish) {
+static bool refuse_if_chunk_or_txn(struct broker_publish *publish) {
     const struct broker_entry_facts *facts = publish->facts;
     if (!facts->is_chunk && !facts->has_txn) return false;
     publish->refusal = (struct broker_refusal){
@@ -63,7 +63,7 @@ enum broker_publish_decision staging_check_publish(struct broker_feature *featur
     struct half_message message = {.check_after_ms = self->settings.check_after_ms};
     struct half_append wanted = {.publish = publish};
     (void)entry;
-    if (refuse_if_unfit(publish)) return BROKER_PUBLISH_REJECT;
+    if (refuse_if_chunk_or_txn(publish)) return BROKER_PUBLISH_REJECT;
     if (!self->is_serving) return BROKER_PUBLISH_WAIT;  // until the topic closes
     if (publish->facts->is_marker) {
         wanted.record.kind = HALF_RECORD_REPEAT;
@@ -73,7 +73,7 @@ enum broker_publish_decision staging_check_publish(struct broker_feature *featur
     }
     half_message_read(publish->facts, &message);
     enum half_judgement judgement =
-        staging_judge(self, &message, staging_now_ms(self), &wanted.record);
+        staging_classify_request(self, &message, staging_now_ms(self), &wanted.record);
     switch (judgement) {
     case HALF_STORE: break;
     case HALF_DUPLICATE: self->counts.duplicates++; return BROKER_PUBLISH_DUPLICATE;
@@ -105,8 +105,8 @@ void staging_before_append(struct broker_feature *feature, struct broker_publish
     rt_err err = broker_entry_facts(rt_slice_bytes(append->entry), &facts);
     if (!err) err = half_record_stamp(&facts, &half->record, half->fault, &stamped);
     if (!err)
-        broker_append_replace(append, rt_slice_copy(rt_loop_slabs(feature->topic->loop), NULL,
-                                                    rt_buf_bytes(&stamped)));
+        broker_append_replace_entry(append, rt_slice_copy(rt_loop_slabs(feature->topic->loop), NULL,
+                                                          rt_buf_bytes(&stamped)));
     rt_buf_fini(&stamped);
 }
 
@@ -130,7 +130,7 @@ void broker_halves_decide(struct broker_halves *self, struct broker_half_verdict
     struct half_append wanted = {.verdict = verdict};
     if (!self->is_serving) return staging_verdict_finish(self, verdict, RT_EAGAIN);
     enum half_judgement judgement =
-        staging_judge(self, &message, staging_now_ms(self), &wanted.record);
+        staging_classify_request(self, &message, staging_now_ms(self), &wanted.record);
     if (judgement == HALF_WAITS) {
         self->has_waiters = true;
         return rt_list_push_back(&self->verdicts, &verdict->link);

@@ -100,9 +100,9 @@ rt_err staging_append(struct broker_halves *self, const struct half_append *want
 // Acknowledges the records in the cursor, and in all subscriptions.
 void staging_ack_settled(struct broker_halves *self, struct half_settled settled);
 // Judges a request, and fills the record that it would become.
-enum half_judgement staging_judge(const struct broker_halves *self,
-                                  const struct half_message *message, uint64_t now_ms,
-                                  struct half_record *record);
+enum half_judgement staging_classify_request(const struct broker_halves *self,
+                                             const struct half_message *message, uint64_t now_ms,
+                                             struct half_record *record);
 void staging_verdict_finish(struct broker_halves *self, struct broker_half_verdict *verdict,
                             rt_err err);
 
@@ -127,7 +127,7 @@ void staging_moves_close(struct broker_halves *self);
 void staging_checks_init(struct broker_halves *self);
 void staging_checks_schedule(struct broker_halves *self);  // sets the timer
 // Begins to copy old open messages to the end of the log, so that the log can be trimmed.
-void staging_carry_forward(struct broker_halves *self);
+void staging_plan_carry_forward(struct broker_halves *self);
 unsigned staging_checker_count(const struct broker_halves *self);
 
 // LOADING (replay.c). The load holds the topic, and sets `is_serving` if it succeeds.

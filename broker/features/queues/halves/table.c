@@ -8,19 +8,19 @@ void half_table_fini(struct half_table *table) {
     half_items_clear(&table->items);
 }
 
-size_t half_table_unfinished(const struct half_table *table) {
+size_t half_table_unfinished_count(const struct half_table *table) {
     return table->counts[HALF_OPEN] + table->counts[HALF_PARKED] + table->counts[HALF_MOVING] +
            table->arriving;
 }
 
-static bool is_storing(const struct half_item *item) {
+static bool has_append_in_flight(const struct half_item *item) {
     return item->stores_message || item->stores_verdict || item->stores_copy;
 }
 
 // JUDGING
 
-static enum half_judgement prepare_judge(const struct half_item *item, bool is_full,
-                                         enum half_kind *kind) {
+static enum half_judgement prepare_request_classify(const struct half_item *item, bool is_full,
+                                                    enum half_kind *kind) {
     if (item->stores_message || item->stores_verdict) return HALF_WAITS;
     if (item->state != HALF_UNKNOWN && item->state != HALF_EARLY_COMMIT) return HALF_DUPLICATE;
     *kind = item->state == HALF_UNKNOWN ? HALF_RECORD_PREPARED : HALF_RECORD_LATE;
@@ -29,8 +29,8 @@ static enum half_judgement prepare_judge(const struct half_item *item, bool is_f
 
 // A verdict need not wait until its half message is stored, since it follows that message in the
 // log.
-static enum half_judgement verdict_judge(const struct half_item *item, bool commits,
-                                         enum half_kind *kind) {
+static enum half_judgement verdict_request_classify(const struct half_item *item, bool commits,
+                                                    enum half_kind *kind) {
     if (item->stores_verdict) return HALF_WAITS;
     if (item->state != HALF_UNKNOWN && !half_item_is_open(item)) {
         *kind = HALF_RECORD_REPEAT;
@@ -41,14 +41,16 @@ static enum half_judgement verdict_judge(const struct half_item *item, bool comm
     return HALF_STORE;
 }
 
-enum half_judgement half_table_judge(const struct half_table *table, enum half_request request,
-                                     size_t unfinished_max, struct half_record *record) {
+enum half_judgement half_table_classify_request(const struct half_table *table,
+                                                enum half_request request, size_t unfinished_max,
+                                                struct half_record *record) {
     static const struct half_item unknown = {.state = HALF_UNKNOWN};
     const struct half_item *item = half_items_find(&table->items, record->key);
     if (!item) item = &unknown;
     if (request == HALF_PREPARE)
-        return prepare_judge(item, half_table_unfinished(table) >= unfinished_max, &record->kind);
-    return verdict_judge(item, request == HALF_COMMIT, &record->kind);
+        return prepare_request_classify(item, half_table_unfinished_count(table) >= unfinished_max,
+                                        &record->kind);
+    return verdict_request_classify(item, request == HALF_COMMIT, &record->kind);
 }
 
 // APPLYING. A record may meet an older state than the one that it was judged against, because the
@@ -107,12 +109,12 @@ static void verdict_apply(struct half_table *table, const struct half_record *re
     item_set_state(table, item, state, HALF_LINE_OUTCOMES, record->at_ms);
 }
 
-static void letter_apply(struct half_table *table, const struct half_record *record) {
+static void dead_letter_record_apply(struct half_table *table, const struct half_record *record) {
     struct half_item *item = half_items_find(&table->items, record->key);
     if (item) item->has_letter = true;
 }
 
-static bool has_message(const struct half_record *record) {
+static bool record_carries_message(const struct half_record *record) {
     return record->kind <= HALF_RECORD_LATE;
 }
 
@@ -123,14 +125,14 @@ static bool changes_state(const struct half_record *record) {
 struct half_settled half_table_apply(struct half_table *table, const struct half_record *record,
                                      uint64_t ordinal) {
     struct half_settled settled = {0};
-    if (has_message(record))
+    if (record_carries_message(record))
         message_apply(table, record, ordinal, &settled);
     else if (changes_state(record))
         verdict_apply(table, record, ordinal, &settled);
     else if (record->kind == HALF_RECORD_REPEAT)
         settled.ordinals[settled.count++] = ordinal;
     else
-        letter_apply(table, record);
+        dead_letter_record_apply(table, record);
     return settled;
 }
 
@@ -145,7 +147,7 @@ void half_table_begin_append(struct half_table *table, const struct half_record 
     if (is_copy) {
         assert(half_item_is_open(item) && !item->stores_copy);
         item->stores_copy = true;
-    } else if (has_message(record)) {
+    } else if (record_carries_message(record)) {
         item->stores_message = true;
         table->arriving++;
     } else {
@@ -160,14 +162,14 @@ struct half_settled half_table_end_append(struct half_table *table,
         changes_state(record) ? half_items_find(&table->items, record->key) : NULL;
     if (item && is_copy) {
         item->stores_copy = false;
-    } else if (item && has_message(record)) {
+    } else if (item && record_carries_message(record)) {
         item->stores_message = false;
         table->arriving--;
     } else if (item) {
         item->stores_verdict = false;
     }
     if (ordinal) return half_table_apply(table, record, ordinal);
-    if (item && item->state == HALF_UNKNOWN && !is_storing(item))
+    if (item && item->state == HALF_UNKNOWN && !has_append_in_flight(item))
         half_items_remove(&table->items, item);
     return (struct half_settled){0};
 }
@@ -187,7 +189,7 @@ bool half_table_forget(struct half_table *table, uint64_t since_ms, size_t count
     *settled = (struct half_settled){0};
     // Keeps the outcome while a record for the id is being stored: its half message was judged
     // against this outcome, and the next verdict must be, too.
-    if (!item || is_storing(item)) return false;
+    if (!item || has_append_in_flight(item)) return false;
     if (item->rank >= since_ms &&
         half_items_line_length(&table->items, HALF_LINE_OUTCOMES) <= count_max)
         return false;

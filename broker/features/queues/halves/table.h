@@ -57,7 +57,7 @@ struct half_table {
 
 void half_table_fini(struct half_table *table);
 // Returns how many half messages are neither in their target nor rolled back.
-size_t half_table_unfinished(const struct half_table *table);
+size_t half_table_unfinished_count(const struct half_table *table);
 static inline bool half_item_is_open(const struct half_item *item) {
     return item->state == HALF_OPEN || item->state == HALF_PARKED;
 }
@@ -76,8 +76,9 @@ enum half_judgement {
 
 // Judges a request. With the result HALF_STORE it sets the kind of `record`, whose key the caller
 // has set.
-enum half_judgement half_table_judge(const struct half_table *table, enum half_request request,
-                                     size_t unfinished_max, struct half_record *record);
+enum half_judgement half_table_classify_request(const struct half_table *table,
+                                                enum half_request request, size_t unfinished_max,
+                                                struct half_record *record);
 
 // STORING. Records end in the order in which they began.
 

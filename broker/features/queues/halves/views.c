@@ -73,11 +73,11 @@ static void entry_list(struct managed_scan *scan, const struct managed_entry *en
     listing->found(listing, message.id, &view);
 }
 
-static unsigned before_read(struct managed_scan *scan) {
+static unsigned next_read_prepare(struct managed_scan *scan) {
     struct broker_halves_listing *listing = listing_of(scan);
     const struct broker_halves *self = listing->halves;
     scan->next = broker_acks_next_open(managed_cursor_acks(self->cursor), scan->next);
-    const bool goes_on = half_table_unfinished(&self->table) &&
+    const bool goes_on = half_table_unfinished_count(&self->table) &&
                          listing->count < listing->count_max && listing->reads++ < READS_MAX;
     return goes_on ? READ_COUNT : 0;
 }
@@ -91,7 +91,7 @@ static void on_scanned(struct managed_scan *scan, rt_err err) {
     const struct broker_halves *self = listing->halves;
     if (err) return listing->done(listing, self->is_serving ? err : RT_EAGAIN);
     listing->is_complete =
-        !half_table_unfinished(&self->table) ||
+        !half_table_unfinished_count(&self->table) ||
         broker_acks_next_open(managed_cursor_acks(self->cursor), scan->next) >
             broker_ledger_list_last(managed_ledger_spans(self->feature.topic->log));
     listing->done(listing, RT_OK);
@@ -101,7 +101,7 @@ void broker_halves_list(struct broker_halves *self, struct broker_halves_listing
     static const struct managed_scan_calls calls = {.on_entry = entry_list,
                                                     .is_canceled = is_canceled,
                                                     .on_done = on_scanned,
-                                                    .before_read = before_read,
+                                                    .before_read = next_read_prepare,
                                                     .size_max = READ_BYTES};
     struct managed_ledger *log = self->feature.topic->log;
     const uint64_t passed = broker_ordinal_upto(managed_ledger_spans(log), listing->after);

@@ -36,21 +36,22 @@ static void saved_record_add(struct priority_index *index, struct priority_saved
     index->saved[index->saved_count++] = saved;
 }
 
-static void on_record(void *context, struct proto_ml_position position, struct rt_bytes record) {
+static void on_record_replayed(void *context, struct proto_ml_position position,
+                               struct rt_bytes record) {
     struct priority_index *index = context;
     uint64_t last =
         priority_record_apply(&index->levels, spans_of(index), ack_floor_of(index), record);
     saved_record_add(index, (struct priority_saved){position, last});
 }
 
-static void on_replayed(void *context, bool has_gaps) {
+static void on_replay_done(void *context, bool has_gaps) {
     struct priority_index *index = context;
     (void)has_gaps;
     rt_timer_after(&index->scan, 0);
     broker_topic_wake(index->topic);
 }
 
-static void on_saved(void *context, struct proto_ml_position position, rt_err err) {
+static void on_record_saved(void *context, struct proto_ml_position position, rt_err err) {
     struct priority_index *index = context;
     if (!err)
         saved_record_add(
@@ -76,7 +77,7 @@ static void save_when_due(struct priority_index *index, size_t bytes) {
     index->unsaved_entries = index->unsaved_bytes = 0;
     priority_index_trim(index);
     while (!err && priority_record_encode(&index->levels, spans_of(index), &record))
-        err = broker_side_log_append(index->log, rt_buf_bytes(&record), on_saved, index);
+        err = broker_side_log_append(index->log, rt_buf_bytes(&record), on_record_saved, index);
     rt_buf_fini(&record);
 }
 
@@ -84,7 +85,7 @@ static void save_when_due(struct priority_index *index, size_t bytes) {
 
 // Labels the entries up to `last` as transaction markers, the only entries that are stored without
 // a publish. Not on a shadow topic, where no entry comes from a publish.
-static void markers_add(struct priority_index *index, uint64_t last) {
+static void txn_markers_label(struct priority_index *index, uint64_t last) {
     if (!managed_ledger_is_shadow(index->topic->log))
         priority_levels_set(&index->levels, index->newest + 1, last, PRIORITY_MARKER);
     if (last > index->newest) index->newest = last;
@@ -92,7 +93,7 @@ static void markers_add(struct priority_index *index, uint64_t last) {
 
 void priority_index_add(struct priority_index *index, uint64_t ordinal, unsigned label,
                         size_t bytes) {
-    markers_add(index, ordinal - 1);
+    txn_markers_label(index, ordinal - 1);
     index->newest = ordinal;
     if (label == PRIORITY_UNKNOWN) return priority_index_schedule_scan(index);
     priority_levels_set(&index->levels, ordinal, ordinal, label);
@@ -100,7 +101,7 @@ void priority_index_add(struct priority_index *index, uint64_t ordinal, unsigned
 }
 
 void priority_index_catch_up(struct priority_index *index) {
-    markers_add(index, broker_ledger_list_last(spans_of(index)));
+    txn_markers_label(index, broker_ledger_list_last(spans_of(index)));
 }
 
 // READING UNKNOWN ENTRIES
@@ -199,7 +200,7 @@ void priority_index_init(struct priority_index *index, struct broker_topic *topi
 
 void priority_index_open(struct priority_index *index) {
     const struct broker_side_log_options options = {
-        .context = index, .record = on_record, .ready = on_replayed};
+        .context = index, .record = on_record_replayed, .ready = on_replay_done};
     index->levels.is_wide = priority_scale_is_wide(index->scale);
     index->newest = broker_ledger_list_last(spans_of(index));
     index->log = broker_side_log_open(index->topic, log_name, &options);

@@ -10,8 +10,8 @@ static uint8_t version_of(const struct priority_levels *levels) {
 
 // ENCODING
 
-static void runs_write(const struct priority_levels *levels, uint64_t first, uint64_t last,
-                       struct rt_writer *w) {
+static void label_runs_write(const struct priority_levels *levels, uint64_t first, uint64_t last,
+                             struct rt_writer *w) {
     while (first <= last) {
         unsigned label = priority_levels_get(levels, first);
         uint64_t length = 1;
@@ -38,7 +38,7 @@ static void block_write(const struct priority_levels *levels, uint64_t number,
         rt_write_varint(w, (uint64_t)position.ledger);
         rt_write_varint(w, (uint64_t)position.entry);
         rt_write_varint(w, end - first + 1);
-        runs_write(levels, first, end, w);
+        label_runs_write(levels, first, end, w);
         first = end + 1;
     }
 }

@@ -31,7 +31,7 @@ static const struct priority_block *block_of(const struct priority_levels *level
     return block ? block : &unknown;
 }
 
-static void span_extend(struct priority_levels *levels, uint64_t number) {
+static void block_array_extend(struct priority_levels *levels, uint64_t number) {
     uint64_t end = levels->first + levels->span;
     if (number >= levels->first && number < end) return;
     uint64_t first = levels->span && levels->first < number ? levels->first : number;
@@ -48,7 +48,7 @@ static void span_extend(struct priority_levels *levels, uint64_t number) {
 
 static struct priority_block *block_get_or_create(struct priority_levels *levels,
                                                   uint64_t ordinal) {
-    span_extend(levels, ordinal / ENTRIES);
+    block_array_extend(levels, ordinal / ENTRIES);
     struct priority_block **place = &levels->blocks[ordinal / ENTRIES - levels->first];
     if (*place) return *place;
     struct priority_block *block = *place = RT_NEW(struct priority_block);
@@ -69,14 +69,14 @@ void priority_levels_forget(struct priority_levels *levels, uint64_t ordinal) {
 
 // LABELS
 
-static unsigned label_in(const struct priority_block *block, uint64_t ordinal) {
+static unsigned block_label_of(const struct priority_block *block, uint64_t ordinal) {
     size_t at = ordinal % ENTRIES;
     if (!block->labels) return block->common;
     bool is_high = block->extension && (block->extension->ninth_bits[at / 64] >> at % 64 & 1);
     return block->labels[at] + (is_high ? NINTH_BIT : 0U);
 }
 
-static unsigned count_in(const struct priority_block *block, unsigned label) {
+static unsigned block_label_count(const struct priority_block *block, unsigned label) {
     if (label < PRIORITY_LABELS) return block->counts[label];
     return block->extension ? block->extension->counts[label - PRIORITY_LABELS] : 0;
 }
@@ -103,10 +103,10 @@ static void entry_set(struct priority_block *block, size_t at, unsigned label) {
 static void block_set(struct priority_block *block, uint64_t first, uint64_t last, unsigned label) {
     if (!block->labels) return;
     for (uint64_t ordinal = first; ordinal <= last; ordinal++) {
-        if (label_in(block, ordinal) == PRIORITY_UNKNOWN)
+        if (block_label_of(block, ordinal) == PRIORITY_UNKNOWN)
             entry_set(block, ordinal % ENTRIES, label);
     }
-    if (count_in(block, label) < ENTRIES) return;
+    if (block_label_count(block, label) < ENTRIES) return;
     rt_free(block->labels);
     block->labels = NULL;
     block->common = (uint16_t)label;
@@ -134,7 +134,7 @@ void priority_levels_restore(struct priority_levels *levels, uint64_t first, uin
 }
 
 unsigned priority_levels_get(const struct priority_levels *levels, uint64_t ordinal) {
-    return label_in(block_of(levels, ordinal), ordinal);
+    return block_label_of(block_of(levels, ordinal), ordinal);
 }
 
 // SEARCHING AND COUNTING
@@ -143,13 +143,13 @@ unsigned priority_levels_get(const struct priority_levels *levels, uint64_t ordi
 // entry of the next block.
 static uint64_t block_search(const struct priority_block *block, unsigned label, uint64_t from) {
     size_t at = from % ENTRIES;
-    if (!count_in(block, label)) return from - at + ENTRIES;
+    if (!block_label_count(block, label)) return from - at + ENTRIES;
     if (!block->labels) return from;
     for (size_t next = at; next < ENTRIES; next++) {
         const uint8_t *found = memchr(block->labels + next, (uint8_t)label, ENTRIES - next);
         if (!found) break;
         next = (size_t)(found - block->labels);
-        if (label_in(block, next) == label) return from - at + next;
+        if (block_label_of(block, next) == label) return from - at + next;
     }
     return from - at + ENTRIES;
 }
@@ -169,14 +169,14 @@ uint64_t priority_levels_next(const struct priority_levels *levels, const struct
 static void block_count(const struct priority_block *block, const struct broker_acks *acks,
                         uint64_t first, uint64_t counts[PRIORITY_WIDE_LABELS]) {
     unsigned end = block->extension ? PRIORITY_WIDE_LABELS : PRIORITY_LABELS;
-    for (unsigned label = 0; label < end; label++) counts[label] += count_in(block, label);
+    for (unsigned label = 0; label < end; label++) counts[label] += block_label_count(block, label);
     for (uint64_t from = first; from < first + ENTRIES; from += 64) {
         uint64_t acked = broker_acks_word(acks, from);
         uint64_t passed = acks->done >= from ? acks->done - from + 1 : 0;
         acked |= passed < 64 ? (UINT64_C(1) << passed) - 1 : UINT64_MAX;
         if (!block->labels) counts[block->common] -= (unsigned)__builtin_popcountll(acked);
         for (; acked && block->labels; acked &= acked - 1)
-            counts[label_in(block, from + (unsigned)__builtin_ctzll(acked))]--;
+            counts[block_label_of(block, from + (unsigned)__builtin_ctzll(acked))]--;
     }
 }
 

@@ -13,13 +13,13 @@ struct round {
     uint64_t last;  // readable
 };
 
-static void returned_clear(struct priority_ranking *ranking) {
+static void returned_entries_clear(struct priority_ranking *ranking) {
     for (unsigned label = 0; label < ranking->width; label++)
         broker_ordinal_set_clear(&ranking->returned[label]);
 }
 
 void priority_ranking_fini(struct priority_ranking *ranking) {
-    returned_clear(ranking);
+    returned_entries_clear(ranking);
     broker_ordinal_set_clear(&ranking->oldest);
     rt_free(ranking->chosen);
     rt_free(ranking->marks);
@@ -41,7 +41,7 @@ static void arrays_allocate(struct priority_ranking *ranking, unsigned width) {
 static void ranking_restart(const struct round *round) {
     struct priority_ranking *ranking = round->ranking;
     if (!ranking->chosen) arrays_allocate(ranking, priority_levels_width(&round->index->levels));
-    returned_clear(ranking);
+    returned_entries_clear(ranking);
     for (unsigned label = 0; label < ranking->width; label++)
         ranking->marks[label] = round->subscription->next;
     ranking->known = round->acks->done + 1;
@@ -67,7 +67,8 @@ static void round_capacity_adapt(const struct round *round) {
 
 // Moves the entries of `set` to the `returned` sets of their labels. An entry at or after its
 // label's mark is left out, since the mark will reach it.
-static void returned_sort_by_label(const struct round *round, struct broker_ordinal_set *set) {
+static void returned_entries_sort_by_label(const struct round *round,
+                                           struct broker_ordinal_set *set) {
     struct broker_ordinal_set taken = *set;
     *set = (struct broker_ordinal_set){0};
     for (uint64_t ordinal = 0; (ordinal = broker_ordinal_set_next(&taken, ordinal + 1));) {
@@ -81,7 +82,7 @@ static void returned_sort_by_label(const struct round *round, struct broker_ordi
 // Returns whether the round must wait for unknown labels. On a shadow topic unlabelled entries keep
 // coming, so a wait covers only the entries that existed when it began. The round then stops before
 // the first newer unlabelled entry.
-static bool has_to_wait(struct round *round) {
+static bool must_wait_for_unknown_labels(struct round *round) {
     struct priority_ranking *ranking = round->ranking;
     uint64_t unknown = priority_levels_next(&round->index->levels, round->acks, PRIORITY_UNKNOWN,
                                             ranking->known, round->last);
@@ -114,7 +115,7 @@ static uint64_t next_new_entry(const struct round *round, unsigned label) {
     return 0;
 }
 
-static void head_find(const struct round *round, unsigned label) {
+static void label_next_entry_find(const struct round *round, unsigned label) {
     struct broker_ordinal_set *returned = &round->ranking->returned[label];
     uint64_t head = returned->count ? broker_ordinal_set_next(returned, 1) : 0;
     for (; head && broker_acks_has(round->acks, head);
@@ -160,7 +161,7 @@ static void entries_choose(const struct round *round) {
     uint64_t newest = 0;
     int64_t credit = ranking->credit, price = (int64_t)ranking->fairness - 1;
     for (unsigned label = 0; label < priority_levels_end(&round->index->levels); label++) {
-        if (label != PRIORITY_UNKNOWN) head_find(round, label);
+        if (label != PRIORITY_UNKNOWN) label_next_entry_find(round, label);
     }
     while (ranking->chosen_count < room) {
         bool is_oldest = ranking->fairness && credit >= price;
@@ -174,7 +175,7 @@ static void entries_choose(const struct round *round) {
         ranking->chosen[ranking->chosen_count++] = ordinal;
         if (is_oldest) (void)broker_ordinal_set_add(&ranking->oldest, ordinal);
         credit += is_oldest ? -price : 1;
-        head_find(round, label);
+        label_next_entry_find(round, label);
     }
 }
 
@@ -192,9 +193,9 @@ void priority_ranking_choose(struct priority_ranking *ranking, struct priority_i
     if (ranking->credit >= ranking->fairness) ranking->credit = (int64_t)ranking->fairness - 1;
     priority_index_catch_up(index);
     round_capacity_adapt(&round);
-    returned_sort_by_label(&round, &subscription->again);
-    if (has_to_wait(&round)) return;
-    returned_sort_by_label(&round, &ranking->returned[PRIORITY_UNKNOWN]);
+    returned_entries_sort_by_label(&round, &subscription->again);
+    if (must_wait_for_unknown_labels(&round)) return;
+    returned_entries_sort_by_label(&round, &ranking->returned[PRIORITY_UNKNOWN]);
     entries_choose(&round);
     for (unsigned i = 0; i < ranking->chosen_count; i++)
         (void)broker_ordinal_set_add(&subscription->again, ranking->chosen[i]);

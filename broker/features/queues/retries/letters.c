@@ -38,18 +38,18 @@ struct walk {
     struct rt_flush run;
 };
 
-static struct broker_subscription *holder_of(const struct walk *self) {
+static struct broker_subscription *holding_subscription_of(const struct walk *self) {
     struct broker_subscription *holder =
         broker_topic_subscription(self->call->topic, self->call->holder);
     return holder && holder->cursor ? holder : NULL;
 }
 
-static bool is_held(const struct walk *self, uint64_t ordinal) {
-    const struct broker_subscription *holder = holder_of(self);
+static bool is_unacked_by_holder(const struct walk *self, uint64_t ordinal) {
+    const struct broker_subscription *holder = holding_subscription_of(self);
     return holder && !broker_acks_has(broker_subscription_acks(holder), ordinal);
 }
 
-static void fail(struct walk *self, rt_err err, const char *why) {
+static void walk_fail(struct walk *self, rt_err err, const char *why) {
     if (!self->err) self->err = rt_why_set(&self->call->why, err, "%s", why);
 }
 
@@ -76,8 +76,8 @@ static uint64_t move_count(const struct walk *self) {
     return count;
 }
 
-static void on_prepare(struct queue_transfer_owner *owner, const struct managed_entry *entry,
-                       struct rt_arena *arena, struct queue_move_edit *edit) {
+static void on_move_prepare(struct queue_transfer_owner *owner, const struct managed_entry *entry,
+                            struct rt_arena *arena, struct queue_move_edit *edit) {
     static const char *const removed[] = {QUEUE_LETTER_TOPIC,    QUEUE_LETTER_SUBSCRIPTION,
                                           QUEUE_LETTER_REASON,   QUEUE_LETTER_ATTEMPTS,
                                           QUEUE_LETTER_INDIRECT, NULL};
@@ -101,13 +101,13 @@ static void on_prepare(struct queue_transfer_owner *owner, const struct managed_
     rt_buf_fini(&producer);
 }
 
-static void on_ended(struct queue_transfer_owner *owner, uint64_t ordinal,
-                     const struct client_id *id) {
+static void on_move_ended(struct queue_transfer_owner *owner, uint64_t ordinal,
+                          const struct client_id *id) {
     struct walk *self = rt_container_of(owner, struct target, owner)->walk;
     struct rt_loop *loop = self->call->topic->loop;
     bool is_letter = !broker_ordinal_set_remove(&self->later_chunks, ordinal);
     self->call->count += id && is_letter;
-    struct broker_subscription *holder = holder_of(self);
+    struct broker_subscription *holder = holding_subscription_of(self);
     if (id && holder) broker_subscription_record_consumed(holder);  // also in other clusters
     self->progress_ns = rt_loop_now(loop);
     rt_flush_later(loop, &self->run);
@@ -127,8 +127,9 @@ static struct target *target_get_or_create(struct walk *self, struct rt_bytes na
                                                    .target_subscription = call->subscription,
                                                    .purpose = "send-back"};
     target = RT_NEW(struct target);
-    *target = (struct target){
-        .next = self->targets, .walk = self, .owner = {.prepare = on_prepare, .ended = on_ended}};
+    *target = (struct target){.next = self->targets,
+                              .walk = self,
+                              .owner = {.prepare = on_move_prepare, .ended = on_move_ended}};
     target->transfer = queue_transfer_new(call->topic, &options, &target->owner);
     rt_buf_fini(&key);
     return self->targets = target;
@@ -189,7 +190,7 @@ static bool is_of_origin(const struct broker_letters_call *call,
 
 // Returns whether the call wants this entry. A call for one position continues only for the other
 // chunks of a chunked message.
-static bool is_asked_for(struct walk *self, const struct managed_entry *entry) {
+static bool is_entry_requested(struct walk *self, const struct managed_entry *entry) {
     const struct broker_entry_messages *messages = &self->messages;
     if (!self->call->has_position) return true;
     if (!self->chunked.size && messages->is_chunk) rt_buf_append(&self->chunked, messages->chunked);
@@ -201,11 +202,11 @@ static bool is_asked_for(struct walk *self, const struct managed_entry *entry) {
 
 // Returns whether the entry is a marker or an aborted message. Readers do not get these, so they
 // are no letters.
-static bool is_hidden(struct walk *self, const struct managed_entry *entry,
-                      const struct broker_entry_facts *facts) {
-    return facts->is_marker ||
-           (facts->has_txn && broker_feature_transactions.filter_entry(
-                                  holder_of(self), entry, facts) != BROKER_DISPATCH_SEND);
+static bool is_marker_or_aborted(struct walk *self, const struct managed_entry *entry,
+                                 const struct broker_entry_facts *facts) {
+    return facts->is_marker || (facts->has_txn && broker_feature_transactions.filter_entry(
+                                                      holding_subscription_of(self), entry,
+                                                      facts) != BROKER_DISPATCH_SEND);
 }
 
 static void entry_list_or_move(struct walk *self, const struct managed_entry *entry) {
@@ -216,8 +217,9 @@ static void entry_list_or_move(struct walk *self, const struct managed_entry *en
         !broker_entry_facts(bytes, &facts) && !broker_entry_messages_read(&self->messages, bytes);
     bool is_first = call->has_position && !self->chunked.size;
     if (is_first && (!is_readable || is_later_chunk(&facts))) self->last = 0;
-    if (!is_readable || !self->last || !is_asked_for(self, entry)) return;
-    if (!is_held(self, entry->ordinal) || is_hidden(self, entry, &facts)) return;
+    if (!is_readable || !self->last || !is_entry_requested(self, entry)) return;
+    if (!is_unacked_by_holder(self, entry->ordinal) || is_marker_or_aborted(self, entry, &facts))
+        return;
     if ((call->before_ms && facts.publish_ms >= call->before_ms) || !self->messages.count) return;
     struct broker_letter letter = {.position = entry->position,
                                    .facts = &facts,
@@ -243,7 +245,7 @@ static void on_scanned(struct managed_scan *scan, rt_err err) {
     struct walk *self = rt_container_of(scan, struct walk, scan);
     self->is_reading = false;
     self->next = scan->next;
-    if (err) fail(self, RT_EIO, "The dead letters cannot be read");
+    if (err) walk_fail(self, RT_EIO, "The dead letters cannot be read");
     rt_flush_later(self->call->topic->loop, &self->run);
 }
 
@@ -278,10 +280,11 @@ static bool is_past_deadline(const struct walk *self) {
 static void walk_continue(struct rt_flush *flush) {
     struct walk *self = rt_container_of(flush, struct walk, run);
     struct broker_topic *topic = self->call->topic;
-    const struct broker_subscription *holder = holder_of(self);
+    const struct broker_subscription *holder = holding_subscription_of(self);
     if (topic->state != BROKER_TOPIC_READY)
-        fail(self, RT_EAGAIN, "The dead-letter topic was closed during the request: try again");
-    if (!holder) fail(self, RT_ENOTFOUND, "The dead-letter topic has no such subscription");
+        walk_fail(self, RT_EAGAIN,
+                  "The dead-letter topic was closed during the request: try again");
+    if (!holder) walk_fail(self, RT_ENOTFOUND, "The dead-letter topic has no such subscription");
     if (self->is_reading) return;
     if (self->err || !holder) return walk_end(self);
     if (!self->call->has_position)

@@ -124,8 +124,8 @@ static void before_consumer_remove(struct broker_feature *feature,
 }
 
 // Returns false if the entry has not failed.
-static bool cause_of(struct retrying *self, const struct broker_returned *returned,
-                     enum retry_cause *cause) {
+static bool failure_cause_of(struct retrying *self, const struct broker_returned *returned,
+                             enum retry_cause *cause) {
     switch (returned->cause) {
     case BROKER_RETURN_REFUSED:
         *cause = returned->consumer->is_lost ? RETRY_CRASHED : RETRY_REFUSED;
@@ -154,8 +154,9 @@ static bool intercept_redelivery(struct broker_feature *feature,
     if (!self) return false;
     // Drops the core's own redelivery count, which would take more memory than the whole state of a
     // retry.
-    broker_subscription_forget(returned->subscription, returned->ordinal);
-    if (cause_of(self, returned, &cause)) retry_record_failure(self, returned->ordinal, cause);
+    broker_subscription_forget_entry(returned->subscription, returned->ordinal);
+    if (failure_cause_of(self, returned, &cause))
+        retry_record_failure(self, returned->ordinal, cause);
     return !retrying_keeps_order(self) &&
            broker_ordinal_set_has(&self->table.kept, returned->ordinal);
 }
@@ -249,7 +250,7 @@ static bool get_blocked_reason(const struct broker_feature *feature,
         *why = (struct broker_blocked_reason){.block = BROKER_BLOCK_RETRY_LOG};
         return true;
     }
-    if (queue_dead_letters_explain(self->letters, why)) return true;
+    if (queue_dead_letters_get_blocked_reason(self->letters, why)) return true;
     if (!broker_subscription_is_shared(subscription) || !waiting_count(self)) return false;
     *why = (struct broker_blocked_reason){
         .block = BROKER_BLOCK_RETRY, .count = waiting_count(self), .until_ms = next_due_ms(self)};
@@ -272,8 +273,8 @@ static void add_stats(const struct broker_feature *feature,
     queue_dead_letters_stats(self->letters, stats);
 }
 
-bool broker_retries_of(const struct broker_subscription *subscription, uint64_t ordinal,
-                       struct broker_retry_status *status) {
+bool broker_retries_get_status(const struct broker_subscription *subscription, uint64_t ordinal,
+                               struct broker_retry_status *status) {
     const struct retrying *self = retrying_of(subscription);
     const struct retry_item *item = self ? retry_table_find(&self->table, ordinal) : NULL;
     if (!item || broker_acks_has(broker_subscription_acks(subscription), ordinal)) return false;
@@ -290,14 +291,15 @@ bool broker_retries_of(const struct broker_subscription *subscription, uint64_t 
 
 // OTHER CLUSTERS
 
-uint64_t broker_retries_next(const struct broker_subscription *subscription, uint64_t from) {
+uint64_t broker_retries_next_ordinal(const struct broker_subscription *subscription,
+                                     uint64_t from) {
     const struct retrying *self = retrying_of(subscription);
     return self ? broker_ordinal_set_next(&self->table.known, from) : 0;
 }
 
 // An adopted entry does not become a dead letter: the cluster where it last failed makes that.
-bool broker_retries_adopt(struct broker_subscription *subscription, uint64_t ordinal,
-                          const struct broker_retry_status *status) {
+bool broker_retries_adopt_remote_status(struct broker_subscription *subscription, uint64_t ordinal,
+                                        const struct broker_retry_status *status) {
     struct retrying *self = retrying_of(subscription);
     if (!self || broker_pending_of(subscription, ordinal)) return true;
     if (!self->store.is_ready) return false;

@@ -18,14 +18,14 @@ struct broker_retry_status {
 };
 // Returns false if the entry is acknowledged, or has never failed and is not suspected of crashing
 // consumers.
-bool broker_retries_of(const struct broker_subscription *subscription, uint64_t ordinal,
-                       struct broker_retry_status *status);
+bool broker_retries_get_status(const struct broker_subscription *subscription, uint64_t ordinal,
+                               struct broker_retry_status *status);
 // Returns the first entry at or behind `from` that may have such a status; 0: none.
-uint64_t broker_retries_next(const struct broker_subscription *subscription, uint64_t from);
+uint64_t broker_retries_next_ordinal(const struct broker_subscription *subscription, uint64_t from);
 // Adopts `failures`, `cause_code` and `due_ms` of an entry that has failed in another cluster,
 // unless it has failed as often here or a consumer has it. Returns false if the stored counts are
 // not read yet.
-bool broker_retries_adopt(struct broker_subscription *subscription, uint64_t ordinal,
-                          const struct broker_retry_status *status);
+bool broker_retries_adopt_remote_status(struct broker_subscription *subscription, uint64_t ordinal,
+                                        const struct broker_retry_status *status);
 
 #endif

@@ -45,7 +45,8 @@ static void state_replay(struct retry_store *self, const struct retry_state *sta
     item->ordinal = ordinal & RETRY_ORDINAL_MAX;
 }
 
-static void on_record(void *context, struct proto_ml_position position, struct rt_bytes record) {
+static void on_record_replayed(void *context, struct proto_ml_position position,
+                               struct rt_bytes record) {
     struct retry_store *self = context;
     struct retry_record_reader reader;
     struct retry_state state;
@@ -60,7 +61,7 @@ static void on_record(void *context, struct proto_ml_position position, struct r
                  (long long)position.ledger, (long long)position.entry, rt_err_name(err));
 }
 
-static void on_ready(void *context, bool has_gaps) {
+static void on_side_log_ready(void *context, bool has_gaps) {
     struct retry_store *self = context;
     (void)has_gaps;  // the entries of lost records are delivered as if they had never failed
     self->settling = 1;
@@ -159,7 +160,7 @@ static void write_complete(struct retry_store *self, bool is_stored) {
     broker_ordinal_set_clear(&self->writing);
 }
 
-static void on_stored(void *context, struct proto_ml_position position, rt_err err) {
+static void on_record_stored(void *context, struct proto_ml_position position, rt_err err) {
     struct retry_store *self = context;
     if (err && !self->is_failing)
         rt_log_warn("broker", "retries wait until they are stored topic=%s subscription=%s err=%s",
@@ -182,7 +183,8 @@ static rt_err record_append(struct retry_store *self) {
     changes_write(self, &writer);
     if (self->snapshot_next) snapshot_write(self, &writer);
     self->weight += RECORD_WEIGHT;
-    rt_err err = broker_side_log_append(self->log, rt_buf_bytes(&writer.bytes), on_stored, self);
+    rt_err err =
+        broker_side_log_append(self->log, rt_buf_bytes(&writer.bytes), on_record_stored, self);
     rt_buf_fini(&writer.bytes);
     return err;
 }
@@ -195,7 +197,7 @@ static void on_flush(struct rt_flush *flush) {
     if (!self->changed.count && !self->snapshot_next) return;
     self->is_writing = true;
     rt_err err = record_append(self);
-    if (err) on_stored(self, (struct proto_ml_position){-1, -1}, err);
+    if (err) on_record_stored(self, (struct proto_ml_position){-1, -1}, err);
 }
 
 static void pause_fire(struct rt_timer *timer) {
@@ -223,7 +225,7 @@ static bool is_log_discarded(const struct broker_subscription *subscription) {
 void retry_store_open(struct retry_store *store, struct broker_subscription *subscription,
                       struct retry_table *table, const struct retry_store_events *events) {
     const struct broker_side_log_options options = {
-        .context = store, .record = on_record, .ready = on_ready};
+        .context = store, .record = on_record_replayed, .ready = on_side_log_ready};
     *store = (struct retry_store){.events = events, .subscription = subscription, .table = table};
     rt_flush_init(&store->run, on_flush, "broker.retry_store");
     rt_timer_init(&store->pause, subscription->topic->loop, pause_fire, "broker.retry_store");

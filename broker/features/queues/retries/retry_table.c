@@ -93,7 +93,7 @@ static bool is_before(const void *left, const void *right, const void *) {
 static const struct rt_pqueue_order order = {.item_size = sizeof(struct retry_due),
                                              .precedes = is_before};
 
-static bool is_current(const struct retry_table *table, const struct retry_due *due) {
+static bool is_heap_item_current(const struct retry_table *table, const struct retry_due *due) {
     if (!broker_ordinal_set_has(&table->kept, due->ordinal)) return false;
     const struct retry_item *item = slot_of(table, due->ordinal);
     return item->due_ms == due->at_ms && !item->is_unstored && !item->is_dead;
@@ -115,7 +115,7 @@ static void heap_compact(struct retry_table *table) {
     size_t count = table->heap_count;
     table->heap_count = 0;
     for (size_t i = 0; i < count; i++) {
-        if (is_current(table, &table->heap[i])) heap_push(table, table->heap[i]);
+        if (is_heap_item_current(table, &table->heap[i])) heap_push(table, table->heap[i]);
     }
     table->heap_capacity = table->heap_count + table->heap_count / 2 + CAPACITY_FIRST;
     table->heap = rt_realloc(table->heap, table->heap_capacity * sizeof(*table->heap));
@@ -129,7 +129,8 @@ void retry_table_schedule(struct retry_table *table, const struct retry_item *it
 }
 
 uint64_t retry_table_next_ms(struct retry_table *table) {
-    while (table->heap_count && !is_current(table, &table->heap[0])) heap_drop_first(table);
+    while (table->heap_count && !is_heap_item_current(table, &table->heap[0]))
+        heap_drop_first(table);
     return table->heap_count ? table->heap[0].at_ms : UINT64_MAX;
 }
 

@@ -19,7 +19,7 @@ static bool is_replicator_of(const struct broker_subscription *cursor, struct rt
 static bool is_letter_of_source(const struct broker_topic *topic, struct rt_bytes producer) {
     struct rt_buf source = {0};
     if (!managed_ledger_is_shadow(topic->log) ||
-        queue_first_producer(producer).size == producer.size)
+        queue_original_producer_name(producer).size == producer.size)
         return false;
     broker_name_complete(managed_ledger_property(topic->log, BROKER_SHADOW_SOURCE), &source);
     bool is_letter = queue_sent_back_name_is_of(producer, rt_buf_bytes(&source));

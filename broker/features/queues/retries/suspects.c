@@ -30,8 +30,8 @@ static struct trial *trial_of(struct rt_list *node) {
     return rt_container_of(node, struct trial, link);
 }
 
-static struct trial *trial_find(const struct retrying *self,
-                                const struct broker_consumer *consumer) {
+static struct trial *suspect_trial_find(const struct retrying *self,
+                                        const struct broker_consumer *consumer) {
     if (!consumer->is_reserved) return NULL;
     rt_list_each (node, &self->suspects.trials) {
         if (trial_of(node)->consumer == consumer) return trial_of(node);
@@ -39,7 +39,7 @@ static struct trial *trial_find(const struct retrying *self,
     return NULL;
 }
 
-static void trial_end(struct trial *trial) {
+static void suspect_trial_end(struct trial *trial) {
     struct broker_subscription *subscription = trial->retrying->subscription;
     broker_consumer_release(trial->consumer);
     if (!trial->is_sent && subscription->type == BROKER_SUB_SHARED)
@@ -74,11 +74,11 @@ static void timeout_fire(struct rt_timer *timer) {
     if (trial->consumer->unacked < trial->unacked) return timeout_start(trial);
     unproven_suspects_clear(trial->retrying);
     suspect_clear(trial->retrying, trial->ordinal);
-    trial_end(trial);
+    suspect_trial_end(trial);
 }
 
-static void trial_begin(struct retrying *self, struct broker_consumer *consumer, uint64_t ordinal,
-                        bool is_sent) {
+static void suspect_trial_begin(struct retrying *self, struct broker_consumer *consumer,
+                                uint64_t ordinal, bool is_sent) {
     struct trial *trial = RT_NEW(struct trial);
     *trial = (struct trial){
         .retrying = self, .consumer = consumer, .ordinal = ordinal, .is_sent = is_sent};
@@ -106,7 +106,7 @@ static struct broker_consumer *next_consumer(struct retrying *self, const struct
 bool retry_suspects_admit(struct retrying *self, const struct retry_item *item) {
     struct broker_consumer *consumer = next_consumer(self, item);
     if (!consumer || !consumer->held || consumer->is_reserved) return true;
-    trial_begin(self, consumer, item->ordinal, false);
+    suspect_trial_begin(self, consumer, item->ordinal, false);
     broker_subscription_wake(self->subscription);  // another consumer may be idle
     return self->subscription->type != BROKER_SUB_SHARED;
 }
@@ -115,14 +115,14 @@ bool retry_suspects_admit(struct retrying *self, const struct retry_item *item) 
 // chunks were read.
 void retry_suspects_on_send(struct retrying *self, struct broker_consumer *consumer,
                             uint64_t ordinal) {
-    struct trial *trial = trial_find(self, consumer);
+    struct trial *trial = suspect_trial_find(self, consumer);
     if (trial && trial->is_sent) return;
-    if (trial) trial_end(trial);
-    trial_begin(self, consumer, ordinal, true);
+    if (trial) suspect_trial_end(trial);
+    suspect_trial_begin(self, consumer, ordinal, true);
 }
 
 // Returns a consumer without pending entries that can take the suspect of a trial, or NULL.
-static struct broker_consumer *idle_consumer(const struct trial *trial) {
+static struct broker_consumer *idle_consumer_find(const struct trial *trial) {
     struct broker_subscription *subscription = trial->retrying->subscription;
     if (!trial->consumer->held) return trial->consumer;
     if (subscription->type != BROKER_SUB_SHARED) return NULL;
@@ -143,16 +143,16 @@ static bool is_pending_at(const struct broker_consumer *consumer, uint64_t ordin
 void retry_suspects_check_trials(struct retrying *self) {
     rt_list_each_safe (node, &self->suspects.trials) {
         struct trial *trial = trial_of(node);
-        struct broker_consumer *idle = trial->is_sent ? NULL : idle_consumer(trial);
+        struct broker_consumer *idle = trial->is_sent ? NULL : idle_consumer_find(trial);
         if (idle) broker_consumer_prefer(idle);
         if (idle || (trial->is_sent && !is_pending_at(trial->consumer, trial->ordinal)))
-            trial_end(trial);
+            suspect_trial_end(trial);
     }
 }
 
 // LOST CONNECTIONS
 
-static void involved_trim(struct retrying *self) {
+static void acked_involved_entries_trim(struct retrying *self) {
     uint64_t done = broker_subscription_acks(self->subscription)->done;
     struct broker_ordinal_set *involved = &self->suspects.involved;
     uint64_t ordinal = broker_ordinal_set_next(involved, 1);
@@ -174,11 +174,12 @@ static bool is_same_message(const struct retrying *self, uint64_t a, uint64_t b)
     return message ? message == broker_chunked_of(self->subscription, b) : a == b;
 }
 
-static void oldest_mark_suspect(struct retrying *self, const struct broker_consumer *consumer) {
+static void oldest_pending_mark_suspect(struct retrying *self,
+                                        const struct broker_consumer *consumer) {
     struct retry_suspects *suspects = &self->suspects;
     const struct broker_pending *pending = consumer->held;
     while (pending->after) pending = pending->after;
-    involved_trim(self);
+    acked_involved_entries_trim(self);
     bool is_repeated = broker_ordinal_set_has(&suspects->involved, pending->ordinal);
     uint32_t window = is_repeated ? suspects->window * WINDOW_FACTOR : 1;
     suspects->window = window < WINDOW_MAX ? window : WINDOW_MAX;
@@ -190,20 +191,20 @@ static void oldest_mark_suspect(struct retrying *self, const struct broker_consu
 }
 
 void retry_suspects_on_consumer_gone(struct retrying *self, struct broker_consumer *consumer) {
-    struct trial *trial = trial_find(self, consumer);
+    struct trial *trial = suspect_trial_find(self, consumer);
     const struct broker_pending *held = consumer->held;
     bool was_alone = trial && trial->is_sent;
     for (const struct broker_pending *other = held; other && was_alone; other = other->after)
         was_alone = is_same_message(self, trial->ordinal, other->ordinal);
-    if (trial) trial_end(trial);
+    if (trial) suspect_trial_end(trial);
     if (!consumer->is_lost || !held || !self->settings.suspect_timeout_ms) return;
-    if (!was_alone) return oldest_mark_suspect(self, consumer);
+    if (!was_alone) return oldest_pending_mark_suspect(self, consumer);
     self->suspects.killed = consumer;
     unproven_suspects_clear(self);
 }
 
 bool retry_suspects_blame_crash(struct retrying *self, const struct broker_returned *returned) {
-    const struct trial *trial = trial_find(self, returned->consumer);
+    const struct trial *trial = suspect_trial_find(self, returned->consumer);
     if (trial && trial->is_sent && is_same_message(self, trial->ordinal, returned->ordinal))
         return true;
     suspect_mark(self, returned->ordinal);
@@ -218,7 +219,7 @@ void retry_suspects_init(struct retrying *self) {
 }
 
 void retry_suspects_fini(struct retrying *self) {
-    rt_list_each_safe (node, &self->suspects.trials) trial_end(trial_of(node));
+    rt_list_each_safe (node, &self->suspects.trials) suspect_trial_end(trial_of(node));
     broker_ordinal_set_clear(&self->suspects.unproven);
     broker_ordinal_set_clear(&self->suspects.involved);
 }

@@ -20,7 +20,7 @@ static struct rt_bytes stored_target_id(const struct binding *self) {
 }
 
 // A write fails only if the topic is lost or closing.
-static void on_written(struct managed_op *op, rt_err err) {
+static void on_property_written(struct managed_op *op, rt_err err) {
     struct binding *self = rt_container_of(op, struct binding, op);
     self->is_writing = false;
     if (!err) binding_resolve(self);
@@ -33,7 +33,7 @@ static void property_write(struct binding *self, const char *id) {
     self->is_writing = true;
     broker_topic_hold(self->topic);
     managed_ledger_set_property(self->topic->log, &self->op, RT_BYTES_LITERAL(PROPERTY),
-                                rt_buf_bytes(&self->value), on_written);
+                                rt_buf_bytes(&self->value), on_property_written);
 }
 
 // Returns the creation time in a record's id, or 0 if it has none.
@@ -46,16 +46,16 @@ static int64_t created_ms_of(struct rt_bytes id) {
 // topic removes its partitions' logs, and a recreated topic gets its logs after its record. So a
 // log older than the record means that only the record was lost or recreated, as with a new
 // configuration store.
-static bool has_outlived_record(const struct binding *self, const char *log_id) {
+static bool log_predates_partition_record(const struct binding *self, const char *log_id) {
     const int64_t made_ms = created_ms_of(rt_bytes_of(log_id));
     return !self->found_id.size || made_ms <= created_ms_of(rt_bytes_of(self->own_id)) ||
            made_ms + CLOCKS_MS < created_ms_of(rt_buf_bytes(&self->found_id));
 }
 
-static void on_log_id(void *owner, rt_err err, const char *id) {
+static void on_target_log_id_read(void *owner, rt_err err, const char *id) {
     struct binding *self = owner;
     self->query = NULL;
-    if (err == RT_ENOTFOUND || (!err && !has_outlived_record(self, id))) {
+    if (err == RT_ENOTFOUND || (!err && !log_predates_partition_record(self, id))) {
         self->state = BINDING_GONE;
     } else if (!err && self->found_id.size) {
         self->state = BINDING_UNKNOWN;
@@ -68,7 +68,7 @@ static void on_log_id(void *owner, rt_err err, const char *id) {
     self->changed(self);
 }
 
-static void on_target_id(void *owner, rt_err err, const char *id) {
+static void on_target_id_read(void *owner, rt_err err, const char *id) {
     struct binding *self = owner;
     const struct rt_bytes stored = stored_target_id(self);
     self->query = NULL;
@@ -77,7 +77,7 @@ static void on_target_id(void *owner, rt_err err, const char *id) {
         rt_buf_clear(&self->found_id);
         if (!err) rt_buf_print(&self->found_id, "%s", id);
         self->query = queue_log_id_query_start(self->topic->topics, rt_buf_bytes(&self->target),
-                                               on_log_id, self);
+                                               on_target_log_id_read, self);
         return;
     }
     if (!err || err == RT_ENOTFOUND) self->state = err ? BINDING_MISSING : BINDING_BOUND;
@@ -85,7 +85,7 @@ static void on_target_id(void *owner, rt_err err, const char *id) {
     self->changed(self);
 }
 
-static void on_own_id(void *owner, rt_err err, const char *id) {
+static void on_own_id_read(void *owner, rt_err err, const char *id) {
     struct binding *self = owner;
     self->query = NULL;
     if (err) return self->changed(self);
@@ -111,17 +111,18 @@ void binding_resolve(struct binding *binding) {
         return;
     const struct rt_bytes target = rt_buf_bytes(&binding->target);
     if (!binding->own_id)
-        binding->query = queue_id_query_start(topic->topics, topic->name.full, on_own_id, binding);
+        binding->query =
+            queue_id_query_start(topic->topics, topic->name.full, on_own_id_read, binding);
     else if (!binding->has_seen_no_deletion && !stored_target_id(binding).size)
         binding->query =
             queue_deletion_query_start(topic->topics, target, on_deletion_checked, binding);
     else
-        binding->query = queue_id_query_start(topic->topics, target, on_target_id, binding);
+        binding->query = queue_id_query_start(topic->topics, target, on_target_id_read, binding);
 }
 
 void binding_init(struct binding *binding, struct broker_topic *topic) {
     binding->topic = topic;
-    broker_delays_target(&topic->name, &binding->target);
+    broker_delays_target_name(&topic->name, &binding->target);
 }
 
 void binding_close(struct binding *binding) {

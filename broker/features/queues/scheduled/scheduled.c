@@ -81,13 +81,14 @@ static const char *stall_reason(const struct scheduled *self) {
 
 // THE INDEX
 
-static bool sweep_skips(struct queue_sweeper_owner *owner, uint64_t ordinal) {
+static bool should_sweeper_skip(struct queue_sweeper_owner *owner, uint64_t ordinal) {
     const struct scheduled *self = rt_container_of(owner, struct scheduled, sweeping);
     return broker_ordinal_set_has(&self->delaying->index.later, ordinal);
 }
 
-static bool sweep_removes(struct queue_sweeper_owner *owner, const struct managed_entry *entry,
-                          const struct broker_entry_facts *facts) {
+static bool swept_entry_add_to_index(struct queue_sweeper_owner *owner,
+                                     const struct managed_entry *entry,
+                                     const struct broker_entry_facts *facts) {
     const struct scheduled *self = rt_container_of(owner, struct scheduled, sweeping);
     broker_delaying_add(self->delaying, entry->ordinal,
                         facts->deliver_at_ms > 0 ? (uint64_t)facts->deliver_at_ms : 0);
@@ -111,7 +112,7 @@ static void on_delay_index_lost(struct broker_delay_recipient *recipient) {
 }
 
 // Rewinds the sweeper if it has skipped damaged or lost entries, since they may have been repaired.
-static void unread_retry(struct scheduled *self) {
+static void unread_entries_retry(struct scheduled *self) {
     uint64_t known = self->delaying->index.later.count + queue_transfer_count(self->transfer) +
                      queue_sweeper_unexamined(self->sweeper);
     uint64_t waiting = broker_scheduled_count(self->feature.topic);
@@ -123,7 +124,7 @@ static void unread_retry(struct scheduled *self) {
 
 // Returns the next due entry. Each round of moves stores all acknowledgements after the oldest
 // waiting message, so rounds are rarer if there are many such acknowledgements.
-static uint64_t move_next(struct queue_transfer_owner *owner) {
+static uint64_t next_due_entry_pop(struct queue_transfer_owner *owner) {
     const struct scheduled *self = rt_container_of(owner, struct scheduled, moving);
     if (self->scan_end) return 0;
     const uint64_t tick_ms =
@@ -148,7 +149,8 @@ static void on_move_ended(struct queue_transfer_owner *owner, uint64_t ordinal,
     broker_subscription_record_consumed(subscription_of(self));
 }
 
-static void moving_begin(struct scheduled *self, struct broker_subscription *subscription) {
+static void transfer_and_sweeper_start(struct scheduled *self,
+                                       struct broker_subscription *subscription) {
     const struct queue_transfer_options options = {.subscription =
                                                        RT_BYTES_LITERAL(BROKER_DELAYS_CURSOR),
                                                    .key = RT_BYTES_LITERAL(QUEUE_MOVER_OF_DELAYS),
@@ -176,7 +178,7 @@ struct deletion {
 };
 
 // Ignores a failure: the staging topic is then loaded again, and retries the deletion.
-static void on_deleted(struct broker_ending *ending, rt_err err) {
+static void on_staging_topic_deleted(struct broker_ending *ending, rt_err err) {
     struct deletion *deletion = rt_container_of(ending, struct deletion, ending);
     (void)err;
     broker_topics_drop(deletion->topics);
@@ -186,7 +188,7 @@ static void on_deleted(struct broker_ending *ending, rt_err err) {
 static void staging_delete(struct scheduled *self, const char *why) {
     struct broker_topic *topic = self->feature.topic;
     struct deletion *deletion = RT_NEW(struct deletion);
-    *deletion = (struct deletion){.ending.done = on_deleted, .topics = topic->topics};
+    *deletion = (struct deletion){.ending.done = on_staging_topic_deleted, .topics = topic->topics};
     rt_log_info("broker", "delayed messages are deleted, since %s topic=%s count=%" PRIu64, why,
                 topic->full, broker_scheduled_count(topic));
     broker_topics_hold(topic->topics);
@@ -195,7 +197,7 @@ static void staging_delete(struct scheduled *self, const char *why) {
 
 // Returns whether the staging topic is empty and its target has been missing for RECHECK_S.
 // Messages are kept, since a restored cluster may lack a target that was never deleted.
-static bool is_missing_for_good(struct scheduled *self) {
+static bool is_target_missing_for_good(struct scheduled *self) {
     const struct broker_topic *topic = self->feature.topic;
     const uint64_t now_ns = rt_loop_now(topic->loop);
     const bool has_messages =
@@ -211,7 +213,7 @@ static bool is_missing_for_good(struct scheduled *self) {
 // STEPS
 
 // After a failure the next lookup of the target leads to another attempt.
-static void on_subscribed(struct broker_wait *wait, rt_err err) {
+static void on_subscription_created(struct broker_wait *wait, rt_err err) {
     struct scheduled *self = rt_container_of(wait, struct scheduled, subscribing);
     self->is_subscribing = false;
     if (!err && self->feature.topic->state == BROKER_TOPIC_READY) {
@@ -224,7 +226,7 @@ static void subscription_create(struct scheduled *self) {
     struct broker_topic *topic = self->feature.topic;
     if (self->is_subscribing) return;
     self->is_subscribing = true;
-    self->subscribing = (struct broker_wait){.done = on_subscribed};
+    self->subscribing = (struct broker_wait){.done = on_subscription_created};
     broker_topic_subscribe(topic, RT_BYTES_LITERAL(BROKER_DELAYS_CURSOR),
                            broker_ledger_list_first(managed_ledger_spans(topic->log)),
                            &self->subscribing);
@@ -235,11 +237,11 @@ static void on_flush(struct rt_flush *flush) {
     struct broker_subscription *subscription = subscription_of(self);
     if (self->feature.topic->state != BROKER_TOPIC_READY || self->delaying->is_loading) return;
     if (self->is_abandoned) return staging_delete(self, "their subscription is");
-    if (is_missing_for_good(self) || self->binding.state == BINDING_GONE)
+    if (is_target_missing_for_good(self) || self->binding.state == BINDING_GONE)
         return staging_delete(self, "their topic is");
     if (!subscription) return subscription_create(self);
     if (self->binding.state != BINDING_BOUND) return;
-    if (!self->transfer) moving_begin(self, subscription);
+    if (!self->transfer) transfer_and_sweeper_start(self, subscription);
     if (queue_sweeper_first_unexamined(self->sweeper) > self->scan_end) self->scan_end = 0;
     if (self->scan_end) rt_timer_after(&self->poll, SCAN_POLL_MS * RT_NS_PER_MS);
     queue_transfer_wake(self->transfer);
@@ -254,7 +256,7 @@ static void recheck_fire(struct rt_timer *timer) {
     struct scheduled *self = rt_container_of(timer, struct scheduled, look);
     if (self->transfer && broker_scheduled_count(self->feature.topic))
         queue_transfer_probe_target(self->transfer);
-    if (self->transfer && !self->scan_end) unread_retry(self);
+    if (self->transfer && !self->scan_end) unread_entries_retry(self);
     binding_resolve(&self->binding);
 }
 
@@ -282,9 +284,10 @@ static void on_topic_load(struct broker_topic *topic, bool has_cursor) {
     self->binding.changed = on_binding_changed;
     binding_init(&self->binding, topic);
     self->recipient = (struct broker_delay_recipient){on_delays_due, on_delay_index_lost};
-    self->sweeping = (struct queue_sweeper_owner){
-        .kind = &broker_feature_scheduled, .removes = sweep_removes, .skips = sweep_skips};
-    self->moving = (struct queue_transfer_owner){move_prepare, on_move_ended, move_next};
+    self->sweeping = (struct queue_sweeper_owner){.kind = &broker_feature_scheduled,
+                                                  .removes = swept_entry_add_to_index,
+                                                  .skips = should_sweeper_skip};
+    self->moving = (struct queue_transfer_owner){move_prepare, on_move_ended, next_due_entry_pop};
     rt_flush_init(&self->flush, on_flush, "broker.scheduled");
     rt_timer_init(&self->look, topic->loop, recheck_fire, "broker.scheduled_look");
     rt_timer_init(&self->poll, topic->loop, poll_fire, "broker.scheduled_poll");

@@ -42,15 +42,16 @@ static bool has_holder_mark(const struct managed_cursor *cursor) {
 
 // The cursor is marked a moment after the first letter is stored, so the usual name counts even
 // without the mark.
-bool queue_holds_letters(const struct broker_subscription *subscription) {
-    return subscription->cursor && (has_holder_mark(subscription->cursor) ||
-                                    rt_bytes_equal(rt_bytes_of(subscription->name),
-                                                   queue_dead_letters_holder(subscription->topic)));
+bool queue_holds_dead_letters(const struct broker_subscription *subscription) {
+    return subscription->cursor &&
+           (has_holder_mark(subscription->cursor) ||
+            rt_bytes_equal(rt_bytes_of(subscription->name),
+                           queue_dead_letters_subscription_name(subscription->topic)));
 }
 
 bool queue_holder_is_needed(const struct broker_subscription *subscription) {
     return has_mover(subscription) ||
-           (broker_subscription_backlog(subscription) && queue_holds_letters(subscription));
+           (broker_subscription_backlog(subscription) && queue_holds_dead_letters(subscription));
 }
 
 // MOMENTS
@@ -127,7 +128,7 @@ static bool get_blocked_reason(const struct broker_feature *feature,
                                const struct broker_subscription *subscription,
                                struct broker_blocked_reason *why) {
     (void)feature;
-    return queue_parking_explain(subscription, why);
+    return queue_parking_get_blocked_reason(subscription, why);
 }
 
 static void add_stats(const struct broker_feature *feature,

@@ -13,7 +13,7 @@
 #include "broker/topic/subscription.h"
 
 // Whether the subscription is the one that keeps the dead letters of its topic, if there are any.
-bool queue_holds_letters(const struct broker_subscription *subscription);
+bool queue_holds_dead_letters(const struct broker_subscription *subscription);
 // Whether the durable subscription holds dead letters, or a mover may add a copy at any time. Then
 // it must not be deleted as unused.
 bool queue_holder_is_needed(const struct broker_subscription *subscription);

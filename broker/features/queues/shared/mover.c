@@ -72,7 +72,7 @@ struct queue_mover {
     struct rt_flush flush;
 };
 
-static struct flight *flight_of(struct rt_list *node) {
+static struct flight *inflight_move_of(struct rt_list *node) {
     return rt_container_of(node, struct flight, link);
 }
 
@@ -99,7 +99,7 @@ static bool has_moves(const struct queue_mover *self) {
 // THE WINDOW
 
 // Takes the first waiting move into the window. `entry` is NULL if the source entry is gone.
-static void flight_add(struct queue_mover *self, const struct managed_entry *entry) {
+static void inflight_move_add(struct queue_mover *self, const struct managed_entry *entry) {
     struct flight *flight = RT_NEW(struct flight);
     flight->mover = self;
     flight->move = move_of(rt_list_pop_front(&self->waiting));
@@ -112,7 +112,7 @@ static void flight_add(struct queue_mover *self, const struct managed_entry *ent
     rt_list_push_back(&self->window, &flight->link);
 }
 
-static void flight_free(struct queue_mover *self, struct flight *flight) {
+static void inflight_move_free(struct queue_mover *self, struct flight *flight) {
     assert(flight->state != FLIGHT_SENT);
     if (self->sent == &flight->link) self->sent = flight->link.prev;
     rt_list_remove(&flight->link);
@@ -122,12 +122,12 @@ static void flight_free(struct queue_mover *self, struct flight *flight) {
     rt_free(flight);
 }
 
-static void complete_in_order(struct queue_mover *self) {
+static void moves_complete_in_order(struct queue_mover *self) {
     while (self->owner && !rt_list_is_empty(&self->window)) {
-        struct flight *first = flight_of(self->window.next);
+        struct flight *first = inflight_move_of(self->window.next);
         if (first->state != FLIGHT_OVER) return;
         const struct flight over = *first;
-        flight_free(self, first);
+        inflight_move_free(self, first);
         self->owner->moved(self->owner, over.move, over.err, over.err ? NULL : &over.id);
     }
 }
@@ -155,11 +155,11 @@ static void entries_accept(struct queue_mover *self, const struct managed_read *
         if (move_of(self->waiting.next)->entry.size) return;
         const struct managed_entry *entry = err ? NULL : entry_find(read, ordinal);
         if (!entry && (ordinal < read->first || ordinal > gone)) return;
-        flight_add(self, entry);
+        inflight_move_add(self, entry);
     }
 }
 
-static void on_read(struct managed_read *read, rt_err err) {
+static void on_entries_read(struct managed_read *read, rt_err err) {
     struct queue_mover *self = rt_container_of(read, struct queue_mover, read);
     self->is_reading = false;
     if (self->owner) entries_accept(self, read, err);
@@ -189,7 +189,7 @@ static void inline_moves_enqueue(struct queue_mover *self) {
     while (!rt_list_is_empty(&self->waiting) && self->window_count < WINDOW_COUNT &&
            self->window_bytes < WINDOW_BYTES && move_of(self->waiting.next)->entry.size) {
         const struct queue_move *move = move_of(self->waiting.next);
-        flight_add(self, &(struct managed_entry){move->ordinal, move->order, move->entry});
+        inflight_move_add(self, &(struct managed_entry){move->ordinal, move->order, move->entry});
     }
     flush_schedule(self);
 }
@@ -212,12 +212,13 @@ static void read_more(struct queue_mover *self) {
     self->read = (struct managed_read){.size_max = READ_BYTES};
     broker_topic_hold(self->link.topic);
     managed_ledger_read_scattered(self->link.topic->log, &self->read, ordinals,
-                                  is_frugal ? 1 : count, on_read);
+                                  is_frugal ? 1 : count, on_entries_read);
 }
 
 // SENDING
 
-static void on_sent(struct client_send *send, client_result result, const struct client_id *id) {
+static void on_copy_sent(struct client_send *send, client_result result,
+                         const struct client_id *id) {
     struct flight *flight = rt_container_of(send, struct flight, send);
     struct queue_mover *self = flight->mover;
     self->in_flight--;
@@ -233,8 +234,8 @@ static void on_sent(struct client_send *send, client_result result, const struct
     mover_link_clear_failures(&self->link);
 }
 
-static struct mover_series series_of(const struct queue_mover *self,
-                                     const struct queue_move *move) {
+static struct mover_series dedup_series_of(const struct queue_mover *self,
+                                           const struct queue_move *move) {
     if (!self->link.deduplicates) return (struct mover_series){0};
     return (struct mover_series){move->order.ledger,
                                  managed_ledger_date_of(self->link.topic->log, move->order.ledger),
@@ -300,9 +301,10 @@ static bool origin_record(const struct broker_auth *auth, struct rt_bytes source
 }
 
 // Returns whether `holds` is true for the topic, and for its source if it is a shadow or a queue.
-static bool holds_for_sources(const struct broker_topic *topic, struct rt_bytes target,
-                              bool (*holds)(const struct broker_auth *auth, struct rt_bytes source,
-                                            struct rt_bytes target)) {
+static bool is_true_for_topic_and_sources(const struct broker_topic *topic, struct rt_bytes target,
+                                          bool (*holds)(const struct broker_auth *auth,
+                                                        struct rt_bytes source,
+                                                        struct rt_bytes target)) {
     static const char *const keys[] = {BROKER_SHADOW_SOURCE, BROKER_QUEUE_SOURCE_PROPERTY};
     const struct broker_auth *auth = broker_topics_auth(topic->topics);
     if (!auth) return true;
@@ -318,7 +320,7 @@ static bool holds_for_sources(const struct broker_topic *topic, struct rt_bytes 
 }
 
 bool queue_origins_record(const struct broker_topic *topic, struct rt_bytes target) {
-    return holds_for_sources(topic, target, origin_record);
+    return is_true_for_topic_and_sources(topic, target, origin_record);
 }
 
 static bool target_needs_denials(const struct queue_mover *self) {
@@ -333,7 +335,7 @@ static bool target_denials_check(struct queue_mover *self, const struct flight *
     if (!auth || !target_needs_denials(self)) return true;
     const uint64_t generation = *broker_tables_generation(broker_auth_tables(auth));
     if (generation && generation == self->cleared_generation) return true;
-    if (!holds_for_sources(topic, target, broker_copy_keeps_denials)) {
+    if (!is_true_for_topic_and_sources(topic, target, broker_copy_keeps_denials)) {
         unsendable_report(self, flight, "the target lacks a Deny of Read that this topic has");
     } else if (queue_origins_record(topic, target)) {
         self->cleared_generation = generation;
@@ -364,7 +366,7 @@ static const char *copy_send(struct queue_mover *self, struct flight *flight,
                                 .is_final = true,
                                 .partition = partition_of(self, flight->move, facts)};
     client_result result =
-        client_producer_send_entry(link->producer, &copy, &flight->send, on_sent);
+        client_producer_send_entry(link->producer, &copy, &flight->send, on_copy_sent);
     rt_slice_drop(&copy.bytes);
     rt_buf_fini(&made);
     return result ? client_result_text(result) : NULL;
@@ -373,18 +375,18 @@ static const char *copy_send(struct queue_mover *self, struct flight *flight,
 // Returns whether the producer must be reopened because a move names a partition that it does not
 // know. It would otherwise learn of added partitions only after a minute. One reopening serves all
 // flights in the window.
-static bool needs_recount(struct queue_mover *self, const struct flight *flight) {
+static bool needs_partition_count_refresh(struct queue_mover *self, const struct flight *flight) {
     const uint32_t count = client_producer_partitions(self->link.producer);
     if (!flight->move->ignores_key || !count || flight->move->number < count ||
         flight->has_recounted)
         return false;
     if (self->in_flight) return true;
-    rt_list_each (node, &self->window) flight_of(node)->has_recounted = true;
+    rt_list_each (node, &self->window) inflight_move_of(node)->has_recounted = true;
     return true;
 }
 
 // Returns false if the flight has to wait.
-static bool flight_send(struct queue_mover *self, struct flight *flight) {
+static bool inflight_move_send(struct queue_mover *self, struct flight *flight) {
     struct mover_link *link = &self->link;
     struct queue_move_edit edit = {0};
     struct broker_entry_facts facts;
@@ -395,8 +397,9 @@ static bool flight_send(struct queue_mover *self, struct flight *flight) {
         flight->err = RT_ECANCELED;
         return true;
     }
-    struct mover_series series = series_of(self, flight->move);
-    if (!mover_link_fits(link, series) || needs_recount(self, flight)) {
+    struct mover_series series = dedup_series_of(self, flight->move);
+    if (!mover_link_is_open_for_series(link, series) ||
+        needs_partition_count_refresh(self, flight)) {
         if (self->in_flight) return false;
         self->in_flight_max = 1;
         mover_link_open(link, series);
@@ -425,8 +428,8 @@ static bool flight_send(struct queue_mover *self, struct flight *flight) {
 
 static void send_more(struct queue_mover *self) {
     while (self->sent->next != &self->window && self->in_flight < self->in_flight_max) {
-        struct flight *flight = flight_of(self->sent->next);
-        if (flight->state == FLIGHT_UNSENT && !flight_send(self, flight)) return;
+        struct flight *flight = inflight_move_of(self->sent->next);
+        if (flight->state == FLIGHT_UNSENT && !inflight_move_send(self, flight)) return;
         self->sent = &flight->link;
     }
 }
@@ -447,7 +450,7 @@ static void on_flush(struct rt_flush *flush) {
     if (!self->owner) return maybe_free(self);
     if (self->link.topic->state == BROKER_TOPIC_CLOSING) return;
     if (!self->is_rerouting) send_more(self);
-    complete_in_order(self);
+    moves_complete_in_order(self);
     if (!self->owner) return;
     self->is_visiting &= !has_moves(self);
     if (has_moves(self)) return read_more(self);
@@ -525,7 +528,8 @@ void queue_mover_close(struct queue_mover *mover) {
     broker_origins_wait_cancel(&mover->origins_wait);
     rt_timer_cancel(&mover->idle);
     mover_link_end(&mover->link);
-    while (!rt_list_is_empty(&mover->window)) flight_free(mover, flight_of(mover->window.next));
+    while (!rt_list_is_empty(&mover->window))
+        inflight_move_free(mover, inflight_move_of(mover->window.next));
     rt_list_init(&mover->waiting);
     flush_schedule(mover);
 }

@@ -43,7 +43,7 @@ struct queue_dead_letters {
     struct broker_ordinal_set all;
 };
 
-static struct queue_dead_letters *instance_of(struct rt_list *node) {
+static struct queue_dead_letters *dead_letters_of_link(struct rt_list *node) {
     return rt_container_of(node, struct queue_dead_letters, link);
 }
 
@@ -53,13 +53,13 @@ static const char *target_of(const struct outbox *self) {
 
 // MOVING
 
-static void on_ended(struct queue_transfer_owner *events, uint64_t ordinal,
-                     const struct client_id *id) {
+static void on_move_ended(struct queue_transfer_owner *events, uint64_t ordinal,
+                          const struct client_id *id) {
     struct outbox *self = rt_container_of(events, struct outbox, events);
     self->stored += id != NULL;
     if (id) broker_subscription_record_consumed(self->subscription);
     rt_list_each (node, &self->instances) {
-        struct queue_dead_letters *instance = instance_of(node);
+        struct queue_dead_letters *instance = dead_letters_of_link(node);
         (void)broker_ordinal_set_remove(&instance->all, ordinal);
         instance->owner->ended(instance->owner, ordinal);
     }
@@ -71,13 +71,13 @@ static void on_ended(struct queue_transfer_owner *events, uint64_t ordinal,
 static struct queue_letter_cause cause_of(const struct outbox *self, uint64_t ordinal) {
     struct queue_letter_cause cause = {.reason = "expired"};
     rt_list_each (node, &self->instances) {
-        struct queue_dead_letters_owner *owner = instance_of(node)->owner;
+        struct queue_dead_letters_owner *owner = dead_letters_of_link(node)->owner;
         if (owner->cause) owner->cause(owner, ordinal, &cause);
     }
     return cause;
 }
 
-static struct proto_pulsar_property property(const char *name, const char *value) {
+static struct proto_pulsar_property property_of(const char *name, const char *value) {
     return (struct proto_pulsar_property){rt_bytes_of(name), rt_bytes_of(value)};
 }
 
@@ -105,17 +105,17 @@ void queue_dead_letter_edit(const struct broker_subscription *subscription,
     const struct broker_topic *topic = subscription->topic;
     struct proto_pulsar_property *added = rt_arena_zero(arena, PROPERTIES_MAX, sizeof(*added));
     size_t count = 0;
-    added[count++] = property(QUEUE_LETTER_TOPIC, topic->full);
-    added[count++] = property(QUEUE_LETTER_SUBSCRIPTION, subscription->name);
-    added[count++] =
-        property(QUEUE_LETTER_ORIGIN,
-                 rt_arena_print(arena, "%" PRId64 ":%" PRId64 ":%" PRId32, entry->position.ledger,
-                                entry->position.entry, topic->name.partition));
-    added[count++] = property(QUEUE_LETTER_REASON, cause.reason);
+    added[count++] = property_of(QUEUE_LETTER_TOPIC, topic->full);
+    added[count++] = property_of(QUEUE_LETTER_SUBSCRIPTION, subscription->name);
+    added[count++] = property_of(QUEUE_LETTER_ORIGIN,
+                                 rt_arena_print(arena, "%" PRId64 ":%" PRId64 ":%" PRId32,
+                                                entry->position.ledger, entry->position.entry,
+                                                topic->name.partition));
+    added[count++] = property_of(QUEUE_LETTER_REASON, cause.reason);
     if (cause.attempts)
         added[count++] =
-            property(QUEUE_LETTER_ATTEMPTS, rt_arena_print(arena, "%" PRIu32, cause.attempts));
-    if (has_origins(topic)) added[count++] = property(QUEUE_LETTER_INDIRECT, "true");
+            property_of(QUEUE_LETTER_ATTEMPTS, rt_arena_print(arena, "%" PRIu32, cause.attempts));
+    if (has_origins(topic)) added[count++] = property_of(QUEUE_LETTER_INDIRECT, "true");
     *edit = (struct queue_move_edit){
         .added = added, .added_count = count, .removed = removed, .removes_delay = true};
     // Extends the uuid, which is unique only in its partition; otherwise a client could mix up the
@@ -125,8 +125,8 @@ void queue_dead_letter_edit(const struct broker_subscription *subscription,
                        broker_key_hash(rt_bytes_of(subscription->name)));
 }
 
-static void on_prepare(struct queue_transfer_owner *events, const struct managed_entry *entry,
-                       struct rt_arena *arena, struct queue_move_edit *edit) {
+static void on_move_prepare(struct queue_transfer_owner *events, const struct managed_entry *entry,
+                            struct rt_arena *arena, struct queue_move_edit *edit) {
     const struct outbox *self = rt_container_of(events, struct outbox, events);
     queue_dead_letter_edit(self->subscription, entry, cause_of(self, entry->ordinal), arena, edit);
 }
@@ -152,7 +152,7 @@ const char *queue_dead_letters_name(const struct broker_topic *topic,
     return objection;
 }
 
-struct rt_bytes queue_dead_letters_holder(const struct broker_topic *topic) {
+struct rt_bytes queue_dead_letters_subscription_name(const struct broker_topic *topic) {
     struct rt_bytes given = broker_queue_text(topic, NULL, BROKER_QUEUE_DEAD_LETTER_SUBSCRIPTION);
     return given.size ? given : rt_bytes_of(default_subscription);
 }
@@ -183,7 +183,7 @@ static void transfer_begin(struct outbox *self, const struct queue_transfer_opti
     rt_buf_append(&self->kept_by, options->target_subscription);
     self->transfer = queue_transfer_new(self->subscription->topic, options, &self->events);
     rt_list_each (node, &self->instances) {
-        const struct broker_ordinal_set *all = &instance_of(node)->all;
+        const struct broker_ordinal_set *all = &dead_letters_of_link(node)->all;
         for (uint64_t ordinal = 0; (ordinal = broker_ordinal_set_next(all, ordinal + 1));)
             queue_transfer_add(self->transfer, ordinal);
     }
@@ -198,7 +198,7 @@ static void outbox_configure(struct outbox *self) {
                                                    .key = RT_BYTES_LITERAL(QUEUE_MOVER_OF_LETTERS),
                                                    .target = rt_buf_bytes(&target),
                                                    .target_subscription =
-                                                       queue_dead_letters_holder(topic),
+                                                       queue_dead_letters_subscription_name(topic),
                                                    .purpose = QUEUE_MOVER_OF_LETTERS};
     target_refusal_record(self, objection, options.target);
     if (!self->transfer || !rt_bytes_equal(options.target, rt_bytes_of(target_of(self))) ||
@@ -218,7 +218,8 @@ static struct outbox *outbox_get_or_create(struct broker_subscription *subscript
     if (note) return rt_container_of(note, struct outbox, note);
     struct outbox *self = RT_NEW(struct outbox);
     self->subscription = subscription;
-    self->events = (struct queue_transfer_owner){.prepare = on_prepare, .ended = on_ended};
+    self->events =
+        (struct queue_transfer_owner){.prepare = on_move_prepare, .ended = on_move_ended};
     rt_list_init(&self->instances);
     broker_note_add(&subscription->notes, &self->note, &broker_feature_holders);
     outbox_configure(self);
@@ -263,7 +264,7 @@ bool queue_dead_letters_is_pending(const struct broker_subscription *subscriptio
     struct broker_note *note = broker_note_of(subscription->notes, &broker_feature_holders);
     if (!note) return false;
     rt_list_each (node, &rt_container_of(note, struct outbox, note)->instances) {
-        if (queue_dead_letters_have(instance_of(node), ordinal)) return true;
+        if (queue_dead_letters_have(dead_letters_of_link(node), ordinal)) return true;
     }
     return false;
 }
@@ -290,8 +291,8 @@ void queue_dead_letters_stats(const struct queue_dead_letters *letters,
     broker_stat_add(stats, BROKER_STAT_DEAD_LETTER_FAILURES, failures);
 }
 
-bool queue_dead_letters_explain(const struct queue_dead_letters *letters,
-                                struct broker_blocked_reason *why) {
+bool queue_dead_letters_get_blocked_reason(const struct queue_dead_letters *letters,
+                                           struct broker_blocked_reason *why) {
     const char *trouble = letters ? queue_transfer_stall_reason(letters->outbox->transfer) : "";
     if (!*trouble) return false;
     *why = (struct broker_blocked_reason){

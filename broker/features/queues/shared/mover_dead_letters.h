@@ -62,8 +62,8 @@ void queue_dead_letters_stats(const struct queue_dead_letters *letters,
                               struct broker_feature_stats *stats);
 // For `get_blocked_reason`: returns true and fills `why` if entries wait because the mover is
 // stuck.
-bool queue_dead_letters_explain(const struct queue_dead_letters *letters,
-                                struct broker_blocked_reason *why);
+bool queue_dead_letters_get_blocked_reason(const struct queue_dead_letters *letters,
+                                           struct broker_blocked_reason *why);
 
 // Fills `edit` with the changes that make the entry's copy a dead letter of the subscription.
 void queue_dead_letter_edit(const struct broker_subscription *subscription,
@@ -75,6 +75,6 @@ const char *queue_dead_letters_name(const struct broker_topic *topic,
                                     const struct broker_subscription *subscription,
                                     struct rt_bytes name, struct rt_buf *full);
 // Returns the subscription that keeps the letters of this topic; valid during this turn.
-struct rt_bytes queue_dead_letters_holder(const struct broker_topic *topic);
+struct rt_bytes queue_dead_letters_subscription_name(const struct broker_topic *topic);
 
 #endif

@@ -22,7 +22,8 @@ struct rt_bytes queue_entry_field(const struct broker_entry_facts *facts, uint32
     return found;
 }
 
-void queue_entry_address_origin(const struct broker_entry_facts *facts, struct rt_buf *fields) {
+void queue_entry_add_origin_to_replicate_to(const struct broker_entry_facts *facts,
+                                            struct rt_buf *fields) {
     if (!facts->is_replicated) return;
     const struct rt_bytes origin = queue_entry_field(facts, PROTO_METADATA_REPLICATED_FROM);
     struct rt_reader r = rt_reader_over(facts->parts.metadata);
@@ -147,8 +148,8 @@ static void uuid_extend(struct new_fields *fields, const struct broker_entry_fac
 }
 
 // Returns the payload of the chunk.
-static struct rt_bytes chunk_cut(struct new_fields *fields, struct rt_bytes payload,
-                                 const struct queue_move_edit *edit) {
+static struct rt_bytes chunk_payload_slice(struct new_fields *fields, struct rt_bytes payload,
+                                           const struct queue_move_edit *edit) {
     const size_t begin = payload.size * edit->chunk.index / edit->chunk.count;
     const size_t end = payload.size * (edit->chunk.index + 1) / edit->chunk.count;
     bytes_set(fields, PROTO_METADATA_UUID, rt_bytes_of(edit->chunk.uuid));
@@ -165,8 +166,8 @@ static bool replaces_producer(const struct queue_move_stamp *stamp,
     return stamp->producer.size && !stamp->is_mark && !facts->is_batch;
 }
 
-static void stamp_set(struct new_fields *fields, const struct queue_move_stamp *stamp,
-                      const struct broker_entry_facts *facts) {
+static void stamp_fields_set(struct new_fields *fields, const struct queue_move_stamp *stamp,
+                             const struct broker_entry_facts *facts) {
     bool is_numbered = replaces_producer(stamp, facts);
     if (stamp->is_mark) {
         struct rt_writer w = rt_writer_into(&fields->encoded);
@@ -241,15 +242,15 @@ rt_err queue_move_copy(const struct broker_entry_facts *facts, const struct queu
         number_set(&fields, PROTO_METADATA_NUM_MESSAGES, 1);
         fields.replaced |= BROKER_METADATA_BIT(PROTO_METADATA_COMPACTED_INDEXES);
     }
-    if (edit->chunk.count > 1) parts.payload = chunk_cut(&fields, parts.payload, edit);
+    if (edit->chunk.count > 1) parts.payload = chunk_payload_slice(&fields, parts.payload, edit);
     if (edit->removes_delay) fields.replaced |= BROKER_METADATA_BIT(PROTO_METADATA_DELIVER_AT_TIME);
     if (edit->producer.size && !replaces_producer(stamp, facts))
         bytes_set(&fields, PROTO_METADATA_PRODUCER_NAME, edit->producer);
     else if (!replaces_producer(stamp, facts))
         own_producer_replace(&fields, facts->producer);
     if (facts->is_chunk && edit->uuid_suffix) uuid_extend(&fields, facts, edit->uuid_suffix);
-    queue_entry_address_origin(facts, &fields.encoded);
-    stamp_set(&fields, stamp, facts);
+    queue_entry_add_origin_to_replicate_to(facts, &fields.encoded);
+    stamp_fields_set(&fields, stamp, facts);
     struct broker_entry_edit changes = {.added = edit->added,
                                         .added_count = edit->added_count,
                                         .dropped_fields = fields.replaced,

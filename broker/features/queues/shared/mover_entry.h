@@ -47,6 +47,7 @@ struct rt_bytes queue_entry_field(const struct broker_entry_facts *facts, uint32
 // For a copy of a replicated entry that drops its origin. If the entry lists target clusters,
 // appends a field that adds the origin cluster to the list, since producers need not list their own
 // cluster.
-void queue_entry_address_origin(const struct broker_entry_facts *facts, struct rt_buf *fields);
+void queue_entry_add_origin_to_replicate_to(const struct broker_entry_facts *facts,
+                                            struct rt_buf *fields);
 
 #endif

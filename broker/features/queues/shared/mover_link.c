@@ -18,7 +18,7 @@ enum {
 
 // CLOSING
 
-static void on_closed(struct rt_task *task) {
+static void on_producer_closed(struct rt_task *task) {
     struct mover_link *link = rt_container_of(task, struct mover_link, closed);
     link->producer = NULL;
     replication_peer_drop(link->peer);
@@ -33,7 +33,7 @@ void mover_link_close(struct mover_link *link) {
     queue_id_query_cancel(link->id_query);
     link->id_query = NULL;
     replication_schemas_forget(&link->schemas);
-    rt_task_init(&link->closed, on_closed, "broker.mover_closed");
+    rt_task_init(&link->closed, on_producer_closed, "broker.mover_closed");
     client_producer_close(link->producer, &link->closed);
 }
 
@@ -69,15 +69,16 @@ void mover_link_fini(struct mover_link *link) {
 
 // EVENTS OF THE PRODUCER
 
-static void on_interrupted(struct client_producer_owner *owner, const char *why) {
+static void on_producer_interrupted(struct client_producer_owner *owner, const char *why) {
     mover_link_fail(rt_container_of(owner, struct mover_link, events), why);
 }
 
-static void on_ended(struct client_producer_owner *owner, client_result result, const char *why) {
-    on_interrupted(owner, why && *why ? why : client_result_text(result));
+static void on_producer_ended(struct client_producer_owner *owner, client_result result,
+                              const char *why) {
+    on_producer_interrupted(owner, why && *why ? why : client_result_text(result));
 }
 
-static void on_target_id(void *owner, rt_err err, const char *id) {
+static void on_target_id_read(void *owner, rt_err err, const char *id) {
     struct mover_link *link = owner;
     link->id_query = NULL;
     if (err && err != RT_ENOTFOUND) return mover_link_fail(link, "its record cannot be read");
@@ -88,15 +89,16 @@ static void on_target_id(void *owner, rt_err err, const char *id) {
 
 // Checks the target's id once the producer is open. That suffices: a matching target existed all
 // along, and a later deletion interrupts the producer.
-static void on_opened(struct client_producer_owner *owner, client_result result, const char *why) {
+static void on_producer_opened(struct client_producer_owner *owner, client_result result,
+                               const char *why) {
     struct mover_link *link = rt_container_of(owner, struct mover_link, events);
     if (result) {
         link->needs_schema = result == client_result_of(PROTO_PULSAR_ERR_INCOMPATIBLE_SCHEMA);
-        return on_ended(owner, result, why);
+        return on_producer_ended(owner, result, why);
     }
     if (link->target_id) {
         link->id_query = queue_id_query_start(link->topic->topics, rt_bytes_of(link->target),
-                                              on_target_id, link);
+                                              on_target_id_read, link);
         return;
     }
     link->state = MOVER_OPEN;
@@ -104,13 +106,13 @@ static void on_opened(struct client_producer_owner *owner, client_result result,
 }
 
 // The target has migrated to another cluster, which has other versions of schemas.
-static void on_reopened(struct client_producer_owner *owner) {
+static void on_producer_reopened(struct client_producer_owner *owner) {
     struct mover_link *link = rt_container_of(owner, struct mover_link, events);
     replication_schemas_forget(&link->schemas);
     link->changed(link);
 }
 
-static void on_schema(struct replication_schemas *schemas, const char *why) {
+static void on_schema_registered(struct replication_schemas *schemas, const char *why) {
     struct mover_link *link = rt_container_of(schemas, struct mover_link, schemas);
     char text[sizeof(link->trouble)];
     if (!why) return link->changed(link);
@@ -135,7 +137,7 @@ static void name_print(struct mover_link *link, struct rt_buf *name) {
     rt_buf_append(name, RT_BYTES("", 1));
 }
 
-static bool names_partition(const char *full) {
+static bool is_partition_name(const char *full) {
     struct broker_name name;
     return !broker_name_parse(rt_bytes_of(full), &name) && name.partition >= 0;
 }
@@ -152,24 +154,24 @@ static void producer_open(struct mover_link *link) {
     if (link->target_id || (link->series.routing.partitions && !link->uses_mark))
         properties[count++] = (struct proto_pulsar_property){
             RT_BYTES_LITERAL(QUEUE_MOVER_PARTITIONED), RT_BYTES_LITERAL("true")};
-    const struct client_producer_options options = {.topic = link->target,
-                                                    .name = (const char *)name.data,
-                                                    .initial_subscription = link->subscription,
-                                                    .no_batching = true,
-                                                    .expects_topic = link->target_id &&
-                                                                     !names_partition(link->target),
-                                                    .adopts_schema = link->needs_schema,
-                                                    .pending_max = QUEUE_COUNT,
-                                                    .pending_bytes_max = QUEUE_BYTES,
-                                                    .send_timeout_ms = RT_NO_TIMEOUT,
-                                                    .properties = properties,
-                                                    .properties_count = count};
+    const struct client_producer_options options = {
+        .topic = link->target,
+        .name = (const char *)name.data,
+        .initial_subscription = link->subscription,
+        .no_batching = true,
+        .expects_topic = link->target_id && !is_partition_name(link->target),
+        .adopts_schema = link->needs_schema,
+        .pending_max = QUEUE_COUNT,
+        .pending_bytes_max = QUEUE_BYTES,
+        .send_timeout_ms = RT_NO_TIMEOUT,
+        .properties = properties,
+        .properties_count = count};
     link->state = MOVER_OPENING;
     link->producer = client_producer_open(link->peer->client, &options, &link->events);
     rt_buf_fini(&name);
 }
 
-bool mover_link_fits(const struct mover_link *link, struct mover_series series) {
+bool mover_link_is_open_for_series(const struct mover_link *link, struct mover_series series) {
     return link->state == MOVER_OPEN && link->series.ledger == series.ledger &&
            link->series.ledger_ms == series.ledger_ms &&
            mover_routing_equal(link->series.routing, series.routing);
@@ -204,10 +206,10 @@ void mover_link_init(struct mover_link *link) {
     link->loop = link->topic->loop;
     link->user.changed = on_client_changed;
     link->schemas = (struct replication_schemas){
-        .topic = link->topic, .copied = on_schema, .passes_deleted = true};
-    link->events = (struct client_producer_owner){.opened = on_opened,
-                                                  .reopened = on_reopened,
-                                                  .ended = on_ended,
-                                                  .interrupted = on_interrupted};
+        .topic = link->topic, .copied = on_schema_registered, .passes_deleted = true};
+    link->events = (struct client_producer_owner){.opened = on_producer_opened,
+                                                  .reopened = on_producer_reopened,
+                                                  .ended = on_producer_ended,
+                                                  .interrupted = on_producer_interrupted};
     rt_timer_init(&link->pause, link->loop, pause_fire, "broker.mover_pause");
 }

@@ -60,7 +60,7 @@ struct mover_link {
 
 void mover_link_init(struct mover_link *link);
 // Whether an entry of this series can be sent now.
-bool mover_link_fits(const struct mover_link *link, struct mover_series series);
+bool mover_link_is_open_for_series(const struct mover_link *link, struct mover_series series);
 // Opens or replaces the producer as soon as possible; `changed` follows. No entry may be under way.
 void mover_link_open(struct mover_link *link, struct mover_series series);
 // Closes the producer. Its entries fail before these calls return.

@@ -47,7 +47,7 @@ const char *queue_target_refusal_reason(const struct broker_name *source, struct
     if (!rt_bytes_equal(target.tenant, source->tenant)) return "it belongs to another tenant";
     if (rt_bytes_starts_with(target.local, RT_BYTES_LITERAL("__")) ||
         broker_name_is_system(&target) || broker_name_is_of_transactions(&target) ||
-        broker_name_is_of_leader(&target))
+        broker_name_is_leader_topic(&target))
         return "it is a topic of the brokers";
     bool is_beside = rt_bytes_equal(target.space, source->space);
     struct rt_bytes own = base_local_name(source);

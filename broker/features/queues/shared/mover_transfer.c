@@ -81,7 +81,7 @@ static void round_submit_moves(struct queue_transfer *self) {
     round->is_given = true;
 }
 
-static void on_stored(struct managed_op *op, rt_err err) {
+static void on_plan_stored(struct managed_op *op, rt_err err) {
     struct storing *storing = rt_container_of(op, struct storing, op);
     struct queue_transfer *self = storing->transfer;
     rt_free(storing);
@@ -96,7 +96,7 @@ static void cursor_flush(struct queue_transfer *self) {
     if (!subscription) return;
     self->storing = RT_NEW(struct storing);
     self->storing->transfer = self;
-    managed_cursor_flush(subscription->cursor, &self->storing->op, on_stored);
+    managed_cursor_flush(subscription->cursor, &self->storing->op, on_plan_stored);
 }
 
 static void store_again_fire(struct rt_timer *timer) {
@@ -172,11 +172,11 @@ static bool plan_build(struct queue_transfer *self, struct queue_plan *plan) {
     return ordinal != 0;
 }
 
-static void feed_later(struct queue_transfer *self) {
+static void round_begin_later(struct queue_transfer *self) {
     if (!rt_timer_is_armed(&self->feed)) rt_timer_after(&self->feed, 0);
 }
 
-static void feed_fire(struct rt_timer *timer) {
+static void round_begin_fire(struct rt_timer *timer) {
     struct queue_transfer *self = rt_container_of(timer, struct queue_transfer, feed);
     const struct broker_subscription *subscription = subscription_of(self);
     if (self->round || !(self->waiting.count || self->owner->next) || !subscription) return;
@@ -190,22 +190,22 @@ static void feed_fire(struct rt_timer *timer) {
     self->round = round;
     if (round->open) return plan_store(self);
     round_end(self, 0);
-    if (has_more || self->waiting.count) feed_later(self);
+    if (has_more || self->waiting.count) round_begin_later(self);
 }
 
 // EVENTS OF THE MOVER
 
-static bool on_prepare(struct queue_mover_owner *events, struct queue_move *move,
-                       const struct managed_entry *entry, struct rt_arena *arena,
-                       struct queue_move_edit *edit) {
+static bool on_move_prepare(struct queue_mover_owner *events, struct queue_move *move,
+                            const struct managed_entry *entry, struct rt_arena *arena,
+                            struct queue_move_edit *edit) {
     struct queue_transfer *self = transfer_of(events);
     if (!is_unacked(self, move->ordinal)) return false;
     self->owner->prepare(self->owner, entry, arena, edit);
     return true;
 }
 
-static void on_moved(struct queue_mover_owner *events, struct queue_move *move, rt_err err,
-                     const struct client_id *id) {
+static void on_move_done(struct queue_mover_owner *events, struct queue_move *move, rt_err err,
+                         const struct client_id *id) {
     struct queue_transfer *self = transfer_of(events);
     uint64_t ordinal = move->ordinal;
     move->ordinal = 0;
@@ -213,7 +213,7 @@ static void on_moved(struct queue_mover_owner *events, struct queue_move *move, 
     entry_end(self, ordinal, err ? NULL : id);
     if (self->round->open) return;
     round_end(self, 0);
-    feed_later(self);
+    round_begin_later(self);
 }
 
 static void on_reroute(struct queue_mover_owner *events, struct queue_routing routing) {
@@ -239,20 +239,20 @@ struct queue_transfer *queue_transfer_new(struct broker_topic *topic,
     self->subscription = rt_arena_text(&self->texts, options->subscription);
     self->key = rt_arena_text(&self->texts, options->key);
     self->series = (int64_t)(rt_random_u64(rt_loop_random(topic->loop)) >> 1);
-    self->events = (struct queue_mover_owner){on_prepare, on_moved, on_reroute};
+    self->events = (struct queue_mover_owner){on_move_prepare, on_move_done, on_reroute};
     self->mover = queue_mover_new(topic, &moving, &self->events);
     rt_timer_init(&self->store_again, topic->loop, store_again_fire, "broker.transfer_store");
-    rt_timer_init(&self->feed, topic->loop, feed_fire, "broker.transfer");
+    rt_timer_init(&self->feed, topic->loop, round_begin_fire, "broker.transfer");
     return self;
 }
 
 void queue_transfer_add(struct queue_transfer *transfer, uint64_t ordinal) {
     (void)broker_ordinal_set_add(&transfer->waiting, ordinal);
-    feed_later(transfer);
+    round_begin_later(transfer);
 }
 
 void queue_transfer_wake(struct queue_transfer *transfer) {
-    feed_later(transfer);
+    round_begin_later(transfer);
 }
 
 void queue_transfer_probe_target(struct queue_transfer *transfer) {

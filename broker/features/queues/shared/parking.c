@@ -36,20 +36,20 @@ static struct parking *parking_of(const struct broker_subscription *subscription
 
 // Returns the subscription whose settings apply, or NULL for a queue's subscription, where only the
 // topic has settings.
-static const struct broker_subscription *settings_subscription(
+static const struct broker_subscription *subscription_for_settings(
     const struct broker_subscription *own) {
     return broker_subscription_is_queue(own) ? NULL : own;
 }
 
 bool queue_parking_is_wanted(const struct broker_subscription *subscription) {
     const struct rt_bytes fate = broker_queue_text(
-        subscription->topic, settings_subscription(subscription), BROKER_QUEUE_UNDELIVERABLE);
+        subscription->topic, subscription_for_settings(subscription), BROKER_QUEUE_UNDELIVERABLE);
     return !rt_bytes_equal(fate, RT_BYTES_LITERAL("drop"));
 }
 
 // MOVES
 
-static void park_begin(struct parking *self, struct queue_park *park) {
+static void parked_message_move_begin(struct parking *self, struct queue_park *park) {
     park->seeks_key = park->first < park->last;
     park->piece = park->pieces = 0;
     park->move =
@@ -57,7 +57,7 @@ static void park_begin(struct parking *self, struct queue_park *park) {
     queue_mover_add(self->mover, &park->move);
 }
 
-static void park_end(struct parking *self, struct queue_park *park, rt_err err) {
+static void parked_message_end(struct parking *self, struct queue_park *park, rt_err err) {
     rt_list_remove(&park->link);
     self->count--;
     park->done(park, err);
@@ -87,9 +87,9 @@ static void chunk_split_choose(const struct broker_topic *topic, struct queue_pa
                                       facts->publish_ms, facts->sequence, edit->uuid_suffix);
 }
 
-static bool on_prepare(struct queue_mover_owner *events, struct queue_move *move,
-                       const struct managed_entry *entry, struct rt_arena *arena,
-                       struct queue_move_edit *edit) {
+static bool on_move_prepare(struct queue_mover_owner *events, struct queue_move *move,
+                            const struct managed_entry *entry, struct rt_arena *arena,
+                            struct queue_move_edit *edit) {
     const struct parking *self = rt_container_of(events, struct parking, events);
     struct queue_park *park = rt_container_of(move, struct queue_park, move);
     struct broker_entry_facts facts;
@@ -106,8 +106,8 @@ static bool on_prepare(struct queue_mover_owner *events, struct queue_move *move
     return true;
 }
 
-static void on_moved(struct queue_mover_owner *events, struct queue_move *move, rt_err err,
-                     const struct client_id *id) {
+static void on_move_done(struct queue_mover_owner *events, struct queue_move *move, rt_err err,
+                         const struct client_id *id) {
     struct parking *self = rt_container_of(events, struct parking, events);
     struct queue_park *park = rt_container_of(move, struct queue_park, move);
     if (park->seeks_key || move->ordinal < park->last) {
@@ -121,7 +121,7 @@ static void on_moved(struct queue_mover_owner *events, struct queue_move *move, 
         self->stored++;
         broker_subscription_record_consumed(self->subscription);
     }
-    park_end(self, park, RT_OK);
+    parked_message_end(self, park, RT_OK);
 }
 
 // THE TARGET
@@ -133,36 +133,37 @@ static void mover_end(struct parking *self) {
     self->mover = NULL;
 }
 
-static void parks_end(struct parking *self, rt_err err) {
+static void parked_messages_end(struct parking *self, rt_err err) {
     mover_end(self);
     rt_timer_cancel(&self->review);
     while (!rt_list_is_empty(&self->parks))
-        park_end(self, rt_container_of(self->parks.next, struct queue_park, link), err);
+        parked_message_end(self, rt_container_of(self->parks.next, struct queue_park, link), err);
 }
 
 static void target_refresh(struct parking *self) {
     struct broker_topic *topic = self->subscription->topic;
     struct rt_buf target = {0};
-    (void)queue_dead_letters_name(topic, settings_subscription(self->subscription),
+    (void)queue_dead_letters_name(topic, subscription_for_settings(self->subscription),
                                   rt_bytes_of(self->subscription->name), &target);
     const struct queue_mover_options options = {.target = rt_buf_bytes(&target),
                                                 .purpose = QUEUE_MOVER_OF_LETTERS,
-                                                .subscription = queue_dead_letters_holder(topic)};
+                                                .subscription =
+                                                    queue_dead_letters_subscription_name(topic)};
     if (!self->mover ||
         !rt_bytes_equal(options.target, rt_bytes_of(queue_mover_target(self->mover)))) {
         mover_end(self);
         self->mover = queue_mover_new(topic, &options, &self->events);
         rt_list_each (node, &self->parks)
-            park_begin(self, rt_container_of(node, struct queue_park, link));
+            parked_message_move_begin(self, rt_container_of(node, struct queue_park, link));
     }
     rt_buf_fini(&target);
     rt_timer_after(&self->review, REVIEW_MS * RT_NS_PER_MS);
 }
 
-static void review_fire(struct rt_timer *timer) {
+static void settings_recheck_fire(struct rt_timer *timer) {
     struct parking *self = rt_container_of(timer, struct parking, review);
     if (!self->count) return;
-    if (!queue_parking_is_wanted(self->subscription)) return parks_end(self, RT_OK);
+    if (!queue_parking_is_wanted(self->subscription)) return parked_messages_end(self, RT_OK);
     target_refresh(self);
 }
 
@@ -174,9 +175,9 @@ static struct parking *parking_new(struct broker_subscription *subscription) {
     if (!broker_feature_of(topic, &broker_feature_holders))
         broker_feature_add(topic, RT_NEW(struct broker_feature), &broker_feature_holders);
     self->subscription = subscription;
-    self->events = (struct queue_mover_owner){.prepare = on_prepare, .moved = on_moved};
+    self->events = (struct queue_mover_owner){.prepare = on_move_prepare, .moved = on_move_done};
     rt_list_init(&self->parks);
-    rt_timer_init(&self->review, topic->loop, review_fire, "broker.parking");
+    rt_timer_init(&self->review, topic->loop, settings_recheck_fire, "broker.parking");
     broker_note_add(&subscription->notes, &self->note, &note_key);
     return self;
 }
@@ -186,18 +187,18 @@ void queue_parking_add(struct broker_subscription *subscription, struct queue_pa
     if (!self) self = parking_new(subscription);
     if (!self->count++) target_refresh(self);
     rt_list_push_back(&self->parks, &park->link);
-    park_begin(self, park);
+    parked_message_move_begin(self, park);
 }
 
 void queue_parking_stop(struct broker_subscription *subscription) {
     struct parking *self = parking_of(subscription);
-    if (self) parks_end(self, RT_ECLOSED);
+    if (self) parked_messages_end(self, RT_ECLOSED);
 }
 
 void queue_parking_close(struct broker_subscription *subscription) {
     struct parking *self = parking_of(subscription);
     if (!self) return;
-    parks_end(self, RT_ECLOSED);
+    parked_messages_end(self, RT_ECLOSED);
     broker_note_remove(&subscription->notes, &self->note);
     rt_free(self);
 }
@@ -214,8 +215,8 @@ void queue_parking_stats(const struct broker_subscription *subscription,
                     self->failures + (self->mover ? queue_mover_failures(self->mover) : 0));
 }
 
-bool queue_parking_explain(const struct broker_subscription *subscription,
-                           struct broker_blocked_reason *why) {
+bool queue_parking_get_blocked_reason(const struct broker_subscription *subscription,
+                                      struct broker_blocked_reason *why) {
     const struct parking *self = parking_of(subscription);
     const char *trouble = self && self->mover ? queue_mover_stall_reason(self->mover) : "";
     if (!*trouble) return false;

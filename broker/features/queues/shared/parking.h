@@ -41,7 +41,7 @@ void queue_parking_stop(struct broker_subscription *subscription);
 void queue_parking_close(struct broker_subscription *subscription);
 void queue_parking_stats(const struct broker_subscription *subscription,
                          struct broker_feature_stats *stats);
-bool queue_parking_explain(const struct broker_subscription *subscription,
-                           struct broker_blocked_reason *why);
+bool queue_parking_get_blocked_reason(const struct broker_subscription *subscription,
+                                      struct broker_blocked_reason *why);
 
 #endif

@@ -28,7 +28,7 @@ const struct broker_queue_setting broker_queue_settings[BROKER_QUEUE_KEY_COUNT] 
 
 // LOOKING UP
 
-static bool is_of_trace(const struct broker_queue_setting *setting) {
+static bool is_trace_or_index_setting(const struct broker_queue_setting *setting) {
     struct rt_bytes property = rt_bytes_of(setting->property);
     return rt_bytes_starts_with(property, RT_BYTES_LITERAL("queue.index")) ||
            rt_bytes_starts_with(property, RT_BYTES_LITERAL("queue.trace"));
@@ -44,7 +44,8 @@ static struct rt_bytes stored_value(const struct broker_topic *topic,
         value = broker_subscription_property(subscription, setting->property);
     if (value.size || !(setting->level & BROKER_QUEUE_OF_TOPICS)) return value;
     if ((broker_topic_is_queue(topic) || broker_name_holds_parked(&topic->name)) &&
-        !is_of_trace(setting) && setting != &broker_queue_settings[BROKER_QUEUE_UNDELIVERABLE])
+        !is_trace_or_index_setting(setting) &&
+        setting != &broker_queue_settings[BROKER_QUEUE_UNDELIVERABLE])
         return broker_topic_own_property(topic, setting->property);
     return broker_topic_property(topic, NULL, setting->property);
 }
@@ -52,7 +53,8 @@ static struct rt_bytes stored_value(const struct broker_topic *topic,
 // Filters, retries and priorities of the namespace must not touch the checks of half messages.
 static bool applies_to_staging_topics(const struct broker_queue_setting *setting) {
     struct rt_bytes property = rt_bytes_of(setting->property);
-    return rt_bytes_starts_with(property, RT_BYTES_LITERAL("queue.half.")) || is_of_trace(setting);
+    return rt_bytes_starts_with(property, RT_BYTES_LITERAL("queue.half.")) ||
+           is_trace_or_index_setting(setting);
 }
 
 struct rt_bytes broker_queue_text(const struct broker_topic *topic,

@@ -4,7 +4,7 @@
 #define INFIX RT_BYTES_LITERAL(" geminga.sentBack:")
 
 void queue_sent_back_name_print(struct rt_bytes producer, const char *topic, struct rt_buf *out) {
-    rt_buf_append(out, queue_first_producer(producer));
+    rt_buf_append(out, queue_original_producer_name(producer));
     rt_buf_append(out, INFIX);
     rt_buf_append(out, rt_bytes_of(topic));
 }
@@ -17,7 +17,7 @@ bool queue_sent_back_name_is_of(struct rt_bytes producer, struct rt_bytes topic)
     return rt_bytes_starts_with(end, MARK) && rt_bytes_equal(rt_bytes_skip(end, MARK.size), topic);
 }
 
-struct rt_bytes queue_first_producer(struct rt_bytes producer) {
+struct rt_bytes queue_original_producer_name(struct rt_bytes producer) {
     for (size_t at = 0; at + INFIX.size <= producer.size; at++) {
         if (producer.data[at] == ' ' && rt_bytes_starts_with(rt_bytes_skip(producer, at), INFIX))
             return RT_BYTES(producer.data, at);

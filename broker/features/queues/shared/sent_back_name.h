@@ -9,6 +9,6 @@
 void queue_sent_back_name_print(struct rt_bytes producer, const char *topic, struct rt_buf *out);
 bool queue_sent_back_name_is_of(struct rt_bytes producer, struct rt_bytes topic);
 // Returns the part FIRST of a sent-back name, or any other name as it is.
-struct rt_bytes queue_first_producer(struct rt_bytes producer);
+struct rt_bytes queue_original_producer_name(struct rt_bytes producer);
 
 #endif

@@ -66,14 +66,14 @@ static void property_store(struct broker_side_log *self, bool removes) {
 // OPENING
 
 // Closes the topic: another broker has opened the log, so it owns the topic.
-static void on_lost(struct managed_events *events, rt_err err) {
+static void on_log_ownership_lost(struct managed_events *events, rt_err err) {
     struct broker_side_log *self = rt_container_of(events, struct broker_side_log, events);
     (void)err;
     self->is_lost = true;
     broker_topic_close(self->topic);
 }
 
-static void on_opened(struct managed_open *open, rt_err err) {
+static void on_ledger_opened(struct managed_open *open, rt_err err) {
     struct broker_side_log *self = rt_container_of(open, struct broker_side_log, open);
     bool is_damaged = err == RT_ECORRUPT;
     if (is_damaged)
@@ -120,7 +120,7 @@ static void ledger_open_start(struct broker_side_log *self) {
     path_print(self, &path);
     self->is_busy = true;
     managed_ledger_open(&topic->topics->storage->context, &self->open, (const char *)path.data,
-                        &options, on_opened);
+                        &options, on_ledger_opened);
     rt_buf_fini(&path);
 }
 
@@ -132,7 +132,7 @@ static void ledger_open_or_init(struct broker_side_log *self) {
 
 // REPLAY
 
-static void on_record(struct managed_scan *scan, const struct managed_entry *entry) {
+static void on_record_replayed(struct managed_scan *scan, const struct managed_entry *entry) {
     struct broker_side_log *self = rt_container_of(scan, struct broker_side_log, scan);
     if (self->is_closed) return managed_scan_stop(scan);
     self->replayed = entry->ordinal;
@@ -156,8 +156,10 @@ static void on_replayed(struct managed_scan *scan, rt_err err) {
     step_end(self);
 }
 
-static const struct managed_scan_calls scan_calls = {
-    .on_entry = on_record, .on_gap = on_gap, .on_done = on_replayed, .size_max = READ_BYTES};
+static const struct managed_scan_calls scan_calls = {.on_entry = on_record_replayed,
+                                                     .on_gap = on_gap,
+                                                     .on_done = on_replayed,
+                                                     .size_max = READ_BYTES};
 
 // Returns false if no record is left to replay.
 static bool replay_continue(struct broker_side_log *self) {
@@ -200,7 +202,7 @@ static void side_log_free(struct broker_side_log *self) {
     broker_topic_drop(topic);
 }
 
-static void on_deleted(struct managed_op *op, rt_err err) {
+static void on_log_deleted(struct managed_op *op, rt_err err) {
     struct broker_side_log *self = rt_container_of(op, struct broker_side_log, op);
     if (err) return step_fail(self, err, "deleting it");
     self->is_deleted = true;
@@ -217,7 +219,7 @@ static void deletion_continue(struct broker_side_log *self) {
     if (self->is_deleted) return property_store(self, true);
     if (!self->ledger) return ledger_open_start(self);
     self->is_busy = true;
-    managed_ledger_delete(self->ledger, &self->op, on_deleted);
+    managed_ledger_delete(self->ledger, &self->op, on_log_deleted);
 }
 
 // Makes one attempt to store the records that were appended before the close.
@@ -260,7 +262,7 @@ struct broker_side_log *broker_side_log_new(struct broker_side_logs *table, stru
     self->topic = table->feature.topic;
     self->key = rt_alloc_zero(key.size + 1, 1);
     memcpy(self->key, key.data, key.size);
-    self->events.lost = on_lost;
+    self->events.lost = on_log_ownership_lost;
     rt_list_init(&self->queued);
     rt_timer_init(&self->retry, self->topic->loop, retry_fire, "broker.side_log");
     rt_flush_init(&self->run, on_flush, "broker.side_log");

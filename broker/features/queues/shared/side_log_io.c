@@ -37,7 +37,7 @@ static void append_end(struct append *self, rt_err err) {
     rt_free(self);
 }
 
-static void on_added(struct managed_add *add, rt_err err) {
+static void on_record_appended(struct managed_add *add, rt_err err) {
     struct append *self = rt_container_of(add, struct append, add);
     operation_end(self->log);
     append_end(self, err);
@@ -68,7 +68,8 @@ static void queue_drain(struct broker_side_log *log, rt_err failure) {
     while (!rt_list_is_empty(&queued)) {
         struct append *self = rt_container_of(rt_list_pop_front(&queued), struct append, link);
         rt_err err = failure;
-        if (!err) err = managed_ledger_append(log->ledger, &self->add, self->record, on_added);
+        if (!err)
+            err = managed_ledger_append(log->ledger, &self->add, self->record, on_record_appended);
         if (err)
             append_end(self, err);
         else
@@ -135,7 +136,7 @@ static void on_not_ready(struct rt_task *task) {
     read_end(rt_container_of(task, struct broker_side_read, task), RT_EAGAIN);
 }
 
-static unsigned before_read(struct managed_scan *scan) {
+static unsigned next_read_count(struct managed_scan *scan) {
     const struct broker_side_read *self = rt_container_of(scan, struct broker_side_read, scan);
     return self->log->is_ready ? self->count_max : 0;
 }
@@ -152,7 +153,7 @@ static void on_scanned(struct managed_scan *scan, rt_err err) {
 
 static const struct managed_scan_calls scan_calls = {.on_done = on_scanned,
                                                      .keeps_entries = true,
-                                                     .before_read = before_read,
+                                                     .before_read = next_read_count,
                                                      .size_max = READ_BYTES};
 
 void broker_side_log_read(struct broker_side_log *log, struct broker_side_read *read,

@@ -60,8 +60,8 @@ static struct broker_side_log *deletion_add(struct broker_side_logs *self, struc
 typedef bool key_test_fn(const struct broker_side_logs *self, struct rt_bytes key,
                          struct rt_bytes subscription);
 
-static bool is_any(const struct broker_side_logs *self, struct rt_bytes key,
-                   struct rt_bytes subscription) {
+static bool matches_any_log(const struct broker_side_logs *self, struct rt_bytes key,
+                            struct rt_bytes subscription) {
     (void)self;
     (void)key;
     (void)subscription;
@@ -195,7 +195,7 @@ static void on_periodic_check(struct broker_feature *feature) {
 // Deletions that have failed wait for their next attempt, and have to give up now.
 static void on_topic_close(struct broker_feature *feature, bool deletes) {
     struct broker_side_logs *self = rt_container_of(feature, struct broker_side_logs, feature);
-    if (deletes) (void)deletions_add(self, is_any, (struct rt_bytes){0});
+    if (deletes) (void)deletions_add(self, matches_any_log, (struct rt_bytes){0});
     for (struct broker_side_log *log = self->latest; log; log = log->hh.next) {
         for (struct broker_side_log *use = log; use; use = use->predecessor)
             rt_flush_later(feature->topic->loop, &use->run);

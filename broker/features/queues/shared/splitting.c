@@ -15,8 +15,8 @@ static bool needs_batch_split(const struct broker_queue_setting *setting) {
     return false;
 }
 
-bool broker_queue_splits_for(const struct broker_topic *topic,
-                             const struct broker_subscription *subscription) {
+bool broker_queue_splits_batches_for(const struct broker_topic *topic,
+                                     const struct broker_subscription *subscription) {
     bool splits = false;
     if (!topic->name.is_persistent) return false;
     if (broker_queue_flag_parse(broker_queue_text(topic, NULL, BROKER_QUEUE_MODE), &splits))
@@ -29,10 +29,10 @@ bool broker_queue_splits_for(const struct broker_topic *topic,
     return false;
 }
 
-bool broker_queue_splits(const struct broker_topic *topic) {
+bool broker_queue_splits_batches(const struct broker_topic *topic) {
     const struct broker_subscription *subscription = topic->subscriptions;
-    bool splits = broker_queue_splits_for(topic, NULL);
+    bool splits = broker_queue_splits_batches_for(topic, NULL);
     for (; subscription && !splits; subscription = subscription->hh.next)
-        splits = subscription->cursor && broker_queue_splits_for(topic, subscription);
+        splits = subscription->cursor && broker_queue_splits_batches_for(topic, subscription);
     return splits;
 }

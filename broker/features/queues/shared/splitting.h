@@ -12,9 +12,9 @@ struct broker_topic;
 // Returns whether the topic splits batches. `queue.mode` decides if it is set. Otherwise a
 // persistent topic splits if it or one of its durable subscriptions has a setting that needs state
 // for single messages, such as retries.
-bool broker_queue_splits(const struct broker_topic *topic);
-// Like broker_queue_splits, but ignores the topic's other subscriptions.
-bool broker_queue_splits_for(const struct broker_topic *topic,
-                             const struct broker_subscription *subscription);
+bool broker_queue_splits_batches(const struct broker_topic *topic);
+// Like broker_queue_splits_batches, but ignores the topic's other subscriptions.
+bool broker_queue_splits_batches_for(const struct broker_topic *topic,
+                                     const struct broker_subscription *subscription);
 
 #endif

@@ -46,7 +46,7 @@ struct enlisting {
     struct broker_topic *topic;
 };
 
-static void on_registered(struct meta_record_op *op, rt_err err) {
+static void on_staging_topic_registered(struct meta_record_op *op, rt_err err) {
     struct enlisting *enlisting = rt_container_of(op, struct enlisting, op);
     struct broker_topic *topic = enlisting->topic;
     rt_free(enlisting);
@@ -62,7 +62,7 @@ void queue_staging_register(struct broker_topic *topic) {
     broker_topic_hold(topic);
     path_print(&topic->name, &path);
     meta_record_create(topic->topics->storage->context.records, &enlisting->op, rt_buf_bytes(&path),
-                       RT_BYTES(NULL, 0), on_registered);
+                       RT_BYTES(NULL, 0), on_staging_topic_registered);
     rt_buf_fini(&path);
 }
 
@@ -70,7 +70,7 @@ void queue_staging_register(struct broker_topic *topic) {
 
 static void round_continue(struct watch *self);
 
-static void visit_free(struct visit *visit) {
+static void topic_visit_free(struct visit *visit) {
     rt_list_remove(&visit->link);
     visit->watch->visit_count--;
     if (visit->peer) replication_peer_drop(visit->peer);
@@ -78,64 +78,64 @@ static void visit_free(struct visit *visit) {
     rt_free(visit);
 }
 
-static void visit_end(struct visit *visit) {
+static void topic_visit_end(struct visit *visit) {
     struct watch *self = visit->watch;
-    visit_free(visit);
+    topic_visit_free(visit);
     round_continue(self);
 }
 
-static void on_removed(struct meta_record_op *op, rt_err err) {
+static void on_registration_removed(struct meta_record_op *op, rt_err err) {
     (void)err;
-    visit_end(rt_container_of(op, struct visit, removal));
+    topic_visit_end(rt_container_of(op, struct visit, removal));
 }
 
 // Removes the record of a deleted staging topic. Only the bundle's owner does that, so the removal
 // is ordered before this loop registers a new staging topic of that name.
-static void on_loaded(struct broker_wait *wait, rt_err err) {
+static void on_topic_loaded(struct broker_wait *wait, rt_err err) {
     struct visit *visit = rt_container_of(wait, struct visit, wait);
     struct broker_topics *topics = visit->watch->common.topics;
     struct rt_buf path = {0};
-    if (err != RT_ENOTFOUND || visit->watch->is_stopped) return visit_end(visit);
+    if (err != RT_ENOTFOUND || visit->watch->is_stopped) return topic_visit_end(visit);
     visit->is_removing = true;
     path_print(&visit->name, &path);
     meta_record_delete(topics->storage->context.records, &visit->removal, rt_buf_bytes(&path), -1,
-                       on_removed);
+                       on_registration_removed);
     rt_buf_fini(&path);
 }
 
-static void on_looked_up(void *owner, client_result result, const char *why,
-                         const struct proto_pulsar_command *answer) {
+static void on_topic_looked_up(void *owner, client_result result, const char *why,
+                               const struct proto_pulsar_command *answer) {
     (void)result;
     (void)why;
     (void)answer;
-    visit_end(owner);
+    topic_visit_end(owner);
 }
 
-static void look_up(struct visit *visit) {
-    static const struct client_topic_request_events events = {.done = on_looked_up};
+static void topic_look_up(struct visit *visit) {
+    static const struct client_topic_request_events events = {.done = on_topic_looked_up};
     struct watch *self = visit->watch;
     struct broker_topics *topics = self->common.topics;
     struct replication_remotes *own = self->user.remote ? NULL : broker_own_cluster(topics);
     if (own) replication_remote_join(own, topics->spaces.cluster, &self->user);
     if (self->user.remote) visit->peer = replication_peer_hold(&self->user);
-    if (!visit->peer) return visit_end(visit);
+    if (!visit->peer) return topic_visit_end(visit);
     visit->lookup = client_topic_request_send(visit->peer->client, (const char *)visit->full.data,
                                               &events, visit);
 }
 
 // RT_ENOTFOUND means that the namespace is gone. The topic is loaded anyway, which finds that out,
 // too.
-static void on_owner(struct broker_ask *ask, rt_err err) {
+static void on_owner_known(struct broker_ask *ask, rt_err err) {
     struct visit *visit = rt_container_of(ask, struct visit, ask);
     rt_arena_fini(&ask->arena);
-    if (visit->watch->is_stopped) return visit_end(visit);
-    if (!err && ask->owner == BROKER_OWNER_NOBODY) return look_up(visit);
-    if (err ? err != RT_ENOTFOUND : ask->owner != BROKER_OWNER_SELF) return visit_end(visit);
-    visit->wait = (struct broker_wait){.done = on_loaded, .only_held = true};
+    if (visit->watch->is_stopped) return topic_visit_end(visit);
+    if (!err && ask->owner == BROKER_OWNER_NOBODY) return topic_look_up(visit);
+    if (err ? err != RT_ENOTFOUND : ask->owner != BROKER_OWNER_SELF) return topic_visit_end(visit);
+    visit->wait = (struct broker_wait){.done = on_topic_loaded, .only_held = true};
     broker_topic_get(visit->watch->common.topics, &visit->name, &visit->wait, false);
 }
 
-static void visit_begin(struct watch *self, struct rt_bytes encoded) {
+static void topic_visit_begin(struct watch *self, struct rt_bytes encoded) {
     struct broker_topics *topics = self->common.topics;
     struct visit *visit = RT_NEW(struct visit);
     visit->watch = self;
@@ -148,10 +148,10 @@ static void visit_begin(struct watch *self, struct rt_bytes encoded) {
     if (err || !(broker_name_is_staging(&visit->name) || broker_name_holds_delays(&visit->name)) ||
         broker_topic_shard(&visit->name, self->shard_count) != self->shard ||
         broker_topic_find(topics, visit->name.full))
-        return visit_free(visit);
+        return topic_visit_free(visit);
     broker_ask_set_topic(&visit->ask, &visit->name);
     visit->ask.only_looks = true;
-    visit->ask.done = on_owner;
+    visit->ask.done = on_owner_known;
     broker_owners_ask(topics->owners, topics->loop, &visit->ask);
 }
 
@@ -160,7 +160,7 @@ static void visit_begin(struct watch *self, struct rt_bytes encoded) {
 static void round_continue(struct watch *self) {
     while (!self->is_stopped && self->visit_count < VISITS_MAX &&
            self->next < self->listing.name_count)
-        visit_begin(self, self->listing.names[self->next++]);
+        topic_visit_begin(self, self->listing.names[self->next++]);
     if (self->visit_count || self->is_listing) return;
     rt_arena_fini(&self->arena);
     self->listing.name_count = self->next = 0;
@@ -201,7 +201,7 @@ static void on_loop_stop(struct broker_common *common) {
         if (visit->is_removing) meta_record_cancel(&visit->removal);
         if (!visit->lookup) continue;
         client_topic_request_cancel(visit->lookup);
-        visit_free(visit);
+        topic_visit_free(visit);
     }
     round_continue(self);
 }

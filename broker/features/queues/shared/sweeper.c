@@ -60,7 +60,7 @@ static bool is_at_consumer(const struct broker_subscription *subscription, uint6
 
 // Returns whether the entry can be judged now. If not, removes it from `due`, and adds it to
 // `passed` if a consumer has it.
-static bool due_check_or_defer(struct queue_sweeper *self, uint64_t ordinal) {
+static bool entry_admit_or_defer(struct queue_sweeper *self, uint64_t ordinal) {
     bool is_open = !broker_acks_has(acks_of(self), ordinal);
     if (is_open && !is_at_consumer(self->subscription, ordinal)) return true;
     (void)broker_ordinal_set_remove(&self->due, ordinal);
@@ -88,7 +88,7 @@ static bool entry_sweep(struct queue_sweeper *self, const struct managed_entry *
     struct broker_entry_facts facts;
     enum broker_dispatch_decision decision = BROKER_DISPATCH_DEFER;
     if (!broker_ordinal_set_has(&self->due, entry->ordinal) ||
-        !due_check_or_defer(self, entry->ordinal))
+        !entry_admit_or_defer(self, entry->ordinal))
         return true;
     if (!broker_entry_facts(rt_slice_bytes(entry->payload), &facts))
         decision =
@@ -137,7 +137,7 @@ static void sweeper_free(struct queue_sweeper *self) {
 }
 
 // Lost entries are left to dispatch, which reports them.
-static void read_failed(struct queue_sweeper *self, rt_err err) {
+static void read_error_handle(struct queue_sweeper *self, rt_err err) {
     uint64_t gone = err == RT_ENOTFOUND ? self->read.gone : 0;
     if (err == RT_ECORRUPT) gone = self->read.first;
     for (uint64_t ordinal;
@@ -149,13 +149,13 @@ static void read_failed(struct queue_sweeper *self, rt_err err) {
 
 static void sweep_continue(struct queue_sweeper *self);
 
-static void on_read(struct managed_read *read, rt_err err) {
+static void on_entries_read(struct managed_read *read, rt_err err) {
     struct queue_sweeper *self = rt_container_of(read, struct queue_sweeper, read);
     struct broker_topic *topic = self->topic;
     self->is_reading = false;
     self->has_entries = !err;
     self->read_at = 0;
-    if (err && self->owner) read_failed(self, err);
+    if (err && self->owner) read_error_handle(self, err);
     if (err) managed_read_fini(read);
     if (!self->owner)
         sweeper_free(self);
@@ -173,13 +173,13 @@ static bool may_advance(const struct queue_sweeper *self) {
 
 // Makes new entries due, as many as one read takes. Returns false if it has stopped only because it
 // has looked at LOOK_MAX entries.
-static bool due_extend(struct queue_sweeper *self) {
+static bool due_entries_extend(struct queue_sweeper *self) {
     uint64_t last = broker_topic_last_readable(self->topic);
     for (unsigned looked = 0; looked < LOOK_MAX; looked++) {
         self->next = broker_acks_next_open(acks_of(self), self->next);
         if (self->next > last || self->due.count >= READ_COUNT || !may_advance(self)) return true;
         bool is_skipped = self->owner->skips && self->owner->skips(self->owner, self->next);
-        if (!is_skipped && due_check_or_defer(self, self->next))
+        if (!is_skipped && entry_admit_or_defer(self, self->next))
             (void)broker_ordinal_set_add(&self->due, self->next);
         self->next++;
     }
@@ -193,14 +193,14 @@ static unsigned ordinals_collect(struct queue_sweeper *self, uint64_t last,
     for (unsigned looked = 0; looked < LOOK_MAX && count < READ_COUNT; looked++) {
         ordinal = broker_ordinal_set_next(&self->due, ordinal + 1);
         if (!ordinal || ordinal > last) break;
-        if (due_check_or_defer(self, ordinal)) ordinals[count++] = ordinal;
+        if (entry_admit_or_defer(self, ordinal)) ordinals[count++] = ordinal;
     }
     return count;
 }
 
 // Once there are no consumers, makes the entries due again that were skipped because a consumer had
 // them.
-static void passed_update(struct queue_sweeper *self) {
+static void passed_entries_requeue(struct queue_sweeper *self) {
     bool is_alone = !self->subscription->consumer_count;
     for (uint64_t ordinal = 0; (ordinal = broker_ordinal_set_next(&self->passed, ordinal + 1));) {
         bool is_open = !broker_acks_has(acks_of(self), ordinal);
@@ -221,8 +221,8 @@ static bool is_dispatch_busy(struct broker_subscription *subscription) {
 // due. Otherwise a backlog would be read and judged twice.
 static void read_more(struct queue_sweeper *self, bool yields) {
     uint64_t ordinals[READ_COUNT];
-    passed_update(self);
-    bool is_complete = yields || due_extend(self);
+    passed_entries_requeue(self);
+    bool is_complete = yields || due_entries_extend(self);
     uint64_t last = broker_topic_last_readable(self->topic);
     uint64_t first_new = broker_subscription_first_new(self->subscription);
     if (yields && first_new && first_new <= last) last = first_new - 1;
@@ -233,7 +233,7 @@ static void read_more(struct queue_sweeper *self, bool yields) {
         self->read = (struct managed_read){.size_max = READ_BYTES};
         broker_topic_hold(self->topic);
         return managed_ledger_read_scattered(self->topic->log, &self->read, ordinals, count,
-                                             on_read);
+                                             on_entries_read);
     }
     if (self->due.count || self->passed.count ||
         self->next <= broker_topic_last_readable(self->topic))

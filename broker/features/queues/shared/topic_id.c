@@ -34,7 +34,7 @@ static void query_complete(const struct queue_id_query *self, rt_err err) {
     json_decref(record);
 }
 
-static void on_read(struct meta_record_op *op, rt_err err) {
+static void on_record_read(struct meta_record_op *op, rt_err err) {
     struct queue_id_query *self = rt_container_of(op, struct queue_id_query, op);
     if (self->done) query_complete(self, err);
     rt_arena_fini(&self->arena);
@@ -62,9 +62,10 @@ static struct queue_id_query *query_start(struct broker_topics *topics, struct r
         broker_name_encode(name.full, &path);
     } else {
         rt_buf_print(&path, "/managed-ledgers/");
-        broker_name_managed(&name, &path);
+        broker_name_to_managed_ledger(&name, &path);
     }
-    meta_record_follow(self->records, &self->op, rt_buf_bytes(&path), &self->arena, NULL, on_read);
+    meta_record_follow(self->records, &self->op, rt_buf_bytes(&path), &self->arena, NULL,
+                       on_record_read);
     rt_buf_fini(&path);
     return self;
 }

@@ -50,8 +50,9 @@ uint64_t queue_waiting_first(const struct queue_waiting_set *set,
     return first;
 }
 
-bool queue_waiting_outranks(const struct queue_waiting_set *set,
-                            const struct broker_subscription *subscription, uint64_t ordinal) {
+bool queue_waiting_has_higher_priority(const struct queue_waiting_set *set,
+                                       const struct broker_subscription *subscription,
+                                       uint64_t ordinal) {
     unsigned level = 0;
     if (!subscription->is_ranked || broker_priorities_fairness(subscription) ||
         !broker_priority_of(subscription->topic, ordinal, &level))

@@ -23,7 +23,8 @@ void queue_waiting_remove(struct queue_waiting_set *set, uint64_t ordinal);
 uint64_t queue_waiting_first(const struct queue_waiting_set *set,
                              const struct broker_subscription *subscription);
 // Whether priorities are strict, and the set has an entry of a higher priority than this entry.
-bool queue_waiting_outranks(const struct queue_waiting_set *set,
-                            const struct broker_subscription *subscription, uint64_t ordinal);
+bool queue_waiting_has_higher_priority(const struct queue_waiting_set *set,
+                                       const struct broker_subscription *subscription,
+                                       uint64_t ordinal);
 
 #endif

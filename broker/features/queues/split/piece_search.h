@@ -36,6 +36,6 @@ void broker_piece_search(struct broker_topic *topic, struct broker_piece_search 
 
 // Returns whether the topic splits batches now. Requests that must stay fast search only on such
 // topics.
-bool broker_topic_splits(const struct broker_topic *topic);
+bool broker_topic_splits_batches(const struct broker_topic *topic);
 
 #endif

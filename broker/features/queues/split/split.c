@@ -64,7 +64,7 @@ static bool splits_by_key(struct splitting *self) {
     return self->has_key_shared;
 }
 
-static bool trusts_all(const struct broker_topic *topic) {
+static bool trusts_all_batch_keys(const struct broker_topic *topic) {
     bool mode = true;
     return broker_queue_flag_parse(broker_queue_text(topic, NULL, BROKER_QUEUE_MODE), &mode) &&
            !mode;
@@ -111,7 +111,7 @@ static void on_append_done(struct broker_feature *feature, struct broker_publish
     trusted->end = ordinal + 1;
 }
 
-bool broker_topic_splits(const struct broker_topic *topic) {
+bool broker_topic_splits_batches(const struct broker_topic *topic) {
     struct splitting *self = splitting_of(topic);
     return self && (self->is_on || splits_by_key(self));
 }
@@ -222,7 +222,7 @@ static struct splitting *splitting_get_or_create(struct broker_topic *topic) {
     if (self) return self;
     self = RT_NEW(struct splitting);
     broker_feature_add(topic, &self->trusted.feature, &broker_feature_split);
-    self->trusted.are_all = trusts_all(topic);
+    self->trusted.are_all = trusts_all_batch_keys(topic);
     topic->trusted_keys = &self->trusted;
     rt_list_init(&self->batches);
     rt_flush_init(&self->resume, on_resume_flush, "broker.split");
@@ -230,16 +230,16 @@ static struct splitting *splitting_get_or_create(struct broker_topic *topic) {
 }
 
 static void on_settings_change(struct broker_topic *topic) {
-    bool is_on = broker_queue_splits(topic);
+    bool is_on = broker_queue_splits_batches(topic);
     if (!is_on && !splitting_of(topic)) return;
     struct splitting *self = splitting_get_or_create(topic);
     self->is_on = is_on;
     self->is_outdated = true;
-    if (self->trusted.are_all != trusts_all(topic)) key_trust_toggle(self);
+    if (self->trusted.are_all != trusts_all_batch_keys(topic)) key_trust_toggle(self);
 }
 
 static void on_subscription_open(struct broker_subscription *subscription) {
-    if (broker_queue_splits_for(subscription->topic, subscription))
+    if (broker_queue_splits_batches_for(subscription->topic, subscription))
         splitting_get_or_create(subscription->topic)->is_on = true;
     if (is_key_shared(subscription))
         splitting_get_or_create(subscription->topic)->is_outdated = true;

@@ -58,7 +58,7 @@ bool trace_ranges_have(const struct trace_ranges *ranges, struct proto_ml_positi
 
 // FIELDS
 
-static uint64_t bounded_read(struct rt_reader *r, uint64_t end) {
+static uint64_t bounded_varint_read(struct rt_reader *r, uint64_t end) {
     uint64_t number = rt_read_varint(r);
     if (number < end) return number;
     rt_reader_fail(r);
@@ -71,8 +71,8 @@ void trace_position_write(struct rt_writer *w, struct proto_ml_position position
 }
 
 struct proto_ml_position trace_position_read(struct rt_reader *r) {
-    int64_t ledger = (int64_t)bounded_read(r, INT64_MAX) - 1;
-    return (struct proto_ml_position){ledger, (int64_t)bounded_read(r, NUMBER_END) - 1};
+    int64_t ledger = (int64_t)bounded_varint_read(r, INT64_MAX) - 1;
+    return (struct proto_ml_position){ledger, (int64_t)bounded_varint_read(r, NUMBER_END) - 1};
 }
 
 void trace_ranges_write(struct rt_writer *w, const struct trace_ranges *ranges) {
@@ -84,7 +84,7 @@ void trace_ranges_write(struct rt_writer *w, const struct trace_ranges *ranges) 
 }
 
 void trace_ranges_read(struct rt_reader *r, struct trace_ranges *ranges) {
-    ranges->count = (unsigned)bounded_read(r, TRACE_RANGES_MAX + 1);
+    ranges->count = (unsigned)bounded_varint_read(r, TRACE_RANGES_MAX + 1);
     for (unsigned i = 0; i < ranges->count; i++) {
         struct trace_range *range = &ranges->items[i];
         range->first = trace_position_read(r);
@@ -140,14 +140,14 @@ rt_err trace_record_decode(struct rt_bytes bytes, struct trace_record *record) {
 rt_err trace_end_decode(struct rt_bytes content, struct trace_chapter chapters[TRACE_LISTED_MAX],
                         size_t *count) {
     struct rt_reader r = rt_reader_over(content);
-    *count = (size_t)bounded_read(&r, TRACE_LISTED_MAX + 1);
+    *count = (size_t)bounded_varint_read(&r, TRACE_LISTED_MAX + 1);
     for (struct trace_chapter *chapter = chapters; chapter < chapters + *count; chapter++) {
         chapter->body = trace_position_read(&r);
         chapter->link = trace_position_read(&r);
-        chapter->body_count = (uint32_t)bounded_read(&r, UINT32_MAX);
+        chapter->body_count = (uint32_t)bounded_varint_read(&r, UINT32_MAX);
         chapter->signature = rt_read_be32(&r);
-        chapter->opaque_count = (uint32_t)bounded_read(&r, UINT32_MAX);
-        chapter->end_ms = bounded_read(&r, NUMBER_END);
+        chapter->opaque_count = (uint32_t)bounded_varint_read(&r, UINT32_MAX);
+        chapter->end_ms = bounded_varint_read(&r, NUMBER_END);
         trace_ranges_read(&r, &chapter->entries);
         if (!chapter->body_count || !chapter->entries.count) rt_reader_fail(&r);
     }

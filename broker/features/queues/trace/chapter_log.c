@@ -93,16 +93,16 @@ static rt_err record_load(struct trace_log *log, const struct managed_entry *ent
     return broker_position_compare(*next, entry->position) < 0 ? RT_OK : RT_ECORRUPT;
 }
 
-static void on_read(struct broker_side_read *read, rt_err err);
+static void on_record_read(struct broker_side_read *read, rt_err err);
 
 static void load_from(struct trace_log *log, struct proto_ml_position position) {
     if (!ordinal_of(log, position)) return load_finish(log);
     log->is_reading = true;
     log->read = (struct broker_side_read){.from = position, .count_max = 1};
-    broker_side_log_read(log->side, &log->read, on_read);
+    broker_side_log_read(log->side, &log->read, on_record_read);
 }
 
-static void on_read(struct broker_side_read *read, rt_err err) {
+static void on_record_read(struct broker_side_read *read, rt_err err) {
     struct trace_log *log = rt_container_of(read, struct trace_log, read);
     struct proto_ml_position next = TRACE_NO_POSITION;
     log->is_reading = false;
@@ -123,7 +123,7 @@ static void retry_fire(struct rt_timer *timer) {
     load_from(log, log->read.from);
 }
 
-static void on_ready(void *context, bool has_gaps) {
+static void on_side_log_ready(void *context, bool has_gaps) {
     struct trace_log *log = context;
     const struct broker_ledger_list *spans = broker_side_log_spans(log->side);
     (void)has_gaps;  // nothing is replayed
@@ -140,9 +140,9 @@ struct trace_log *trace_log_open(struct broker_feature *owner, const char *kind,
     log->link = log->last = TRACE_NO_POSITION;
     rt_list_init(&log->load_waits);
     rt_timer_init(&log->retry, owner->topic->loop, retry_fire, "broker.trace_log");
-    log->side =
-        broker_side_log_open(owner->topic, (struct broker_side_log_name){.kind = kind},
-                             &(struct broker_side_log_options){.context = log, .ready = on_ready});
+    log->side = broker_side_log_open(
+        owner->topic, (struct broker_side_log_name){.kind = kind},
+        &(struct broker_side_log_options){.context = log, .ready = on_side_log_ready});
     return log;
 }
 
@@ -209,7 +209,7 @@ static void on_end_stored(void *context, struct proto_ml_position position, rt_e
     write_finish(log);
 }
 
-static void end_append(struct trace_log *log) {
+static void chapter_end_record_append(struct trace_log *log) {
     struct trace_chapter listed[TRACE_LISTED_MAX];
     struct rt_buf record = {0};
     size_t count = log->count < TRACE_LISTED_MAX ? log->count : TRACE_LISTED_MAX - 1;
@@ -233,7 +233,7 @@ static void on_body_stored(void *context, struct proto_ml_position position, rt_
     if (!log->err) log->err = err;
     chapter->body_count++;
     if (--log->pending) return;
-    if (log->ends_chapter && !log->err) return end_append(log);
+    if (log->ends_chapter && !log->err) return chapter_end_record_append(log);
     write_finish(log);
 }
 
@@ -257,7 +257,7 @@ void trace_log_write_body(struct trace_log *log, struct rt_bytes content) {
 void trace_log_end_chapter(struct trace_log *log, const struct trace_chapter *chapter) {
     write_begin(log, chapter);
     trace_log_find_open_records(log, &log->ending);
-    if (log->ending.body_count) return end_append(log);
+    if (log->ending.body_count) return chapter_end_record_append(log);
     log->err = RT_EAGAIN;
     refusal_defer(log);
 }
@@ -271,7 +271,7 @@ void trace_log_write_chapter(struct trace_log *log, const struct trace_chapter *
     refusal_defer(log);
 }
 
-void trace_log_write_last(struct trace_log *log, struct rt_bytes content) {
+void trace_log_write_last_body(struct trace_log *log, struct rt_bytes content) {
     assert(log->is_loaded);
     RT_IGNORE(body_append(log, content, NULL));  // the next owner notices that it is missing
 }

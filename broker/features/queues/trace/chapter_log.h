@@ -77,7 +77,7 @@ void trace_log_end_chapter(struct trace_log *log, const struct trace_chapter *ch
 void trace_log_write_chapter(struct trace_log *log, const struct trace_chapter *chapter,
                              const struct rt_buf *bodies, uint32_t count);
 // Appends a body without a callback, also during another write. The log is about to be closed.
-void trace_log_write_last(struct trace_log *log, struct rt_bytes content);
+void trace_log_write_last_body(struct trace_log *log, struct rt_bytes content);
 
 // Forgets the oldest chapters, and lets their records be deleted.
 void trace_log_drop(struct trace_log *log, size_t count);

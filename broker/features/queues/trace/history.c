@@ -39,7 +39,7 @@ static struct proto_ml_position position_of(const struct trace_history *self, ui
     return broker_position_of(managed_ledger_spans(self->feature.topic->log), ordinal);
 }
 
-static struct proto_ml_position newest_of(const struct trace_history *self) {
+static struct proto_ml_position newest_position_of(const struct trace_history *self) {
     return broker_ledger_list_end(managed_ledger_spans(self->feature.topic->log));
 }
 
@@ -60,8 +60,8 @@ static uint64_t gap_begin_ms(const struct trace_event *gap) {
     return gap->time_ms - gap->count;
 }
 
-static struct trace_event gap_of(enum trace_event_kind kind, struct trace_range entries,
-                                 uint64_t from_ms, uint64_t to_ms) {
+static struct trace_event gap_event_of(enum trace_event_kind kind, struct trace_range entries,
+                                       uint64_t from_ms, uint64_t to_ms) {
     return (struct trace_event){.kind = kind,
                                 .entries = entries,
                                 .time_ms = to_ms,
@@ -77,10 +77,10 @@ static void gap_widen(struct trace_history *self, struct trace_event gap) {
             entries.first = gap.entries.first;
         if (broker_position_compare(gap.entries.last, entries.last) > 0)
             entries.last = gap.entries.last;
-        gap =
-            gap_of(own->kind, entries,
-                   gap_begin_ms(own) < gap_begin_ms(&gap) ? gap_begin_ms(own) : gap_begin_ms(&gap),
-                   own->time_ms > gap.time_ms ? own->time_ms : gap.time_ms);
+        gap = gap_event_of(own->kind, entries,
+                           gap_begin_ms(own) < gap_begin_ms(&gap) ? gap_begin_ms(own)
+                                                                  : gap_begin_ms(&gap),
+                           own->time_ms > gap.time_ms ? own->time_ms : gap.time_ms);
     }
     self->gap = gap;
 }
@@ -106,7 +106,7 @@ static void record_build(struct trace_history *self, bool is_last, struct rt_buf
     for (unsigned i = 0; i < entries->count; i++)
         trace_ranges_add(&self->chapter, entries->items[i]);
     if (entries->count)
-        self->writing_gap = gap_of(
+        self->writing_gap = gap_event_of(
             TRACE_EVENT_GAP_BY_FAILURE,
             (struct trace_range){entries->items[0].first, entries->items[entries->count - 1].last},
             began_ms, now_ms);
@@ -114,7 +114,7 @@ static void record_build(struct trace_history *self, bool is_last, struct rt_buf
         .is_last = is_last,
         .time_ms = now_ms,
         .settled = position_of(self, broker_topic_slowest_durable(self->feature.topic)),
-        .newest = newest_of(self),
+        .newest = newest_position_of(self),
         .chapter = self->chapter};
     trace_history_head_write(&head, record);
     rt_buf_append(record, rt_buf_bytes(&self->events.bytes));
@@ -173,7 +173,7 @@ static void chapters_trim(struct trace_history *self) {
     trace_log_drop(self->log, count);
 }
 
-static void on_written(struct broker_feature *feature, rt_err err) {
+static void on_record_written(struct broker_feature *feature, rt_err err) {
     struct trace_history *self = history_of(feature);
     if (err && self->writing.size) gap_widen(self, self->writing_gap);
     rt_buf_fini(&self->writing);
@@ -285,8 +285,8 @@ static void on_entry_event(struct broker_feature *feature, const struct broker_e
     if (self->events.bytes.size < EVENTS_BYTES) {
         trace_events_add(&self->events, &event);
     } else {
-        gap_widen(self,
-                  gap_of(TRACE_EVENT_GAP_BY_LOAD, event.entries, event.time_ms, event.time_ms));
+        gap_widen(self, gap_event_of(TRACE_EVENT_GAP_BY_LOAD, event.entries, event.time_ms,
+                                     event.time_ms));
         self->dropped_count++;
     }
     write_schedule(self);
@@ -294,7 +294,7 @@ static void on_entry_event(struct broker_feature *feature, const struct broker_e
 
 // LIFE
 
-static void on_loaded(struct broker_feature *feature, struct rt_bytes tail) {
+static void on_trace_log_loaded(struct broker_feature *feature, struct rt_bytes tail) {
     struct trace_history *self = history_of(feature);
     const struct trace_log *log = self->log;
     struct trace_history_head head;
@@ -311,7 +311,8 @@ static void on_loaded(struct broker_feature *feature, struct rt_bytes tail) {
     const struct trace_range open = {broker_position_next(was_closed ? head.newest : head.settled),
                                      self->opened_at};
     if (broker_position_compare(open.first, open.last) <= 0)
-        gap_widen(self, gap_of(TRACE_EVENT_GAP_BY_FAILURE, open, head.time_ms, self->opened_ms));
+        gap_widen(self,
+                  gap_event_of(TRACE_EVENT_GAP_BY_FAILURE, open, head.time_ms, self->opened_ms));
     chapters_trim(self);
     write_schedule(self);
 }
@@ -330,7 +331,7 @@ static void history_stop(struct trace_history *self) {
 }
 
 static void on_settings_change(struct broker_topic *topic) {
-    static const struct trace_log_events log_events = {on_loaded, on_written};
+    static const struct trace_log_events log_events = {on_trace_log_loaded, on_record_written};
     struct trace_history *self = history_of(broker_feature_of(topic, &broker_feature_history));
     if (!topic->name.is_persistent || topic->state == BROKER_TOPIC_CLOSING) return;
     uint64_t retention_ms = trace_history_retention_ms(topic);
@@ -347,7 +348,7 @@ static void on_settings_change(struct broker_topic *topic) {
     self->sample = broker_queue_number(topic, NULL, BROKER_QUEUE_TRACE_SAMPLE, 1);
     if (self->log) return;
     self->opened_ms = now_ms_of(self);
-    self->opened_at = newest_of(self);
+    self->opened_at = newest_position_of(self);
     self->log = trace_log_open(&self->feature, log_kind, &log_events);
 }
 
@@ -360,7 +361,7 @@ static void on_periodic_check(struct broker_feature *feature) {
 }
 
 static void history_finish(struct trace_history *self) {
-    bool has_grown = broker_position_compare(newest_of(self), self->opened_at) > 0;
+    bool has_grown = broker_position_compare(newest_position_of(self), self->opened_at) > 0;
     if (!self->has_written && !has_unwritten(self) && !has_grown) return history_stop(self);
     if (!self->log->is_loaded) {
         trace_log_write_loss(self->log);
@@ -368,7 +369,7 @@ static void history_finish(struct trace_history *self) {
         struct rt_buf record = {0};
         // No clean close is claimed if a write's result is still unknown.
         record_build(self, !self->writing.size, &record);
-        trace_log_write_last(self->log, rt_buf_bytes(&record));
+        trace_log_write_last_body(self->log, rt_buf_bytes(&record));
         rt_buf_fini(&record);
     }
     history_stop(self);

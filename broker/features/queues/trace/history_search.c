@@ -64,7 +64,7 @@ static struct trace_range *current_range(const struct trace_history_search *self
 
 static void read_next(struct trace_history_search *self);
 
-static void on_read(struct broker_side_read *read, rt_err err) {
+static void on_records_read(struct broker_side_read *read, rt_err err) {
     struct trace_history_search *self = rt_container_of(read, struct trace_history_search, read);
     struct trace_range *stretch = current_range(self);
     unsigned used = 0;
@@ -85,7 +85,7 @@ static void read_next(struct trace_history_search *self) {
         self->err = history ? RT_ETIMEDOUT : RT_ECLOSED;
     if (!stretch || !history || is_past_deadline(self)) return search_finish(self);
     self->read = (struct broker_side_read){.from = stretch->first, .count_max = READ_COUNT};
-    broker_side_log_read(history->log->side, &self->read, on_read);
+    broker_side_log_read(history->log->side, &self->read, on_records_read);
 }
 
 // PLANNING. The search works on the history as it was in a single turn.

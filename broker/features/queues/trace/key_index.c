@@ -167,7 +167,7 @@ static void on_dispatch_wake(struct broker_feature *feature) {
     index_catch_up(index_of(feature));
 }
 
-static void on_written(struct broker_feature *feature, rt_err err) {
+static void on_key_run_written(struct broker_feature *feature, rt_err err) {
     struct trace_key_index *self = index_of(feature);
     if (err) return rt_timer_retry(&self->retry, RT_RETRY_NORMAL);
     trace_key_run_clear(&self->run);
@@ -222,8 +222,8 @@ static void index_stop(struct trace_key_index *self) {
     self->next = 1;
 }
 
-static void on_loaded(struct broker_feature *feature, struct rt_bytes tail);
-static const struct trace_log_events log_events = {on_loaded, on_written};
+static void on_trace_log_loaded(struct broker_feature *feature, struct rt_bytes tail);
+static const struct trace_log_events log_events = {on_trace_log_loaded, on_key_run_written};
 
 static void index_rebuild(struct trace_key_index *self) {
     index_stop(self);
@@ -245,7 +245,7 @@ static bool runs_are_valid(const struct trace_key_index *self) {
     return true;
 }
 
-static void on_loaded(struct broker_feature *feature, struct rt_bytes tail) {
+static void on_trace_log_loaded(struct broker_feature *feature, struct rt_bytes tail) {
     struct trace_key_index *self = index_of(feature);
     const struct trace_log *log = self->log;
     (void)tail;  // a piece of a run that was not completed

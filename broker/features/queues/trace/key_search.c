@@ -38,8 +38,8 @@ static uint64_t ordinal_before(const struct trace_key_search *self,
 }
 
 // Moves the search past `position`, and adds the entries up to there to `counter`.
-static void position_advance(struct trace_key_search *self, struct proto_ml_position position,
-                             uint64_t *counter) {
+static void search_advance_past(struct trace_key_search *self, struct proto_ml_position position,
+                                uint64_t *counter) {
     if (broker_position_compare(position, self->from) < 0) return;
     *counter += broker_ordinal_upto(spans_of(self), position) - ordinal_before(self, self->from);
     self->from = broker_position_next(position);
@@ -70,7 +70,7 @@ static bool on_gap(struct managed_scan *scan, struct managed_gap gap) {
     struct trace_key_search *self = rt_container_of(scan, struct trace_key_search, scan);
     if (self->topic->state == BROKER_TOPIC_READY &&
         !managed_ledger_has_dropped(self->topic->log, gap.first))
-        position_advance(self, broker_position_of(spans_of(self), gap.last), &self->lost);
+        search_advance_past(self, broker_position_of(spans_of(self), gap.last), &self->lost);
     return true;
 }
 
@@ -81,7 +81,7 @@ static void on_entries(struct managed_scan *scan, const struct managed_read *rea
     size_t bytes = 0;
     for (unsigned i = 0; self->topic->state == BROKER_TOPIC_READY && i < read->count; i++) {
         bytes += entry_examine(self, &read->entries[i], &messages);
-        position_advance(self, read->entries[i].position, counter);
+        search_advance_past(self, read->entries[i].position, counter);
         if (self->has_enough || bytes >= TURN_BYTES) break;
     }
     broker_entry_messages_fini(&messages);
@@ -177,7 +177,7 @@ static bool lookup_continue(struct trace_key_search *self, struct trace_lookup *
     if (lookup->has_failed) {
         lookup_give_up(self, lookup);
     } else if (lookup->verified == lookup->count) {
-        position_advance(self, lookup->range.last, &self->indexed);
+        search_advance_past(self, lookup->range.last, &self->indexed);
         self->lookup_at = lookup->is_cut ? self->lookup_count : self->lookup_at + 1;
     } else {
         const struct trace_hit hit = {
@@ -191,7 +191,7 @@ static bool lookup_continue(struct trace_key_search *self, struct trace_lookup *
             return false;
         } else {
             if (index && index->keep_ms) self->has_enough |= !self->found(self, &hit);
-            position_advance(self, hit.position, &self->indexed);
+            search_advance_past(self, hit.position, &self->indexed);
         }
     }
     self->opaque += lookup->has_failed ? 0 : lookup->opaque_count;
@@ -251,11 +251,11 @@ static bool is_past_deadline(const struct trace_key_search *self) {
 
 // If thinning has dropped the entry `first`, skips the rest of its ledger, but no further than
 // `last`.
-static bool thinned_skip(struct trace_key_search *self, uint64_t first, uint64_t last) {
+static bool thinned_ledger_skip(struct trace_key_search *self, uint64_t first, uint64_t last) {
     uint64_t end = managed_ledger_thinned_upto(self->topic->log, first), uncounted = 0;
     if (end)
-        position_advance(self, broker_position_of(spans_of(self), end < last ? end : last),
-                         &uncounted);
+        search_advance_past(self, broker_position_of(spans_of(self), end < last ? end : last),
+                            &uncounted);
     return end != 0;
 }
 
@@ -274,7 +274,7 @@ static bool lookups_plan(struct trace_key_search *self) {
     uint64_t unindexed = source == FROM_NOTHING ? self->last : ordinal_before(self, first);
     if (unindexed > self->last) unindexed = self->last;
     if (done < unindexed) {
-        if (thinned_skip(self, done + 1, unindexed)) return true;
+        if (thinned_ledger_skip(self, done + 1, unindexed)) return true;
         uint64_t left = self->scan_max - self->scanned;
         self->has_enough = self->scanned >= self->scan_max;
         if (self->has_enough) return true;

@@ -14,7 +14,7 @@
 
 enum { SKEW_MAX_MS = 300000 };
 
-bool arrival_may_create(const struct arrival *self, const struct broker_topic *topic) {
+bool arrival_may_create_subscription(const struct arrival *self, const struct broker_topic *topic) {
     const struct rt_bytes name = self->head.bytes;
     uint64_t class = self->head.subscription.class;
     if (self->deleted_ms || class > REPORT_OF_SHARE_GROUP || !broker_subscription_is_valid(name) ||
@@ -29,7 +29,7 @@ bool arrival_may_create(const struct arrival *self, const struct broker_topic *t
             HASH_COUNT(topic->subscriptions) < BROKER_MIRRORS_MAX);
 }
 
-const char *arrival_mark_name(const struct arrival *self) {
+const char *arrival_cursor_mark_name(const struct arrival *self) {
     uint64_t class = self->head.subscription.class;
     if (class == REPORT_OF_PULSAR) return NULL;
     return class == REPORT_OF_MIRROR ? BROKER_MIRROR_OFFSET : REPLICATION_SHARE_MARK;
@@ -51,8 +51,10 @@ static void group_mark_as_copy(const struct arrival *self,
     replication_cursor_flush(subscription->cursor);
 }
 
-void arrival_on_created(const struct arrival *self, struct broker_subscription *subscription) {
-    if (!subscription->cursor || positions_class_of(subscription) != self->head.subscription.class)
+void arrival_on_subscription_created(const struct arrival *self,
+                                     struct broker_subscription *subscription) {
+    if (!subscription->cursor ||
+        positions_report_class_of(subscription) != self->head.subscription.class)
         return;
     // Another cluster must not delete messages that it never had.
     if (!broker_mirror_is_of_log_start(subscription))
@@ -66,7 +68,8 @@ void arrival_on_created(const struct arrival *self, struct broker_subscription *
 
 // Completes a replicated subscription after a crash between creating its cursor and storing its
 // flags. If its creation was not recorded, it only acknowledges less.
-void arrival_resume(const struct arrival *self, struct broker_subscription *subscription) {
+void arrival_finish_interrupted_copy(const struct arrival *self,
+                                     struct broker_subscription *subscription) {
     int64_t mark = 0;
     if (!subscription->cursor || self->head.subscription.class != REPORT_OF_SHARE_GROUP ||
         !managed_cursor_number(subscription->cursor, REPLICATION_SHARE_MARK, &mark) || mark > 0)
@@ -76,8 +79,8 @@ void arrival_resume(const struct arrival *self, struct broker_subscription *subs
 
 // Resets the group to the start of the log. The sending cluster then reports all that the group has
 // consumed.
-static void group_restart(struct broker_subscription *subscription, struct replication_group *group,
-                          int64_t pending) {
+static void group_reset_to_log_start(struct broker_subscription *subscription,
+                                     struct replication_group *group, int64_t pending) {
     group->arrived = -1;
     group->flags &= ~(REPLICATION_GROUP_IS_DELETED | REPLICATION_GROUP_HAS_WAITED |
                       REPLICATION_GROUP_IS_BEHIND_LOG | REPLICATION_GROUP_HAS_COMMITTED);
@@ -93,8 +96,8 @@ static void group_restart(struct broker_subscription *subscription, struct repli
 static void mirror_delete(struct broker_subscription *mirror) {
     struct replication_group group = replication_group_load(mirror);
     group.epoch = 0;
-    group_restart(mirror, &group, REPLICATION_GROUP_IS_DELETED);
-    traveller_commit_later(traveller_get_or_create(mirror), REPLICATION_COMMIT_PENDING);
+    group_reset_to_log_start(mirror, &group, REPLICATION_GROUP_IS_DELETED);
+    traveller_commit_mirror_later(traveller_get_or_create(mirror), REPLICATION_COMMIT_PENDING);
 }
 
 // Applies another cluster's deletion of a group. The deletion may have been delayed while that
@@ -120,7 +123,7 @@ static bool is_own_feed(const struct broker_subscription *subscription) {
            !broker_subscription_is_replicated(subscription);
 }
 
-bool arrival_admit(const struct arrival *self, struct broker_subscription *subscription) {
+bool arrival_admit_report(const struct arrival *self, struct broker_subscription *subscription) {
     const struct report_item *head = &self->head;
     if (!subscription->cursor || subscription->is_system ||
         broker_label_is_own(rt_bytes_of(subscription->name)) ||
@@ -129,7 +132,7 @@ bool arrival_admit(const struct arrival *self, struct broker_subscription *subsc
         is_own_feed(subscription))
         return false;
     const bool is_common = head->subscription.kinship == REPORT_IS_COMMON;
-    if (positions_class_of(subscription) != head->subscription.class) {
+    if (positions_report_class_of(subscription) != head->subscription.class) {
         replication_group_flag(subscription, REPLICATION_GROUP_IS_SEPARATE, !self->deleted_ms);
         replication_record_conflict(subscription);
         return false;
@@ -159,7 +162,7 @@ bool arrival_admit(const struct arrival *self, struct broker_subscription *subsc
     int64_t epoch = (int64_t)head->subscription.epoch;
     if (epoch > group.epoch || (group.flags & REPLICATION_GROUP_IS_DELETED)) {
         group.epoch = epoch;
-        group_restart(subscription, &group, REPLICATION_GROUP_GOES_BACK);
+        group_reset_to_log_start(subscription, &group, REPLICATION_GROUP_GOES_BACK);
     }
     if (epoch != group.epoch) return false;
     if (head->subscription.moved_ms) {
@@ -170,8 +173,8 @@ bool arrival_admit(const struct arrival *self, struct broker_subscription *subsc
     return true;
 }
 
-void arrival_on_applied(const struct arrival *self, struct broker_subscription *subscription,
-                        bool is_done) {
+void arrival_on_report_applied(const struct arrival *self, struct broker_subscription *subscription,
+                               bool is_done) {
     struct traveller *traveller = traveller_get_or_create(subscription);
     traveller->done = broker_subscription_acks(subscription)->done;
     if (self->has_moved) traveller->is_active &= traveller->has_news;
@@ -184,5 +187,5 @@ void arrival_on_applied(const struct arrival *self, struct broker_subscription *
                                true);
     }
     if (is_done && self->is_complete && subscription->is_mirror)
-        traveller_commit_later(traveller, REPLICATION_COMMIT_RENEWS);
+        traveller_commit_mirror_later(traveller, REPLICATION_COMMIT_RENEWS);
 }

@@ -14,15 +14,17 @@ struct arrival {
     bool has_moved;  // it has acknowledged a message that was not acknowledged before
 };
 
-bool arrival_may_create(const struct arrival *self, const struct broker_topic *topic);
-const char *arrival_mark_name(const struct arrival *self);  // for struct broker_wait
-void arrival_on_created(const struct arrival *self, struct broker_subscription *subscription);
+bool arrival_may_create_subscription(const struct arrival *self, const struct broker_topic *topic);
+const char *arrival_cursor_mark_name(const struct arrival *self);  // for struct broker_wait
+void arrival_on_subscription_created(const struct arrival *self,
+                                     struct broker_subscription *subscription);
 // Completes a copy whose creation was interrupted.
-void arrival_resume(const struct arrival *self, struct broker_subscription *subscription);
+void arrival_finish_interrupted_copy(const struct arrival *self,
+                                     struct broker_subscription *subscription);
 // Returns whether the acknowledgements of the section count. May be called repeatedly.
-bool arrival_admit(const struct arrival *self, struct broker_subscription *subscription);
+bool arrival_admit_report(const struct arrival *self, struct broker_subscription *subscription);
 // Called when some acknowledgements of the section were applied, or all if `is_done`.
-void arrival_on_applied(const struct arrival *self, struct broker_subscription *subscription,
-                        bool is_done);
+void arrival_on_report_applied(const struct arrival *self, struct broker_subscription *subscription,
+                               bool is_done);
 
 #endif

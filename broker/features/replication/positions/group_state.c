@@ -93,7 +93,7 @@ static uint64_t trusted_ordinal_of(const struct broker_subscription *mirror) {
     return ordinal > first ? ordinal : first;
 }
 
-bool replication_mirror_is_displaced(const struct broker_subscription *subscription) {
+bool replication_mirror_is_past_trusted(const struct broker_subscription *subscription) {
     return subscription->is_mirror &&
            broker_subscription_acks(subscription)->done > trusted_ordinal_of(subscription);
 }
@@ -108,7 +108,7 @@ void replication_mirror_trust(struct broker_subscription *subscription) {
 }
 
 void replication_mirror_reset_to_trusted(struct broker_subscription *subscription) {
-    if (replication_mirror_is_displaced(subscription))
+    if (replication_mirror_is_past_trusted(subscription))
         broker_subscription_reset(subscription, trusted_ordinal_of(subscription));
 }
 
@@ -155,11 +155,11 @@ void replication_cursor_position_set(struct managed_cursor *cursor, const char *
     number_set(cursor, entry, position.entry, -1);
 }
 
-static void on_flushed(struct managed_op *op, rt_err err) {
+static void on_cursor_flushed(struct managed_op *op, rt_err err) {
     (void)err;  // the topic has another owner, or the cursor is gone
     rt_free(op);
 }
 
 void replication_cursor_flush(struct managed_cursor *cursor) {
-    managed_cursor_flush(cursor, RT_NEW(struct managed_op), on_flushed);
+    managed_cursor_flush(cursor, RT_NEW(struct managed_op), on_cursor_flushed);
 }

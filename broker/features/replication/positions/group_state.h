@@ -63,7 +63,7 @@ bool replication_group_is_tentative(const struct broker_subscription *subscripti
 
 // A mirror is displaced if an operator or a quota has moved it without its group: its cursor then
 // no longer says what was consumed. These functions ignore subscriptions that are not mirrors.
-bool replication_mirror_is_displaced(const struct broker_subscription *subscription);
+bool replication_mirror_is_past_trusted(const struct broker_subscription *subscription);
 void replication_mirror_trust(struct broker_subscription *subscription);     // where it is now
 void replication_mirror_reset_to_trusted(
     struct broker_subscription *subscription);  // if it is displaced

@@ -98,7 +98,8 @@ static const struct report_item *item_find(const struct section *section,
     return items + low;
 }
 
-static struct horizon *horizon_find(const struct section *section, struct rt_bytes cluster) {
+static struct horizon *cluster_horizon_find(const struct section *section,
+                                            struct rt_bytes cluster) {
     struct horizon *all = (void *)section->horizons.data;
     for (size_t i = 0; i < section->horizons.size / sizeof(*all); i++) {
         if (rt_bytes_equal(all[i].origin.cluster, cluster)) return &all[i];
@@ -112,7 +113,7 @@ static void item_keep(struct intake *self, const struct report_item *item) {
     struct section *section = &self->section;
     const struct broker_topic *topic = topic_of(self);
     struct horizon last = {.origin = item->origin};
-    struct horizon *horizon = horizon_find(section, item->origin.cluster);
+    struct horizon *horizon = cluster_horizon_find(section, item->origin.cluster);
     bool is_own = rt_bytes_equal(item->origin.cluster, rt_bytes_of(topic->topics->spaces.cluster));
     if (!item->origin.ledger_ms && !is_own &&
         !rt_bytes_equal(item->origin.cluster, section->arrival.cluster))
@@ -176,7 +177,7 @@ static void section_end(struct intake *self) {
 
 // THE STEPS. Each returns false if it has to wait.
 
-static bool entry_await(struct intake *self, uint64_t ordinal) {
+static bool entry_origin_await(struct intake *self, uint64_t ordinal) {
     self->wanted = ordinal;
     origins_read(&self->positions->origins, ordinal);
     return false;
@@ -189,7 +190,7 @@ static bool work_quota_spend(struct intake *self) {
 }
 
 // Returns false if the section has waited long enough.
-static bool pause_begin(struct intake *self) {
+static bool section_try_wait(struct intake *self) {
     bool waits = self->section.waits++ < WAITS_MAX;
     if (waits) rt_timer_after(&self->timer, SECTION_POLL_MS * RT_NS_PER_MS);
     return waits;
@@ -212,14 +213,15 @@ static bool range_ack(struct intake *self, uint64_t first, uint64_t last) {
 // Finds the run at `ordinal`, cut to a size that can be acknowledged in one turn.
 static bool run_find(struct intake *self, uint64_t ordinal, struct origin_run *run) {
     if (!work_quota_spend(self)) return false;
-    if (!origins_find(&self->positions->origins, ordinal, run)) return entry_await(self, ordinal);
+    if (!origins_find(&self->positions->origins, ordinal, run))
+        return entry_origin_await(self, ordinal);
     if (run->last - ordinal >= TURN_ENTRIES) run->last = ordinal + TURN_ENTRIES - 1;
     return true;
 }
 
 // Stops withholding once the sender has consumed the withheld entries itself. Snapshots may then be
 // reported again.
-static void withheld_release(struct intake *self) {
+static void withheld_entries_release(struct intake *self) {
     struct managed_cursor *cursor = self->subscription->cursor;
     const struct proto_ml_position last = replication_cursor_position(cursor, POSITIONS_WITHHELD);
     if (last.ledger >= 0 &&
@@ -230,10 +232,10 @@ static void withheld_release(struct intake *self) {
 }
 
 // Returns the last entry of the run's origin that the sender may lack, or 0.
-static uint64_t run_missing_until(const struct intake *self, const struct origin_run *run,
-                                  struct broker_taken gap) {
+static uint64_t last_entry_sender_may_lack(const struct intake *self, const struct origin_run *run,
+                                           struct broker_taken gap) {
     if (run->kind == ORIGIN_VOID) return 0;
-    const uint64_t lacked = replication_lacks_until(
+    const uint64_t lacked = replication_lacks_last_ordinal(
         self->subscription, self->section.arrival.cluster, run->origin.cluster);
     const bool is_own =
         rt_bytes_equal(run->origin.cluster, rt_bytes_of(topic_of(self)->topics->spaces.cluster));
@@ -245,7 +247,8 @@ static bool position_apply(struct intake *self, uint64_t position) {
     struct broker_subscription *subscription = self->subscription;
     uint64_t *sifted = &self->traveller->sifted;
     if (position <= self->acks->done) return true;
-    uint64_t doubtful = replication_lacks_until(subscription, arrival->cluster, RT_BYTES(NULL, 0));
+    uint64_t doubtful =
+        replication_lacks_last_ordinal(subscription, arrival->cluster, RT_BYTES(NULL, 0));
     const struct broker_taken gap = replication_lacks_gap(subscription);
     if (gap.last > doubtful) doubtful = gap.last;
     if (doubtful <= self->acks->done) {
@@ -256,7 +259,7 @@ static bool position_apply(struct intake *self, uint64_t position) {
         struct origin_run run = {.last = at + TURN_ENTRIES - 1, .kind = ORIGIN_VOID};
         if (at <= doubtful ? !run_find(self, at, &run) : !work_quota_spend(self)) return false;
         if (at <= gap.before && run.last > gap.before) run.last = gap.before;
-        const uint64_t lacked = run_missing_until(self, &run, gap);
+        const uint64_t lacked = last_entry_sender_may_lack(self, &run, gap);
         if (run.last > position) run.last = position;
         if (lacked < run.last)
             arrival->has_moved |= range_ack(self, lacked < at ? at : lacked + 1, run.last);
@@ -267,11 +270,12 @@ static bool position_apply(struct intake *self, uint64_t position) {
 
 // Applies a partial acknowledgement, unless the batch sizes differ: the copy of a batch lacks
 // compacted or deleted messages, and has other indexes then.
-static bool partial_apply(struct intake *self, const struct report_item *item, uint64_t ordinal) {
+static bool partial_ack_apply(struct intake *self, const struct report_item *item,
+                              uint64_t ordinal) {
     const struct origins *origins = &self->positions->origins;
     size_t count = item->bytes.size / sizeof(uint64_t);
     struct rt_reader r = rt_reader_over(item->bytes);
-    if (origins->counted != ordinal) return entry_await(self, ordinal);
+    if (origins->counted != ordinal) return entry_origin_await(self, ordinal);
     if (origins->messages != item->count || count > (item->count + 63) / 64) return true;
     uint64_t *words = rt_alloc_zero(count, sizeof(*words));
     const struct broker_batch_acks *former = broker_acks_batch(self->acks, ordinal);
@@ -284,15 +288,17 @@ static bool partial_apply(struct intake *self, const struct report_item *item, u
     return true;
 }
 
-static bool retry_apply(struct intake *self, const struct report_item *item, uint64_t ordinal) {
+static bool retry_state_apply(struct intake *self, const struct report_item *item,
+                              uint64_t ordinal) {
     const struct broker_retry_status status = {
         .failures = item->retry.failures < UINT32_MAX ? (uint32_t)item->retry.failures : UINT32_MAX,
         .cause_code = (uint8_t)item->retry.cause,
         .due_ms = item->retry.due_ms};
-    return broker_retries_adopt(self->subscription, ordinal, &status) || !pause_begin(self);
+    return broker_retries_adopt_remote_status(self->subscription, ordinal, &status) ||
+           !section_try_wait(self);
 }
 
-static bool run_match(struct intake *self, const struct origin_run *run) {
+static bool report_items_apply_to_run(struct intake *self, const struct origin_run *run) {
     struct section *section = &self->section;
     const struct report_item *end = (const void *)(section->items.data + section->items.size);
     const int64_t first = run->origin.position.entry, more = (int64_t)(run->last - run->first);
@@ -307,8 +313,8 @@ static bool run_match(struct intake *self, const struct origin_run *run) {
         if (item->kind == REPORT_ACKED)
             section->arrival.has_moved |= range_ack(self, ordinal, last);
         if (broker_acks_has(self->acks, ordinal)) continue;
-        if (item->kind == REPORT_PARTIAL && !partial_apply(self, item, ordinal)) return false;
-        if (item->kind == REPORT_RETRY && !retry_apply(self, item, ordinal)) return false;
+        if (item->kind == REPORT_PARTIAL && !partial_ack_apply(self, item, ordinal)) return false;
+        if (item->kind == REPORT_RETRY && !retry_state_apply(self, item, ordinal)) return false;
     }
     return true;
 }
@@ -316,7 +322,7 @@ static bool run_match(struct intake *self, const struct origin_run *run) {
 // Marks the horizon of the run's cluster as passed if the run reaches it. A cluster's entries
 // arrive in order, and its ledgers have later dates after a restore.
 static void horizon_mark_if_passed(struct section *section, const struct origin_run *run) {
-    struct horizon *horizon = horizon_find(section, run->origin.cluster);
+    struct horizon *horizon = cluster_horizon_find(section, run->origin.cluster);
     struct proto_ml_position last = run->origin.position;
     if (!horizon) return;
     last.entry += (int64_t)(run->last - run->first);
@@ -324,7 +330,7 @@ static void horizon_mark_if_passed(struct section *section, const struct origin_
                           broker_position_compare(last, horizon->origin.position) >= 0;
 }
 
-static bool is_searched(const struct section *section, uint64_t at) {
+static bool are_all_horizons_passed(const struct section *section, uint64_t at) {
     const struct horizon *all = (const void *)section->horizons.data;
     for (size_t i = 0; i < section->horizons.size / sizeof(*all); i++) {
         if (all[i].ordinal ? at <= all[i].ordinal : !all[i].is_passed) return false;
@@ -334,7 +340,7 @@ static bool is_searched(const struct section *section, uint64_t at) {
 
 // Returns whether any message is acknowledged. Until then the subscription stays at the start of
 // the log, where a group also gets the compacted messages before the log.
-static bool has_begun(const struct intake *self) {
+static bool has_any_ack(const struct intake *self) {
     return self->acks->behind || self->acks->batches ||
            self->acks->done > broker_ledger_list_first(managed_ledger_spans(topic_of(self)->log));
 }
@@ -346,12 +352,12 @@ static bool items_apply(struct intake *self) {
     struct origin_run run;
     while ((section->at = broker_acks_next_open(self->acks, section->at ? section->at : 1)) <=
                last &&
-           !is_searched(section, section->at)) {
-        bool had_begun = has_begun(self);
+           !are_all_horizons_passed(section, section->at)) {
+        bool had_begun = has_any_ack(self);
         if (!run_find(self, section->at, &run)) return false;
         if (run.kind == ORIGIN_VOID && had_begun) (void)range_ack(self, run.first, run.last);
-        if (run.kind == ORIGIN_NAMED && !run_match(self, &run)) return false;
-        bool begins = !had_begun && has_begun(self);
+        if (run.kind == ORIGIN_NAMED && !report_items_apply_to_run(self, &run)) return false;
+        bool begins = !had_begun && has_any_ack(self);
         if (run.kind == ORIGIN_NAMED && !begins) horizon_mark_if_passed(section, &run);
         section->at = begins ? 0 : run.last + 1;
     }
@@ -364,7 +370,7 @@ static bool void_entries_ack(struct intake *self) {
     const struct broker_subscription *mirror = self->subscription;
     struct origin_run run;
     if (!mirror->is_mirror || broker_mirror_is_of_log_start(mirror)) return true;
-    while (has_begun(self) && self->acks->done < broker_topic_last_readable(mirror->topic)) {
+    while (has_any_ack(self) && self->acks->done < broker_topic_last_readable(mirror->topic)) {
         if (!run_find(self, self->acks->done + 1, &run)) return false;
         if (run.kind != ORIGIN_VOID || !range_ack(self, run.first, run.last)) break;
     }
@@ -373,11 +379,11 @@ static bool void_entries_ack(struct intake *self) {
 
 static void intake_continue(struct intake *self);
 
-static void on_created(struct broker_wait *wait, rt_err err) {
+static void on_subscription_created(struct broker_wait *wait, rt_err err) {
     struct intake *self = rt_container_of(wait, struct intake, creation);
     struct broker_topic *topic = topic_of(self);
     if (topic->state == BROKER_TOPIC_READY) {
-        if (!err) arrival_on_created(&self->section.arrival, wait->subscription);
+        if (!err) arrival_on_subscription_created(&self->section.arrival, wait->subscription);
         if (err) section_end(self);
         intake_continue(self);
     }
@@ -387,8 +393,9 @@ static void on_created(struct broker_wait *wait, rt_err err) {
 static bool subscription_create(struct intake *self) {
     struct broker_topic *topic = topic_of(self);
     const struct arrival *arrival = &self->section.arrival;
-    if (!arrival_may_create(arrival, topic)) return true;
-    self->creation = (struct broker_wait){.done = on_created, .mark = arrival_mark_name(arrival)};
+    if (!arrival_may_create_subscription(arrival, topic)) return true;
+    self->creation = (struct broker_wait){.done = on_subscription_created,
+                                          .mark = arrival_cursor_mark_name(arrival)};
     broker_topic_hold(topic);
     broker_topic_subscribe(topic, arrival->head.bytes,
                            broker_ledger_list_first(managed_ledger_spans(topic->log)),
@@ -400,17 +407,17 @@ static bool section_apply(struct intake *self) {
     struct arrival *arrival = &self->section.arrival;
     self->subscription = broker_topic_subscription(topic_of(self), arrival->head.bytes);
     if (!self->subscription) return subscription_create(self);
-    if (self->subscription->is_fenced) return !pause_begin(self);
-    arrival_resume(arrival, self->subscription);
-    if (!arrival_admit(arrival, self->subscription)) return true;
+    if (self->subscription->is_fenced) return !section_try_wait(self);
+    arrival_finish_interrupted_copy(arrival, self->subscription);
+    if (!arrival_admit_report(arrival, self->subscription)) return true;
     self->traveller = traveller_get_or_create(self->subscription);
     traveller_detect_changes(self->traveller);
     self->acks = broker_subscription_acks(self->subscription);
-    withheld_release(self);
+    withheld_entries_release(self);
     replication_hold_release(self->subscription, self->section.position);
     bool is_done =
         position_apply(self, self->section.position) && items_apply(self) && void_entries_ack(self);
-    arrival_on_applied(arrival, self->subscription, is_done);
+    arrival_on_report_applied(arrival, self->subscription, is_done);
     return is_done;
 }
 
@@ -447,7 +454,7 @@ static void intake_continue(struct intake *self) {
         item_next(self);
     }
     intake_free(positions);
-    (void)positions_commit(positions);
+    (void)positions_commit_mirrors(positions);
 }
 
 static void timer_fire(struct rt_timer *timer) {
@@ -480,7 +487,7 @@ void intake_on_read_done(struct positions *positions, rt_err err) {
     if (!self || !self->wanted) return;
     if (err && positions->origins.scan.next == self->wanted) {
         self->wanted = 0;
-        if (pause_begin(self)) return;
+        if (section_try_wait(self)) return;
         section_end(self);
     }
     intake_continue(self);

@@ -53,8 +53,8 @@ static bool number_parse(struct rt_bytes *text, int64_t *number) {
     return proto_decimal_read(digits, number);
 }
 
-bool replication_log_has(struct rt_bytes text, struct proto_ml_position position,
-                         uint64_t latest_ms) {
+bool replication_log_has_position(struct rt_bytes text, struct proto_ml_position position,
+                                  uint64_t latest_ms) {
     struct proto_ml_position offered;
     int64_t ledger, date_ms, entries;
     if (!number_parse(&text, &offered.ledger) || !number_parse(&text, &offered.entry) ||
@@ -128,8 +128,8 @@ struct broker_subscription *replication_lacks_record_loss(const struct broker_pr
     struct broker_subscription *cursor = replication_cursor_of(producer);
     if (!cursor) return NULL;
     const struct proto_ml_position noted = replication_cursor_position(cursor->cursor, LOST_SOURCE);
-    if (replication_log_has(replication_property_of(producer, REPLICATION_LOG_PROPERTY), last,
-                            latest_ms) ||
+    if (replication_log_has_position(replication_property_of(producer, REPLICATION_LOG_PROPERTY),
+                                     last, latest_ms) ||
         (noted.ledger == last.ledger && noted.entry == last.entry))
         return NULL;
     rt_log_warn("broker",
@@ -163,8 +163,8 @@ struct broker_taken replication_lacks_gap(const struct broker_subscription *subs
     return gap;
 }
 
-uint64_t replication_lacks_until(const struct broker_subscription *subscription,
-                                 struct rt_bytes sender, struct rt_bytes origin) {
+uint64_t replication_lacks_last_ordinal(const struct broker_subscription *subscription,
+                                        struct rt_bytes sender, struct rt_bytes origin) {
     const struct broker_topic *topic = subscription->topic;
     uint64_t until = 0;
     for (const struct broker_subscription *at = topic->cursors; at; at = at->hh.next) {

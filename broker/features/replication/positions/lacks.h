@@ -19,13 +19,14 @@
 
 // The producer property in which a replicator describes its log.
 #define REPLICATION_LOG_PROPERTY "geminga.log"
-// Appends the value of REPLICATION_LOG_PROPERTY. `offered` comes from replication_last_offered.
+// Appends the value of REPLICATION_LOG_PROPERTY. `offered` comes from
+// replication_last_offered_position.
 void replication_log_describe(const struct broker_topic *topic, struct proto_ml_position offered,
                               struct rt_buf *text);
 // Returns whether the log that `text` describes has, or once had, the entry at `position`. The
 // entry's ledger dates from `latest_ms` or earlier. Returns true if the text is malformed. Pure.
-bool replication_log_has(struct rt_bytes text, struct proto_ml_position position,
-                         uint64_t latest_ms);
+bool replication_log_has_position(struct rt_bytes text, struct proto_ml_position position,
+                                  uint64_t latest_ms);
 
 struct rt_bytes replication_property_of(const struct broker_producer *producer, const char *key);
 // For the producer of another cluster's replicator, returns our cursor for that cluster, or NULL.
@@ -39,7 +40,7 @@ void replication_lacks_record_start(struct broker_subscription *cursor, uint64_t
 void replication_lacks_record_cursor(struct broker_subscription *cursor);
 // Records that another cluster has lost messages, if its replicator's producer shows that. Returns
 // the changed cursor, or NULL. Store the cursor before that producer publishes. The arguments are
-// those of broker_replication_admits.
+// those of broker_replication_admit_producer.
 struct broker_subscription *replication_lacks_record_loss(const struct broker_producer *producer,
                                                           struct proto_ml_position last,
                                                           uint64_t latest_ms);
@@ -48,8 +49,8 @@ void replication_lacks_record_creation(struct broker_subscription *subscription)
 
 // Returns the last ordinal at which the cluster `sender` may lack a message from the cluster
 // `origin` for this subscription, or 0. An empty `origin` means any cluster.
-uint64_t replication_lacks_until(const struct broker_subscription *subscription,
-                                 struct rt_bytes sender, struct rt_bytes origin);
+uint64_t replication_lacks_last_ordinal(const struct broker_subscription *subscription,
+                                        struct rt_bytes sender, struct rt_bytes origin);
 // Returns the TAKEN range. A position must not pass this cluster's messages in it. `last` 0: none.
 struct broker_taken replication_lacks_gap(const struct broker_subscription *subscription);
 

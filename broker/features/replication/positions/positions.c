@@ -48,7 +48,7 @@ static void on_subscription_open(struct broker_subscription *subscription) {
     if (self) positions_tick_later(self);
 }
 
-static void group_move_record(struct broker_subscription *subscription, bool goes_back) {
+static void group_position_change_record(struct broker_subscription *subscription, bool goes_back) {
     if (goes_back) traveller_detect_changes(traveller_get_or_create(subscription));
     struct replication_group group = replication_group_load(subscription);
     int64_t now_ms = (int64_t)broker_stats_now_ms(subscription->topic->topics);
@@ -69,7 +69,7 @@ static void deletion_report(struct broker_subscription *subscription) {
     struct positions *self = ready_positions_of(subscription);
     if (!self) return;
     traveller_detect_changes(traveller_get_or_create(subscription));
-    const struct report_item head = reporter_head(subscription);
+    const struct report_item head = reporter_section_header(subscription);
     report_add(&self->report, &head);
     struct report_item item = {.kind = REPORT_DELETED};
     item.deletion.time_ms = broker_stats_now_ms(subscription->topic->topics);
@@ -120,9 +120,9 @@ void replication_record_conflict(struct broker_subscription *subscription) {
 
 // GROUPS
 
-void replication_group_moved(struct broker_subscription *subscription, bool goes_back) {
+void replication_on_group_moved(struct broker_subscription *subscription, bool goes_back) {
     if (replication_is_group(subscription) && ready_positions_of(subscription))
-        group_move_record(subscription, goes_back);
+        group_position_change_record(subscription, goes_back);
 }
 
 void replication_group_replicate(struct broker_subscription *subscription, bool is_wanted) {
@@ -133,11 +133,11 @@ void replication_group_replicate(struct broker_subscription *subscription, bool 
             subscription, REPLICATION_GROUP_IS_TENTATIVE | REPLICATION_GROUP_IS_SEPARATE, false);
     if (!ready_positions_of(subscription)) return;
     traveller_get_or_create(subscription)->is_in_conflict = false;
-    traveller_repeat(traveller_get_or_create(subscription));
+    traveller_repeat_report(traveller_get_or_create(subscription));
     broker_subscription_record_consumed(subscription);
 }
 
-void replication_group_deleted(struct broker_subscription *subscription) {
+void replication_on_group_deleted(struct broker_subscription *subscription) {
     if (replication_is_group(subscription)) deletion_report(subscription);
 }
 
@@ -149,16 +149,16 @@ void replication_serve_mirrors(struct broker_topics *topics, replication_commit_
     self->context = context;
 }
 
-void replication_mirror_committed(struct broker_subscription *mirror, bool is_done) {
+void replication_on_mirror_committed(struct broker_subscription *mirror, bool is_done) {
     struct traveller *traveller = traveller_find(mirror);
     if (!traveller) return;
-    if (!is_done) traveller_commit_later(traveller, traveller->commit);
+    if (!is_done) traveller_commit_mirror_later(traveller, traveller->commit);
     traveller->is_committing = false;
 }
 
 void replication_mirror_commit_later(struct broker_subscription *mirror) {
     if (ready_positions_of(mirror))
-        traveller_commit_later(traveller_get_or_create(mirror), REPLICATION_COMMIT_PENDING);
+        traveller_commit_mirror_later(traveller_get_or_create(mirror), REPLICATION_COMMIT_PENDING);
 }
 
 // THE TICK
@@ -175,12 +175,12 @@ static void tick_fire(struct rt_timer *timer) {
     }
     if (self->has_travellers && positions_have_peer(self)) (void)reporter_report_all(self);
     reporter_send(self);
-    bool is_committing = positions_commit(self);
+    bool is_committing = positions_commit_mirrors(self);
     if (self->has_travellers || is_committing) positions_tick_later(self);
 }
 
 // After an error the next tick reads again.
-static void on_read(struct origins *origins, rt_err err) {
+static void on_origins_read(struct origins *origins, rt_err err) {
     struct positions *self = rt_container_of(origins, struct positions, origins);
     bool reports = !err && positions_have_peer(self);
     // Reporter and intake alternate in running first, so that both get to start reads.
@@ -196,11 +196,11 @@ void replication_positions_on_search_done(struct broker_topic *topic) {
         (void)reporter_report_all(self);
 }
 
-void replication_positions_repeat(struct broker_topic *topic) {
+void replication_positions_repeat_reports(struct broker_topic *topic) {
     struct positions *self = positions_of(topic);
     if (!self) return;
     for (struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
-        if (traveller_find(at)) traveller_repeat(traveller_find(at));
+        if (traveller_find(at)) traveller_repeat_report(traveller_find(at));
     }
     positions_tick_later(self);
 }
@@ -213,14 +213,14 @@ void replication_positions_record_lost(struct broker_topic *topic) {
 }
 
 // Also restarts a repeat that is still in progress, since the lost report may have been part of it.
-void replication_positions_repeat_lost(struct broker_topic *topic) {
+void replication_positions_repeat_after_loss(struct broker_topic *topic) {
     if (!positions_of(topic)) return;
     for (struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
         struct traveller *traveller = traveller_find(at);
         if (traveller && traveller->repeats && traveller->repeat_from <= traveller->told.done)
             broker_acks_reset(&traveller->told, traveller->repeat_from);
     }
-    replication_positions_repeat(topic);
+    replication_positions_repeat_reports(topic);
 }
 
 bool replication_positions_need_snapshots(const struct broker_topic *topic) {
@@ -325,8 +325,8 @@ static void loss_store(struct positions *self, struct broker_subscription *curso
 
 // A loss is stored before the replicator is admitted, since the next message of a restored cluster
 // would hide it.
-bool broker_replication_admits(const struct broker_producer *producer,
-                               struct proto_ml_position last, uint64_t latest_ms) {
+bool broker_replication_admit_producer(const struct broker_producer *producer,
+                                       struct proto_ml_position last, uint64_t latest_ms) {
     struct positions *self = positions_of(producer->topic);
     if (!self) return true;
     struct broker_subscription *cursor = replication_lacks_record_loss(producer, last, latest_ms);
@@ -387,7 +387,7 @@ void replication_positions_add(struct broker_topic *topic,
     struct positions *self = RT_NEW(struct positions);
     self->snapshots = snapshots;
     self->tick_ms = tick_ms;
-    self->origins = (struct origins){.topic = topic, .ended = on_read};
+    self->origins = (struct origins){.topic = topic, .ended = on_origins_read};
     rt_timer_init(&self->tick, topic->loop, tick_fire, "broker.positions");
     broker_feature_add(topic, &self->feature, &broker_feature_positions);
     positions_tick_later(self);

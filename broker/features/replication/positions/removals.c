@@ -55,10 +55,10 @@ void replication_removal_withhold(struct broker_subscription *queue, int64_t lat
         replication_group_store(queue, &group);
     }
     if (!traveller_find(queue)) return;
-    traveller_repeat(traveller_find(queue));
+    traveller_repeat_report(traveller_find(queue));
     // Reports the subscription item with no removal time, since the other cluster waits for such a
     // report. An idle queue would report nothing else.
-    struct report_item head = reporter_head(queue);
+    struct report_item head = reporter_section_header(queue);
     head.subscription.moved_ms = 0;
     report_add(&positions_of(queue->topic)->report, &head);
 }

@@ -22,7 +22,7 @@ struct telling {
     uint64_t wanted;  // the entry that has to be read; 0: none
 };
 
-static uint64_t log_first(const struct broker_subscription *subscription) {
+static uint64_t log_start_ordinal(const struct broker_subscription *subscription) {
     return broker_ledger_list_first(managed_ledger_spans(subscription->topic->log));
 }
 
@@ -34,7 +34,7 @@ static int64_t flags_of(const struct broker_subscription *subscription) {
 // gives 0.
 static uint64_t consumed_ordinal_of(const struct broker_subscription *subscription) {
     uint64_t done = broker_subscription_acks(subscription)->done;
-    if (subscription->is_mirror && done <= log_first(subscription)) return 0;
+    if (subscription->is_mirror && done <= log_start_ordinal(subscription)) return 0;
     return flags_of(subscription) & REPLICATION_GROUP_IS_BEHIND_LOG ? 0 : done;
 }
 
@@ -46,10 +46,10 @@ void reporter_send(struct positions *self) {
     report_writer_fini(&self->report);
 }
 
-struct report_item reporter_head(const struct broker_subscription *subscription) {
+struct report_item reporter_section_header(const struct broker_subscription *subscription) {
     struct report_item item = {.kind = REPORT_SUBSCRIPTION,
                                .bytes = rt_bytes_of(subscription->name)};
-    item.subscription.class = positions_class_of(subscription);
+    item.subscription.class = positions_report_class_of(subscription);
     const struct replication_group group = replication_group_load(subscription);
     item.subscription.epoch = (uint64_t)group.epoch;
     item.subscription.moved_ms = (uint64_t)group.moved_ms;
@@ -57,8 +57,9 @@ struct report_item reporter_head(const struct broker_subscription *subscription)
     return item;
 }
 
-static void head_add(struct report_writer *report, const struct broker_subscription *subscription) {
-    const struct report_item item = reporter_head(subscription);
+static void section_header_add(struct report_writer *report,
+                               const struct broker_subscription *subscription) {
+    const struct report_item item = reporter_section_header(subscription);
     report_add(report, &item);
 }
 
@@ -69,7 +70,7 @@ static void item_report(struct telling *self, const struct report_item *item) {
         reporter_send(self->positions);
         self->has_head = false;
     }
-    if (!self->has_head) head_add(report, subscription);
+    if (!self->has_head) section_header_add(report, subscription);
     self->has_head = self->traveller->is_begun = true;
     report_add(report, item);
 }
@@ -102,7 +103,7 @@ static bool markers_skip(struct telling *self) {
 }
 
 // Counts the withheld entries as reported. Returns false if there are none.
-static bool withheld_set_reported(struct traveller *traveller) {
+static bool withheld_entries_mark_reported(struct traveller *traveller) {
     const struct broker_subscription *subscription = traveller->subscription;
     const struct proto_ml_position last =
         replication_cursor_position(subscription->cursor, POSITIONS_WITHHELD);
@@ -174,7 +175,8 @@ static bool retries_report(struct telling *self) {
     struct origin_run run;
     for (uint64_t at; (at = broker_ordinal_set_next(set, 1));
          (void)broker_ordinal_set_remove(set, at)) {
-        if (!broker_retries_of(self->traveller->subscription, at, &status) || !status.failures)
+        if (!broker_retries_get_status(self->traveller->subscription, at, &status) ||
+            !status.failures)
             continue;
         if (!run_find(self, at, &run)) return false;
         if (run.kind != ORIGIN_NAMED) continue;
@@ -213,7 +215,7 @@ static bool batch_acks_report(struct telling *self) {
 static bool changes_report(struct telling *self) {
     struct traveller *traveller = self->traveller;
     struct broker_subscription *subscription = traveller->subscription;
-    if (replication_mirror_is_displaced(subscription)) return true;
+    if (replication_mirror_is_past_trusted(subscription)) return true;
     if (!markers_skip(self)) return false;
     uint64_t now_ns = rt_loop_now(subscription->topic->loop);
     if (!traveller->has_news) {
@@ -221,9 +223,9 @@ static bool changes_report(struct telling *self) {
             subscription->is_mirror || now_ns - traveller->told_ns < ACTIVE_S * RT_NS_PER_S;
         return true;
     }
-    (void)broker_acks_add_upto(&traveller->told, log_first(subscription));
+    (void)broker_acks_add_upto(&traveller->told, log_start_ordinal(subscription));
     const bool tells_only_names =
-        withheld_set_reported(traveller) || replication_is_held(subscription);
+        withheld_entries_mark_reported(traveller) || replication_is_held(subscription);
     if (!tells_only_names && !snapshot_report(self)) return false;
     if (!acks_report(self) || !retries_report(self) || !batch_acks_report(self)) return false;
     // After a reset to the log's start, REPORT_COMPLETE is the only item to report.

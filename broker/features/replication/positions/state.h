@@ -90,25 +90,25 @@ static inline struct traveller *traveller_find(const struct broker_subscription 
 
 // travellers.c
 struct traveller *traveller_get_or_create(struct broker_subscription *subscription);
-enum report_class positions_class_of(const struct broker_subscription *subscription);
+enum report_class positions_report_class_of(const struct broker_subscription *subscription);
 // Whether another cluster accepts reports now.
 bool positions_have_peer(struct positions *self);
 // Whether a replicator is connecting, and has neither failed nor timed out yet.
 bool positions_await_peer(const struct positions *self);
 void positions_tick_later(struct positions *self);
 // Starts the commits that mirrors need. Returns whether any is needed or under way.
-bool positions_commit(struct positions *self);
-void traveller_commit_later(struct traveller *traveller, enum replication_commit commit);
+bool positions_commit_mirrors(struct positions *self);
+void traveller_commit_mirror_later(struct traveller *traveller, enum replication_commit commit);
 // Records what the subscription has to report since the last call.
 void traveller_detect_changes(struct traveller *self);
 void traveller_mark_changed(struct traveller *self);
-void traveller_repeat(struct traveller *self);
+void traveller_repeat_report(struct traveller *self);
 void traveller_on_cursor_reset(struct traveller *self);  // its cursor was reset
 
 // reporter.c: adds the changes to the report, and sends it once it is complete. Returns false if
 // entries have to be read first; it is called again after the read.
 bool reporter_report_all(struct positions *self);
-struct report_item reporter_head(const struct broker_subscription *subscription);
+struct report_item reporter_section_header(const struct broker_subscription *subscription);
 void reporter_send(struct positions *self);
 
 // intake.c: accepts a report that came from `cluster`. The entries before it are already stored.

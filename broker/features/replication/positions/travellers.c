@@ -11,7 +11,7 @@ enum {
     RENEWAL_S = 3600  // a group with members is told so often, so that its copies do not expire
 };
 
-enum report_class positions_class_of(const struct broker_subscription *subscription) {
+enum report_class positions_report_class_of(const struct broker_subscription *subscription) {
     if (subscription->is_mirror) return REPORT_OF_MIRROR;
     return replication_is_group(subscription) ? REPORT_OF_SHARE_GROUP : REPORT_OF_PULSAR;
 }
@@ -67,7 +67,7 @@ static void batch_acks_record(struct traveller *self) {
         (void)broker_ordinal_set_add(&self->partials, batch->ordinal);
 }
 
-static void traveller_start(struct traveller *self) {
+static void report_state_init(struct traveller *self) {
     const struct broker_subscription *subscription = self->subscription;
     const struct proto_ml_position told =
         replication_cursor_position(subscription->cursor, POSITIONS_TOLD);
@@ -76,14 +76,14 @@ static void traveller_start(struct traveller *self) {
                         : broker_ordinal_upto(managed_ledger_spans(subscription->topic->log), told);
     self->done = broker_subscription_acks(subscription)->done;
     broker_acks_init(&self->told, upto < self->done ? upto : self->done);
-    if (!replication_mirror_is_displaced(subscription))
+    if (!replication_mirror_is_past_trusted(subscription))
         replication_mirror_trust(self->subscription);
     self->is_active = replication_is_group(subscription) &&
                       !(replication_group_load(subscription).flags & REPLICATION_GROUP_IS_COPY);
-    traveller_repeat(self);
+    traveller_repeat_report(self);
 }
 
-void traveller_repeat(struct traveller *self) {
+void traveller_repeat_report(struct traveller *self) {
     uint64_t told = self->told.done;
     if (!self->repeats) {
         self->repeated = told;
@@ -95,7 +95,7 @@ void traveller_repeat(struct traveller *self) {
     self->has_news |= self->is_active;
     if (!self->is_active) return;
     batch_acks_record(self);
-    for (uint64_t at = 0; (at = broker_retries_next(self->subscription, at + 1));)
+    for (uint64_t at = 0; (at = broker_retries_next_ordinal(self->subscription, at + 1));)
         (void)broker_ordinal_set_add(&self->retries, at);
 }
 
@@ -118,7 +118,7 @@ void traveller_mark_changed(struct traveller *self) {
     bool was_active = self->is_active;
     self->is_active = self->has_news = true;
     self->done = broker_subscription_acks(self->subscription)->done;
-    if (!was_active && self->repeats) traveller_repeat(self);
+    if (!was_active && self->repeats) traveller_repeat_report(self);
     if (self->is_noted && replication_is_group(self->subscription)) batch_acks_record(self);
 }
 
@@ -150,20 +150,20 @@ struct traveller *traveller_get_or_create(struct broker_subscription *subscripti
     self->needs_commit = subscription->is_mirror;  // the last owner may have left one
     broker_note_add(&subscription->notes, &self->note,
                     positions_of(subscription->topic)->feature.kind);
-    traveller_start(self);
+    report_state_init(self);
     return self;
 }
 
 // COMMITS OF MIRRORS
 
-void traveller_commit_later(struct traveller *traveller, enum replication_commit commit) {
+void traveller_commit_mirror_later(struct traveller *traveller, enum replication_commit commit) {
     bool is_open = traveller->needs_commit || traveller->is_committing;
     if (!is_open || commit > traveller->commit) traveller->commit = commit;
     traveller->needs_commit = true;
     positions_tick_later(positions_of(traveller->subscription->topic));
 }
 
-bool positions_commit(struct positions *self) {
+bool positions_commit_mirrors(struct positions *self) {
     const struct positions_common *common = positions_common_of(self->feature.topic->topics);
     bool is_busy = false;
     if (!common || !common->commit) return false;

@@ -21,7 +21,7 @@ uint8_t amqp_priority_level(uint8_t priority, uint8_t priority_max) {
                                         (priority_max - EXACT_LEVELS));
 }
 
-static const struct amqp_burst *burst_extend(const struct amqp_store *store) {
+static const struct amqp_burst *burst_count_append(const struct amqp_store *store) {
     const struct rt_loop *loop = store->server->loop;
     struct amqp_burst *burst = &store->server->backlogs->burst;
     if (burst->queue_id != store->address.id || burst->turn_ns != rt_loop_now(loop))
@@ -35,7 +35,7 @@ static const struct amqp_burst *burst_extend(const struct amqp_store *store) {
 
 void amqp_store_append(const struct amqp_store *store, const struct amqp_message *message,
                        const struct amqp_append *append) {
-    const struct amqp_burst *burst = burst_extend(store);
+    const struct amqp_burst *burst = burst_count_append(store);
     char name[BROKER_BACKLOG_NAME_SIZE], level[sizeof("255")] = "";
     if (store->priority_max)
         snprintf(level, sizeof(level), "%u",
@@ -99,7 +99,7 @@ void amqp_store_remove(const struct amqp_store *store, void (*done)(void *contex
     broker_backlog_remove(store->server->service, &removal);
 }
 
-static void on_discarded(void *context, rt_err err) {
+static void on_backlog_discarded(void *context, rt_err err) {
     struct amqp_discard *discard = context;
     discard->done(discard, err);
 }
@@ -109,7 +109,7 @@ static void discard_start(struct amqp_server *server, struct amqp_discard *disca
                                      .address = discard->address,
                                      .topic = discard->topic,
                                      .pulsar_topic = discard->pulsar_topic};
-    amqp_store_remove(&store, on_discarded, discard);
+    amqp_store_remove(&store, on_backlog_discarded, discard);
 }
 
 // THE LOOP'S STATE

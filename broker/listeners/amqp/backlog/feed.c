@@ -69,11 +69,12 @@ static void transfer_end(struct transfer *transfer, bool is_doubtful) {
         transfer_free(self, rt_container_of(self->doubtful.next, struct transfer, link));
 }
 
-static void on_acked(struct broker_handle_call *call, const struct broker_handle_result *result) {
+static void on_source_acked(struct broker_handle_call *call,
+                            const struct broker_handle_result *result) {
     transfer_end(rt_container_of(call, struct transfer, ack), result->status != BROKER_HANDLE_OK);
 }
 
-static void on_appended(struct amqp_append_tag *tag, rt_err err) {
+static void on_appended_to_queue(struct amqp_append_tag *tag, rt_err err) {
     struct transfer *transfer = rt_container_of(tag, struct transfer, tag);
     struct amqp_feed *self = transfer->feed;
     self->bytes -= transfer->size;
@@ -97,8 +98,8 @@ static void transfer_start(struct amqp_feed *self, const struct broker_message *
                                   .feed = self,
                                   .id = source->id,
                                   .size = source->payload.size,
-                                  .tag.appended = on_appended,
-                                  .ack.done = on_acked};
+                                  .tag.appended = on_appended_to_queue,
+                                  .ack.done = on_source_acked};
     rt_list_init(&transfer->link);
     HASH_ADD(hh, self->transfers, key, sizeof(key), transfer);
     self->count++;
@@ -127,7 +128,7 @@ static void read_error_log(struct amqp_feed *self, const char *why) {
 // Returns false if this region has to move the message into the queue. Normally the region where it
 // was published does that, and the queue replicates it. The exception is a message that was already
 // deleted there.
-static bool other_region_moves(struct amqp_feed *self, const struct broker_message *source) {
+static bool is_left_to_other_region(struct amqp_feed *self, const struct broker_message *source) {
     struct broker_backlog *backlog = self->store->backlog;
     rt_err err = source->replicated_from.size
                      ? broker_backlog_check_sender(backlog, source->replicated_from, source->topic,
@@ -157,7 +158,7 @@ static void message_move(struct amqp_feed *self, const struct broker_message *so
         !source->replicated_from.size)
         return broker_subscriber_ack(self->subscriber, &id, NULL);
     HASH_FIND(hh, self->transfers, &key, sizeof(key), known);
-    if (!known && other_region_moves(self, source)) return;
+    if (!known && is_left_to_other_region(self, source)) return;
     if (!known) return transfer_start(self, source, key);
     known->id = id;
     if (!rt_list_is_linked(&known->link)) return;
@@ -175,25 +176,25 @@ static void subscriber_close(struct amqp_feed *self) {
     rt_timer_retry(&self->pause, RT_RETRY_NORMAL);
 }
 
-static void on_ended(struct broker_subscriber_owner *owner,
-                     const struct broker_handle_result *result) {
+static void on_subscriber_ended(struct broker_subscriber_owner *owner,
+                                const struct broker_handle_result *result) {
     struct amqp_feed *self = rt_container_of(owner, struct amqp_feed, owner);
     if (!self->is_stopped) read_error_log(self, result->why);
     subscriber_close(self);
 }
 
-static void on_opened(struct broker_subscriber_owner *owner,
-                      const struct broker_handle_result *result) {
+static void on_subscriber_opened(struct broker_subscriber_owner *owner,
+                                 const struct broker_handle_result *result) {
     struct amqp_feed *self = rt_container_of(owner, struct amqp_feed, owner);
     if (rt_timer_is_armed(&self->start)) rt_timer_after(&self->start, START_MS * RT_NS_PER_MS);
-    if (result->status) return on_ended(owner, result);
+    if (result->status) return on_subscriber_ended(owner, result);
     self->is_subscribed = true;
     self->has_logged = false;
     rt_timer_after(&self->doubt, DOUBT_MS * RT_NS_PER_MS);
     feed_wake(self);
 }
 
-static void on_arrived(struct broker_subscriber_owner *owner) {
+static void on_messages_arrived(struct broker_subscriber_owner *owner) {
     feed_wake(rt_container_of(owner, struct amqp_feed, owner));
 }
 
@@ -254,13 +255,13 @@ static void on_pause_over(struct rt_timer *timer) {
     feed_wake(rt_container_of(timer, struct amqp_feed, pause));
 }
 
-static void on_started(struct rt_timer *timer) {
+static void on_start_wait_over(struct rt_timer *timer) {
     const struct amqp_feed *self = rt_container_of(timer, struct amqp_feed, start);
     self->events->started(self->context);
 }
 
 // Stops expecting duplicates. Any later redelivery is due to an operator's seek.
-static void on_doubt_over(struct rt_timer *timer) {
+static void on_duplicate_window_over(struct rt_timer *timer) {
     struct amqp_feed *self = rt_container_of(timer, struct amqp_feed, doubt);
     self->may_repeat = false;
     feed_wake(self);
@@ -270,19 +271,20 @@ struct amqp_feed *amqp_feed_open(const struct amqp_store *store, bool has_doubts
                                  const struct amqp_feed_events *events, void *context) {
     struct amqp_feed *self = RT_NEW(struct amqp_feed);
     struct rt_loop *loop = store->server->loop;
-    *self =
-        (struct amqp_feed){.store = store,
-                           .tenant = amqp_tenant_get(store->server, store->address.space),
-                           .events = events,
-                           .context = context,
-                           .owner = {.opened = on_opened, .arrived = on_arrived, .ended = on_ended},
-                           .may_repeat = has_doubts};
+    *self = (struct amqp_feed){.store = store,
+                               .tenant = amqp_tenant_get(store->server, store->address.space),
+                               .events = events,
+                               .context = context,
+                               .owner = {.opened = on_subscriber_opened,
+                                         .arrived = on_messages_arrived,
+                                         .ended = on_subscriber_ended},
+                               .may_repeat = has_doubts};
     amqp_store_feed_name(store, self->name);
     rt_list_init(&self->doubtful);
     rt_flush_init(&self->advance, feed_advance, "amqp.feed");
     rt_timer_init(&self->pause, loop, on_pause_over, "amqp.feed");
-    rt_timer_init(&self->start, loop, on_started, "amqp.feed");
-    rt_timer_init(&self->doubt, loop, on_doubt_over, "amqp.feed");
+    rt_timer_init(&self->start, loop, on_start_wait_over, "amqp.feed");
+    rt_timer_init(&self->doubt, loop, on_duplicate_window_over, "amqp.feed");
     rt_timer_after(&self->start, START_MAX_MS * RT_NS_PER_MS);
     feed_wake(self);
     return self;

@@ -19,18 +19,18 @@ struct completion {
     struct amqp_backlog_op *op;
 };
 
-static struct memory_backlog *memory_of(struct amqp_backlog *backlog) {
+static struct memory_backlog *memory_backlog_of(struct amqp_backlog *backlog) {
     return rt_container_of(backlog, struct memory_backlog, base);
 }
 
-static void kept_free(struct memory_backlog *memory, struct kept_message *kept) {
+static void kept_message_free(struct memory_backlog *memory, struct kept_message *kept) {
     memory->footprint -= kept->footprint;
     amqp_paging_free_message(memory, kept);
 }
 
 // READY AND DELAYED MESSAGES
 
-static void ready_add(struct memory_backlog *memory, struct kept_message *kept) {
+static void ready_message_add(struct memory_backlog *memory, struct kept_message *kept) {
     const uint8_t level = (uint8_t)kept->item.id.high;
     if (level > memory->top) memory->top = level;
     kept->item.id.low = ++memory->levels[level].last_number;
@@ -40,7 +40,7 @@ static void ready_add(struct memory_backlog *memory, struct kept_message *kept) 
     memory->ready_bytes += kept->body_bytes;
 }
 
-static struct kept_message *ready_pop(struct memory_backlog *memory) {
+static struct kept_message *ready_message_pop(struct memory_backlog *memory) {
     struct kept_message *kept = memory_head(memory);
     assert(kept);
     rt_list_remove(&kept->link);
@@ -57,13 +57,13 @@ static bool is_due_before(const struct rt_pqueue_node *a, const struct rt_pqueue
 }
 
 // Makes due messages ready. Returns the time until the next one, or UINT64_MAX.
-static uint64_t delayed_release(struct memory_backlog *memory, uint64_t now_ms) {
+static uint64_t due_messages_make_ready(struct memory_backlog *memory, uint64_t now_ms) {
     while (memory->delayed.first) {
         struct kept_message *kept =
             rt_container_of(memory->delayed.first, struct kept_message, node);
         if (kept->item.ready_ms > now_ms) return kept->item.ready_ms - now_ms;
         rt_pqueue_remove(&memory->delayed, &kept->node);
-        ready_add(memory, kept);
+        ready_message_add(memory, kept);
     }
     return UINT64_MAX;
 }
@@ -92,7 +92,7 @@ static void arrival_accept(struct memory_backlog *memory, struct kept_message *k
         rt_pqueue_add(&memory->delayed, &kept->node);
     } else {
         kept->item.ready_ms = now_ms;
-        ready_add(memory, kept);
+        ready_message_add(memory, kept);
     }
     memory->refusal_ns = 0;
     memory->is_refusing = false;
@@ -139,17 +139,17 @@ static void arrivals_decide(struct memory_backlog *memory, uint64_t now_ms) {
 
 // EVENTS
 
-static void on_closed(struct rt_task *task) {
+static void on_close_step(struct rt_task *task) {
     struct memory_backlog *memory = rt_container_of(task, struct memory_backlog, step);
     arrivals_fail(memory, RT_ECLOSED);
     amqp_paging_stop(memory);
-    delayed_release(memory, UINT64_MAX);
-    while (memory->ready) kept_free(memory, ready_pop(memory));
+    due_messages_make_ready(memory, UINT64_MAX);
+    while (memory->ready) kept_message_free(memory, ready_message_pop(memory));
     struct kept_message *kept = memory->taken;
     HASH_CLEAR(hh, memory->taken);
     for (struct kept_message *next; kept; kept = next) {
         next = kept->hh.next;
-        kept_free(memory, kept);
+        kept_message_free(memory, kept);
     }
     assert(!memory->footprint);
     amqp_tenant_drop(memory->tenant);
@@ -160,11 +160,11 @@ static void on_closed(struct rt_task *task) {
     rt_free(memory);
 }
 
-static void on_advance(struct rt_task *task) {
+static void on_backlog_step(struct rt_task *task) {
     struct memory_backlog *memory = rt_container_of(task, struct memory_backlog, step);
     struct rt_loop *loop = memory->server->loop;
     if (memory->is_closing) {  // Completions may have been deferred behind this step.
-        rt_task_init(task, on_closed, "amqp.memory_backlog.close");
+        rt_task_init(task, on_close_step, "amqp.memory_backlog.close");
         return rt_defer(loop, task);
     }
     memory->is_step_due = false;
@@ -175,7 +175,7 @@ static void on_advance(struct rt_task *task) {
     uint64_t now_ms = rt_machine_wall_ns(rt_loop_machine(loop)) / RT_NS_PER_MS;
     arrivals_decide(memory, now_ms);
     amqp_paging_check(memory);
-    uint64_t wait_ms = delayed_release(memory, now_ms);
+    uint64_t wait_ms = due_messages_make_ready(memory, now_ms);
     uint64_t wait_ms_max = memory_first(&memory->arriving) ? ROOM_POLL_MS : CLOCK_CHECK_MS;
     if (memory->delayed.count || memory_first(&memory->arriving)) {
         rt_timer_after(&memory->timer,
@@ -184,11 +184,11 @@ static void on_advance(struct rt_task *task) {
     memory->events->changed(memory->context);
 }
 
-static void on_timer(struct rt_timer *timer) {
+static void on_step_due(struct rt_timer *timer) {
     memory_step_request(rt_container_of(timer, struct memory_backlog, timer));
 }
 
-static void on_completion(struct rt_task *task) {
+static void on_deferred_op_complete(struct rt_task *task) {
     struct completion *completion = rt_container_of(task, struct completion, task);
     completion->op->done(completion->op, RT_OK);
     rt_free(completion);
@@ -198,7 +198,7 @@ static void on_completion(struct rt_task *task) {
 
 static void memory_append(struct amqp_backlog *backlog, const struct amqp_message *message,
                           const struct amqp_publish_origin *origin) {
-    struct memory_backlog *memory = memory_of(backlog);
+    struct memory_backlog *memory = memory_backlog_of(backlog);
     struct kept_message *kept = RT_NEW(struct kept_message);
     kept->item.message = amqp_message_compact(rt_loop_slabs(memory->server->loop), message);
     kept->item.was_delivered = origin->is_repeat || origin->is_copy;
@@ -212,24 +212,24 @@ static void memory_append(struct amqp_backlog *backlog, const struct amqp_messag
 }
 
 static struct amqp_backlog_counts memory_counts(struct amqp_backlog *backlog) {
-    const struct memory_backlog *memory = memory_of(backlog);
+    const struct memory_backlog *memory = memory_backlog_of(backlog);
     return (struct amqp_backlog_counts){.ready = memory->ready,
                                         .ready_bytes = memory->ready_bytes,
                                         .delayed = memory->delayed.count};
 }
 
 static const struct amqp_backlog_item *memory_peek(struct amqp_backlog *backlog) {
-    const struct kept_message *kept = memory_head(memory_of(backlog));
-    return kept && amqp_paging_load_head(memory_of(backlog), kept) ? &kept->item : NULL;
+    const struct kept_message *kept = memory_head(memory_backlog_of(backlog));
+    return kept && amqp_paging_load_head(memory_backlog_of(backlog), kept) ? &kept->item : NULL;
 }
 
 static void memory_release(struct amqp_backlog *backlog) {
-    amqp_paging_unload(memory_of(backlog));
+    amqp_paging_unload(memory_backlog_of(backlog));
 }
 
 static void memory_take(struct amqp_backlog *backlog) {
-    struct memory_backlog *memory = memory_of(backlog);
-    struct kept_message *kept = ready_pop(memory);
+    struct memory_backlog *memory = memory_backlog_of(backlog);
+    struct kept_message *kept = ready_message_pop(memory);
     HASH_ADD(hh, memory->taken, item.id, sizeof(kept->item.id), kept);
     amqp_paging_take(memory, kept);
 }
@@ -240,7 +240,8 @@ static bool memory_claim(struct amqp_backlog *backlog, struct amqp_message_id id
     return false;
 }
 
-static struct kept_message *taken_get(struct memory_backlog *memory, struct amqp_message_id id) {
+static struct kept_message *taken_message_get(struct memory_backlog *memory,
+                                              struct amqp_message_id id) {
     struct kept_message *kept = memory_taken(memory, id);
     assert(kept);
     return kept;
@@ -249,36 +250,36 @@ static struct kept_message *taken_get(struct memory_backlog *memory, struct amqp
 static const struct amqp_backlog_item *memory_fetch(struct amqp_backlog *backlog,
                                                     struct amqp_message_id id,
                                                     struct amqp_backlog_op *op) {
-    const struct kept_message *kept = taken_get(memory_of(backlog), id);
+    const struct kept_message *kept = taken_message_get(memory_backlog_of(backlog), id);
     if (kept->item.message) return &kept->item;
-    amqp_paging_fetch(memory_of(backlog), id, op);
+    amqp_paging_fetch(memory_backlog_of(backlog), id, op);
     return NULL;
 }
 
 static void memory_ack(struct amqp_backlog *backlog, struct amqp_message_id id) {
-    struct memory_backlog *memory = memory_of(backlog);
-    struct kept_message *kept = taken_get(memory, id);
+    struct memory_backlog *memory = memory_backlog_of(backlog);
+    struct kept_message *kept = taken_message_get(memory, id);
     HASH_DEL(memory->taken, kept);
-    kept_free(memory, kept);
+    kept_message_free(memory, kept);
     if (memory_first(&memory->arriving)) memory_step_request(memory);
 }
 
 static void memory_flush(struct amqp_backlog *backlog, struct amqp_backlog_op *op) {
     struct completion *completion = RT_NEW(struct completion);
     completion->op = op;
-    rt_task_init(&completion->task, on_completion, "amqp.memory_backlog.complete");
-    rt_defer(memory_of(backlog)->server->loop, &completion->task);
+    rt_task_init(&completion->task, on_deferred_op_complete, "amqp.memory_backlog.complete");
+    rt_defer(memory_backlog_of(backlog)->server->loop, &completion->task);
 }
 
 static void memory_purge(struct amqp_backlog *backlog, struct amqp_backlog_op *op) {
-    struct memory_backlog *memory = memory_of(backlog);
+    struct memory_backlog *memory = memory_backlog_of(backlog);
     op->purged = memory->ready;
-    while (memory->ready) kept_free(memory, ready_pop(memory));
+    while (memory->ready) kept_message_free(memory, ready_message_pop(memory));
     memory_flush(backlog, op);
 }
 
 static void memory_close(struct amqp_backlog *backlog, bool deletes) {
-    struct memory_backlog *memory = memory_of(backlog);
+    struct memory_backlog *memory = memory_backlog_of(backlog);
     (void)deletes;
     memory->is_closing = true;
     rt_timer_cancel(&memory->timer);
@@ -315,8 +316,8 @@ struct amqp_backlog *amqp_memory_backlog_open(const struct amqp_backlog_options 
     rt_list_init(&memory->arriving);
     for (size_t i = 0; i < level_count; i++) rt_list_init(&memory->levels[i].ready);
     amqp_paging_init(memory);
-    rt_task_init(&memory->step, on_advance, "amqp.memory_backlog");
-    rt_timer_init(&memory->timer, options->server->loop, on_timer, "amqp.memory_backlog");
+    rt_task_init(&memory->step, on_backlog_step, "amqp.memory_backlog");
+    rt_timer_init(&memory->timer, options->server->loop, on_step_due, "amqp.memory_backlog");
     memory_step_request(memory);
     return &memory->base;
 }

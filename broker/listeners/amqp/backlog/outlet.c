@@ -33,7 +33,7 @@ struct amqp_outlet {
     struct rt_task *closed;
 };
 
-static struct export_item *first_of(const struct rt_list *list) {
+static struct export_item *first_export_item(const struct rt_list *list) {
     return rt_list_is_empty(list) ? NULL : rt_container_of(list->next, struct export_item, link);
 }
 
@@ -60,7 +60,8 @@ static void writer_close(struct amqp_outlet *self) {
     }
 }
 
-static void on_ended(struct broker_writer_owner *owner, const struct broker_handle_result *result) {
+static void on_writer_ended(struct broker_writer_owner *owner,
+                            const struct broker_handle_result *result) {
     struct amqp_outlet *self = rt_container_of(owner, struct amqp_outlet, owner);
     if (rt_log_allows(&self->store->server->backlogs->log_limit, "amqp"))
         rt_log_warn("amqp", "a queue cannot write to its x-pulsar-topic topic=%s why=%s",
@@ -68,15 +69,15 @@ static void on_ended(struct broker_writer_owner *owner, const struct broker_hand
     writer_close(self);
 }
 
-static void on_opened(struct broker_writer_owner *owner,
-                      const struct broker_handle_result *result) {
+static void on_writer_opened(struct broker_writer_owner *owner,
+                             const struct broker_handle_result *result) {
     struct amqp_outlet *self = rt_container_of(owner, struct amqp_outlet, owner);
-    if (result->status) return on_ended(owner, result);
+    if (result->status) return on_writer_ended(owner, result);
     self->is_writer_open = true;
     outlet_wake(self);
 }
 
-static void on_capacity(struct broker_writer_owner *owner) {
+static void on_writer_has_capacity(struct broker_writer_owner *owner) {
     outlet_wake(rt_container_of(owner, struct amqp_outlet, owner));
 }
 
@@ -94,7 +95,8 @@ static void writer_open(struct amqp_outlet *self) {
     self->writer = broker_writer_open(server->service, &user, &options, &self->owner);
 }
 
-static void on_written(struct broker_write *write, const struct broker_write_result *result) {
+static void on_written_to_topic(struct broker_write *write,
+                                const struct broker_write_result *result) {
     export_end(rt_container_of(write, struct export_item, write), !result->result.status);
 }
 
@@ -104,7 +106,7 @@ static void export_write(struct amqp_outlet *self, struct export_item *item) {
     if (!self->is_writer_open) return;
     amqp_message_to_broker(&self->store->server->backlogs->converter, item->message, &message);
     enum broker_handle_status status =
-        broker_writer_publish(self->writer, &message, &item->write, on_written);
+        broker_writer_publish(self->writer, &message, &item->write, on_written_to_topic);
     if (status == BROKER_HANDLE_OK)
         item->state = WRITING;
     else if (status != BROKER_HANDLE_FULL)
@@ -124,12 +126,12 @@ static void outlet_free(struct amqp_outlet *self) {
 static void outlet_advance(struct rt_flush *flush) {
     struct amqp_outlet *self = rt_container_of(flush, struct amqp_outlet, advance);
     struct export_item *item;
-    while ((item = first_of(&self->waiting))) {
+    while ((item = first_export_item(&self->waiting))) {
         if (item->state == APPENDED) export_write(self, item);
         if (item->state < WRITING) break;
         rt_list_push_back(&self->written, rt_list_pop_front(&self->waiting));
     }
-    while ((item = first_of(&self->written)) && item->state == OVER) {
+    while ((item = first_export_item(&self->written)) && item->state == OVER) {
         rt_list_remove(&item->link);
         self->appended(self->context, item->err);
         amqp_message_drop(item->message);
@@ -138,7 +140,7 @@ static void outlet_advance(struct rt_flush *flush) {
     if (self->closed && !item && rt_list_is_empty(&self->waiting)) outlet_free(self);
 }
 
-static void on_appended(struct amqp_append_tag *tag, rt_err err) {
+static void on_appended_to_queue(struct amqp_append_tag *tag, rt_err err) {
     struct export_item *item = rt_container_of(tag, struct export_item, tag);
     item->err = err;
     item->state = err ? OVER : APPENDED;
@@ -150,27 +152,28 @@ struct amqp_append_tag *amqp_outlet_add(struct amqp_outlet *outlet,
     struct export_item *item = RT_NEW(struct export_item);
     item->outlet = outlet;
     item->message = amqp_message_hold(message);
-    item->tag.appended = on_appended;
+    item->tag.appended = on_appended_to_queue;
     rt_list_push_back(&outlet->waiting, &item->link);
     return &item->tag;
 }
 
-static void on_timeout(struct rt_timer *timer) {
+static void on_writer_timeout(struct rt_timer *timer) {
     writer_close(rt_container_of(timer, struct amqp_outlet, timeout));
 }
 
 struct amqp_outlet *amqp_outlet_open(const struct amqp_store *store,
                                      void (*appended)(void *context, rt_err err), void *context) {
     struct amqp_outlet *self = RT_NEW(struct amqp_outlet);
-    *self = (struct amqp_outlet){
-        .store = store,
-        .appended = appended,
-        .context = context,
-        .owner = {.opened = on_opened, .has_room = on_capacity, .ended = on_ended}};
+    *self = (struct amqp_outlet){.store = store,
+                                 .appended = appended,
+                                 .context = context,
+                                 .owner = {.opened = on_writer_opened,
+                                           .has_room = on_writer_has_capacity,
+                                           .ended = on_writer_ended}};
     rt_list_init(&self->waiting);
     rt_list_init(&self->written);
     rt_flush_init(&self->advance, outlet_advance, "amqp.outlet");
-    rt_timer_init(&self->timeout, store->server->loop, on_timeout, "amqp.outlet");
+    rt_timer_init(&self->timeout, store->server->loop, on_writer_timeout, "amqp.outlet");
     return self;
 }
 

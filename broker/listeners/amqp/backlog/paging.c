@@ -45,11 +45,11 @@ struct page_fetch {
     struct amqp_backlog_op *op;
 };
 
-static struct memory_backlog *memory_of(struct memory_paging *paging) {
+static struct memory_backlog *memory_backlog_of(struct memory_paging *paging) {
     return rt_container_of(paging, struct memory_backlog, paging);
 }
 
-static struct kept_message *body_owner(struct rt_list *node) {
+static struct kept_message *message_of_body_link(struct rt_list *node) {
     return rt_container_of(node, struct kept_message, body_link);
 }
 
@@ -77,7 +77,7 @@ static void state_release(struct amqp_tenant *tenant, size_t size) {
 }
 
 // Takes a reference to the message's body, and returns by how many bytes the tenant's memory grows.
-static size_t body_hold(struct amqp_tenant *tenant, const struct kept_message *kept) {
+static size_t shared_body_ref(struct amqp_tenant *tenant, const struct kept_message *kept) {
     const struct rt_slice bytes = kept->item.message->body;
     struct shared_body *body;
     if (bytes.size < AMQP_SHARED_BYTES) return kept->footprint;
@@ -90,7 +90,7 @@ static size_t body_hold(struct amqp_tenant *tenant, const struct kept_message *k
     return body->refs++ ? kept->footprint - bytes.size : kept->footprint;
 }
 
-static size_t body_drop(struct amqp_tenant *tenant, const struct kept_message *kept) {
+static size_t shared_body_unref(struct amqp_tenant *tenant, const struct kept_message *kept) {
     const struct rt_slice bytes = kept->item.message->body;
     struct shared_body *body;
     if (bytes.size < AMQP_SHARED_BYTES) return kept->footprint;
@@ -102,7 +102,7 @@ static size_t body_drop(struct amqp_tenant *tenant, const struct kept_message *k
     return kept->footprint;
 }
 
-static void unwritten_set(struct memory_backlog *memory, size_t bytes) {
+static void unwritten_bytes_set(struct memory_backlog *memory, size_t bytes) {
     struct memory_paging *paging = &memory->paging;
     struct amqp_tenant *tenant = memory->tenant;
     if (!paging->unwritten_bytes && bytes) {
@@ -147,14 +147,15 @@ static bool is_loaded(const struct kept_message *kept) {
 }
 
 // Drops the message. Returns the bytes of state budget for the caller to free.
-static size_t message_drop(struct memory_backlog *memory, struct kept_message *kept) {
+static size_t message_release_from_memory(struct memory_backlog *memory,
+                                          struct kept_message *kept) {
     size_t freed = 0;
     if (!kept->item.message) return 0;
     if (is_loaded(kept))
         amqp_tenant_release(memory->tenant, AMQP_POOL_FLIGHT, kept->footprint);
     else
-        freed = body_drop(memory->tenant, kept);
-    if (!kept->page) unwritten_set(memory, memory->paging.unwritten_bytes - kept->footprint);
+        freed = shared_body_unref(memory->tenant, kept);
+    if (!kept->page) unwritten_bytes_set(memory, memory->paging.unwritten_bytes - kept->footprint);
     rt_list_remove(&kept->body_link);
     amqp_message_drop(kept->item.message);
     kept->item.message = NULL;
@@ -162,13 +163,13 @@ static size_t message_drop(struct memory_backlog *memory, struct kept_message *k
 }
 
 void amqp_paging_add(struct memory_backlog *memory, struct kept_message *kept) {
-    state_charge(memory->tenant, sizeof(*kept) + body_hold(memory->tenant, kept));
+    state_charge(memory->tenant, sizeof(*kept) + shared_body_ref(memory->tenant, kept));
     rt_list_push_back(&memory->paging.unwritten, &kept->body_link);
-    unwritten_set(memory, memory->paging.unwritten_bytes + kept->footprint);
+    unwritten_bytes_set(memory, memory->paging.unwritten_bytes + kept->footprint);
 }
 
 void amqp_paging_free_message(struct memory_backlog *memory, struct kept_message *kept) {
-    state_release(memory->tenant, sizeof(*kept) + message_drop(memory, kept));
+    state_release(memory->tenant, sizeof(*kept) + message_release_from_memory(memory, kept));
     if (kept->page) page_unref(memory, kept->page, kept->count);
     rt_free(kept);
 }
@@ -176,7 +177,7 @@ void amqp_paging_free_message(struct memory_backlog *memory, struct kept_message
 // Drops the message from memory, so that it is only in its page. Merges it with its predecessor if
 // that is only in the same page, too.
 static void message_evict(struct memory_backlog *memory, struct kept_message *kept) {
-    state_release(memory->tenant, message_drop(memory, kept));
+    state_release(memory->tenant, message_release_from_memory(memory, kept));
     if (!kept->is_ready || kept->link.prev == &memory->levels[kept->item.id.high].ready) return;
     struct kept_message *before = rt_container_of(kept->link.prev, struct kept_message, link);
     if (before->item.message || before->page != kept->page ||
@@ -191,7 +192,7 @@ static void message_evict(struct memory_backlog *memory, struct kept_message *ke
 }
 
 static void bodies_evict(struct memory_backlog *memory, struct rt_list *bodies) {
-    rt_list_each_safe (node, bodies) message_evict(memory, body_owner(node));
+    rt_list_each_safe (node, bodies) message_evict(memory, message_of_body_link(node));
 }
 
 // WHEN TO WRITE
@@ -220,7 +221,7 @@ static void on_shortage_poll(struct rt_timer *timer) {
         if (paging->unwritten_bytes < tenant->queues.unwritten_bytes / tenant->queues.holder_count)
             continue;
         paging->is_asked_to_write = true;
-        advance_later(memory_of(paging));
+        advance_later(memory_backlog_of(paging));
     }
 }
 
@@ -257,9 +258,10 @@ static void failure_record(struct memory_backlog *memory, struct rt_timer *pause
 static void write_undo(struct memory_backlog *memory) {
     struct memory_paging *paging = &memory->paging;
     rt_list_each (node, &paging->written) {
-        body_owner(node)->page = NULL;
+        message_of_body_link(node)->page = NULL;
         paging->writing->refs--;
-        unwritten_set(memory, paging->unwritten_bytes + body_owner(node)->footprint);
+        unwritten_bytes_set(memory,
+                            paging->unwritten_bytes + message_of_body_link(node)->footprint);
     }
     rt_list_splice(&paging->written, &paging->unwritten);
     rt_list_splice(&paging->unwritten, &paging->written);
@@ -271,7 +273,7 @@ static void write_end(struct memory_backlog *memory) {
     memory->paging.writing = NULL;
 }
 
-static void on_written(void *context, struct broker_spill_page place, rt_err err) {
+static void on_page_written(void *context, struct broker_spill_page place, rt_err err) {
     struct memory_backlog *memory = context;
     struct memory_paging *paging = &memory->paging;
     if (err) {
@@ -299,7 +301,7 @@ static int level_compare(const void *left, const void *right) {
 static struct memory_page page_measure(const struct memory_paging *paging) {
     struct memory_page page = {0};
     rt_list_each (node, &paging->unwritten) {
-        const struct kept_message *kept = body_owner(node);
+        const struct kept_message *kept = message_of_body_link(node);
         bool is_large = kept->body_bytes > AMQP_LARGE_BYTES;
         if (page.count && is_large) break;
         page.count++;
@@ -313,7 +315,7 @@ static void page_fill(struct memory_backlog *memory, struct memory_page *page) {
     struct memory_paging *paging = &memory->paging;
     struct kept_message **members = rt_alloc_zero(page->count, sizeof(struct kept_message *));
     for (uint32_t i = 0; i < page->count; i++) {
-        members[i] = body_owner(rt_list_pop_front(&paging->unwritten));
+        members[i] = message_of_body_link(rt_list_pop_front(&paging->unwritten));
         members[i]->index = i;
     }
     qsort((void *)members, page->count, sizeof(struct kept_message *), level_compare);
@@ -323,24 +325,24 @@ static void page_fill(struct memory_backlog *memory, struct memory_page *page) {
         rt_list_push_back(&paging->written, &members[i]->body_link);
     }
     page->refs = page->count + 1;
-    unwritten_set(memory, paging->unwritten_bytes - page->footprint);
+    unwritten_bytes_set(memory, paging->unwritten_bytes - page->footprint);
     rt_free((void *)members);
 }
 
 // The body of the last message is the tail of the page.
 static void page_write(struct memory_backlog *memory) {
     const struct rt_list *written = &memory->paging.written;
-    const struct rt_slice tail = body_owner(written->prev)->item.message->body;
+    const struct rt_slice tail = message_of_body_link(written->prev)->item.message->body;
     size_t size = 0;
     rt_list_each (node, written) {
-        const struct amqp_message *message = body_owner(node)->item.message;
+        const struct amqp_message *message = message_of_body_link(node)->item.message;
         size += ITEM_HEAD_SIZE + amqp_message_head_size(message) + message->body.size;
     }
     size -= tail.size;
     struct rt_slab *slab = rt_slab_get_exact(rt_loop_slabs(memory->server->loop), size);
     struct rt_writer w = rt_writer_over(slab->data, size);
     rt_list_each (node, written) {
-        const struct amqp_backlog_item *item = &body_owner(node)->item;
+        const struct amqp_backlog_item *item = &message_of_body_link(node)->item;
         rt_write_be64(&w, item->ready_ms);
         rt_write_u8(&w, item->was_delivered);
         amqp_message_write_head(&w, item->message);
@@ -351,11 +353,12 @@ static void page_write(struct memory_backlog *memory) {
     rt_slab_drop(slab);
 }
 
-static void on_read(void *context, struct rt_slice bytes, rt_err err);
+static void on_page_read(void *context, struct rt_slice bytes, rt_err err);
 
 // Lets the ledgers hold twice the queue's size limit, because one message keeps its whole ledger.
 static void spill_open(struct memory_backlog *memory) {
-    static const struct broker_spill_events events = {.written = on_written, .read = on_read};
+    static const struct broker_spill_events events = {.written = on_page_written,
+                                                      .read = on_page_read};
     const struct amqp_key marker = amqp_marker_key(memory->queue_id);
     const struct broker_spill_options options = {
         .space = rt_buf_bytes(&memory->space),
@@ -406,8 +409,8 @@ static void message_load(struct memory_backlog *memory, struct kept_message *kep
     amqp_tenant_charge(memory->tenant, AMQP_POOL_FLIGHT, kept->footprint);
 }
 
-static void head_expand(struct memory_backlog *memory, struct kept_message *head,
-                        const struct amqp_backlog_item *items) {
+static void head_run_load(struct memory_backlog *memory, struct kept_message *head,
+                          const struct amqp_backlog_item *items) {
     const struct kept_message run = *head;
     struct amqp_message_id id = run.item.id;
     message_load(memory, head, id, &items[run.index]);
@@ -429,8 +432,8 @@ static void fetch_end(struct page_fetch *fetch, const struct amqp_backlog_item *
     rt_free(fetch);
 }
 
-static void page_serve(struct memory_backlog *memory, const struct memory_page *page,
-                       struct amqp_backlog_item *items) {
+static void page_deliver_to_waiters(struct memory_backlog *memory, const struct memory_page *page,
+                                    struct amqp_backlog_item *items) {
     struct kept_message *head = memory_head(memory);
     rt_list_each_safe (node, &memory->paging.fetches) {
         struct page_fetch *fetch = rt_container_of(node, struct page_fetch, link);
@@ -440,7 +443,7 @@ static void page_serve(struct memory_backlog *memory, const struct memory_page *
         fetch_end(fetch, &items[kept->index], RT_OK);
     }
     if (memory->paging.wants_head && head && !head->item.message && head->page == page)
-        head_expand(memory, head, items);
+        head_run_load(memory, head, items);
 }
 
 static void read_end(struct memory_backlog *memory) {
@@ -450,7 +453,7 @@ static void read_end(struct memory_backlog *memory) {
 }
 
 // A page that cannot be read is not lost: its messages wait, as those of a stored queue do.
-static void on_read(void *context, struct rt_slice bytes, rt_err err) {
+static void on_page_read(void *context, struct rt_slice bytes, rt_err err) {
     struct memory_backlog *memory = context;
     const struct memory_page *page = memory->paging.reading;
     struct amqp_backlog_item *items = rt_alloc_zero(page->count, sizeof(*items));
@@ -458,7 +461,7 @@ static void on_read(void *context, struct rt_slice bytes, rt_err err) {
     if (err)
         failure_record(memory, &memory->paging.read_pause, "read from", err);
     else
-        page_serve(memory, page, items);
+        page_deliver_to_waiters(memory, page, items);
     for (uint32_t i = 0; i < page->count; i++) amqp_message_drop(items[i].message);
     rt_free(items);
     read_end(memory);
@@ -490,7 +493,7 @@ static bool may_read(const struct memory_backlog *memory) {
            (memory_first(&memory->arriving) && rt_budget_used(flight) < rt_budget_room(flight));
 }
 
-static void on_memory(struct rt_account_wait *wait);
+static void on_read_memory_available(struct rt_account_wait *wait);
 
 static void read_advance(struct memory_backlog *memory) {
     struct memory_paging *paging = &memory->paging;
@@ -498,15 +501,15 @@ static void read_advance(struct memory_backlog *memory) {
     if (!page || paging->reading || rt_timer_is_armed(&paging->read_pause)) return;
     if (!may_read(memory))
         return rt_account_await_memory(memory->tenant->account, memory->server->loop,
-                                       &paging->read_wait, on_memory);
+                                       &paging->read_wait, on_read_memory_available);
     amqp_tenant_charge(memory->tenant, AMQP_POOL_FLIGHT, page->footprint);
     page->refs++;
     paging->reading = page;
     broker_spill_read(paging->spill, &page->place);
 }
 
-static void on_memory(struct rt_account_wait *wait) {
-    read_advance(memory_of(rt_container_of(wait, struct memory_paging, read_wait)));
+static void on_read_memory_available(struct rt_account_wait *wait) {
+    read_advance(memory_backlog_of(rt_container_of(wait, struct memory_paging, read_wait)));
 }
 
 bool amqp_paging_load_head(struct memory_backlog *memory, const struct kept_message *head) {
@@ -518,7 +521,7 @@ bool amqp_paging_load_head(struct memory_backlog *memory, const struct kept_mess
 }
 
 void amqp_paging_take(struct memory_backlog *memory, struct kept_message *kept) {
-    if (is_loaded(kept)) message_drop(memory, kept);
+    if (is_loaded(kept)) message_release_from_memory(memory, kept);
 }
 
 void amqp_paging_fetch(struct memory_backlog *memory, struct amqp_message_id id,
@@ -533,9 +536,9 @@ void amqp_paging_unload(struct memory_backlog *memory) {
     bodies_evict(memory, &memory->paging.loaded);
 }
 
-static void on_idle(struct rt_timer *timer) {
+static void on_idle_check_due(struct rt_timer *timer) {
     struct memory_paging *paging = rt_container_of(timer, struct memory_paging, idle);
-    if (!paging->was_used) amqp_paging_unload(memory_of(paging));
+    if (!paging->was_used) amqp_paging_unload(memory_backlog_of(paging));
     paging->was_used = false;
     if (!rt_list_is_empty(&paging->loaded)) rt_timer_after(timer, IDLE_MS * RT_NS_PER_MS);
 }
@@ -544,17 +547,17 @@ static void on_idle(struct rt_timer *timer) {
 
 static void paging_advance(struct rt_flush *flush) {
     struct memory_backlog *memory =
-        memory_of(rt_container_of(flush, struct memory_paging, advance));
+        memory_backlog_of(rt_container_of(flush, struct memory_paging, advance));
     write_advance(memory);
     read_advance(memory);
 }
 
 static void on_write_pause_over(struct rt_timer *timer) {
-    advance_later(memory_of(rt_container_of(timer, struct memory_paging, write_pause)));
+    advance_later(memory_backlog_of(rt_container_of(timer, struct memory_paging, write_pause)));
 }
 
 static void on_read_pause_over(struct rt_timer *timer) {
-    advance_later(memory_of(rt_container_of(timer, struct memory_paging, read_pause)));
+    advance_later(memory_backlog_of(rt_container_of(timer, struct memory_paging, read_pause)));
 }
 
 void amqp_paging_init(struct memory_backlog *memory) {
@@ -572,7 +575,7 @@ void amqp_paging_init(struct memory_backlog *memory) {
     paging->copy_wait.wake = &paging->advance;
     rt_timer_init(&paging->write_pause, loop, on_write_pause_over, "amqp.paging");
     rt_timer_init(&paging->read_pause, loop, on_read_pause_over, "amqp.paging");
-    rt_timer_init(&paging->idle, loop, on_idle, "amqp.paging");
+    rt_timer_init(&paging->idle, loop, on_idle_check_due, "amqp.paging");
 }
 
 void amqp_paging_stop(struct memory_backlog *memory) {

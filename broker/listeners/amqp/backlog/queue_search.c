@@ -41,7 +41,7 @@ static void on_queue_event(void *context, const struct amqp_queue_event *event) 
 // SEARCHING
 
 // Returns the full name without "-partition-N".
-static struct rt_bytes whole_name_of(const struct broker_name *topic) {
+static struct rt_bytes name_without_partition(const struct broker_name *topic) {
     struct rt_bytes name = topic->full;
     if (topic->partition < 0) return name;
     while (!rt_bytes_starts_with(rt_bytes_skip(topic->full, name.size),
@@ -73,11 +73,11 @@ static void feeds_list(const struct search *self, struct rt_bytes whole) {
     }
 }
 
-static void on_synced(struct amqp_vhost_sync *sync, rt_err err) {
+static void on_vhost_synced(struct amqp_vhost_sync *sync, rt_err err) {
     struct search *self = rt_container_of(sync, struct search, sync);
     struct amqp_server *server = self->server;
     if (err || server->is_stopping) return search_end(self, RT_EAGAIN);
-    const struct rt_bytes whole = whole_name_of(self->request->topic);
+    const struct rt_bytes whole = name_without_partition(self->request->topic);
     const struct amqp_queue_definition *own = own_queue_find(self, whole);
     const uint64_t copied_id = self->request->copied_id;
     if (copied_id && amqp_vhost_is_local(self->hold.vhost))
@@ -103,7 +103,7 @@ static void search_start(void *context, struct service_queue_search *request) {
     *self = (struct search){.server = context,
                             .request = request,
                             .hold.opened = on_vhost_opened,
-                            .sync.done = on_synced};
+                            .sync.done = on_vhost_synced};
     amqp_vhost_open(&self->hold, self->server, broker_name_namespace(topic));
 }
 

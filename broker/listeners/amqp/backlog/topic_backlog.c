@@ -37,12 +37,12 @@ struct operation {
     struct topic_backlog *backlog;
 };
 
-static struct topic_backlog *self_of(struct amqp_backlog *backlog) {
+static struct topic_backlog *topic_backlog_of(struct amqp_backlog *backlog) {
     return rt_container_of(backlog, struct topic_backlog, base);
 }
 
-static struct broker_backlog *inner_of(struct amqp_backlog *backlog) {
-    return self_of(backlog)->store.backlog;
+static struct broker_backlog *service_backlog_of(struct amqp_backlog *backlog) {
+    return topic_backlog_of(backlog)->store.backlog;
 }
 
 // MESSAGES
@@ -87,13 +87,13 @@ static void head_drop(struct topic_backlog *self) {
     self->head.message = NULL;
 }
 
-static void on_head_release(struct rt_flush *flush) {
+static void on_head_release_due(struct rt_flush *flush) {
     head_drop(rt_container_of(flush, struct topic_backlog, head_release));
 }
 
 // CALLS OF THE QUEUE
 
-static enum broker_backlog_attempt attempt_of(const struct amqp_publish_origin *origin) {
+static enum broker_backlog_attempt append_attempt_kind(const struct amqp_publish_origin *origin) {
     if (origin->is_probe) return BROKER_BACKLOG_PROBE;
     if (origin->is_copy) return BROKER_BACKLOG_COPY;
     return origin->is_repeat ? BROKER_BACKLOG_REPEAT : BROKER_BACKLOG_FIRST;
@@ -101,10 +101,10 @@ static enum broker_backlog_attempt attempt_of(const struct amqp_publish_origin *
 
 static void topic_append(struct amqp_backlog *backlog, const struct amqp_message *message,
                          const struct amqp_publish_origin *origin) {
-    const struct topic_backlog *self = self_of(backlog);
+    const struct topic_backlog *self = topic_backlog_of(backlog);
     const struct amqp_append append = {.origin = {.publisher = origin->publisher,
                                                   .identity = origin->identity,
-                                                  .attempt = attempt_of(origin)},
+                                                  .attempt = append_attempt_kind(origin)},
                                        .sequence = origin->sequence,
                                        .tag = self->outlet ? amqp_outlet_add(self->outlet, message)
                                                            : NULL};
@@ -112,7 +112,7 @@ static void topic_append(struct amqp_backlog *backlog, const struct amqp_message
 }
 
 static struct amqp_backlog_counts topic_counts(struct amqp_backlog *backlog) {
-    const struct broker_backlog_counts counts = broker_backlog_counts(inner_of(backlog));
+    const struct broker_backlog_counts counts = broker_backlog_counts(service_backlog_of(backlog));
     return (struct amqp_backlog_counts){.ready = counts.ready,
                                         .unsure = counts.unsure,
                                         .ready_bytes = counts.ready_bytes,
@@ -123,7 +123,7 @@ static struct amqp_backlog_counts topic_counts(struct amqp_backlog *backlog) {
 }
 
 static const struct amqp_backlog_item *topic_peek(struct amqp_backlog *backlog) {
-    struct topic_backlog *self = self_of(backlog);
+    struct topic_backlog *self = topic_backlog_of(backlog);
     const struct broker_backlog_message *first = broker_backlog_peek(self->store.backlog);
     if (!first) return NULL;
     const struct amqp_message_id id = id_pack(first->id);
@@ -136,46 +136,46 @@ static const struct amqp_backlog_item *topic_peek(struct amqp_backlog *backlog) 
 }
 
 static void topic_release(struct amqp_backlog *backlog) {
-    head_drop(self_of(backlog));
-    broker_backlog_release(inner_of(backlog));
+    head_drop(topic_backlog_of(backlog));
+    broker_backlog_release(service_backlog_of(backlog));
 }
 
 static bool topic_may_take(struct amqp_backlog *backlog, struct amqp_message_id id) {
-    return broker_backlog_may_take(inner_of(backlog), id_unpack(id));
+    return broker_backlog_may_take(service_backlog_of(backlog), id_unpack(id));
 }
 
 static bool topic_awaits_count(struct amqp_backlog *backlog) {
-    return broker_backlog_awaits_count(inner_of(backlog));
+    return broker_backlog_awaits_count(service_backlog_of(backlog));
 }
 
 static bool topic_is_taken(struct amqp_backlog *backlog, struct amqp_message_id id) {
-    return broker_backlog_is_taken(inner_of(backlog), id_unpack(id));
+    return broker_backlog_is_taken(service_backlog_of(backlog), id_unpack(id));
 }
 
 static void topic_take(struct amqp_backlog *backlog) {
-    broker_backlog_take(inner_of(backlog));
+    broker_backlog_take(service_backlog_of(backlog));
 }
 
 static bool topic_claim(struct amqp_backlog *backlog, struct amqp_message_id id) {
-    return broker_backlog_claim(inner_of(backlog), id_unpack(id));
+    return broker_backlog_claim(service_backlog_of(backlog), id_unpack(id));
 }
 
 static void topic_ack(struct amqp_backlog *backlog, struct amqp_message_id id) {
-    broker_backlog_ack(inner_of(backlog), id_unpack(id));
+    broker_backlog_ack(service_backlog_of(backlog), id_unpack(id));
 }
 
 static uint32_t topic_raise_failures(struct amqp_backlog *backlog, struct amqp_message_id id,
                                      uint32_t count) {
-    return broker_backlog_raise_failures(inner_of(backlog), id_unpack(id), count);
+    return broker_backlog_raise_failures(service_backlog_of(backlog), id_unpack(id), count);
 }
 
 static void topic_record_death(struct amqp_backlog *backlog, struct amqp_backlog_death death) {
-    broker_backlog_set_mark(inner_of(backlog), id_unpack(death.id),
+    broker_backlog_set_mark(service_backlog_of(backlog), id_unpack(death.id),
                             (int64_t)death.size << MARK_REASON_BITS | death.reason);
 }
 
 static void topic_keep_deaths(struct amqp_backlog *backlog) {
-    broker_backlog_keep_marks(inner_of(backlog));
+    broker_backlog_keep_marks(service_backlog_of(backlog));
 }
 
 struct death_visitor {
@@ -183,7 +183,7 @@ struct death_visitor {
     void *context;
 };
 
-static void on_mark(void *context, struct broker_backlog_id id, int64_t mark) {
+static void on_death_mark(void *context, struct broker_backlog_id id, int64_t mark) {
     const struct death_visitor *visitor = context;
     const struct amqp_backlog_death death = {
         .id = id_pack(id),
@@ -194,11 +194,12 @@ static void on_mark(void *context, struct broker_backlog_id id, int64_t mark) {
 
 static void topic_visit_deaths(struct amqp_backlog *backlog, amqp_backlog_death_fn *visit,
                                void *context) {
-    broker_backlog_visit_marks(inner_of(backlog), on_mark, &(struct death_visitor){visit, context});
+    broker_backlog_visit_marks(service_backlog_of(backlog), on_death_mark,
+                               &(struct death_visitor){visit, context});
 }
 
 static void topic_set_notes(struct amqp_backlog *backlog, struct amqp_backlog_notes notes) {
-    struct topic_backlog *self = self_of(backlog);
+    struct topic_backlog *self = topic_backlog_of(backlog);
     self->notes = notes;
     broker_backlog_set_note(self->store.backlog,
                             (int64_t)notes.holders << NOTE_HOLDERS_SHIFT |
@@ -207,32 +208,32 @@ static void topic_set_notes(struct amqp_backlog *backlog, struct amqp_backlog_no
 }
 
 static void topic_record_client(struct amqp_backlog *backlog) {
-    broker_backlog_mark_has_clients(inner_of(backlog));
+    broker_backlog_mark_has_clients(service_backlog_of(backlog));
 }
 
 static bool topic_record_unused(struct amqp_backlog *backlog, bool is_unused, bool asks) {
-    return broker_backlog_report_unused(inner_of(backlog), is_unused, asks);
+    return broker_backlog_report_unused(service_backlog_of(backlog), is_unused, asks);
 }
 
 static void topic_set_terms(struct amqp_backlog *backlog, const struct amqp_queue_terms *terms) {
-    broker_backlog_set_needs(inner_of(backlog), terms->bytes_max != AMQP_NO_LIMIT,
+    broker_backlog_set_needs(service_backlog_of(backlog), terms->bytes_max != AMQP_NO_LIMIT,
                              terms->length_max != AMQP_NO_LIMIT);
 }
 
 // STREAMS. A stream's messages are read by replays, and are never taken.
 
-static int64_t limit_of(uint64_t term) {
+static int64_t stream_limit_from_term(uint64_t term) {
     return term == AMQP_NO_LIMIT ? -1 : (int64_t)term;
 }
 
 static struct broker_stream_limits limits_of(const struct amqp_queue_terms *terms) {
-    return (struct broker_stream_limits){limit_of(terms->stream.age_ms),
-                                         limit_of(terms->stream.bytes),
-                                         limit_of(terms->stream.segment_bytes)};
+    return (struct broker_stream_limits){stream_limit_from_term(terms->stream.age_ms),
+                                         stream_limit_from_term(terms->stream.bytes),
+                                         stream_limit_from_term(terms->stream.segment_bytes)};
 }
 
 static void stream_set_terms(struct amqp_backlog *backlog, const struct amqp_queue_terms *terms) {
-    broker_backlog_set_limits(inner_of(backlog), limits_of(terms));
+    broker_backlog_set_limits(service_backlog_of(backlog), limits_of(terms));
 }
 
 static bool stream_claim(struct amqp_backlog *backlog, struct amqp_message_id id) {
@@ -257,43 +258,43 @@ static void on_operation_done(struct broker_backlog_op *inner, rt_err err) {
 static struct broker_backlog_op *operation_new(struct amqp_backlog *backlog,
                                                struct amqp_backlog_op *op) {
     struct operation *operation = RT_NEW(struct operation);
-    *operation = (struct operation){{.done = on_operation_done}, op, self_of(backlog)};
+    *operation = (struct operation){{.done = on_operation_done}, op, topic_backlog_of(backlog)};
     return &operation->inner;
 }
 
 static const struct amqp_backlog_item *topic_fetch(struct amqp_backlog *backlog,
                                                    struct amqp_message_id id,
                                                    struct amqp_backlog_op *op) {
-    broker_backlog_fetch(inner_of(backlog), id_unpack(id), operation_new(backlog, op));
+    broker_backlog_fetch(service_backlog_of(backlog), id_unpack(id), operation_new(backlog, op));
     return NULL;
 }
 
 static bool topic_park(struct amqp_backlog *backlog, struct amqp_message_id id,
                        enum amqp_death_reason reason, struct amqp_backlog_op *op) {
     struct broker_backlog_op *inner = operation_new(backlog, op);
-    if (broker_backlog_park(inner_of(backlog), id_unpack(id), amqp_death_reason_name(reason),
-                            inner))
+    if (broker_backlog_park(service_backlog_of(backlog), id_unpack(id),
+                            amqp_death_reason_name(reason), inner))
         return true;
     rt_free(rt_container_of(inner, struct operation, inner));
     return false;
 }
 
 static void topic_flush(struct amqp_backlog *backlog, struct amqp_backlog_op *op) {
-    broker_backlog_flush(inner_of(backlog), operation_new(backlog, op));
+    broker_backlog_flush(service_backlog_of(backlog), operation_new(backlog, op));
 }
 
 static void topic_purge(struct amqp_backlog *backlog, struct amqp_backlog_op *op) {
-    broker_backlog_purge(inner_of(backlog), operation_new(backlog, op));
+    broker_backlog_purge(service_backlog_of(backlog), operation_new(backlog, op));
 }
 
 static void topic_record_end(struct amqp_backlog *backlog, struct amqp_backlog_op *op) {
-    broker_backlog_store_end(inner_of(backlog), operation_new(backlog, op));
+    broker_backlog_store_end_position(service_backlog_of(backlog), operation_new(backlog, op));
 }
 
 // CLOSING
 
 // Ignores an error, because the queue's tombstone causes a retry.
-static void on_removed(void *context, rt_err err) {
+static void on_store_removed(void *context, rt_err err) {
     struct topic_backlog *self = context;
     (void)err;
     head_drop(self);
@@ -312,13 +313,13 @@ static void close_continue(struct rt_task *task) {
         amqp_feed_close(self->feed, task);
         self->feed = NULL;
     } else if (self->deletes) {
-        amqp_store_remove(&self->store, on_removed, self);
+        amqp_store_remove(&self->store, on_store_removed, self);
     } else {
-        on_removed(self, RT_OK);
+        on_store_removed(self, RT_OK);
     }
 }
 
-static void on_closed(void *context) {
+static void on_backlog_closed(void *context) {
     struct topic_backlog *self = context;
     self->store.backlog = NULL;
     rt_task_init(&self->closing, close_continue, "amqp.backlog_close");
@@ -326,7 +327,7 @@ static void on_closed(void *context) {
 }
 
 static void topic_close(struct amqp_backlog *backlog, bool deletes) {
-    struct topic_backlog *self = self_of(backlog);
+    struct topic_backlog *self = topic_backlog_of(backlog);
     self->deletes = deletes;
     amqp_vhost_sync_abandon(&self->sync);
     amqp_vhost_close(&self->hold);
@@ -336,25 +337,25 @@ static void topic_close(struct amqp_backlog *backlog, bool deletes) {
 
 // EVENTS
 
-static void on_appended(void *context, void *tag, rt_err err) {
+static void on_message_appended(void *context, void *tag, rt_err err) {
     const struct topic_backlog *self = context;
     struct amqp_append_tag *own = tag;
     if (own) return own->appended(own, err);
     self->events->appended(self->context, err);
 }
 
-static void on_changed(void *context) {
+static void on_backlog_changed(void *context) {
     const struct topic_backlog *self = context;
     if (self->is_open) self->events->changed(self->context);
 }
 
-static void on_lost(void *context, rt_err err) {
+static void on_backlog_lost(void *context, rt_err err) {
     const struct topic_backlog *self = context;
     if (self->feed) amqp_feed_stop(self->feed);
     self->events->lost(self->context, err);
 }
 
-static void on_feed_doubted(void *context, bool has_doubts) {
+static void on_feed_doubts_changed(void *context, bool has_doubts) {
     struct topic_backlog *self = context;
     self->has_feed_doubts = has_doubts;
     topic_set_notes(&self->base, self->notes);
@@ -368,14 +369,14 @@ static void opening_end(void *context) {
     self->events->opened(self->context, self->notes, self->is_exact);
 }
 
-static void on_opened(void *context, int64_t note, bool is_exact) {
-    static const struct amqp_feed_events feed_events = {opening_end, on_feed_doubted};
+static void on_backlog_opened(void *context, int64_t note, bool is_exact) {
+    static const struct amqp_feed_events feed_events = {opening_end, on_feed_doubts_changed};
     struct topic_backlog *self = context;
     self->is_exact = is_exact;
     self->notes =
         (struct amqp_backlog_notes){.holders = (uint32_t)(note >> NOTE_HOLDERS_SHIFT),
                                     .has_had_consumer = note & NOTE_HAS_HAD_CONSUMER,
-                                    .rewinds = broker_backlog_rewinds(self->store.backlog)};
+                                    .rewinds = broker_backlog_rewind_count(self->store.backlog)};
     if (!self->store.pulsar_topic.size) return opening_end(self);
     self->has_feed_doubts = !is_exact || (note & NOTE_FEED_HAS_DOUBTS);
     self->feed = amqp_feed_open(&self->store, self->has_feed_doubts, &feed_events, self);
@@ -384,35 +385,35 @@ static void on_opened(void *context, int64_t note, bool is_exact) {
 
 // Checks that this queue still exists after the sync. If so, the queue whose topic is in the way is
 // its predecessor.
-static void on_synced(struct amqp_vhost_sync *sync, rt_err err) {
+static void on_vhost_synced(struct amqp_vhost_sync *sync, rt_err err) {
     struct topic_backlog *self = rt_container_of(sync, struct topic_backlog, sync);
     const struct amqp_queue_definition *queue =
         amqp_queue_find(self->hold.vhost, self->store.address.name);
     if (!err && !(queue && queue->address.id == self->store.address.id)) err = RT_ENOTFOUND;
     amqp_vhost_close(&self->hold);
-    if (err) return on_lost(self, err);
-    broker_backlog_replace(self->store.backlog);
+    if (err) return on_backlog_lost(self, err);
+    broker_backlog_replace_occupant(self->store.backlog);
 }
 
 static void on_vhost_opened(struct amqp_vhost_hold *hold, rt_err err) {
     struct topic_backlog *self = rt_container_of(hold, struct topic_backlog, hold);
-    if (err) return on_lost(self, err);
-    self->sync = (struct amqp_vhost_sync){.done = on_synced};
+    if (err) return on_backlog_lost(self, err);
+    self->sync = (struct amqp_vhost_sync){.done = on_vhost_synced};
     amqp_vhost_sync_start(&self->sync, hold->vhost);
 }
 
-static void on_occupied(void *context) {
+static void on_topic_held_by_other_queue(void *context) {
     struct topic_backlog *self = context;
     self->hold = (struct amqp_vhost_hold){.opened = on_vhost_opened};
     amqp_vhost_open(&self->hold, self->store.server, self->store.address.space);
 }
 
-static const struct broker_backlog_events inner_events = {.opened = on_opened,
-                                                          .occupied = on_occupied,
-                                                          .appended = on_appended,
-                                                          .changed = on_changed,
-                                                          .lost = on_lost,
-                                                          .closed = on_closed};
+static const struct broker_backlog_events inner_events = {.opened = on_backlog_opened,
+                                                          .occupied = on_topic_held_by_other_queue,
+                                                          .appended = on_message_appended,
+                                                          .changed = on_backlog_changed,
+                                                          .lost = on_backlog_lost,
+                                                          .closed = on_backlog_closed};
 
 static const struct amqp_backlog_kind topic_kind = {.append = topic_append,
                                                     .counts = topic_counts,
@@ -471,7 +472,7 @@ struct amqp_backlog *amqp_topic_backlog_open(const struct amqp_backlog_options *
                                    .events = options->events,
                                    .context = options->context};
     names_copy(&self->store, &self->names);
-    rt_flush_init(&self->head_release, on_head_release, "amqp.backlog_head");
+    rt_flush_init(&self->head_release, on_head_release_due, "amqp.backlog_head");
     const struct broker_stream_limits limits = limits_of(terms);
     const struct broker_backlog_options inner = {.stream = terms->is_stream ? &limits : NULL,
                                                  .topic = self->store.topic,

@@ -38,7 +38,7 @@ static void letter_history_write(struct rt_buf *out, const struct amqp_message *
 
 static const char *const topics_header = "x-death-topics";
 
-static struct rt_bytes topics_of(const struct amqp_message *message) {
+static struct rt_bytes topics_header_of(const struct amqp_message *message) {
     struct proto_amqp_value value;
     const bool has = proto_amqp_table_find(message->headers, rt_bytes_of(topics_header), &value);
     return has && value.kind == PROTO_AMQP_ARRAY ? value.bytes : RT_BYTES("", 0);
@@ -47,23 +47,23 @@ static struct rt_bytes topics_of(const struct amqp_message *message) {
 bool amqp_message_topics_pass(const struct amqp_message *message,
                               bool (*accepts)(void *context, struct rt_bytes topic),
                               void *context) {
-    struct rt_reader r = rt_reader_over(topics_of(message));
+    struct rt_reader r = rt_reader_over(topics_header_of(message));
     for (struct proto_amqp_value value; proto_amqp_array_next(&r, &value);) {
         if (value.kind == PROTO_AMQP_STRING && !accepts(context, value.bytes)) return false;
     }
     return true;
 }
 
-static bool differs(void *topic, struct rt_bytes other) {
+static bool is_other_topic(void *topic, struct rt_bytes other) {
     return !rt_bytes_equal(*(const struct rt_bytes *)topic, other);
 }
 
 static void topic_add(struct proto_amqp_properties *properties, const struct amqp_message *message,
                       struct rt_bytes topic, struct rt_buf *headers) {
-    if (!topic.size || !amqp_message_topics_pass(message, differs, &topic)) return;
+    if (!topic.size || !amqp_message_topics_pass(message, is_other_topic, &topic)) return;
     amqp_headers_copy_without(headers, message->headers, &topics_header, 1);
     const size_t begun = proto_amqp_put_begin(headers, topics_header, PROTO_AMQP_ARRAY);
-    rt_buf_append(headers, topics_of(message));
+    rt_buf_append(headers, topics_header_of(message));
     proto_amqp_put_string(headers, NULL, topic);
     proto_amqp_put_end(headers, begun);
     properties->flags |= PROTO_AMQP_HAS_HEADERS;
@@ -127,20 +127,20 @@ static const char *const own_headers[OWN_HEADERS] = {[FIRST_DEATH] = "x-first-de
                                                      [DEATHS] = "x-death",
                                                      [DELIVERY_COUNT] = "x-delivery-count"};
 
-static void site_put(struct rt_buf *out, const char *const *names,
-                     const struct amqp_death_site *site) {
+static void death_site_put(struct rt_buf *out, const char *const *names,
+                           const struct amqp_death_site *site) {
     proto_amqp_put_string(out, names[0], site->exchange);
     proto_amqp_put_string(out, names[1], site->queue);
     proto_amqp_put_string(out, names[2], rt_bytes_of(amqp_death_reason_name(site->reason)));
 }
 
-static void record_put(struct rt_buf *out, const struct amqp_death_record *record) {
+static void death_record_put(struct rt_buf *out, const struct amqp_death_record *record) {
     const struct proto_amqp_value when = {.kind = PROTO_AMQP_TIMESTAMP,
                                           .integer = (int64_t)record->time_s};
     const struct proto_amqp_value keys = {.kind = PROTO_AMQP_ARRAY, .bytes = record->keys};
     const size_t begun = proto_amqp_put_begin(out, NULL, PROTO_AMQP_TABLE);
     proto_amqp_put_integer(out, "count", (int64_t)record->count);
-    site_put(out, (const char *[]){"exchange", "queue", "reason"}, &record->site);
+    death_site_put(out, (const char *[]){"exchange", "queue", "reason"}, &record->site);
     proto_amqp_put_value(out, "routing-keys", &keys);
     proto_amqp_put_value(out, "time", &when);
     if (record->expiration.size)
@@ -148,14 +148,14 @@ static void record_put(struct rt_buf *out, const struct amqp_death_record *recor
     proto_amqp_put_end(out, begun);
 }
 
-static void history_put(struct rt_buf *out, struct rt_bytes encoded) {
+static void death_headers_put(struct rt_buf *out, struct rt_bytes encoded) {
     struct amqp_history history = amqp_history_open(encoded);
     const size_t begun = proto_amqp_put_begin(out, own_headers[DEATHS], PROTO_AMQP_ARRAY);
     for (struct amqp_death_record record; amqp_history_next(&history, &record);)
-        record_put(out, &record);
+        death_record_put(out, &record);
     proto_amqp_put_end(out, begun);
-    site_put(out, own_headers + FIRST_DEATH, &history.first);
-    site_put(out, own_headers + LAST_DEATH, &history.last);
+    death_site_put(out, own_headers + FIRST_DEATH, &history.first);
+    death_site_put(out, own_headers + LAST_DEATH, &history.last);
 }
 
 static void headers_write(struct rt_buf *out, const struct amqp_message *message,
@@ -163,7 +163,7 @@ static void headers_write(struct rt_buf *out, const struct amqp_message *message
     const size_t first = message->deaths.size ? FIRST_DEATH : DELIVERY_COUNT;
     const size_t end = delivery_count ? OWN_HEADERS : DELIVERY_COUNT;
     amqp_headers_copy_without(out, message->headers, own_headers + first, end - first);
-    if (message->deaths.size) history_put(out, message->deaths);
+    if (message->deaths.size) death_headers_put(out, message->deaths);
     if (delivery_count) proto_amqp_put_integer(out, own_headers[DELIVERY_COUNT], delivery_count);
 }
 

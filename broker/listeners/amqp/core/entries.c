@@ -47,8 +47,8 @@ static const struct shared_property {
     {NAME("amqp.app-id"), PROTO_AMQP_HAS_APP_ID, MEMBER(app_id)},
 };
 
-static struct rt_bytes *member_of(struct proto_amqp_properties *properties,
-                                  const struct shared_property *shared) {
+static struct rt_bytes *shared_property_slot(struct proto_amqp_properties *properties,
+                                             const struct shared_property *shared) {
     return (void *)((char *)properties + shared->offset);
 }
 
@@ -89,7 +89,8 @@ static void property_add(struct amqp_converter *converter, struct rt_bytes key,
     rt_buf_append(&converter->properties, RT_BYTES(&property, sizeof(property)));
 }
 
-static void properties_lend(const struct amqp_converter *converter, struct broker_message *out) {
+static void properties_attach_borrowed(const struct amqp_converter *converter,
+                                       struct broker_message *out) {
     out->properties = (const void *)converter->properties.data;
     out->properties_count = converter->properties.size / sizeof(*out->properties);
 }
@@ -107,7 +108,8 @@ static struct rt_bytes text_move_to_arena(struct amqp_converter *converter) {
     return text;
 }
 
-static void headers_expose(struct amqp_converter *converter, struct rt_bytes headers) {
+static void headers_to_broker_properties(struct amqp_converter *converter,
+                                         struct rt_bytes headers) {
     struct rt_reader r = rt_reader_over(headers);
     struct proto_amqp_value value;
     struct rt_bytes name;
@@ -133,18 +135,18 @@ static void headers_expose(struct amqp_converter *converter, struct rt_bytes hea
     }
 }
 
-static void properties_expose(struct amqp_converter *converter, const struct amqp_message *message,
-                              struct broker_message *out) {
+static void properties_to_broker(struct amqp_converter *converter,
+                                 const struct amqp_message *message, struct broker_message *out) {
     struct proto_amqp_properties properties;
     proto_amqp_properties_read(message->properties, &properties);
     if (properties.timestamp <= TIMESTAMP_MAX) out->event_time_ms = properties.timestamp * 1000;
     if (message->exchange.size && is_text(message->exchange))
         property_add(converter, RT_BYTES_LITERAL("amqp.exchange"), message->exchange);
     for (size_t i = 0; i < COUNT(shared_properties); i++) {
-        const struct rt_bytes value = *member_of(&properties, &shared_properties[i]);
+        const struct rt_bytes value = *shared_property_slot(&properties, &shared_properties[i]);
         if (value.size && is_text(value)) property_add(converter, shared_properties[i].name, value);
     }
-    headers_expose(converter, message->headers);
+    headers_to_broker_properties(converter, message->headers);
 }
 
 void amqp_message_to_broker(struct amqp_converter *converter, const struct amqp_message *message,
@@ -160,14 +162,14 @@ void amqp_message_to_broker(struct amqp_converter *converter, const struct amqp_
         rt_base64_encode(message->routing_key, false, &converter->text);
         out->key = text_move_to_arena(converter);
     }
-    properties_expose(converter, message, out);
+    properties_to_broker(converter, message, out);
 
     rt_buf_reserve(&converter->header, amqp_envelope_size(message));
     struct rt_writer w = rt_writer_over(converter->header.data, converter->header.capacity);
     amqp_envelope_write(&w, message);
     rt_base64_encode(RT_BYTES(converter->header.data, w.written), false, &converter->text);
     property_add(converter, ENVELOPE_PROPERTY, rt_buf_bytes(&converter->text));
-    properties_lend(converter, out);
+    properties_attach_borrowed(converter, out);
 }
 
 // The metadata are written field by field, which is several times faster than the table-driven
@@ -256,7 +258,7 @@ struct rt_slice amqp_message_to_entry(struct amqp_converter *converter,
     if (options->omits_event_time) converted.event_time_ms = 0;
     for (size_t i = 0; i < options->property_count; i++)
         property_add(converter, options->properties[i].key, options->properties[i].value);
-    properties_lend(converter, &converted);
+    properties_attach_borrowed(converter, &converted);
 
     const struct rt_bytes metadata = metadata_encode(&converter->metadata, &converted, options);
     const size_t size = ENTRY_HEAD_SIZE + metadata.size + message->body.size;
@@ -289,7 +291,7 @@ static struct rt_bytes properties_encode(struct amqp_converter *converter,
     return rt_buf_bytes(&converter->metadata);
 }
 
-static void priority_adopt(struct proto_amqp_properties *properties, struct rt_bytes text) {
+static void priority_from_broker(struct proto_amqp_properties *properties, struct rt_bytes text) {
     unsigned priority = 0;
     for (size_t i = 0; i < text.size; i++) {
         if (text.data[i] < '0' || text.data[i] > '9') return;
@@ -300,16 +302,17 @@ static void priority_adopt(struct proto_amqp_properties *properties, struct rt_b
     properties->flags |= PROTO_AMQP_HAS_PRIORITY;
 }
 
-static void property_adopt(struct proto_amqp_properties *properties, struct rt_buf *headers,
-                           struct rt_bytes name, struct rt_bytes text) {
+static void property_from_broker(struct proto_amqp_properties *properties, struct rt_buf *headers,
+                                 struct rt_bytes name, struct rt_bytes text) {
     for (size_t i = 0; i < COUNT(shared_properties) && text.size <= PROTO_AMQP_SHORT_STRING_MAX;
          i++) {
         if (!rt_bytes_equal(name, shared_properties[i].name)) continue;
-        *member_of(properties, &shared_properties[i]) = text;
+        *shared_property_slot(properties, &shared_properties[i]) = text;
         properties->flags |= shared_properties[i].flag;
         return;
     }
-    if (rt_bytes_equal(name, RT_BYTES_LITERAL("queue.priority"))) priority_adopt(properties, text);
+    if (rt_bytes_equal(name, RT_BYTES_LITERAL("queue.priority")))
+        priority_from_broker(properties, text);
     if (name.size > PROTO_AMQP_SHORT_STRING_MAX ||
         rt_bytes_starts_with(name, RT_BYTES_LITERAL(REPLICATOR_PREFIX)) ||
         headers->size + name.size + text.size > ADOPTED_BYTES_MAX)
@@ -321,20 +324,20 @@ static void property_adopt(struct proto_amqp_properties *properties, struct rt_b
     properties->flags |= PROTO_AMQP_HAS_HEADERS;
 }
 
-static struct rt_bytes properties_adopt(struct amqp_converter *converter,
-                                        const struct broker_message *source) {
+static struct rt_bytes properties_from_broker(struct amqp_converter *converter,
+                                              const struct broker_message *source) {
     struct proto_amqp_properties properties = {.flags = PROTO_AMQP_HAS_DELIVERY_MODE,
                                                .delivery_mode = PROTO_AMQP_PERSISTENT,
                                                .timestamp = source->event_time_ms / 1000};
     if (source->event_time_ms) properties.flags |= PROTO_AMQP_HAS_TIMESTAMP;
     const struct rt_bytes key_name = RT_BYTES_LITERAL(BROKER_KEY_PROPERTY);
     if (source->has_key)
-        property_adopt(&properties, &converter->text, key_name,
-                       broker_message_key_bytes(source, &converter->header));
+        property_from_broker(&properties, &converter->text, key_name,
+                             broker_message_key_bytes(source, &converter->header));
     for (size_t i = 0; i < source->properties_count; i++) {
         const struct proto_pulsar_property *property = &source->properties[i];
         if (!source->has_key || !rt_bytes_equal(property->key, key_name))
-            property_adopt(&properties, &converter->text, property->key, property->value);
+            property_from_broker(&properties, &converter->text, property->key, property->value);
     }
     properties.headers = rt_buf_bytes(&converter->text);
     return properties_encode(converter, &properties);
@@ -346,7 +349,7 @@ static const struct amqp_message *message_convert(struct amqp_converter *convert
     struct amqp_message draft;
     if (!envelope_find(converter, source, &draft)) {
         draft = (struct amqp_message){.routing_key = queue,
-                                      .properties = properties_adopt(converter, source)};
+                                      .properties = properties_from_broker(converter, source)};
     } else if (!rt_bytes_starts_with(source->producer_name,
                                      RT_BYTES_LITERAL(AMQP_PRODUCER_PREFIX))) {
         struct proto_amqp_properties properties;
@@ -420,6 +423,6 @@ const struct amqp_message *amqp_message_from_entry(struct amqp_converter *conver
     // Verifies the entry's checksum: AMQP has none, so this is the last place where damage can be
     // noticed.
     if (rt_reader_failed(&r) || !proto_pulsar_entry_is_intact(parts)) return NULL;
-    properties_lend(converter, &source);
+    properties_attach_borrowed(converter, &source);
     return message_convert(converter, &source, queue);
 }

@@ -3,14 +3,14 @@
 #include "broker/listeners/amqp/core/deaths.h"
 #include "proto/amqp/tables.h"
 
-static void site_read(struct rt_reader *r, struct amqp_death_site *site) {
+static void death_site_read(struct rt_reader *r, struct amqp_death_site *site) {
     site->reason = rt_read_u8(r);
     site->queue = proto_amqp_read_short(r);
     site->exchange = proto_amqp_read_short(r);
     if (site->reason >= AMQP_DEATH_REASONS) rt_reader_fail(r);
 }
 
-static void site_write(struct rt_writer *w, const struct amqp_death_site *site) {
+static void death_site_write(struct rt_writer *w, const struct amqp_death_site *site) {
     rt_write_u8(w, site->reason);
     proto_amqp_write_short(w, site->queue);
     proto_amqp_write_short(w, site->exchange);
@@ -20,15 +20,15 @@ struct amqp_history amqp_history_open(struct rt_bytes encoded) {
     struct amqp_history history = {.records = rt_reader_over(encoded)};
     if (!encoded.size) return history;
     history.has_new_key = rt_read_u8(&history.records);
-    site_read(&history.records, &history.first);
-    site_read(&history.records, &history.last);
+    death_site_read(&history.records, &history.first);
+    death_site_read(&history.records, &history.last);
     return history;
 }
 
 bool amqp_history_next(struct amqp_history *history, struct amqp_death_record *record) {
     struct rt_reader *r = &history->records;
     if (!rt_reader_left(r)) return false;
-    site_read(r, &record->site);
+    death_site_read(r, &record->site);
     record->count = rt_read_varint(r);
     record->time_s = rt_read_varint(r);
     record->expiration = proto_amqp_read_short(r);
@@ -36,8 +36,8 @@ bool amqp_history_next(struct amqp_history *history, struct amqp_death_record *r
     return !rt_reader_failed(r);
 }
 
-static void record_write(struct rt_writer *w, const struct amqp_death_record *record) {
-    site_write(w, &record->site);
+static void death_record_write(struct rt_writer *w, const struct amqp_death_record *record) {
+    death_site_write(w, &record->site);
     rt_write_varint(w, record->count);
     rt_write_varint(w, record->time_s);
     proto_amqp_write_short(w, record->expiration);
@@ -61,8 +61,8 @@ bool amqp_history_is_valid(struct rt_bytes encoded) {
     return rt_reader_done(&history.records);
 }
 
-static bool is_repeated_by(const struct amqp_death_record *record,
-                           const struct amqp_death_record *death) {
+static bool has_same_queue_and_reason(const struct amqp_death_record *record,
+                                      const struct amqp_death_record *death) {
     return record->site.reason == death->site.reason &&
            rt_bytes_equal(record->site.queue, death->site.queue);
 }
@@ -73,15 +73,15 @@ void amqp_history_extend(struct rt_buf *out, struct rt_bytes encoded,
     struct amqp_history history = amqp_history_open(encoded), search = history;
     struct amqp_death_record latest = *death, record;
     while (amqp_history_next(&search, &record)) {
-        if (!is_repeated_by(&record, death)) continue;
+        if (!has_same_queue_and_reason(&record, death)) continue;
         latest = record;
         latest.count++;
     }
     rt_write_u8(&w, has_new_key || history.has_new_key);
-    site_write(&w, encoded.size ? &history.first : &death->site);
-    site_write(&w, &death->site);
-    record_write(&w, &latest);
+    death_site_write(&w, encoded.size ? &history.first : &death->site);
+    death_site_write(&w, &death->site);
+    death_record_write(&w, &latest);
     while (amqp_history_next(&history, &record)) {
-        if (!is_repeated_by(&record, death)) record_write(&w, &record);
+        if (!has_same_queue_and_reason(&record, death)) death_record_write(&w, &record);
     }
 }

@@ -23,12 +23,12 @@ static struct rt_slab *slab_of(const struct amqp_message *message) {
 }
 
 // Returns the slab of the body, or NULL if the message's own slab has it.
-static struct rt_slab *outer_slab_of(const struct amqp_message *message) {
+static struct rt_slab *separate_body_slab_of(const struct amqp_message *message) {
     return message->body.slab == slab_of(message) ? NULL : message->body.slab;
 }
 
 const struct amqp_message *amqp_message_hold(const struct amqp_message *message) {
-    struct rt_slab *outer = outer_slab_of(message);
+    struct rt_slab *outer = separate_body_slab_of(message);
     if (outer) rt_slab_hold(outer);
     rt_slab_hold(slab_of(message));
     return message;
@@ -36,7 +36,7 @@ const struct amqp_message *amqp_message_hold(const struct amqp_message *message)
 
 void amqp_message_drop(const struct amqp_message *message) {
     if (!message) return;
-    struct rt_slab *outer = outer_slab_of(message);
+    struct rt_slab *outer = separate_body_slab_of(message);
     if (outer) rt_slab_drop(outer);
     rt_slab_drop(slab_of(message));
 }
@@ -61,7 +61,7 @@ static const char *expiration_parse(struct rt_bytes text, uint64_t *ms) {
     return NULL;
 }
 
-static void members_derive(struct amqp_message *message) {
+static void members_derive_from_properties(struct amqp_message *message) {
     struct proto_amqp_properties properties;
     struct proto_amqp_value cc;
     proto_amqp_properties_read(message->properties, &properties);
@@ -111,13 +111,13 @@ const struct amqp_message *amqp_message_new(struct rt_slab_pool *pool,
     }
     message->published_ms = draft->published_ms;
     message->deliver_at_ms = draft->deliver_at_ms;
-    members_derive(message);
+    members_derive_from_properties(message);
     return message;
 }
 
 const struct amqp_message *amqp_message_compact(struct rt_slab_pool *pool,
                                                 const struct amqp_message *message) {
-    const struct rt_slab *outer = outer_slab_of(message);
+    const struct rt_slab *outer = separate_body_slab_of(message);
     const size_t size = message->body.size;
     if (!outer || (!outer->budget && outer->capacity - size <= size / WASTE_DIVISOR))
         return amqp_message_hold(message);

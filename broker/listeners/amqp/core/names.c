@@ -115,7 +115,7 @@ void amqp_namespace_vhost(const struct amqp_settings *settings, struct rt_bytes 
 
 // Returns the size of the first character of `rest` if a topic's name may have it unescaped, and
 // otherwise 0.
-static size_t unescaped_size(struct rt_bytes rest) {
+static size_t plain_character_size(struct rt_bytes rest) {
     uint8_t c = rest.data[0];
     if (c <= ' ' || c == DELETE_CODE || c == '/' || c == '%') return 0;
     if (rt_bytes_starts_with(rest, RT_BYTES_LITERAL("-partition-"))) return 0;
@@ -126,7 +126,7 @@ static size_t unescaped_size(struct rt_bytes rest) {
 void amqp_queue_topic(struct rt_bytes space, struct rt_bytes queue, struct rt_buf *topic) {
     rt_buf_print(topic, "persistent://%.*s/" BROKER_QUEUE_NAME_PREFIX, AMQP_TEXT(space));
     while (queue.size) {
-        size_t size = unescaped_size(queue);
+        size_t size = plain_character_size(queue);
         if (size)
             rt_buf_append(topic, RT_BYTES(queue.data, size));
         else

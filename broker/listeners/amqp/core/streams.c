@@ -83,15 +83,15 @@ static bool filter_next(struct filter *filter, struct rt_bytes *text) {
 }
 
 // Returns the mask bit of a filter value. All brokers have to compute the same bit.
-static uint64_t bit_of(struct rt_bytes text) {
+static uint64_t filter_value_bit(struct rt_bytes text) {
     return UINT64_C(1) << rt_crc32c(0, text) % UNFILTERED_BIT;
 }
 
-static uint64_t mask_of(struct rt_bytes arguments) {
+static uint64_t filter_mask_of(struct rt_bytes arguments) {
     struct filter filter;
     if (!filter_open(arguments, &filter)) return UINT64_MAX;
     uint64_t mask = (uint64_t)filter.takes_unfiltered << UNFILTERED_BIT;
-    for (struct rt_bytes text; filter_next(&filter, &text);) mask |= bit_of(text);
+    for (struct rt_bytes text; filter_next(&filter, &text);) mask |= filter_value_bit(text);
     return mask;
 }
 
@@ -102,7 +102,8 @@ static bool filter_value_find(const struct amqp_message *message, struct rt_byte
 bool amqp_stream_mask_admits(uint64_t mask, const struct amqp_message *message) {
     struct rt_bytes text;
     if (mask == UINT64_MAX) return true;
-    return filter_value_find(message, &text) ? mask & bit_of(text) : mask >> UNFILTERED_BIT;
+    return filter_value_find(message, &text) ? mask & filter_value_bit(text)
+                                             : mask >> UNFILTERED_BIT;
 }
 
 bool amqp_stream_filter_admits(struct rt_bytes arguments, const struct amqp_message *message) {
@@ -122,7 +123,7 @@ bool amqp_stream_consume_read(struct rt_bytes arguments, uint64_t now_ms,
                               struct amqp_consume *consume) {
     struct proto_amqp_value value;
     consume->is_of_stream = true;
-    consume->stream.mask = mask_of(arguments);
+    consume->stream.mask = filter_mask_of(arguments);
     consume->stream.start = (struct broker_replay_start){BROKER_REPLAY_NEXT, 0};
     return !proto_amqp_table_find(arguments, RT_BYTES_LITERAL(AMQP_STREAM_OFFSET), &value) ||
            start_read(&value, now_ms, &consume->stream.start);

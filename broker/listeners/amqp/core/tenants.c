@@ -14,26 +14,26 @@ enum {
 
 // CHARGES
 
-static void pool_charge_sync(struct amqp_tenant *tenant, enum amqp_pool pool) {
+static void pool_sync_to_budget(struct amqp_tenant *tenant, enum amqp_pool pool) {
     rt_charge_set(&tenant->charges[pool], tenant->budgets[pool], tenant->bytes[pool]);
 }
 
-static void pool_drift_check(struct amqp_tenant *tenant, enum amqp_pool pool) {
+static void pool_sync_if_drifted(struct amqp_tenant *tenant, enum amqp_pool pool) {
     const size_t bytes = tenant->bytes[pool], charged = tenant->charges[pool].bytes;
     if (bytes > charged + DRIFT_BYTES_MAX || charged > bytes + DRIFT_BYTES_MAX)
-        pool_charge_sync(tenant, pool);
+        pool_sync_to_budget(tenant, pool);
     if (!tenant->settle.queued) rt_flush_later(tenant->server->loop, &tenant->settle);
 }
 
 void amqp_tenant_charge(struct amqp_tenant *tenant, enum amqp_pool pool, size_t size) {
     tenant->bytes[pool] += size;
-    pool_drift_check(tenant, pool);
+    pool_sync_if_drifted(tenant, pool);
 }
 
 void amqp_tenant_release(struct amqp_tenant *tenant, enum amqp_pool pool, size_t size) {
     assert(tenant->bytes[pool] >= size);
     tenant->bytes[pool] -= size;
-    pool_drift_check(tenant, pool);
+    pool_sync_if_drifted(tenant, pool);
 }
 
 void amqp_tenant_recharge(struct amqp_tenant *tenant, enum amqp_pool pool, size_t *charged,
@@ -96,13 +96,13 @@ void amqp_copy_end(struct amqp_tenant *tenant, size_t size) {
 
 static void charges_sync(struct rt_flush *flush) {
     struct amqp_tenant *tenant = rt_container_of(flush, struct amqp_tenant, settle);
-    pool_charge_sync(tenant, AMQP_POOL_FLIGHT);
-    pool_charge_sync(tenant, AMQP_POOL_STATE);
+    pool_sync_to_budget(tenant, AMQP_POOL_FLIGHT);
+    pool_sync_to_budget(tenant, AMQP_POOL_STATE);
     worker_wake(tenant, &tenant->workers[0]);
     worker_wake(tenant, &tenant->workers[1]);
 }
 
-static void on_recheck(struct rt_timer *timer) {
+static void on_charges_recheck_due(struct rt_timer *timer) {
     charges_sync(&rt_container_of(timer, struct amqp_tenant, recheck)->settle);
 }
 
@@ -115,7 +115,7 @@ static struct amqp_tenant *tenant_new(struct amqp_server *server, struct rt_byte
     rt_list_init(&tenant->workers[0].waits);
     rt_list_init(&tenant->workers[1].waits);
     rt_flush_init(&tenant->settle, charges_sync, "amqp.tenant");
-    rt_timer_init(&tenant->recheck, server->loop, on_recheck, "amqp.tenant");
+    rt_timer_init(&tenant->recheck, server->loop, on_charges_recheck_due, "amqp.tenant");
     HASH_ADD_KEYPTR(hh, server->tenants, rt_account_name(tenant->account), name.size, tenant);
     return tenant;
 }

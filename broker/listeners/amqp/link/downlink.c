@@ -30,7 +30,7 @@ static void event_send(struct amqp_downlink *downlink, uint64_t pipe,
     broker_stream_server_wake(&downlink->stream);
 }
 
-static void on_event(struct amqp_pipe *pipe, const struct amqp_queue_event *event) {
+static void on_queue_event(struct amqp_pipe *pipe, const struct amqp_queue_event *event) {
     const struct relay *relay = rt_container_of(pipe, struct relay, pipe);
     event_send(relay->downlink, relay->remote_id, event);
 }
@@ -41,7 +41,7 @@ static void relay_open(struct amqp_downlink *downlink, const struct amqp_packet 
     if (!carrier || !broker_namespace_is_valid(packet->destination->address.space))
         return event_send(downlink, packet->pipe, &gone);
     struct relay *relay = RT_NEW(struct relay);
-    relay->pipe.on_event = on_event;
+    relay->pipe.on_event = on_queue_event;
     relay->downlink = downlink;
     relay->remote_id = packet->pipe;
     HASH_ADD(hh, downlink->relays, remote_id, sizeof(relay->remote_id), relay);
@@ -129,7 +129,7 @@ static struct broker_stream_server *stream_ensure(struct amqp_links *links, uint
 
 // ALL DOWNLINKS OF A LOOP
 
-static void on_call(struct broker_remote_request *request) {
+static void on_stream_call(struct broker_remote_request *request) {
     struct amqp_links *links = request->context;
     struct rt_reader key = rt_reader_over(request->key);
     uint64_t id = rt_read_be64(&key);
@@ -145,7 +145,7 @@ static void on_call(struct broker_remote_request *request) {
 
 void amqp_downlinks_open(struct amqp_links *links) {
     const struct broker_remote_handler handler = {
-        .name = AMQP_STREAM_HANDLER, .run = on_call, .context = links, .is_of_broker = true};
+        .name = AMQP_STREAM_HANDLER, .run = on_stream_call, .context = links, .is_of_broker = true};
     broker_remote_handler_add(links->server->service, &handler);
 }
 

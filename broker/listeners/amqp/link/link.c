@@ -71,7 +71,7 @@ static void link_pause(struct amqp_link *link, const char *why) {
     rt_timer_backoff(&link->step, backoff, link->failures);
 }
 
-static void on_found(struct amqp_search *search, enum amqp_search_result result) {
+static void on_queue_search_done(struct amqp_search *search, enum amqp_search_result result) {
     struct amqp_link *link = rt_container_of(search, struct amqp_link, search);
     switch (result) {
     case AMQP_SEARCH_FOUND: return amqp_pipe_open(&link->pipe, search->carrier, link->destination);
@@ -96,7 +96,7 @@ static void link_resume(struct amqp_link *link) {
     amqp_requests_repeat(link, request_count);
 }
 
-static void on_event(struct amqp_pipe *pipe, const struct amqp_queue_event *event) {
+static void on_queue_event(struct amqp_pipe *pipe, const struct amqp_queue_event *event) {
     struct amqp_link *link = rt_container_of(pipe, struct amqp_link, pipe);
     if (event->kind == AMQP_EVENT_ATTACHED) return link_resume(link);
     if (event->kind == AMQP_EVENT_ANSWER) return amqp_requests_answer(link, event);
@@ -128,7 +128,7 @@ static void overdue_delete_enforce(const struct amqp_link *link) {
 }
 
 // The tick stops while the link has only waiting receivers.
-static void on_tick(struct rt_timer *timer) {
+static void on_link_tick(struct rt_timer *timer) {
     struct amqp_link *link = rt_container_of(timer, struct amqp_link, tick);
     amqp_requests_give_up(link, AMQP_LINK_TIMEOUT_MS, AMQP_QUEUE_FAILED);
     if (link->state != AMQP_LINK_ATTACHED) overdue_delete_enforce(link);
@@ -148,15 +148,15 @@ static struct amqp_link *link_new(struct amqp_links *links, uint64_t key,
     link->key = key;
     link->links = links;
     link->destination = amqp_destination_copy(destination);
-    link->search =
-        (struct amqp_search){.links = links, .destination = link->destination, .done = on_found};
-    link->pipe.on_event = on_event;
+    link->search = (struct amqp_search){
+        .links = links, .destination = link->destination, .done = on_queue_search_done};
+    link->pipe.on_event = on_queue_event;
     link->publisher = rt_random_u64(&links->random);
     rt_list_init(&link->sent);
     rt_list_init(&link->unsent);
     rt_list_init(&link->settled);
     rt_timer_init(&link->step, links->server->loop, on_retry_or_end, "amqp.link_step");
-    rt_timer_init(&link->tick, links->server->loop, on_tick, "amqp.link_tick");
+    rt_timer_init(&link->tick, links->server->loop, on_link_tick, "amqp.link_tick");
     HASH_ADD(hh, links->by_key, key, sizeof(key), link);
     links->link_count++;
     amqp_count(links->server, AMQP_STATISTIC_LINKS, 1);

@@ -19,7 +19,7 @@ const struct amqp_message *amqp_packet_message(const struct amqp_packet *packet)
     return NULL;
 }
 
-static void text_move(struct rt_writer *w, struct rt_bytes *text) {
+static void text_copy_and_repoint(struct rt_writer *w, struct rt_bytes *text) {
     const uint8_t *copy = w->at;
     rt_write_bytes(w, *text);
     text->data = copy;
@@ -31,14 +31,14 @@ struct amqp_destination *amqp_destination_copy(const struct amqp_destination *de
     struct amqp_destination *copy = rt_alloc(sizeof(*copy) + size);
     struct rt_writer w = rt_writer_over(copy + 1, size);
     *copy = *destination;
-    text_move(&w, &copy->address.space);
-    text_move(&w, &copy->address.name);
-    text_move(&w, &copy->topic);
-    text_move(&w, &copy->broker);
+    text_copy_and_repoint(&w, &copy->address.space);
+    text_copy_and_repoint(&w, &copy->address.name);
+    text_copy_and_repoint(&w, &copy->topic);
+    text_copy_and_repoint(&w, &copy->broker);
     return copy;
 }
 
-static void block_add(struct amqp_packets *packets) {
+static void packet_block_add(struct amqp_packets *packets) {
     size_t capacity = packets->last ? BLOCK_PACKETS : FIRST_BLOCK_PACKETS;
     struct amqp_packet_block *block = rt_alloc(sizeof(*block) + capacity * sizeof(block->items[0]));
     *block = (struct amqp_packet_block){.capacity = capacity};
@@ -47,7 +47,7 @@ static void block_add(struct amqp_packets *packets) {
 }
 
 void amqp_packets_push(struct amqp_packets *packets, const struct amqp_packet *packet) {
-    if (!packets->last || packets->last->end == packets->last->capacity) block_add(packets);
+    if (!packets->last || packets->last->end == packets->last->capacity) packet_block_add(packets);
     struct amqp_packet *own = &packets->last->items[packets->last->end++];
     const struct amqp_message *message = amqp_packet_message(packet);
     *own = *packet;

@@ -29,7 +29,7 @@ struct amqp_receiver {
     unsigned refs;  // the caller until the close, and each open request but gets and claims
 };
 
-static void claim_forget(struct amqp_receiver *receiver) {
+static void claim_request_forget(struct amqp_receiver *receiver) {
     if (receiver->claim) amqp_requests_forget(receiver->link, receiver->claim);
     receiver->claim = NULL;
 }
@@ -39,7 +39,7 @@ static void receiver_unref(struct amqp_receiver *receiver) {
                                             .result = receiver->close_result};
     struct amqp_link *link = receiver->link;
     if (--receiver->refs) return;
-    claim_forget(receiver);
+    claim_request_forget(receiver);
     rt_flush_forget(link->links->server->loop, &receiver->credit_flush);
     HASH_DEL(link->receivers, receiver);
     amqp_link_touch(link);
@@ -103,7 +103,8 @@ struct amqp_receiver *amqp_receiver_open(struct amqp_server *server,
     return receiver;
 }
 
-static void on_started(void *context, uint64_t cookie, const struct amqp_queue_event *answer) {
+static void on_consume_answered(void *context, uint64_t cookie,
+                                const struct amqp_queue_event *answer) {
     struct amqp_receiver *receiver = context;
     (void)cookie;
     receiver->start = NULL;
@@ -114,7 +115,7 @@ static void on_started(void *context, uint64_t cookie, const struct amqp_queue_e
 
 void amqp_receiver_consume(struct amqp_receiver *receiver, const struct amqp_consume *consume,
                            struct amqp_completion completion) {
-    const struct amqp_completion own = {.done = on_started, .context = receiver};
+    const struct amqp_completion own = {.done = on_consume_answered, .context = receiver};
     assert(!receiver->start && !receiver->is_consumer && !receiver->is_leaving);
     receiver->consume = *consume;
     receiver->started = completion;
@@ -191,26 +192,27 @@ void amqp_receiver_flush(struct amqp_receiver *receiver, struct amqp_completion 
 
 // MOVES AND DELETIONS
 
-static void consumer_lose(struct amqp_receiver *receiver) {
+static void consumer_mark_lost(struct amqp_receiver *receiver) {
     bool tells = receiver->is_consumer && !receiver->is_leaving;
     receiver->is_consumer = false;
     if (tells) receiver->events->cancelled(receiver->context);
 }
 
-static void on_claimed(void *context, uint64_t cookie, const struct amqp_queue_event *answer) {
+static void on_claim_answered(void *context, uint64_t cookie,
+                              const struct amqp_queue_event *answer) {
     struct amqp_receiver *receiver = context;
     (void)cookie;
     receiver->claim = NULL;
     // A timeout does not end the consumer: the claim is still in flight, or the next pipe repeats
     // it.
     if (answer->result != AMQP_QUEUE_OK && answer->result != AMQP_QUEUE_FAILED)
-        consumer_lose(receiver);
+        consumer_mark_lost(receiver);
 }
 
 // Claims a closing consumer, too, because its end may trigger the queue's auto-delete.
 static void receiver_claim(struct amqp_receiver *receiver) {
-    const struct amqp_completion own = {.done = on_claimed, .context = receiver};
-    claim_forget(receiver);
+    const struct amqp_completion own = {.done = on_claim_answered, .context = receiver};
+    claim_request_forget(receiver);
     receiver->unsent_credit = (struct amqp_credit){0};
     if (receiver->is_leaving) receiver->consume.credit = (struct amqp_credit){0};
     if (receiver->start) receiver->start->request.consume = receiver->consume;
@@ -237,12 +239,13 @@ void amqp_receivers_claim(struct amqp_link *link) {
 }
 
 void amqp_receivers_cancel(struct amqp_link *link) {
-    for (struct amqp_receiver *at = link->receivers; at; at = at->hh.next) consumer_lose(at);
+    for (struct amqp_receiver *at = link->receivers; at; at = at->hh.next) consumer_mark_lost(at);
 }
 
 // CANCELLING AND CLOSING
 
-static void on_cancelled(void *context, uint64_t cookie, const struct amqp_queue_event *answer) {
+static void on_cancel_answered(void *context, uint64_t cookie,
+                               const struct amqp_queue_event *answer) {
     struct amqp_receiver *receiver = context;
     (void)cookie;
     receiver->is_consumer = false;
@@ -251,7 +254,7 @@ static void on_cancelled(void *context, uint64_t cookie, const struct amqp_queue
 }
 
 void amqp_receiver_cancel(struct amqp_receiver *receiver, struct amqp_completion completion) {
-    const struct amqp_completion own = {.done = on_cancelled, .context = receiver};
+    const struct amqp_completion own = {.done = on_cancel_answered, .context = receiver};
     assert(!receiver->is_leaving);
     receiver->is_leaving = true;
     receiver->cancelled = completion;
@@ -259,7 +262,8 @@ void amqp_receiver_cancel(struct amqp_receiver *receiver, struct amqp_completion
     receiver_request(receiver, AMQP_REQUEST_CANCEL, own);
 }
 
-static void on_close_step(void *context, uint64_t kind, const struct amqp_queue_event *answer) {
+static void on_close_request_answered(void *context, uint64_t kind,
+                                      const struct amqp_queue_event *answer) {
     struct amqp_receiver *receiver = context;
     if (kind == AMQP_REQUEST_CLOSE) receiver->is_consumer = false;
     if (answer->result != AMQP_QUEUE_OK) receiver->close_result = answer->result;
@@ -275,11 +279,12 @@ void amqp_receiver_close(struct amqp_receiver *receiver, struct amqp_completion 
     receiver->closed = completion;
     if (receiver->settled_count > link->confirmed_count) {
         receiver->refs++;
-        amqp_receiver_flush(receiver,
-                            (struct amqp_completion){on_close_step, receiver, AMQP_REQUEST_FLUSH});
+        amqp_receiver_flush(receiver, (struct amqp_completion){on_close_request_answered, receiver,
+                                                               AMQP_REQUEST_FLUSH});
     }
-    receiver_request(receiver, AMQP_REQUEST_CLOSE,
-                     (struct amqp_completion){on_close_step, receiver, AMQP_REQUEST_CLOSE});
+    receiver_request(
+        receiver, AMQP_REQUEST_CLOSE,
+        (struct amqp_completion){on_close_request_answered, receiver, AMQP_REQUEST_CLOSE});
     // Counts a failure for each held message. These counts need a FLUSH after the CLOSE, which also
     // keeps the link open until they are confirmed.
     for (struct rt_list *node; (node = rt_list_pop_front(&receiver->held));)

@@ -42,7 +42,7 @@ static void publish_send(const struct amqp_link *link, const struct publish *pub
 
 // Sends the unsent publishes, unless a timed-out one is still unanswered. That one no longer counts
 // against its publisher, but still takes memory at the queue.
-static void unsent_send(struct amqp_link *link) {
+static void unsent_publishes_send(struct amqp_link *link) {
     if (link->state != AMQP_LINK_ATTACHED || link->overdue_sequence) return;
     rt_list_each (node, &link->unsent) {
         publish_of(node)->sequence = ++link->last_sequence;
@@ -59,7 +59,7 @@ void amqp_requests_publish(struct amqp_link *link, const struct amqp_message *me
                                 .asked_ns = now_ns(link),
                                 .letter = letter};
     rt_list_push_back(&link->unsent, &publish->node);
-    unsent_send(link);
+    unsent_publishes_send(link);
     amqp_link_touch(link);
 }
 
@@ -75,7 +75,7 @@ static void publish_answer(struct amqp_link *link, const struct amqp_queue_event
     uint64_t sequence = answer->serial / 2;
     if (link->overdue_sequence && sequence >= link->overdue_sequence) {
         link->overdue_sequence = 0;
-        unsent_send(link);
+        unsent_publishes_send(link);
     }
     rt_list_each (node, &link->sent) {
         if (publish_of(node)->sequence > sequence) return;
@@ -90,7 +90,8 @@ static void publish_answer(struct amqp_link *link, const struct amqp_queue_event
 
 // Returns when the publish's timeout starts. The queues of a large message store it in turn, so its
 // timeout restarts with each copy that is stored.
-static uint64_t waits_since_ns(const struct amqp_link *link, const struct publish *publish) {
+static uint64_t publish_timeout_start_ns(const struct amqp_link *link,
+                                         const struct publish *publish) {
     bool has_progress = link->state == AMQP_LINK_ATTACHED && is_large(publish) &&
                         publish->asked_ns == link->links->large_asked_ns;
     return has_progress ? link->links->large_stored_ns : publish->asked_ns;
@@ -100,7 +101,7 @@ static void publishes_give_up(struct amqp_link *link, struct rt_list *list, uint
                               const struct amqp_queue_event *answer) {
     rt_list_each_safe (node, list) {
         struct publish *publish = publish_of(node);
-        if (now_ns(link) - waits_since_ns(link, publish) < age_ns) return;
+        if (now_ns(link) - publish_timeout_start_ns(link, publish) < age_ns) return;
         if (list == &link->sent) link->overdue_sequence = publish->sequence;
         publish_complete(publish, answer);
     }
@@ -156,7 +157,7 @@ void amqp_requests_repeat(struct amqp_link *link, uint64_t request_count) {
     }
     rt_list_each (node, &link->sent) publish_send(link, publish_of(node), true);
     link->overdue_sequence = 0;
-    unsent_send(link);
+    unsent_publishes_send(link);
 }
 
 void amqp_requests_give_up(struct amqp_link *link, uint64_t age_ms, enum amqp_queue_result result) {

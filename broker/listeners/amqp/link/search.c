@@ -38,25 +38,25 @@ static void search_fail(struct amqp_search *search, const char *why) {
     search->done(search, AMQP_SEARCH_UNKNOWN);
 }
 
-static void search_end_here(struct amqp_search *search) {
+static void search_end_at_this_broker(struct amqp_search *search) {
     search->carrier = amqp_posts_carrier(search->links, search->destination);
     search->done(search, search->carrier ? AMQP_SEARCH_FOUND : AMQP_SEARCH_GONE);
 }
 
-static void search_end_at(struct amqp_search *search, struct rt_bytes broker) {
+static void search_end_at_other_broker(struct amqp_search *search, struct rt_bytes broker) {
     search->carrier = amqp_uplink_carrier(search->links, broker);
     search->done(search, AMQP_SEARCH_FOUND);
 }
 
 // STORED QUEUES
 
-static void on_owner(struct broker_owner_query *query, rt_err err) {
+static void on_topic_owner_found(struct broker_owner_query *query, rt_err err) {
     struct amqp_search *search = rt_container_of(query, struct amqp_search, owner);
     struct rt_buf broker = {0};
     if (err) return search_fail(search, query->why);
-    if (query->location.kind == BROKER_LOCATION_HERE) return search_end_here(search);
+    if (query->location.kind == BROKER_LOCATION_HERE) return search_end_at_this_broker(search);
     broker_remote_name_at(&query->location, &broker);
-    search_end_at(search, rt_buf_bytes(&broker));
+    search_end_at_other_broker(search, rt_buf_bytes(&broker));
     rt_buf_fini(&broker);
 }
 
@@ -65,14 +65,14 @@ static void owner_find(struct amqp_search *search) {
     struct broker_name topic;
     if (broker_name_parse(search->destination->topic, &topic))
         return search_fail(search, "The name of the queue's topic is invalid");
-    if (broker_resolve_is_here(service, &topic)) return search_end_here(search);
-    search->owner = (struct broker_owner_query){.follows = true, .done = on_owner};
+    if (broker_resolve_is_here(service, &topic)) return search_end_at_this_broker(search);
+    search->owner = (struct broker_owner_query){.follows = true, .done = on_topic_owner_found};
     broker_resolve_owner(service, &topic, &search->owner);
 }
 
 // MEMORY QUEUES AND REPLY BOXES
 
-static uint64_t wanted_hash(const struct amqp_destination *destination) {
+static uint64_t destination_broker_hash(const struct amqp_destination *destination) {
     uint64_t hash;
     if (!amqp_destination_is_reply_box(destination)) return amqp_broker_hash(destination->broker);
     memcpy(&hash, destination->broker.data, sizeof(hash));
@@ -87,21 +87,21 @@ static void unlisted_broker_handle(struct amqp_search *search, bool is_list_know
     if (!search->unlisted_until_ns || !is_list_known)
         search->unlisted_until_ns = now_ns + UNLISTED_MS * RT_NS_PER_MS;
     if (now_ns >= search->unlisted_until_ns) return search->done(search, AMQP_SEARCH_GONE);
-    search_end_at(search, search->destination->broker);
+    search_end_at_other_broker(search, search->destination->broker);
 }
 
-static void on_brokers(struct broker_remote_brokers *query,
-                       const struct broker_remote_broker *brokers, size_t count) {
+static void on_brokers_listed(struct broker_remote_brokers *query,
+                              const struct broker_remote_broker *brokers, size_t count) {
     struct amqp_broker_query *self = rt_container_of(query, struct amqp_broker_query, query);
     struct amqp_search *search = self->search;
     rt_free(self);
     if (!search) return;
     search->brokers = NULL;
-    uint64_t wanted = wanted_hash(search->destination);
+    uint64_t wanted = destination_broker_hash(search->destination);
     for (size_t i = 0; i < count; i++) {
         if (amqp_broker_hash(rt_bytes_of(brokers[i].name)) != wanted) continue;
         search->unlisted_until_ns = 0;
-        return search_end_at(search, rt_bytes_of(brokers[i].name));
+        return search_end_at_other_broker(search, rt_bytes_of(brokers[i].name));
     }
     unlisted_broker_handle(search, count > 0);
 }
@@ -110,12 +110,13 @@ static void broker_find(struct amqp_search *search, unsigned failures) {
     const struct amqp_destination *destination = search->destination;
     bool is_box = amqp_destination_is_reply_box(destination);
     if (failures <= 1) search->unlisted_until_ns = 0;
-    if (wanted_hash(destination) == amqp_own_broker_hash(search->links))
-        return search_end_here(search);
+    if (destination_broker_hash(destination) == amqp_own_broker_hash(search->links))
+        return search_end_at_this_broker(search);
     if (is_box && failures >= REPLY_ATTEMPTS) return search->done(search, AMQP_SEARCH_GONE);
-    if (!is_box && !failures) return search_end_at(search, destination->broker);
+    if (!is_box && !failures) return search_end_at_other_broker(search, destination->broker);
     search->brokers = RT_NEW(struct amqp_broker_query);
-    *search->brokers = (struct amqp_broker_query){.query.done = on_brokers, .search = search};
+    *search->brokers =
+        (struct amqp_broker_query){.query.done = on_brokers_listed, .search = search};
     broker_remote_brokers_list(search->links->server->service, &search->brokers->query);
 }
 

@@ -29,7 +29,7 @@ static bool held_is_removed(const struct amqp_held *held) {
     return held->outcome == AMQP_OUTCOME_ACK || held->outcome == AMQP_OUTCOME_REJECT;
 }
 
-static void settled_keep(struct amqp_link *link, struct amqp_held *held) {
+static void settlement_keep_until_flush(struct amqp_link *link, struct amqp_held *held) {
     bool counts = link->destination->counts_failures && held->outcome != AMQP_OUTCOME_RELEASE;
     if ((!held_is_removed(held) && !counts) || link->state == AMQP_LINK_ENDED) return rt_free(held);
     rt_list_push_back(&link->settled, &held->node);
@@ -42,12 +42,12 @@ static void settled_keep(struct amqp_link *link, struct amqp_held *held) {
 
 void amqp_settlements_add(struct amqp_link *link, struct amqp_held *held) {
     amqp_held_send(link, held, AMQP_REQUEST_SETTLE);
-    settled_keep(link, held);
+    settlement_keep_until_flush(link, held);
 }
 
 void amqp_settlements_add_abandoned(struct amqp_link *link, struct amqp_held *held) {
     held->outcome = AMQP_OUTCOME_FAIL;
-    settled_keep(link, held);
+    settlement_keep_until_flush(link, held);
 }
 
 void amqp_settlements_forget(struct amqp_link *link, uint64_t count) {
@@ -55,7 +55,8 @@ void amqp_settlements_forget(struct amqp_link *link, uint64_t count) {
         rt_free(rt_container_of(rt_list_pop_front(&link->settled), struct amqp_held, node));
 }
 
-static void on_flushed(void *context, uint64_t count, const struct amqp_queue_event *answer) {
+static void on_flush_answered(void *context, uint64_t count,
+                              const struct amqp_queue_event *answer) {
     struct flush *flush = context;
     flush->link->flushes--;
     if (answer->result == AMQP_QUEUE_OK) amqp_settlements_forget(flush->link, count);
@@ -68,27 +69,27 @@ void amqp_settlements_flush(struct amqp_link *link, struct amqp_completion compl
     *flush = (struct flush){link, completion};
     link->flushes++;
     amqp_requests_ask(link, &(struct amqp_queue_request){.kind = AMQP_REQUEST_FLUSH},
-                      (struct amqp_completion){on_flushed, flush, link->settled_count});
+                      (struct amqp_completion){on_flush_answered, flush, link->settled_count});
 }
 
-static void failures_send(const struct amqp_link *link, const struct amqp_held *held) {
+static void failure_count_send(const struct amqp_link *link, const struct amqp_held *held) {
     const uint32_t failures = held->failures < INT32_MAX ? held->failures + 1 : INT32_MAX;
     amqp_link_send(
         link, &(struct amqp_queue_request){.kind = AMQP_REQUEST_SETTLE,
                                            .settle = {held->id, AMQP_OUTCOME_RELEASE, failures}});
 }
 
-static void settled_send(const struct amqp_link *link, enum amqp_request_kind kind) {
+static void kept_settlements_send(const struct amqp_link *link, enum amqp_request_kind kind) {
     rt_list_each (node, &link->settled) {
         const struct amqp_held *held = rt_container_of(node, struct amqp_held, node);
         if (held_is_removed(held))
             amqp_held_send(link, held, kind);
         else if (kind == AMQP_REQUEST_SETTLE)
-            failures_send(link, held);
+            failure_count_send(link, held);
     }
 }
 
 void amqp_settlements_repeat(const struct amqp_link *link) {
-    settled_send(link, AMQP_REQUEST_CLAIM);
-    settled_send(link, AMQP_REQUEST_SETTLE);
+    kept_settlements_send(link, AMQP_REQUEST_CLAIM);
+    kept_settlements_send(link, AMQP_REQUEST_SETTLE);
 }

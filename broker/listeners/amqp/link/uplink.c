@@ -85,7 +85,7 @@ static bool fragment_receive(struct amqp_uplink *uplink, struct rt_bytes piece) 
     return is_valid;
 }
 
-static bool on_polled(struct broker_stream_client *stream, struct rt_bytes piece) {
+static bool on_poll_answered(struct broker_stream_client *stream, struct rt_bytes piece) {
     struct amqp_uplink *uplink = uplink_of(stream);
     if (!fragment_receive(uplink, piece)) {
         uplink_fail(stream, "An event is not understood");
@@ -101,7 +101,7 @@ static bool on_polled(struct broker_stream_client *stream, struct rt_bytes piece
 
 struct amqp_carrier *amqp_uplink_carrier(struct amqp_links *links, struct rt_bytes broker) {
     static const struct broker_stream_client_ops ops = {call_start, call_abandon, has_output,
-                                                        on_polled, uplink_fail};
+                                                        on_poll_answered, uplink_fail};
     struct amqp_uplink *uplink;
     HASH_FIND(hh, links->uplinks, broker.data, broker.size, uplink);
     if (uplink) return &uplink->carrier;

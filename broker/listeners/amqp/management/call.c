@@ -53,7 +53,7 @@ void amqp_calls_close(struct amqp_calls *calls, struct rt_task *ended) {
 
 // STEPS
 
-static void next_step_call(struct broker_steps *steps, rt_err err) {
+static void call_run_next_step(struct broker_steps *steps, rt_err err) {
     struct amqp_call *call = rt_container_of(steps, struct amqp_call, steps);
     amqp_step *step = call->next;
     (void)err;
@@ -67,7 +67,7 @@ static void next_step_call(struct broker_steps *steps, rt_err err) {
 }
 
 void amqp_call_await(struct amqp_call *call) {
-    broker_steps_await(&call->steps, next_step_call);
+    broker_steps_await(&call->steps, call_run_next_step);
 }
 
 void amqp_call_arrive(struct amqp_call *call) {
@@ -86,7 +86,7 @@ void amqp_call_work(struct amqp_call *call, amqp_step *job) {
                   call->body_charge.bytes ? call->body_charge.bytes
                                           : sizeof(*call) + call->text.size);
     call->job = job;
-    broker_steps_work(&call->steps, job_run, next_step_call);
+    broker_steps_work(&call->steps, job_run, call_run_next_step);
 }
 
 json_t *amqp_call_keep(struct amqp_call *call, json_t *value) {
@@ -121,7 +121,7 @@ static bool is_over_limits(const struct amqp_call *call) {
 
 // Refuses invalid values of flags that guard against a change, so that "True" or "1" is not read as
 // false.
-static void guards_check(struct amqp_call *call) {
+static void safety_flags_check(struct amqp_call *call) {
     static const char *const guards[] = {"if-empty", "if-unused", "dry-run", NULL};
     struct amqp_members query = {.object = call->arguments, .arena = &call->arena};
     for (const char *const *name = guards; *name; name++) amqp_members_flag(&query, *name);
@@ -131,7 +131,7 @@ static void guards_check(struct amqp_call *call) {
 void amqp_call_start(struct amqp_call *call) {
     assert(!call->calls->ended);
     rt_list_push_back(&call->calls->all, &call->link);
-    guards_check(call);
+    safety_flags_check(call);
     if (is_over_limits(call))
         amqp_call_refuse(call, 429, "too many requests are under way; retry later");
     amqp_call_await(call);  // the first step has a turn of its own, too

@@ -20,7 +20,7 @@ struct changing {
     enum amqp_action action;
 };
 
-static void on_changed(struct amqp_change *change) {
+static void on_topology_change_done(struct amqp_change *change) {
     const struct changing *changing = rt_container_of(change, struct changing, change);
     struct amqp_call *call = changing->call;
     bool declares =
@@ -40,11 +40,11 @@ void amqp_call_change(struct amqp_call *call, const struct amqp_change_request *
     if (!amqp_change_is_permitted(&guard, request))
         return amqp_call_refuse_error(call, &guard.error);
     struct changing *changing = rt_arena_alloc(&call->arena, sizeof(*changing));
-    *changing =
-        (struct changing){.change.done = on_changed, .call = call, .action = request->action};
+    *changing = (struct changing){
+        .change.done = on_topology_change_done, .call = call, .action = request->action};
     amqp_call_await(call);
     if (amqp_change_start(&changing->change, call->scopes->vhost, request))
-        on_changed(&changing->change);
+        on_topology_change_done(&changing->change);
 }
 
 static struct amqp_change_request body_read(struct amqp_call *call, enum amqp_action action) {

@@ -8,7 +8,7 @@
 
 enum { OBJECTS_MAX = 250000, VHOSTS_MAX = 10000 };
 
-static void sentence_add(json_t *list, const struct amqp_definition *item, const char *reason) {
+static void item_message_add(json_t *list, const struct amqp_definition *item, const char *reason) {
     struct rt_buf text = {0};
     rt_buf_print(&text, "%s[%zu] '%.*s': %s", item->section, item->position,
                  AMQP_TEXT(item->request.name), reason);
@@ -17,7 +17,7 @@ static void sentence_add(json_t *list, const struct amqp_definition *item, const
 }
 
 void amqp_definition_leave_out(struct amqp_definition *item, json_t *list, const char *reason) {
-    sentence_add(list, item, reason);
+    item_message_add(list, item, reason);
     item->is_left_out = true;
 }
 
@@ -59,7 +59,7 @@ static size_t namespace_index(struct amqp_definitions *file, struct amqp_members
     return (size_t)json_integer_value(index);
 }
 
-static const char *default_key(struct amqp_definitions *file, size_t space) {
+static const char *default_queue_type_key(struct amqp_definitions *file, size_t space) {
     return rt_arena_print(file->arena, "%zud", space);
 }
 
@@ -79,7 +79,7 @@ static void vhost_read(struct amqp_definitions *file, struct amqp_definition *it
     if (is_one_of_several)
         return amqp_definition_leave_out(item, file->notes,
                                          "its default queue type is not imported");
-    json_object_set_new(file->declared, default_key(file, item->space),
+    json_object_set_new(file->declared, default_queue_type_key(file, item->space),
                         rt_json_text(item->request.type));
 }
 
@@ -106,16 +106,16 @@ static bool item_check(struct amqp_definitions *file, struct amqp_definition *it
     return false;
 }
 
-static const char *declared_key(struct amqp_definitions *file, size_t space, bool is_exchange,
-                                struct rt_bytes name) {
+static const char *declaration_key(struct amqp_definitions *file, size_t space, bool is_exchange,
+                                   struct rt_bytes name) {
     return rt_arena_print(file->arena, "%zu%c%.*s", space, is_exchange ? 'e' : 'q',
                           AMQP_TEXT(name));
 }
 
 static void declaration_check(struct amqp_definitions *file, struct amqp_definition *item,
                               json_t *object) {
-    const char *key = declared_key(file, item->space, item->request.action == AMQP_DECLARE_EXCHANGE,
-                                   item->request.name);
+    const char *key = declaration_key(
+        file, item->space, item->request.action == AMQP_DECLARE_EXCHANGE, item->request.name);
     const json_t *former = json_array_get(json_object_get(file->declared, key), 0);
     if (former && !json_equal(former, object))
         return amqp_definition_leave_out(item, file->faults,
@@ -129,7 +129,7 @@ static const struct amqp_change_request *declaration_find(struct amqp_definition
                                                           size_t space, bool is_exchange,
                                                           struct rt_bytes name) {
     const json_t *pair =
-        json_object_get(file->declared, declared_key(file, space, is_exchange, name));
+        json_object_get(file->declared, declaration_key(file, space, is_exchange, name));
     return pair ? &file->items[json_integer_value(json_array_get(pair, 1))].request : NULL;
 }
 
@@ -165,7 +165,7 @@ static const char *queue_type_of(struct amqp_definitions *file, const json_t *ob
     if (!amqp_members_flag(&members, "durable") || amqp_members_flag(&members, "auto_delete"))
         return NULL;
     return json_string_value(json_object_get(
-        file->declared, default_key(file, namespace_index(file, &members, "vhost"))));
+        file->declared, default_queue_type_key(file, namespace_index(file, &members, "vhost"))));
 }
 
 static void queue_read(struct amqp_definitions *file, struct amqp_definition *item,
@@ -200,14 +200,16 @@ static void policy_read(struct amqp_definitions *file, struct amqp_definition *i
     const json_t *definition = json_object_get(object, "definition");
     if (!item_read(file, item, object, AMQP_PUT_POLICY) || !item_check(file, item, object)) return;
     if (json_object_get(definition, "ha-mode"))
-        sentence_add(file->notes, item, "ha-mode has no effect; every stored queue is replicated");
+        item_message_add(file->notes, item,
+                         "ha-mode has no effect; every stored queue is replicated");
     if (json_object_get(definition, "federation-upstream") ||
         json_object_get(definition, "federation-upstream-set"))
-        sentence_add(file->notes, item, "federation is not supported, and its keys have no effect");
+        item_message_add(file->notes, item,
+                         "federation is not supported, and its keys have no effect");
 }
 
 // rabbitmqctl may export an object as a list of pairs.
-static void pairs_convert(json_t *parent, const char *member) {
+static void pair_list_to_object(json_t *parent, const char *member) {
     const json_t *pairs = json_object_get(parent, member);
     if (!json_is_array(pairs)) return;
     json_t *object = json_object();
@@ -229,9 +231,9 @@ static void parameter_read(struct amqp_definitions *file, struct amqp_definition
                                                         "the component '%.*s' is not supported",
                                                         AMQP_TEXT(component)));
     }
-    pairs_convert(object, "value");
+    pair_list_to_object(object, "value");
     json_object_update_missing(object, json_object_get(object, "value"));
-    pairs_convert(object, "definition");
+    pair_list_to_object(object, "definition");
     if (!item_read(file, item, object, AMQP_PUT_POLICY)) return;
     item->request.is_of_operator = true;
     item_check(file, item, object);
@@ -247,20 +249,21 @@ static void user_read(struct amqp_definitions *file, struct amqp_definition *ite
     // Skips an invalid user, which is safe since it grants no right. A template may have a variable
     // in place of a hash.
     if (!edit)
-        return sentence_add(file->is_strict ? file->faults : file->notes, item,
-                            rt_arena_print(file->arena, "not imported: %s", members.fault));
+        return item_message_add(file->is_strict ? file->faults : file->notes, item,
+                                rt_arena_print(file->arena, "not imported: %s", members.fault));
     if (amqp_user_is_default(edit)) {
         json_decref(edit);
-        return sentence_add(file->notes, item,
-                            "not imported, since its password is well known and would log in from "
-                            "any host; 'geminga users add guest' sets one");
+        return item_message_add(
+            file->notes, item,
+            "not imported, since its password is well known and would log in from "
+            "any host; 'geminga users add guest' sets one");
     }
     if (rt_json_has_text(json_object_get(edit, "tags"), "administrator"))
-        sentence_add(file->notes, item,
-                     "the tag administrator holds for the vhosts in which the user has a "
-                     "permission; users and vhosts need a superuser");
+        item_message_add(file->notes, item,
+                         "the tag administrator holds for the vhosts in which the user has a "
+                         "permission; users and vhosts need a superuser");
     if (json_object_size(json_object_get(object, "limits")))
-        sentence_add(file->notes, item, "its limits are not imported");
+        item_message_add(file->notes, item, "its limits are not imported");
     json_array_append_new(file->users, edit);
 }
 
@@ -274,12 +277,12 @@ static void permission_read(struct amqp_definitions *file, struct amqp_definitio
     const size_t index = namespace_index(file, &members, "vhost");
     struct broker_rabbitmq_permission permission = amqp_permission_read(&patterns, is_of_topics);
     item->is_left_out = true;
-    if (members.fault) return sentence_add(file->faults, item, members.fault);
+    if (members.fault) return item_message_add(file->faults, item, members.fault);
     json_t *edit = amqp_permission_edit(&patterns, user, "add", permission);
     if (!edit) {
-        sentence_add(file->faults, item,
-                     rt_arena_print(file->arena, "%s%s", patterns.fault,
-                                    is_of_topics ? "; if skipped, it permits no key" : ""));
+        item_message_add(file->faults, item,
+                         rt_arena_print(file->arena, "%s%s", patterns.fault,
+                                        is_of_topics ? "; if skipped, it permits no key" : ""));
         permission.write = permission.read = RT_BYTES_LITERAL("a^");
         if (!is_of_topics || !(edit = amqp_permission_edit(&members, user, "add", permission)))
             return;
@@ -342,7 +345,7 @@ static void section_read(struct amqp_definitions *file, const struct section *se
             .position = i,
             .request.name = amqp_member_bytes(json_array_get(list, i),
                                               section->read == user_read ? "name" : "user")};
-        sentence_add(file->notes, &item, left_out);
+        item_message_add(file->notes, &item, left_out);
     }
     if (count && advice && !section->read)
         json_array_append_new(

@@ -22,7 +22,7 @@ struct page {
     struct rt_buf *out;
 };
 
-static bool vhost_enter(struct page *page, struct rt_bytes space) {
+static bool page_select_vhost(struct page *page, struct rt_bytes space) {
     page->vhost = json_object_getn(json_object_get(page->request, "vhosts"),
                                    (const char *)space.data, space.size);
     return page->vhost && !page->has_more;
@@ -73,10 +73,10 @@ uint64_t amqp_queue_id_read(const json_t *text) {
     return json_is_string(text) ? strtoull(json_string_value(text), NULL, 16) : 0;
 }
 
-static void on_queue(void *owner, const struct amqp_queue_address *queue,
-                     const struct amqp_queue_stats *stats) {
+static void queue_row_add(void *owner, const struct amqp_queue_address *queue,
+                          const struct amqp_queue_stats *stats) {
     struct page *page = owner;
-    if (!vhost_enter(page, queue->space) || !row_begin(page, queue->name)) return;
+    if (!page_select_vhost(page, queue->space) || !row_begin(page, queue->name)) return;
     json_t *row = amqp_meters_queue_json(page->server, queue, stats);
     json_object_set_new(row, "id", amqp_queue_id_json(queue->id));
     row_end(page, row);
@@ -85,17 +85,17 @@ static void on_queue(void *owner, const struct amqp_queue_address *queue,
 static void queues_list(struct page *page) {
     const json_t *ids = json_object_get(page->request, "ids");
     for (size_t i = 0; i < json_array_size(ids); i++)
-        amqp_queues_visit_id(page->server, amqp_queue_id_read(json_array_get(ids, i)), on_queue,
-                             page);
+        amqp_queues_visit_id(page->server, amqp_queue_id_read(json_array_get(ids, i)),
+                             queue_row_add, page);
     if (ids) return;
-    while (page_advance(page, amqp_queues_visit(page->server, page->from, on_queue, page)))
+    while (page_advance(page, amqp_queues_visit(page->server, page->from, queue_row_add, page)))
         continue;
 }
 
-static void sums_list(struct page *page) {
+static void vhost_totals_list(struct page *page) {
     for (const struct amqp_vhost *vhost = NULL; (vhost = amqp_vhost_next(page->server, vhost));) {
         uint64_t checksum;
-        if (!vhost_enter(page, amqp_vhost_space(vhost))) continue;
+        if (!page_select_vhost(page, amqp_vhost_space(vhost))) continue;
         json_t *row = amqp_meters_sums_json(page->server, vhost, &checksum);
         if (row && row_begin(page, amqp_vhost_space(vhost))) {
             json_object_set_new(row, "checksum", amqp_queue_id_json(checksum));
@@ -108,7 +108,7 @@ static void sums_list(struct page *page) {
 
 static void exchanges_list(struct page *page) {
     for (const struct amqp_vhost *vhost = NULL; (vhost = amqp_vhost_next(page->server, vhost));) {
-        if (!vhost_enter(page, amqp_vhost_space(vhost))) continue;
+        if (!page_select_vhost(page, amqp_vhost_space(vhost))) continue;
         for (const struct amqp_exchange *at = NULL; (at = amqp_exchange_next(vhost, at));) {
             if (!at->published || !row_begin(page, at->name)) continue;
             json_t *row = amqp_meters_exchange_json(page->server, amqp_vhost_space(vhost), at);
@@ -133,9 +133,9 @@ static json_t *peer_json(const struct amqp_connection_facts *connection) {
                      rt_json_text(connection->user));
 }
 
-static bool on_connection(void *owner, const struct amqp_connection_facts *facts) {
+static bool connection_row_add(void *owner, const struct amqp_connection_facts *facts) {
     struct page *page = owner;
-    if (!vhost_enter(page, facts->space) || !row_begin(page, rt_bytes_of(facts->name)))
+    if (!page_select_vhost(page, facts->space) || !row_begin(page, rt_bytes_of(facts->name)))
         return false;
     json_t *row = peer_json(facts), *properties = amqp_table_json(facts->client_properties);
     json_object_set(row, "user_provided_name", json_object_get(properties, "connection_name"));
@@ -156,8 +156,8 @@ static bool on_connection(void *owner, const struct amqp_connection_facts *facts
     return false;
 }
 
-static bool connection_enter(void *owner, const struct amqp_connection_facts *facts) {
-    return vhost_enter(owner, facts->space);
+static bool connection_select_vhost(void *owner, const struct amqp_connection_facts *facts) {
+    return page_select_vhost(owner, facts->space);
 }
 
 static json_t *channel_json(const struct page *page, const struct amqp_channel_facts *facts) {
@@ -170,7 +170,7 @@ static json_t *channel_json(const struct page *page, const struct amqp_channel_f
     return row;
 }
 
-static void on_channel(void *owner, const struct amqp_channel_facts *facts) {
+static void channel_row_add(void *owner, const struct amqp_channel_facts *facts) {
     struct page *page = owner;
     if (!row_begin(page, rt_bytes_of(facts->connection->name))) return;
     json_t *row = channel_json(page, facts);
@@ -190,7 +190,7 @@ static void on_channel(void *owner, const struct amqp_channel_facts *facts) {
     row_end(page, row);
 }
 
-static void on_consumer(void *owner, const struct amqp_subscriber_facts *facts) {
+static void consumer_row_add(void *owner, const struct amqp_subscriber_facts *facts) {
     struct page *page = owner;
     if (!row_begin(page, facts->queue)) return;
     json_t *row = json_pack(
@@ -205,23 +205,24 @@ static void on_consumer(void *owner, const struct amqp_subscriber_facts *facts) 
     row_end(page, row);
 }
 
-static bool connection_count(void *owner, const struct amqp_connection_facts *facts) {
+static bool connection_add_to_totals(void *owner, const struct amqp_connection_facts *facts) {
     struct page *page = owner;
-    if (!vhost_enter(page, facts->space)) return false;
+    if (!page_select_vhost(page, facts->space)) return false;
     page->connections++;
     page->channels += facts->channels;
     return false;
 }
 
 static void totals_list(struct page *page) {
-    static const struct amqp_session_visitor visitor = {.connection = connection_count};
+    static const struct amqp_session_visitor visitor = {.connection = connection_add_to_totals};
     sessions_list(page, &visitor);
     row_end(page,
             json_pack("{s:I, s:I}", "connections", page->connections, "channels", page->channels));
 }
 
 static bool connection_is_wanted(void *owner, const struct amqp_connection_facts *facts) {
-    return vhost_enter(owner, facts->space) && name_is_wanted(owner, rt_bytes_of(facts->name));
+    return page_select_vhost(owner, facts->space) &&
+           name_is_wanted(owner, rt_bytes_of(facts->name));
 }
 
 static void connections_close(struct page *page) {
@@ -236,11 +237,13 @@ static const struct subject {
     struct amqp_session_visitor visitor;
 } subjects[] = {
     {AMQP_ABOUT_QUEUES, .run = queues_list},
-    {AMQP_ABOUT_SUMS, .run = sums_list},
+    {AMQP_ABOUT_SUMS, .run = vhost_totals_list},
     {AMQP_ABOUT_EXCHANGES, .run = exchanges_list},
-    {AMQP_ABOUT_CONNECTIONS, .visitor = {.connection = on_connection}},
-    {AMQP_ABOUT_CHANNELS, .visitor = {.connection = connection_enter, .channel = on_channel}},
-    {AMQP_ABOUT_CONSUMERS, .visitor = {.connection = connection_enter, .consumer = on_consumer}},
+    {AMQP_ABOUT_CONNECTIONS, .visitor = {.connection = connection_row_add}},
+    {AMQP_ABOUT_CHANNELS,
+     .visitor = {.connection = connection_select_vhost, .channel = channel_row_add}},
+    {AMQP_ABOUT_CONSUMERS,
+     .visitor = {.connection = connection_select_vhost, .consumer = consumer_row_add}},
     {AMQP_ABOUT_TOTALS, .run = totals_list},
     {AMQP_ABOUT_CLOSING, .run = connections_close},
 };

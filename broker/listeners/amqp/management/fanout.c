@@ -18,7 +18,7 @@ struct visit {
     struct rt_buf answer;
 };
 
-static void on_visit_over(struct rt_task *task) {
+static void on_facts_collected(struct rt_task *task) {
     struct visit *visit = rt_container_of(task, struct visit, task);
     broker_remote_answer(visit->request, NULL, rt_buf_bytes(&visit->answer));
     broker_service_unref(visit->home->service);
@@ -30,11 +30,11 @@ static void on_visit_over(struct rt_task *task) {
 static void facts_collect(struct rt_task *task) {
     struct visit *visit = rt_container_of(task, struct visit, task);
     if (visit->asked->meters) amqp_facts_answer(visit->asked, visit->query, &visit->answer);
-    rt_task_init(task, on_visit_over, HANDLER);
+    rt_task_init(task, on_facts_collected, HANDLER);
     rt_post(visit->home->loop, task);
 }
 
-static void on_query(struct broker_remote_request *request) {
+static void on_facts_query(struct broker_remote_request *request) {
     struct amqp_server *server = request->context;
     struct rt_why why;
     if (broker_service_is_stopping(request->service) || rt_json_is_too_large(request->bytes))
@@ -52,7 +52,7 @@ static void on_query(struct broker_remote_request *request) {
 
 void amqp_fanout_serve(struct amqp_server *server) {
     const struct broker_remote_handler handler = {
-        .name = HANDLER, .run = on_query, .context = server, .is_of_broker = true};
+        .name = HANDLER, .run = on_facts_query, .context = server, .is_of_broker = true};
     broker_remote_handler_add(server->service, &handler);
 }
 
@@ -90,8 +90,8 @@ static bool page_request(struct broker_fan_out *fan_out, size_t index,
     return true;
 }
 
-static bool on_page(struct broker_fan_out *fan_out, size_t index,
-                    const struct broker_refusal *refusal, struct rt_bytes bytes) {
+static bool on_page_received(struct broker_fan_out *fan_out, size_t index,
+                             const struct broker_refusal *refusal, struct rt_bytes bytes) {
     const struct round *round = rt_container_of(fan_out, struct round, fan_out);
     struct cursor *cursor = &round->cursors[index];
     struct amqp_call *call = round->call;
@@ -119,8 +119,8 @@ static void on_last_page(struct broker_fan_out *fan_out) {
     amqp_call_arrive(rt_container_of(fan_out, struct round, fan_out)->call);
 }
 
-static void on_brokers(struct broker_remote_brokers *query,
-                       const struct broker_remote_broker *brokers, size_t count) {
+static void on_brokers_listed(struct broker_remote_brokers *query,
+                              const struct broker_remote_broker *brokers, size_t count) {
     struct round *round = rt_container_of(query, struct round, brokers);
     struct amqp_call *call = round->call;
     if (!count) amqp_call_refuse(call, 503, "the brokers of the cluster are not known now");
@@ -137,7 +137,7 @@ static void on_brokers(struct broker_remote_brokers *query,
     }
     round->fan_out = (struct broker_fan_out){.count = round->fanout.about ? count : 0,
                                              .prepare = page_request,
-                                             .answered = on_page,
+                                             .answered = on_page_received,
                                              .done = on_last_page};
     if (!broker_fan_out_start(call->server->service, &round->fan_out)) amqp_call_arrive(call);
 }
@@ -154,7 +154,7 @@ void amqp_fanout_start(struct amqp_call *call, struct amqp_fanout fanout) {
                   fanout.name, "reason", fanout.reason, "ids", fanout.ids);
     *round = (struct round){.call = call,
                             .fanout = fanout,
-                            .brokers = {.listener = AMQP_LISTENER, .done = on_brokers},
+                            .brokers = {.listener = AMQP_LISTENER, .done = on_brokers_listed},
                             .query = amqp_call_keep(call, query)};
     call->facts = amqp_call_keep(call, json_array());
     amqp_call_await(call);

@@ -92,7 +92,7 @@ static enum proto_amqp_code binding_check(const struct amqp_vhost *vhost,
                                      queue ? queue->arguments : arguments, error);
 }
 
-static const char *item_fault(struct amqp_call *call, const struct amqp_definition *item) {
+static const char *item_refusal_reason(struct amqp_call *call, const struct amqp_definition *item) {
     const struct amqp_scope *scope = &call->scopes[item->space];
     const struct amqp_change_request *request = &item->request;
     if (item->needs_source && !endpoint_exists(scope->vhost, true, request->source))
@@ -182,7 +182,7 @@ static void faults_refuse(struct amqp_call *call, const json_t *faults) {
 static void file_check(struct amqp_call *call) {
     struct amqp_definitions *file = &((struct import *)call->state)->file;
     for (size_t i = 0; i < file->count; i++) {
-        const char *fault = item_fault(call, &file->items[i]);
+        const char *fault = item_refusal_reason(call, &file->items[i]);
         if (fault) amqp_definition_leave_out(&file->items[i], file->faults, fault);
     }
     superusers_leave_out(call, file);
@@ -196,7 +196,7 @@ static void file_check(struct amqp_call *call) {
 // CHANGING
 
 // As in RabbitMQ, an exchange or queue that exists with other values stays as it is.
-static bool is_kept(const struct slot *slot) {
+static bool exists_with_other_values(const struct slot *slot) {
     const struct amqp_change_request *request = &slot->item->request;
     enum proto_amqp_code code = slot->change.error.code;
     bool is_exchange = request->action == AMQP_DECLARE_EXCHANGE;
@@ -226,12 +226,12 @@ static void queue_open_if_needed(struct slot *slot, const struct amqp_queue_defi
     broker_resolve_partitions(slot->call->server->service, &topic, &slot->topic_check);
 }
 
-static void on_changed(struct amqp_change *change) {
+static void on_item_imported(struct amqp_change *change) {
     struct slot *slot = rt_container_of(change, struct slot, change);
     struct amqp_call *call = slot->call;
     struct import *import = call->state;
     import->changed += change->has_changed;
-    if (is_kept(slot))
+    if (exists_with_other_values(slot))
         amqp_definition_leave_out(slot->item, import->file.notes,
                                   rt_arena_print(&call->arena, "it exists and was not changed: %s",
                                                  amqp_error_explanation(&change->error)));
@@ -246,7 +246,7 @@ static void on_changed(struct amqp_change *change) {
 }
 
 // A batch has changes of one kind, so no binding is made before its source and destination.
-static void batch_change(struct amqp_call *call) {
+static void next_batch_import(struct amqp_call *call) {
     struct import *import = call->state;
     const struct amqp_definitions *file = &import->file;
     if (import->begun == file->count || amqp_call_flag(call, "dry-run")) return;
@@ -256,12 +256,12 @@ static void batch_change(struct amqp_call *call) {
         struct slot *slot = &import->slots[i];
         if (item->request.action != action) break;
         if (item->is_left_out) continue;
-        *slot = (struct slot){.change.done = on_changed, .call = call, .item = item};
+        *slot = (struct slot){.change.done = on_item_imported, .call = call, .item = item};
         amqp_call_await(call);
         if (amqp_change_start(&slot->change, call->scopes[item->space].vhost, &item->request))
-            on_changed(&slot->change);
+            on_item_imported(&slot->change);
     }
-    call->next = batch_change;
+    call->next = next_batch_import;
 }
 
 // USERS AND PERMISSIONS
@@ -284,7 +284,8 @@ static void item_report(const struct amqp_scope *scope, const char *result) {
     json_array_append_new(import->items, item);
 }
 
-static void on_edited(struct amqp_scope *scope, const struct broker_manage_result *result) {
+static void on_users_or_permissions_edited(struct amqp_scope *scope,
+                                           const struct broker_manage_result *result) {
     struct import *import = scope->call->state;
     const char *reason = result->error ? result->why : NULL;
     for (size_t i = 0; !reason && i < json_array_size(result->value); i++) {
@@ -327,7 +328,7 @@ static bool edits_start(struct amqp_scope *scope, enum broker_manage_action acti
         clear += json_is_string(json_object_get(edit, "password"));
         json_array_append_new(batch, json_deep_copy(edit));
     }
-    amqp_scope_manage_value(scope, action, batch, on_edited);
+    amqp_scope_manage_value(scope, action, batch, on_users_or_permissions_edited);
     return true;
 }
 
@@ -384,5 +385,5 @@ static void report_answer(struct amqp_call *call) {
 
 const struct amqp_operation amqp_import = {AMQP_RIGHT_ADMINISTER,
                                            {amqp_step_open_vhosts, file_read, file_vhosts_open,
-                                            file_check, batch_change, permissions_add, users_add,
-                                            report_answer}};
+                                            file_check, next_batch_import, permissions_add,
+                                            users_add, report_answer}};

@@ -91,7 +91,8 @@ static void default_binding_add(const struct amqp_scope *scope,
                                               .key = queue->address.name});
 }
 
-static void outgoing_add(const struct amqp_scope *scope, const struct amqp_exchange *source) {
+static void outgoing_bindings_add(const struct amqp_scope *scope,
+                                  const struct amqp_exchange *source) {
     for (const struct amqp_binding *at = NULL; (at = amqp_binding_next_from(source, at));)
         binding_add(scope, at);
     if (source->name.size) return;
@@ -128,12 +129,12 @@ static void bindings_collect(struct amqp_call *call) {
         const struct amqp_exchange *source =
             amqp_exchange_find(call->scopes->vhost, amqp_call_exchange(call, "source"));
         if (!source) return amqp_call_refuse(call, 404, "Not Found");
-        outgoing_add(call->scopes, source);
+        outgoing_bindings_add(call->scopes, source);
     } else {
         amqp_scopes_each (scope, call) {
             for (const struct amqp_exchange *at = NULL;
                  (at = amqp_exchange_next(scope->vhost, at));)
-                outgoing_add(scope, at);
+                outgoing_bindings_add(scope, at);
         }
     }
 }

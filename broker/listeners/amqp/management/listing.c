@@ -158,7 +158,7 @@ static int name_first_compare(const void *left, const void *right) {
     return order ? order : strcmp(a->scope->name, b->scope->name);
 }
 
-static void keys_cut(struct amqp_call *call, struct page page, bool is_name_first) {
+static void keys_narrow_to_page(struct amqp_call *call, struct page page, bool is_name_first) {
     struct amqp_selection *selection = call->selection;
     const size_t all = selection->count, before = (page.number - 1) * page.size;
     selection->is_page = true;
@@ -179,7 +179,7 @@ static void keys_select(struct amqp_call *call) {
     const bool is_by_vhost = amqp_member_is(call->arguments, "sort", "vhost") ||
                              !amqp_member_bytes(call->arguments, "sort").size;
     if (!call->reason && page.number && (is_by_name || is_by_vhost))
-        keys_cut(call, page, is_by_name);
+        keys_narrow_to_page(call, page, is_by_name);
 }
 
 static void rows_make(struct amqp_call *call) {

@@ -17,7 +17,7 @@ struct amqp_management {
 
 // Turns 401 into 403: the admin API has checked the credentials, so a denial must not ask for other
 // ones.
-static void on_reply(struct amqp_call *call) {
+static void operator_call_reply(struct amqp_call *call) {
     struct broker_operator_call *passed = call->caller;
     if (!call->reason)
         return passed->done(passed, BROKER_MANAGE_OK, NULL, json_incref(call->answer));
@@ -25,7 +25,7 @@ static void on_reply(struct amqp_call *call) {
                  call->reason, NULL);
 }
 
-static void on_abandoned(struct broker_operator_call *passed) {
+static void on_operator_call_abandoned(struct broker_operator_call *passed) {
     struct amqp_call *call = passed->state;
     call->reply = NULL;
 }
@@ -52,9 +52,9 @@ static void on_operator_call(struct broker_operator_door *door,
     call->authorization = rt_arena_optional_text(&call->arena, passed->authorization);
     call->space = rt_arena_optional_text(&call->arena, passed->space);
     call->text = rt_arena_copy(&call->arena, passed->text);
-    call->reply = on_reply;
+    call->reply = operator_call_reply;
     call->caller = passed;
-    passed->abandon = on_abandoned;
+    passed->abandon = on_operator_call_abandoned;
     passed->state = call;
     amqp_call_start(call);
 }

@@ -16,8 +16,8 @@ enum { GET_MESSAGES_MAX = 10000, GET_BYTES_MAX = 32 << 20 };
 
 // PUBLISHING
 
-static void on_published(void *context, uint64_t has_choice,
-                         const struct amqp_queue_event *answer) {
+static void on_publish_answered(void *context, uint64_t has_choice,
+                                const struct amqp_queue_event *answer) {
     if (answer->result == AMQP_QUEUE_REFUSED || answer->result == AMQP_QUEUE_NOT_STORED)
         amqp_call_refuse(context, 400, "a queue has refused the message; check its limits");
     else if (answer->result == AMQP_QUEUE_DELETED && has_choice)
@@ -48,7 +48,7 @@ static void message_route(struct amqp_call *call, const struct amqp_message *mes
         amqp_call_await(call);
         const struct amqp_destination destination = amqp_destination_of(target->queue);
         amqp_link_publish(call->server, &destination, delayed ? delayed : message,
-                          (struct amqp_completion){on_published, call, route.has_choice});
+                          (struct amqp_completion){on_publish_answered, call, route.has_choice});
         amqp_message_drop(delayed);
     }
 }
@@ -147,7 +147,8 @@ static void on_delivered(void *context, struct amqp_held *held,
 
 // The response has the messages even if their settlement has failed, since it may have taken
 // effect.
-static void on_closed(void *context, uint64_t cookie, const struct amqp_queue_event *answer) {
+static void on_receiver_closed(void *context, uint64_t cookie,
+                               const struct amqp_queue_event *answer) {
     (void)cookie;
     (void)answer;
     amqp_call_arrive(context);
@@ -168,7 +169,7 @@ static void on_get_result(void *context, uint64_t cookie, const struct amqp_queu
     for (size_t i = 0; i < getting->count; i++)
         amqp_receiver_settle(getting->receiver, getting->held[i], outcome);
     amqp_receiver_close(getting->receiver,
-                        (struct amqp_completion){.done = on_closed, .context = call});
+                        (struct amqp_completion){.done = on_receiver_closed, .context = call});
 }
 
 static enum amqp_outcome outcome_read(struct amqp_members *members) {

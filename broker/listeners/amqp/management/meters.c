@@ -242,7 +242,7 @@ static void interval_begin(struct amqp_meters *meters) {
     rt_timer_after(&meters->timer, (uint64_t)meters->server->settings->sample_ms * RT_NS_PER_MS);
 }
 
-static void on_interval(struct rt_timer *timer) {
+static void on_sample_interval(struct rt_timer *timer) {
     struct amqp_meters *meters = rt_container_of(timer, struct amqp_meters, timer);
     for (const struct amqp_vhost *vhost = NULL; (vhost = amqp_vhost_next(meters->server, vhost));)
         vhost_sample(meters, vhost);
@@ -256,7 +256,7 @@ void amqp_meters_open(struct amqp_server *server) {
     meters->server = server;
     meters->metrics_left = (server->settings->metered_max + loops - 1) / loops;
     meters->seed = rt_random_u64(rt_loop_random(server->loop));
-    rt_timer_init(&meters->timer, server->loop, on_interval, "amqp.meters");
+    rt_timer_init(&meters->timer, server->loop, on_sample_interval, "amqp.meters");
     interval_begin(meters);
 }
 

@@ -60,7 +60,7 @@ static void request_refuse(struct broker_http_request *base, int status, const c
     rt_buf_fini(&text);
 }
 
-static void on_reply(struct amqp_call *call) {
+static void http_reply_send(struct amqp_call *call) {
     struct request *request = call->caller;
     if (call->reason) return request_refuse(&request->base, call->status, call->reason);
     if (call->location) rt_http_reply_header(request->base.http, "Location", call->location);
@@ -116,7 +116,8 @@ static const char *authorization_of(const struct request *request,
                           (const char *)token.data);
 }
 
-static void on_login(struct broker_http_request *base, const struct broker_identity *identity) {
+static void on_authenticated(struct broker_http_request *base,
+                             const struct broker_identity *identity) {
     struct request *request = rt_container_of(base, struct request, base);
     struct amqp_call *call = request->call =
         amqp_call_new(rt_container_of(base->port, struct amqp_calls, port),
@@ -127,7 +128,7 @@ static void on_login(struct broker_http_request *base, const struct broker_ident
         call->principal.role ? call->principal.role : rt_arena_text(&call->arena, base->login.user);
     call->text = rt_arena_copy(&call->arena, rt_http_body(request->base.http));
     call->is_of_port = true;
-    call->reply = on_reply;
+    call->reply = http_reply_send;
     call->caller = request;
     arguments_read(request, call);
     amqp_call_start(call);
@@ -174,7 +175,7 @@ rt_err amqp_api_open(struct amqp_calls *calls, struct rt_why *why) {
         .route_count = amqp_api_route_count,
         .route_at = route_at,
         .begin = request_begin,
-        .logged_in = on_login,
+        .logged_in = on_authenticated,
         .refuse = request_refuse};
     return broker_http_port_open(&calls->port, why);
 }

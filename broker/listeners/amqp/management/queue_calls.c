@@ -32,7 +32,8 @@ void amqp_call_refuse_result(struct amqp_call *call, enum amqp_queue_result resu
 }
 
 // A queue that has been deleted meanwhile needs no more work.
-static void on_answer(void *context, uint64_t cookie, const struct amqp_queue_event *answer) {
+static void on_queue_answered(void *context, uint64_t cookie,
+                              const struct amqp_queue_event *answer) {
     (void)cookie;
     if (answer->result && answer->result != AMQP_QUEUE_DELETED)
         amqp_call_refuse_result(context, answer->result);
@@ -44,7 +45,7 @@ void amqp_call_ask_queue(struct amqp_call *call, const struct amqp_queue_definit
     const struct amqp_destination destination = amqp_destination_of(queue);
     amqp_call_await(call);
     amqp_link_ask(call->server, &destination, &request,
-                  (struct amqp_completion){.done = on_answer, .context = call});
+                  (struct amqp_completion){.done = on_queue_answered, .context = call});
 }
 
 static void queue_purge(struct amqp_call *call) {
@@ -146,7 +147,7 @@ static void stats_merge(json_t *row, json_t *stats) {
     json_object_set_new(row, "state", json_string("running"));
 }
 
-static void facts_merge(struct amqp_call *call) {
+static void broker_stats_merge_into_rows(struct amqp_call *call) {
     const struct counting *counting = call->state;
     for (size_t i = 0; i < json_array_size(call->facts); i++) {
         json_t *fact = json_array_get(call->facts, i);
@@ -165,10 +166,10 @@ static void fanout_start(struct amqp_call *call, amqp_step *next) {
 
 // Drops the rows without a state: their queues were deleted meanwhile. If a queue is down, a
 // request by name or regex fails, since an autoscaler would read a missing count as 0.
-static void counting_end(struct amqp_call *call) {
+static void uncounted_rows_handle(struct amqp_call *call) {
     const struct counting *counting = call->state;
     json_t *rows = amqp_call_keep(call, json_array());
-    facts_merge(call);
+    broker_stats_merge_into_rows(call);
     for (size_t i = 0; i < json_array_size(call->rows); i++) {
         json_t *row = json_array_get(call->rows, i);
         if (json_object_get(row, "state")) json_array_append(rows, row);
@@ -180,7 +181,8 @@ static void counting_end(struct amqp_call *call) {
     call->rows = rows;
 }
 
-static void on_stats(void *context, uint64_t cookie, const struct amqp_queue_event *answer) {
+static void on_idle_queue_stats(void *context, uint64_t cookie,
+                                const struct amqp_queue_event *answer) {
     const struct idle_queue *idle = context;
     struct amqp_call *call = idle->scope->call;
     struct counting *counting = call->state;
@@ -201,7 +203,7 @@ static void on_stats(void *context, uint64_t cookie, const struct amqp_queue_eve
 static void idle_queues_query(struct amqp_call *call) {
     static const struct amqp_queue_request request = {.kind = AMQP_REQUEST_STATS};
     struct counting *counting = call->state;
-    if (!counting->idle || counting->has_failed) return fanout_start(call, counting_end);
+    if (!counting->idle || counting->has_failed) return fanout_start(call, uncounted_rows_handle);
     for (size_t i = 0; i < AMQP_CALL_BATCH && counting->idle; i++) {
         struct idle_queue *idle = counting->idle;
         const struct amqp_queue_definition *queue =
@@ -214,12 +216,13 @@ static void idle_queues_query(struct amqp_call *call) {
         amqp_call_await(call);
         const struct amqp_destination destination = amqp_destination_of(queue);
         amqp_link_ask(call->server, &destination, &request,
-                      (struct amqp_completion){.done = on_stats, .context = idle});
+                      (struct amqp_completion){.done = on_idle_queue_stats, .context = idle});
     }
     call->next = idle_queues_query;
 }
 
-static void idle_queue_record(struct amqp_scope *scope, const struct amqp_queue_definition *queue) {
+static void queue_note_if_idle(struct amqp_scope *scope,
+                               const struct amqp_queue_definition *queue) {
     struct amqp_call *call = scope->call;
     struct counting *counting = call->state;
     json_t *id = amqp_queue_id_json(queue->address.id);
@@ -237,7 +240,7 @@ static void idle_queue_record(struct amqp_scope *scope, const struct amqp_queue_
     json_object_set_new(row, "state", json_string("down"));
 }
 
-static bool rows_are_counted(const json_t *rows) {
+static bool all_rows_have_state(const json_t *rows) {
     for (size_t i = 0; i < json_array_size(rows); i++) {
         if (!json_object_get(json_array_get(rows, i), "state")) return false;
     }
@@ -245,12 +248,12 @@ static bool rows_are_counted(const json_t *rows) {
 }
 
 static void idle_queues_find(struct amqp_call *call) {
-    facts_merge(call);
-    if (rows_are_counted(call->rows)) return;
+    broker_stats_merge_into_rows(call);
+    if (all_rows_have_state(call->rows)) return;
     amqp_scopes_each (scope, call) {
         for (const struct amqp_queue_definition *at = NULL;
              (at = amqp_queue_next(scope->vhost, at));)
-            idle_queue_record(scope, at);
+            queue_note_if_idle(scope, at);
     }
     idle_queues_query(call);
 }
@@ -298,7 +301,7 @@ static bool sums_are_complete(const struct amqp_call *call) {
     return difference == 0;
 }
 
-static void sums_take(struct amqp_call *call) {
+static void sums_use_or_count_queues(struct amqp_call *call) {
     if (sums_are_complete(call)) {
         call->rows = call->facts;
         return;
@@ -314,7 +317,7 @@ static void sums_take(struct amqp_call *call) {
 void amqp_step_sum_queues(struct amqp_call *call) {
     if (wants_counts(call)) {
         amqp_fanout_start(call, (struct amqp_fanout){AMQP_ABOUT_SUMS, .accepts_gaps = true});
-        call->next = sums_take;
+        call->next = sums_use_or_count_queues;
         return;
     }
     amqp_scopes_each (scope, call) {

@@ -66,7 +66,7 @@ struct managed {
     amqp_managed_fn *done;
 };
 
-static void on_managed(struct broker_manage_request *request) {
+static void on_manage_request_done(struct broker_manage_request *request) {
     struct managed *managed = rt_container_of(request, struct managed, request);
     struct amqp_call *call = managed->scope->call;
     if (call->server->is_stopping)
@@ -97,7 +97,7 @@ void amqp_scope_manage_value(struct amqp_scope *scope, enum broker_manage_action
                                     (action == BROKER_MANAGE_EDIT_RULES &&
                                      scope->rights & AMQP_RIGHT_ADMINISTER),
                     .authorization = call->authorization,
-                    .done = on_managed},
+                    .done = on_manage_request_done},
         .scope = scope,
         .done = done};
     amqp_call_await(call);
@@ -111,7 +111,7 @@ void amqp_scope_refuse(struct amqp_scope *scope, const struct broker_manage_resu
 
 // OPENING
 
-static void opening_end(struct amqp_scope *scope, rt_err err) {
+static void vhost_opening_end(struct amqp_scope *scope, rt_err err) {
     struct amqp_call *call = scope->call;
     if (err == RT_ENOTFOUND) {
         if (!call->is_of_all_vhosts && !call->accepts_missing_vhosts)
@@ -126,51 +126,52 @@ static void opening_end(struct amqp_scope *scope, rt_err err) {
     amqp_call_arrive(call);
 }
 
-static void on_synced(struct amqp_vhost_sync *sync, rt_err err) {
+static void on_vhost_synced(struct amqp_vhost_sync *sync, rt_err err) {
     struct amqp_scope *scope = rt_container_of(sync, struct amqp_scope, sync);
     if (scope->is_gone) err = RT_ENOTFOUND;
     if (err)
         amqp_vhost_close(&scope->hold);
     else
         scope->vhost = scope->hold.vhost;
-    opening_end(scope, err);
+    vhost_opening_end(scope, err);
 }
 
-static void on_opened(struct amqp_vhost_hold *hold, rt_err err) {
+static void on_vhost_opened(struct amqp_vhost_hold *hold, rt_err err) {
     struct amqp_scope *scope = rt_container_of(hold, struct amqp_scope, hold);
-    if (err) return opening_end(scope, err);
-    scope->sync.done = on_synced;
+    if (err) return vhost_opening_end(scope, err);
+    scope->sync.done = on_vhost_synced;
     amqp_vhost_sync_start(&scope->sync, hold->vhost);
 }
 
-static void on_gone(struct amqp_vhost_hold *hold) {
+static void on_vhost_gone(struct amqp_vhost_hold *hold) {
     rt_container_of(hold, struct amqp_scope, hold)->is_gone = true;
 }
 
 static void vhost_open(struct amqp_scope *scope) {
     scope->is_gone = false;
-    scope->hold = (struct amqp_vhost_hold){.opened = on_opened, .gone = on_gone};
+    scope->hold = (struct amqp_vhost_hold){.opened = on_vhost_opened, .gone = on_vhost_gone};
     amqp_vhost_open(&scope->hold, scope->call->server, rt_bytes_of(scope->space));
 }
 
-static void on_rights(struct amqp_rights_check *check, rt_err err, unsigned rights) {
+static void on_rights_checked(struct amqp_rights_check *check, rt_err err, unsigned rights) {
     struct amqp_scope *scope = rt_container_of(check, struct amqp_scope, check);
     unsigned needed = scope->call->operation->rights;
     rights = rights_with_tags(scope->call, rights);
     if (!err && (!rights || (rights & needed) != needed)) err = RT_EACCESS;
-    if (err) return opening_end(scope, err);
+    if (err) return vhost_opening_end(scope, err);
     scope->rights = rights;
     vhost_open(scope);
 }
 
-static void batch_open(struct amqp_call *call) {
+static void next_vhosts_open(struct amqp_call *call) {
     for (size_t i = 0; i < AMQP_CALL_BATCH && call->scopes_begun < call->scope_count; i++) {
         struct amqp_scope *scope = &call->scopes[call->scopes_begun++];
         amqp_call_await(call);
-        amqp_rights_check(&scope->check, &call->principal, rt_bytes_of(scope->space), on_rights);
+        amqp_rights_check(&scope->check, &call->principal, rt_bytes_of(scope->space),
+                          on_rights_checked);
     }
     if (call->is_of_all_vhosts) call->next = tags_check;
-    if (call->scopes_begun < call->scope_count) call->next = batch_open;
+    if (call->scopes_begun < call->scope_count) call->next = next_vhosts_open;
 }
 
 void amqp_scopes_open(struct amqp_call *call, const json_t *spaces) {
@@ -189,10 +190,11 @@ void amqp_scopes_open(struct amqp_call *call, const json_t *spaces) {
         scope->name = json_string_value(amqp_call_keep(call, rt_json_text(rt_buf_bytes(&name))));
     }
     rt_buf_fini(&name);
-    batch_open(call);
+    next_vhosts_open(call);
 }
 
-static void on_namespaces(struct amqp_scope *scope, const struct broker_manage_result *result) {
+static void on_namespaces_listed(struct amqp_scope *scope,
+                                 const struct broker_manage_result *result) {
     struct amqp_call *call = scope->call;
     if (result->error) return amqp_call_refuse(call, 503, "%s", result->why);
     json_t *spaces = amqp_call_keep(call, json_array());
@@ -212,7 +214,7 @@ void amqp_step_open_vhosts(struct amqp_call *call) {
     } else if (!vhost) {
         call->is_of_all_vhosts = true;
         return amqp_scope_manage(amqp_cluster_scope(call), BROKER_MANAGE_LIST_NAMESPACES,
-                                 on_namespaces);
+                                 on_namespaces_listed);
     } else if (!amqp_vhost_namespace(call->server->settings, rt_bytes_of(vhost), &space)) {
         amqp_call_refuse(call, 400, "the name of the vhost is too long");
     }
@@ -224,7 +226,8 @@ void amqp_step_open_vhosts(struct amqp_call *call) {
 
 // CREATING
 
-static void on_created(struct amqp_scope *scope, const struct broker_manage_result *result) {
+static void on_namespace_created(struct amqp_scope *scope,
+                                 const struct broker_manage_result *result) {
     if (result->error && result->error != BROKER_MANAGE_EXISTS)
         return amqp_scope_refuse(scope, result);
     amqp_call_await(scope->call);
@@ -236,7 +239,7 @@ static void next_vhost_create(struct amqp_call *call) {
         struct amqp_scope *scope = &call->scopes[call->scopes_begun++];
         if (scope->vhost) continue;
         call->next = next_vhost_create;
-        return amqp_scope_manage(scope, BROKER_MANAGE_CREATE_NAMESPACE, on_created);
+        return amqp_scope_manage(scope, BROKER_MANAGE_CREATE_NAMESPACE, on_namespace_created);
     }
 }
 

@@ -112,7 +112,7 @@ void amqp_step_export_permissions(struct amqp_call *call) {
 
 // Sets the status from the edit's result. Only removals have several results; for them a missing
 // user is no error.
-static void on_edited(struct amqp_scope *scope, const struct broker_manage_result *result) {
+static void on_edit_done(struct amqp_scope *scope, const struct broker_manage_result *result) {
     struct amqp_call *call = scope->call;
     if (result->error)
         return amqp_call_refuse(call, broker_manage_status(result->error), "%s", result->why);
@@ -143,7 +143,7 @@ static void users_collect(struct amqp_call *call) {
 }
 
 // Collects the users without any permission. On entry the rows are the permissions of all vhosts.
-static void idle_users_collect(struct amqp_call *call) {
+static void unpermitted_users_collect(struct amqp_call *call) {
     json_t *permitted = amqp_call_keep(call, json_object()), *row;
     size_t i;
     json_array_foreach(call->rows, i, row) {
@@ -163,7 +163,7 @@ static void user_put(struct amqp_call *call) {
     if (tags && !rt_json_has_text(tags, "administrator"))
         json_object_set_new(edit, "superuser", json_false());
     amqp_scope_manage_value(amqp_cluster_scope(call), BROKER_MANAGE_EDIT_USERS,
-                            json_pack("[o]", edit), on_edited);
+                            json_pack("[o]", edit), on_edit_done);
 }
 
 static void users_delete(struct amqp_call *call) {
@@ -175,17 +175,17 @@ static void users_delete(struct amqp_call *call) {
             edits, json_pack("{s:O, s:s}", "name", json_array_get(names, i), "action", "remove"));
     if (json_is_array(names) && json_array_size(names) == json_array_size(edits))
         return amqp_scope_manage_value(amqp_cluster_scope(call), BROKER_MANAGE_EDIT_USERS,
-                                       json_deep_copy(amqp_call_keep(call, edits)), on_edited);
+                                       json_deep_copy(amqp_call_keep(call, edits)), on_edit_done);
     json_decref(edits);
     amqp_call_refuse(call, 400, "'users' must be a list of names");
 }
 
 // Whether a user without a tag may use the API depends on its grants.
-static void caller_check(struct amqp_call *call) {
+static void untagged_caller_check(struct amqp_call *call) {
     if (amqp_call_lacks_tags(call)) amqp_step_open_vhosts(call);
 }
 
-static void caller_answer(struct amqp_call *call) {
+static void whoami_answer(struct amqp_call *call) {
     const struct broker_user *user = NULL;
     if (broker_user_find(tables_of(call), rt_bytes_of(call->user), &user, NULL)) user = NULL;
     json_t *tags = amqp_tags_json(user, broker_principal_is_superuser(&call->principal));
@@ -211,7 +211,7 @@ static void permission_put(struct amqp_call *call) {
     if (!edit) return amqp_call_refuse(call, 400, "%s", members.fault);
     if (!json_array_size(call->rows)) call->status = 201;
     amqp_scope_manage_value(call->scopes, BROKER_MANAGE_EDIT_RULES, json_pack("[o]", edit),
-                            on_edited);
+                            on_edit_done);
 }
 
 static void permissions_delete(struct amqp_call *call) {
@@ -227,7 +227,7 @@ static void permissions_delete(struct amqp_call *call) {
             edits, amqp_permission_edit(&members, user_argument(call), "remove", permission));
     }
     if (json_array_size(edits))
-        return amqp_scope_manage_value(call->scopes, BROKER_MANAGE_EDIT_RULES, edits, on_edited);
+        return amqp_scope_manage_value(call->scopes, BROKER_MANAGE_EDIT_RULES, edits, on_edit_done);
     json_decref(edits);
     amqp_call_refuse(call, 404, "Not Found");
 }
@@ -242,15 +242,15 @@ static void permission_answer(struct amqp_call *call) {
 const struct amqp_operation amqp_list_users = {
     .steps = {superuser_check, users_collect, amqp_step_filter_rows, amqp_step_answer_rows}};
 const struct amqp_operation amqp_list_idle_users = {
-    .steps = {superuser_check, amqp_step_open_vhosts, permissions_collect, idle_users_collect,
-              amqp_step_filter_rows, amqp_step_answer_rows}};
+    .steps = {superuser_check, amqp_step_open_vhosts, permissions_collect,
+              unpermitted_users_collect, amqp_step_filter_rows, amqp_step_answer_rows}};
 const struct amqp_operation amqp_show_user = {
     .steps = {superuser_check, users_collect, amqp_step_answer_row}};
 const struct amqp_operation amqp_put_user = {
     .steps = {superuser_check, amqp_step_parse_body, user_put}};
 const struct amqp_operation amqp_delete_users = {
     .steps = {superuser_check, amqp_step_parse_body, users_delete}};
-const struct amqp_operation amqp_show_caller = {.steps = {caller_check, caller_answer}};
+const struct amqp_operation amqp_show_caller = {.steps = {untagged_caller_check, whoami_answer}};
 
 const struct amqp_operation amqp_list_permissions = {
     AMQP_RIGHT_ADMINISTER,

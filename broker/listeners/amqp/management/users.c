@@ -128,7 +128,8 @@ json_t *amqp_permission_edit(struct amqp_members *members, struct rt_bytes user,
         amqp_members_fail(members, "user", "is empty, or has a NUL");
     if (members->fault) return NULL;
     if (!broker_rule_check(rt_bytes_of(principal), &rule, &why) &&
-        (strcmp(verb, "add") != 0 || !broker_rule_can_match(rt_bytes_of(principal), &rule, &why)))
+        (strcmp(verb, "add") != 0 ||
+         !broker_rule_check_matchable(rt_bytes_of(principal), &rule, &why)))
         return json_pack("{s:s, s:{s:[o]}}", "principal", principal, verb, "rabbitmq",
                          broker_rule_json(&rule));
     members->fault = rt_arena_optional_text(members->arena, why.text);

@@ -223,8 +223,8 @@ static const struct text_property {
              TEXT(cluster_id, CLUSTER_ID),
              {0}};
 
-static struct rt_bytes *text_in(struct proto_amqp_properties *properties,
-                                const struct text_property *text) {
+static struct rt_bytes *text_property_slot(struct proto_amqp_properties *properties,
+                                           const struct text_property *text) {
     return (void *)((char *)properties + text->offset);
 }
 
@@ -243,7 +243,7 @@ struct proto_amqp_properties amqp_members_properties(struct amqp_members *member
     for (const struct text_property *text = texts; text->name; text++) {
         if (!member_get(&given, text->name)) continue;
         properties.flags |= text->flag;
-        *text_in(&properties, text) = amqp_members_short(&given, text->name, NULL);
+        *text_property_slot(&properties, text) = amqp_members_short(&given, text->name, NULL);
     }
     if (!members->fault) members->fault = given.fault;
     return properties;
@@ -263,7 +263,7 @@ json_t *amqp_properties_json(struct rt_bytes properties) {
         amqp_member_set_count(object, "timestamp", read.timestamp);
     for (const struct text_property *text = texts; text->name; text++) {
         if (read.flags & text->flag)
-            json_object_set_new(object, text->name, rt_json_text(*text_in(&read, text)));
+            json_object_set_new(object, text->name, rt_json_text(*text_property_slot(&read, text)));
     }
     return object;
 }

@@ -10,7 +10,7 @@ static const char *const summed[] = {"messages",  "messages_ready", "messages_un
                                      "consumers", "message_stats",  NULL};
 
 // Adds the counts of a queue's row to `totals`.
-static void queue_sum(json_t *totals, const json_t *row) {
+static void queue_add_to_totals(json_t *totals, const json_t *row) {
     json_t *counts = json_object();
     for (const char *const *name = summed; *name; name++)
         json_object_set(counts, *name, json_object_get(row, *name));
@@ -48,7 +48,7 @@ static void vhosts_collect(struct amqp_call *call) {
         json_object_set(rows_by_name, scope->name, row);
         json_array_append_new(call->rows, row);
     }
-    queues_visit(queues, rows_by_name, queue_sum);
+    queues_visit(queues, rows_by_name, queue_add_to_totals);
     queues_visit(queues, rows_by_name, sums_drop_if_partial);
 }
 
@@ -123,7 +123,7 @@ static void overview_collect(struct amqp_call *call) {
                   "management_version", settings->version, "cluster_name",
                   broker_service_cluster(service), "node", call->node, "rates_mode", "basic");
     for (size_t i = 0; i < json_array_size(call->rows); i++)
-        queue_sum(queues, json_array_get(call->rows, i));
+        queue_add_to_totals(queues, json_array_get(call->rows, i));
     for (size_t i = 0; i < json_array_size(call->rows); i++)
         sums_drop_if_partial(queues, json_array_get(call->rows, i));
     member_move(objects, queues, "consumers");

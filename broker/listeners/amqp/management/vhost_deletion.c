@@ -104,8 +104,8 @@ static void deletion_begin(struct amqp_call *call) {
     deletion_continue(call);
 }
 
-static void on_namespace_tried(struct amqp_scope *scope,
-                               const struct broker_manage_result *result) {
+static void on_deletion_attempt_done(struct amqp_scope *scope,
+                                     const struct broker_manage_result *result) {
     if (result->error == BROKER_MANAGE_IN_USE)
         scope->call->next = connections_close;
     else if (result->error)
@@ -115,7 +115,7 @@ static void on_namespace_tried(struct amqp_scope *scope,
 // The admin API checks credentials and replication before it looks for topics. So this attempt
 // deletes an empty namespace, and otherwise shows whether the topics are the only obstacle.
 static void namespace_try_delete(struct amqp_call *call) {
-    amqp_scope_manage(call->scopes, BROKER_MANAGE_DELETE_NAMESPACE, on_namespace_tried);
+    amqp_scope_manage(call->scopes, BROKER_MANAGE_DELETE_NAMESPACE, on_deletion_attempt_done);
 }
 
 const struct amqp_operation amqp_delete_vhost = {

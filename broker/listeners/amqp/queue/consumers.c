@@ -14,19 +14,19 @@ static bool consumer_precedes(const struct rt_pqueue_node *a, const struct rt_pq
     return x->turn < y->turn;
 }
 
-static struct amqp_queue_consumer *line_first(const struct amqp_queue *queue) {
+static struct amqp_queue_consumer *ready_line_first(const struct amqp_queue *queue) {
     assert(queue->consumers.line.first);
     return rt_container_of(queue->consumers.line.first, struct amqp_queue_consumer, node);
 }
 
-static void line_join(struct amqp_queue *queue, struct amqp_queue_consumer *consumer) {
+static void ready_line_join(struct amqp_queue *queue, struct amqp_queue_consumer *consumer) {
     if (consumer->is_in_line) return;
     consumer->is_in_line = true;
     if (!consumer->is_owed_turn) consumer->turn = ++queue->last_number;
     rt_pqueue_add(&queue->consumers.line, &consumer->node);
 }
 
-static void line_leave(struct amqp_queue *queue, struct amqp_queue_consumer *consumer) {
+static void ready_line_leave(struct amqp_queue *queue, struct amqp_queue_consumer *consumer) {
     if (consumer->is_in_line) rt_pqueue_remove(&queue->consumers.line, &consumer->node);
     consumer->is_in_line = false;
 }
@@ -36,31 +36,32 @@ struct amqp_queue_consumer *amqp_queue_consumers_next(struct amqp_queue *queue) 
     if (queue->consumers.sole) return queue->consumers.sole;
     struct amqp_queue_consumer *consumer;
     do {
-        consumer = line_first(queue);
-        line_leave(queue, consumer);
+        consumer = ready_line_first(queue);
+        ready_line_leave(queue, consumer);
     } while (!consumer->has_room);
     consumer->is_owed_turn = false;
-    line_join(queue, consumer);
+    ready_line_join(queue, consumer);
     return consumer;
 }
 
 // Gives a consumer its turn back. Consumers that share a channel's prefetch are each offered all of
 // it, and release the deliveries that exceed it. If a released delivery used up a turn, the same
 // consumer would always win.
-static void turn_give_back(struct amqp_queue *queue, struct amqp_queue_consumer *consumer) {
+static void consumer_regain_turn(struct amqp_queue *queue, struct amqp_queue_consumer *consumer) {
     if (consumer->role != AMQP_ROLE_SUBSCRIBER || consumer->is_owed_turn ||
         queue->terms->has_single_active_consumer)
         return;
-    line_leave(queue, consumer);
+    ready_line_leave(queue, consumer);
     consumer->is_owed_turn = true;
     consumer->turn = ++queue->last_number;
-    line_join(queue, consumer);
+    ready_line_join(queue, consumer);
 }
 
 // Only a quorum queue replaces its active consumer by one with a higher priority.
 static bool consumer_is_outranked(const struct amqp_queue *queue,
                                   const struct amqp_queue_consumer *consumer) {
-    return queue->terms->is_quorum && line_first(queue)->terms.priority > consumer->terms.priority;
+    return queue->terms->is_quorum &&
+           ready_line_first(queue)->terms.priority > consumer->terms.priority;
 }
 
 static bool consumer_has_capacity(const struct amqp_queue *queue,
@@ -82,7 +83,7 @@ void amqp_queue_consumer_make_due(struct amqp_queue_consumer *consumer) {
     amqp_queue_wake(queue);
 }
 
-static void replay_end(struct amqp_queue_consumer *consumer) {
+static void stream_replay_close(struct amqp_queue_consumer *consumer) {
     if (consumer->replay) broker_replay_close(consumer->replay);
     consumer->replay = NULL;
     rt_list_remove(&consumer->due);
@@ -98,7 +99,7 @@ static void capacity_update(struct amqp_queue *queue, struct amqp_queue_consumer
     if (queue->consumers.with_room++ == 0)
         queue->consumers.room_since_ms = amqp_queue_wall_ms(queue);
     if (consumer->replay) amqp_queue_consumer_make_due(consumer);
-    line_join(queue, consumer);
+    ready_line_join(queue, consumer);
 }
 
 // THE TABLE
@@ -114,7 +115,7 @@ void amqp_queue_consumers_fini(struct amqp_queue *queue) {
     HASH_CLEAR(hh, queue->consumers.by_id);
     for (struct amqp_queue_consumer *next; consumer; consumer = next) {
         next = consumer->hh.next;
-        replay_end(consumer);
+        stream_replay_close(consumer);
         rt_list_remove(&consumer->link);
         rt_free(consumer);
     }
@@ -159,11 +160,11 @@ static void activation_notify(const struct amqp_queue_consumer *consumer) {
 
 // Elects the single active consumer. An outranked one gets no more messages, but stays active until
 // it has settled all that it holds.
-static void active_elect(struct amqp_queue *queue) {
+static void active_consumer_elect(struct amqp_queue *queue) {
     struct amqp_queue_consumer *former = queue->consumers.sole;
     if (former) capacity_update(queue, former);
     if (former && (former->held_count || !consumer_is_outranked(queue, former))) return;
-    queue->consumers.sole = line_first(queue);
+    queue->consumers.sole = ready_line_first(queue);
     activation_notify(queue->consumers.sole);
     capacity_update(queue, queue->consumers.sole);
 }
@@ -174,8 +175,8 @@ static bool exclusive_use_forbids(const struct amqp_queue *queue,
     return queue->consumers.sole || (terms->is_exclusive && queue->consumers.count);
 }
 
-static void application_answer(struct amqp_queue_consumer *consumer,
-                               enum amqp_queue_result result) {
+static void consume_request_answer(struct amqp_queue_consumer *consumer,
+                                   enum amqp_queue_result result) {
     rt_list_remove(&consumer->application);
     consumer->role = result == AMQP_QUEUE_OK ? AMQP_ROLE_SUBSCRIBER : AMQP_ROLE_HOLDER;
     amqp_asker_answer(amqp_asker_of(consumer->attachment, consumer->serial), result);
@@ -185,11 +186,11 @@ void amqp_queue_consumer_decide(struct amqp_queue_consumer *consumer) {
     struct amqp_queue *queue = consumer->attachment->queue;
     const struct amqp_consume *terms = &consumer->terms;
     if (exclusive_use_forbids(queue, terms))
-        return application_answer(consumer, AMQP_QUEUE_EXCLUSIVE_USE);
-    application_answer(consumer, AMQP_QUEUE_OK);
+        return consume_request_answer(consumer, AMQP_QUEUE_EXCLUSIVE_USE);
+    consume_request_answer(consumer, AMQP_QUEUE_OK);
     queue->consumers.count++;
     queue->consumers.has_had_one = true;
-    line_join(queue, consumer);
+    ready_line_join(queue, consumer);
 
     // An outranked consumer also reports `was_active`, so during the grace time priority breaks the
     // tie.
@@ -208,7 +209,8 @@ void amqp_queue_consumers_admit(struct amqp_queue *queue) {
         amqp_queue_consumer_decide(consumer);
         amqp_queue_consumer_review(consumer);
     }
-    if (queue->terms->has_single_active_consumer && queue->consumers.count) active_elect(queue);
+    if (queue->terms->has_single_active_consumer && queue->consumers.count)
+        active_consumer_elect(queue);
 }
 
 void amqp_queue_consumer_subscribe(struct amqp_queue_consumer *consumer,
@@ -219,7 +221,7 @@ void amqp_queue_consumer_subscribe(struct amqp_queue_consumer *consumer,
     if (consumer->role == AMQP_ROLE_SUBSCRIBER) {  // Its link was broken.
         consumer->terms.credit = consume->consume.credit;
         consumer->terms.is_claim = consume->consume.is_claim;
-        application_answer(consumer, AMQP_QUEUE_OK);
+        consume_request_answer(consumer, AMQP_QUEUE_OK);
         if (is_single && consumer == queue->consumers.sole) activation_notify(consumer);
         return;
     }
@@ -235,15 +237,15 @@ void amqp_queue_consumer_subscribe(struct amqp_queue_consumer *consumer,
 void amqp_queue_consumer_cancel(struct amqp_queue_consumer *consumer) {
     struct amqp_queue *queue = consumer->attachment->queue;
     if (consumer->role == AMQP_ROLE_APPLICANT) {
-        application_answer(consumer, AMQP_QUEUE_OK);
+        consume_request_answer(consumer, AMQP_QUEUE_OK);
     } else if (consumer->role == AMQP_ROLE_SUBSCRIBER) {
-        line_leave(queue, consumer);
+        ready_line_leave(queue, consumer);
         if (queue->consumers.sole == consumer) queue->consumers.sole = NULL;
         queue->consumers.count--;
         queue->used_ns = amqp_queue_now_ns(queue);
     }
     consumer->role = AMQP_ROLE_HOLDER;
-    replay_end(consumer);
+    stream_replay_close(consumer);
 }
 
 // HELD MESSAGES
@@ -259,7 +261,7 @@ void amqp_queue_consumer_hold(struct amqp_queue_consumer *consumer, struct amqp_
     if (!consumer->held_count++) consumer->busy_ns = amqp_queue_now_ns(consumer->attachment->queue);
 }
 
-static void held_settle(struct amqp_taken *taken, enum amqp_outcome outcome) {
+static void held_message_settle(struct amqp_taken *taken, enum amqp_outcome outcome) {
     taken->holder->held_count--;
     taken->holder->busy_ns = amqp_queue_now_ns(taken->holder->attachment->queue);
     amqp_taken_settle(taken->holder->attachment->queue, taken, outcome);
@@ -268,9 +270,10 @@ static void held_settle(struct amqp_taken *taken, enum amqp_outcome outcome) {
 void amqp_queue_consumer_settle(struct amqp_queue_consumer *consumer, struct amqp_message_id id,
                                 enum amqp_outcome outcome) {
     struct amqp_taken *taken = amqp_taken_find(consumer->attachment->queue, id);
-    if (outcome == AMQP_OUTCOME_RELEASE) turn_give_back(consumer->attachment->queue, consumer);
+    if (outcome == AMQP_OUTCOME_RELEASE)
+        consumer_regain_turn(consumer->attachment->queue, consumer);
     if (taken && taken->place == AMQP_PLACE_HELD && taken->holder == consumer)
-        held_settle(taken, outcome);
+        held_message_settle(taken, outcome);
     else if (consumer->lost_count)
         consumer->lost_count--;
 }
@@ -281,7 +284,7 @@ void amqp_queue_consumer_release_unclaimed(struct amqp_queue_consumer *consumer)
     rt_list_each_safe (node, &consumer->unclaimed) {
         struct amqp_taken *taken = rt_container_of(node, struct amqp_taken, link);
         taken->traits.is_redelivered = true;
-        held_settle(taken, AMQP_OUTCOME_RELEASE);
+        held_message_settle(taken, AMQP_OUTCOME_RELEASE);
     }
 }
 

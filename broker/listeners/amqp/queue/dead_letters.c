@@ -65,7 +65,7 @@ struct amqp_dead_letters {
     } targets[KNOWN_TARGETS];
 };
 
-static void on_synced(struct amqp_vhost_sync *sync, rt_err err) {
+static void on_vhost_synced(struct amqp_vhost_sync *sync, rt_err err) {
     struct amqp_dead_letters *letters = rt_container_of(sync, struct amqp_dead_letters, sync);
     if (err) {
         letters->syncing_number = letters->synced_number;
@@ -86,7 +86,7 @@ static struct amqp_dead_letters *letters_ensure(struct amqp_queue *queue) {
     if (queue->dead_letters) return queue->dead_letters;
     struct amqp_dead_letters *letters = queue->dead_letters = RT_NEW(struct amqp_dead_letters);
     letters->queue = queue;
-    letters->sync.done = on_synced;
+    letters->sync.done = on_vhost_synced;
     rt_list_init(&letters->unrouted);
     rt_list_init(&letters->sent);
     rt_list_init(&letters->failed);
@@ -99,7 +99,7 @@ static bool window_has_capacity(const struct amqp_dead_letters *letters) {
 
 // No letter starts during the grace time, when the former owner may still claim a message whose
 // copies it has sent.
-static bool letters_may_begin(const struct amqp_queue *queue) {
+static bool may_begin_dead_lettering(const struct amqp_queue *queue) {
     return !queue->grace.end_ns && !queue->server->queues->drain_end_ns;
 }
 
@@ -114,8 +114,8 @@ static struct rt_bytes topic_of(const struct amqp_queue_definition *target) {
 
 // Whether every Deny on the queue's messages also applies to `target`. If `target` is NULL, whether
 // the queue's messages have no Deny at all.
-static bool keeps_denials(struct amqp_dead_letters *letters,
-                          const struct amqp_queue_definition *target) {
+static bool target_keeps_deny_rules(struct amqp_dead_letters *letters,
+                                    const struct amqp_queue_definition *target) {
     const struct amqp_queue *queue = letters->queue;
     const struct broker_service *service = queue->server->service;
     if (!service->auth) return true;
@@ -132,34 +132,36 @@ static bool keeps_denials(struct amqp_dead_letters *letters,
     return known->keeps_denials;
 }
 
-static void on_origins(struct broker_origins_wait *wait) {
+static void on_origins_wait_over(struct broker_origins_wait *wait) {
     amqp_queue_wake(rt_container_of(wait, struct amqp_dead_letters, origins_wait)->queue);
 }
 
 // Records the queue's topics as origins of each target's topic, since other protocols do not check
 // a dead letter's history. Returns whether that is stored for all targets; if not, the queue is
 // woken to retry.
-static bool origins_record(struct amqp_dead_letters *letters, const struct amqp_route *route) {
+static bool target_origins_store(struct amqp_dead_letters *letters,
+                                 const struct amqp_route *route) {
     const struct amqp_queue *queue = letters->queue;
     const struct broker_service *service = queue->server->service;
     bool have_all = true;
     for (size_t i = 0; service->auth && i < route->count; i++) {
         const struct amqp_queue_definition *target = route->targets[i].queue;
         struct known_target *known = &letters->targets[target->address.id % KNOWN_TARGETS];
-        if (!keeps_denials(letters, target) || known->has_origins) continue;
+        if (!target_keeps_deny_rules(letters, target) || known->has_origins) continue;
         known->has_origins =
             broker_letter_origin_record(service, queue->definition->topic, topic_of(target));
         known->has_origins &=
             broker_letter_origin_record(service, queue->terms->pulsar_topic, topic_of(target));
         have_all &= known->has_origins;
     }
-    if (!have_all) broker_origins_await(service->auth, &letters->origins_wait, on_origins);
+    if (!have_all)
+        broker_origins_await(service->auth, &letters->origins_wait, on_origins_wait_over);
     return have_all;
 }
 
 // COPIES
 
-static void copies_reserve(struct amqp_taken *taken, size_t more) {
+static void copy_list_reserve(struct amqp_taken *taken, size_t more) {
     size_t count = taken->copies ? taken->copies->count : 0;
     taken->copies =
         rt_realloc(taken->copies, sizeof(struct amqp_copies) + (count + more) * sizeof(uint64_t));
@@ -172,15 +174,15 @@ static bool copies_include(const struct amqp_copies *copies, uint64_t queue) {
 
 // FAILURES
 
-static void failed_retry(struct amqp_dead_letters *letters, unsigned count) {
+static void failed_letters_retry(struct amqp_dead_letters *letters, unsigned count) {
     for (; count && !rt_list_is_empty(&letters->failed); count--) {
         rt_list_push_back(&letters->queue->taken.unsent, rt_list_pop_front(&letters->failed));
         letters->queue->taken.unsent_total++;
     }
 }
 
-static void failed_add(struct amqp_dead_letters *letters, struct amqp_taken *taken,
-                       bool is_first_failure) {
+static void failed_letter_add(struct amqp_dead_letters *letters, struct amqp_taken *taken,
+                              bool is_first_failure) {
     const struct amqp_queue *queue = letters->queue;
     const struct amqp_queue_address *address = &queue->definition->address;
     uint64_t now_ns = amqp_queue_now_ns(queue);
@@ -210,7 +212,7 @@ struct parking {
     struct amqp_taken *taken;
 };
 
-static void on_parked(struct amqp_backlog_op *op, rt_err err) {
+static void on_message_parked(struct amqp_backlog_op *op, rt_err err) {
     struct parking *parking = rt_container_of(op, struct parking, op);
     struct amqp_queue *queue = parking->queue;
     if (!err && queue->state == AMQP_STATE_OPEN) {
@@ -225,7 +227,7 @@ static void on_parked(struct amqp_backlog_op *op, rt_err err) {
 static bool parking_start(struct amqp_queue *queue, struct amqp_taken *taken) {
     if (!amqp_taken_may_park(queue, taken)) return false;
     struct parking *parking = rt_alloc(sizeof(*parking));
-    *parking = (struct parking){.op.done = on_parked, .queue = queue, .taken = taken};
+    *parking = (struct parking){.op.done = on_message_parked, .queue = queue, .taken = taken};
     amqp_taken_drop_body(taken);
     taken->is_parking =
         queue->backlog->kind->park(queue->backlog, taken->traits.id, taken->reason, &parking->op);
@@ -247,7 +249,7 @@ static struct letter *letter_new(struct amqp_dead_letters *letters, size_t size)
     return letter;
 }
 
-static void sent_hand_over(struct amqp_dead_letters *letters) {
+static void sent_letters_hand_over(struct amqp_dead_letters *letters) {
     const struct amqp_queue *queue = letters->queue;
     size_t count = 0;
     if (queue->end != AMQP_QUEUE_MOVED || queue->server->is_stopping) return;
@@ -264,7 +266,7 @@ static void sent_hand_over(struct amqp_dead_letters *letters) {
 
 static void letter_end(struct letter *letter) {
     struct amqp_dead_letters *letters = letter->letters;
-    sent_hand_over(letters);
+    sent_letters_hand_over(letters);
     rt_list_remove(&letter->link);
     letter->has_failed |= letter->needs_copy;
     const bool is_stored = !letter->has_failed && letter->has_copy;
@@ -280,10 +282,10 @@ static void letter_end(struct letter *letter) {
         letters->queue->taken.ended_total += !is_parking;
         if (letter->has_failed) {
             letter->taken->traits.may_have_copies |= letter->is_in_doubt;
-            failed_add(letters, letter->taken, !letter->is_retry);
+            failed_letter_add(letters, letter->taken, !letter->is_retry);
         } else {
             if (!is_parking) amqp_taken_ack(letters->queue, letter->taken);
-            if (letter->is_retry) failed_retry(letters, 2);
+            if (letter->is_retry) failed_letters_retry(letters, 2);
         }
     }
     letters->count--;
@@ -336,7 +338,7 @@ static void copy_publish(struct letter *letter, const struct amqp_message *messa
     const struct amqp_destination destination = amqp_destination_of(target->queue);
     if (amqp_message_would_cycle(message, destination.address.name)) return;
     if (letter->taken && copies_include(letter->taken->copies, destination.address.id)) return;
-    if (letter->taken && !keeps_denials(letter->letters, target->queue)) {
+    if (letter->taken && !target_keeps_deny_rules(letter->letters, target->queue)) {
         letter->has_failed = true;
         return;
     }
@@ -375,13 +377,13 @@ static bool letter_route(struct letter *letter) {
     struct amqp_taken *taken = letter->taken;
     if (taken && amqp_taken_awaits_region(taken) && !taken->is_missing) {
         if (!taken->message) return false;
-        copies_reserve(taken, 0);
+        copy_list_reserve(taken, 0);
         amqp_taken_drop_body(taken);
         letter->has_failed = true;
         return true;
     }
     if (!letters->queue->terms->has_dead_letter_exchange) return true;
-    if (taken && !letters_may_begin(letters->queue)) return false;
+    if (taken && !may_begin_dead_lettering(letters->queue)) return false;
     if (taken && !taken->message) return taken->is_missing;
     if (letters->syncing_number != letters->synced_number) return false;
 
@@ -390,14 +392,14 @@ static bool letter_route(struct letter *letter) {
                                                      letter_describe(letter).identity);
     if (route.due_ns)
         (void)amqp_queue_is_due_or_arm(letters->queue, route.due_ns);  // it is in the future
-    if (route.due_ns || !origins_record(letters, &route)) {
+    if (route.due_ns || !target_origins_store(letters, &route)) {
         amqp_message_drop(message);
         return false;
     }
     letter->has_failed |= route.is_too_costly;  // It stays in its queue until the bindings change.
     bool is_final = letter->number <= letters->synced_number || (route.count && !route.needs_sync);
     if (is_final) {
-        if (taken) copies_reserve(taken, route.count);
+        if (taken) copy_list_reserve(taken, route.count);
         letter->has_choice = route.has_choice;
         letter->needs_copy =
             taken && letters->queue->terms->is_at_least_once && !taken->copies->count;
@@ -415,9 +417,9 @@ void amqp_dead_letters_send(struct amqp_queue *queue) {
     struct amqp_dead_letters *letters = letters_ensure(queue);
     if (!rt_list_is_empty(&letters->failed) && amqp_queue_is_due_or_arm(queue, letters->retry_ns)) {
         letters->retry_ns = amqp_queue_now_ns(queue) + rt_backoff_max_ns(RT_RETRY_NORMAL, 1);
-        failed_retry(letters, RETRY_PROBES);
+        failed_letters_retry(letters, RETRY_PROBES);
     }
-    while (letters_may_begin(queue) && window_has_capacity(letters) &&
+    while (may_begin_dead_lettering(queue) && window_has_capacity(letters) &&
            !rt_list_is_empty(&queue->taken.unsent)) {
         struct amqp_taken *taken =
             rt_container_of(queue->taken.unsent.next, struct amqp_taken, link);
@@ -451,7 +453,7 @@ void amqp_dead_letters_add_refused(struct amqp_queue *queue, const struct amqp_m
     struct amqp_dead_letters *letters = letters_ensure(queue);
     // Drops the publish if any Deny applies to the queue, since it cannot wait for a target with
     // the same Deny.
-    if (letters->bytes >= REFUSED_BYTES_MAX || !keeps_denials(letters, NULL) ||
+    if (letters->bytes >= REFUSED_BYTES_MAX || !target_keeps_deny_rules(letters, NULL) ||
         !rt_budget_admits(queue->tenant->budgets[AMQP_POOL_FLIGHT], message->body.size))
         return;
     struct letter *letter = letter_new(letters, amqp_message_footprint(message));
@@ -487,7 +489,7 @@ void amqp_dead_letters_stop(struct amqp_queue *queue) {
     struct amqp_dead_letters *letters = queue->dead_letters;
     if (!letters) return;
     amqp_vhost_sync_abandon(&letters->sync);
-    sent_hand_over(letters);
+    sent_letters_hand_over(letters);
     rt_list_each_safe (node, &letters->unrouted)
         letter_end(rt_container_of(node, struct letter, link));
 }

@@ -68,7 +68,7 @@ static void deletion_begin(struct amqp_queue *queue) {
     rt_list_init(&deletion->waiters);
 }
 
-static void deletion_join(struct amqp_queue *queue, struct amqp_asker asker, bool is_cancel) {
+static void deletion_add_waiter(struct amqp_queue *queue, struct amqp_asker asker, bool is_cancel) {
     struct waiter *waiter = rt_alloc(sizeof(*waiter));
     *waiter = (struct waiter){.asker = asker, .is_cancel = is_cancel};
     deletion_begin(queue);
@@ -93,7 +93,7 @@ static bool queue_has_expired(struct amqp_queue *queue) {
 
 // Tells the other regions whether the queue is unused in this one. Returns whether its deletion is
 // due in all regions.
-static bool regions_agree(struct amqp_queue *queue, bool is_due) {
+static bool is_deletion_due_in_all_regions(struct amqp_queue *queue, bool is_due) {
     struct amqp_backlog *backlog = queue->backlog;
     if (!backlog->kind->note_unused) return is_due;
     const bool is_unused = is_due || (queue->definition->is_auto_delete && queue_is_unused(queue));
@@ -102,7 +102,7 @@ static bool regions_agree(struct amqp_queue *queue, bool is_due) {
     return false;
 }
 
-static void on_end_recorded(struct amqp_backlog_op *op, rt_err err) {
+static void on_deletion_recorded(struct amqp_backlog_op *op, rt_err err) {
     struct amqp_deletion *deletion = rt_container_of(op, struct amqp_deletion, noting);
     deletion->is_noting_end = false;
     amqp_queue_wake(deletion->queue);
@@ -111,14 +111,14 @@ static void on_end_recorded(struct amqp_backlog_op *op, rt_err err) {
 
 // `if_empty` cannot block producers of other protocols, since they do not pass through the queue.
 void amqp_deletion_request(struct amqp_queue *queue, struct amqp_asker asker, bool if_empty) {
-    deletion_join(queue, asker, false);
+    deletion_add_waiter(queue, asker, false);
     struct amqp_deletion *deletion = queue->deletion;
     deletion->is_requested = true;
     if (!if_empty || deletion->if_empty) return;
     deletion->if_empty = true;
     if (deletion->is_removing_record || !queue->backlog->kind->note_end) return;
     deletion->is_noting_end = true;
-    deletion->noting.done = on_end_recorded;
+    deletion->noting.done = on_deletion_recorded;
     queue->backlog->kind->note_end(queue->backlog, &deletion->noting);
 }
 
@@ -127,8 +127,8 @@ bool amqp_deletion_bars_publishes(const struct amqp_queue *queue) {
 }
 
 void amqp_deletion_follow_cancel(struct amqp_queue *queue, struct amqp_asker asker) {
-    if (queue_is_abandoned(queue) && regions_agree(queue, true))
-        deletion_join(queue, asker, true);
+    if (queue_is_abandoned(queue) && is_deletion_due_in_all_regions(queue, true))
+        deletion_add_waiter(queue, asker, true);
     else
         amqp_asker_answer(asker, AMQP_QUEUE_OK);
 }
@@ -149,7 +149,7 @@ void amqp_deletion_check(struct amqp_queue *queue, bool is_calm) {
     if (!queue_is_abandoned(queue)) queue->postponed_total = 0;
     const bool is_due =
         deletion_is_due(queue, is_calm) && amqp_queue_is_due_or_arm(queue, queue->spared_until_ns);
-    if (regions_agree(queue, is_due)) deletion_begin(queue);
+    if (is_deletion_due_in_all_regions(queue, is_due)) deletion_begin(queue);
 
     struct amqp_deletion *deletion = queue->deletion;
     if (!deletion || deletion->is_noting_end || deletion->is_removing_record) return;

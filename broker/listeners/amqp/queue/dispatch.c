@@ -25,8 +25,8 @@ static uint64_t expiry_ms_of(const struct amqp_queue *queue, const struct amqp_t
 }
 
 // Whether the head was never requeued, and some consumer has had capacity ever since `time_ms`.
-static bool head_is_awaited(const struct amqp_queue *queue, const struct amqp_head *head,
-                            uint64_t time_ms) {
+static bool had_ready_consumer_since(const struct amqp_queue *queue, const struct amqp_head *head,
+                                     uint64_t time_ms) {
     return !head->returned && queue->consumers.with_room &&
            queue->consumers.room_since_ms <= time_ms;
 }
@@ -37,7 +37,7 @@ static bool head_has_expired(const struct amqp_queue *queue, const struct amqp_h
     if (expiry_ms > now_ms) return false;
     // Allows time for storing and reading, so a message with TTL 0 can reach a waiting consumer.
     uint64_t allowance_ms = (uint64_t)queue->server->settings->ttl_allowance_ms;
-    return now_ms - expiry_ms > allowance_ms || !head_is_awaited(queue, head, expiry_ms);
+    return now_ms - expiry_ms > allowance_ms || !had_ready_consumer_since(queue, head, expiry_ms);
 }
 
 static bool queue_may_drop(const struct amqp_queue *queue) {
@@ -55,7 +55,7 @@ static bool head_overflows(const struct amqp_queue *queue, const struct amqp_hea
     const struct amqp_queue_terms *terms = queue->terms;
     if (terms->length_max == AMQP_NO_LIMIT && terms->bytes_max == AMQP_NO_LIMIT) return false;
     if (!queue_may_drop(queue)) return false;
-    if (head_is_awaited(queue, head, head->traits.ready_ms)) return false;
+    if (had_ready_consumer_since(queue, head, head->traits.ready_ms)) return false;
     if (head->returned && terms->is_quorum && queue->consumers.with_room) return false;
     struct amqp_backlog_counts counts = amqp_queue_counts(queue);
     return counts.ready - counts.unsure > terms->length_max ||
@@ -78,7 +78,7 @@ static enum step head_dead_letter(struct amqp_queue *queue, const struct amqp_he
 }
 
 // After a get, expires the messages now at the head, so that the get's reply does not count them.
-static void uncovered_expire(struct amqp_queue *queue) {
+static void head_messages_expire(struct amqp_queue *queue) {
     uint64_t now_ms = amqp_queue_wall_ms(queue);
     struct amqp_head head;
     for (unsigned i = 0; i < STEPS_MAX; i++) {
@@ -103,7 +103,7 @@ static void head_deliver(struct amqp_queue *queue, const struct amqp_head *head,
                                                   .is_redelivered = head->traits.is_redelivered}};
     amqp_taken_move(queue, taken, AMQP_PLACE_NONE);
     if (get) {
-        uncovered_expire(queue);
+        head_messages_expire(queue);
         event.serial = get->asker.serial;
         event.messages = amqp_count_for_client(amqp_queue_counts(queue).ready);
         consumer->open_gets--;
@@ -159,7 +159,7 @@ static enum step head_leave_queued(struct amqp_queue *queue, const struct amqp_h
     return STEP_CALM;
 }
 
-static bool queue_rests(struct amqp_queue *queue) {
+static bool is_dispatch_resting(struct amqp_queue *queue) {
     const struct amqp_backlog_counts counts = amqp_queue_counts(queue);
     return counts.ready <= queue->terms->length_max &&
            counts.ready_bytes <= queue->terms->bytes_max &&
@@ -171,7 +171,7 @@ static enum step dispatch_step(struct amqp_queue *queue, uint64_t now_ms) {
                                    ? NULL
                                    : rt_container_of(queue->gets.next, struct amqp_inquiry, link);
     bool is_wanted = get || queue->consumers.with_room;
-    if (queue->rest_end_ns && !is_wanted && queue_rests(queue)) return STEP_CALM;
+    if (queue->rest_end_ns && !is_wanted && is_dispatch_resting(queue)) return STEP_CALM;
     queue->rest_end_ns = 0;
     struct amqp_head head;
     enum amqp_head_state state = amqp_head_find(queue, is_wanted, &head);

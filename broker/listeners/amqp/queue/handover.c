@@ -14,7 +14,8 @@ struct amqp_handover {
     } messages[];
 };
 
-static void on_closed(void *context, uint64_t cookie, const struct amqp_queue_event *answer) {
+static void on_receiver_closed(void *context, uint64_t cookie,
+                               const struct amqp_queue_event *answer) {
     struct amqp_queues *queues = context;
     (void)cookie, (void)answer;
     queues->handovers--;
@@ -28,7 +29,7 @@ static void handover_advance(struct amqp_handover *handover) {
                              is_stored ? AMQP_OUTCOME_ACK : AMQP_OUTCOME_RELEASE);
     }
     amqp_receiver_close(handover->receiver,
-                        (struct amqp_completion){on_closed, handover->queues, 0});
+                        (struct amqp_completion){on_receiver_closed, handover->queues, 0});
     rt_free(handover);
 }
 

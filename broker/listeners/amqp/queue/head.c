@@ -2,7 +2,7 @@
 
 enum { PREFETCHED_MAX = 64, PREFETCHED_BYTES_MAX = 1 << 20 };
 
-static bool returned_prefetch(struct amqp_queue *queue, struct amqp_taken *taken) {
+static bool requeued_body_prefetch(struct amqp_queue *queue, struct amqp_taken *taken) {
     if (!amqp_queue_may_read(queue)) return false;
     amqp_taken_move(queue, taken, AMQP_PLACE_PREFETCHED);
     amqp_taken_fetch(queue, taken);
@@ -11,18 +11,18 @@ static bool returned_prefetch(struct amqp_queue *queue, struct amqp_taken *taken
 
 // Fetches the bodies of requeued messages. Waits until half of the fetched ones are used, so that
 // the backlog gets its reads in batches.
-static void prefetched_refill(struct amqp_queue *queue) {
+static void requeued_prefetch_refill(struct amqp_queue *queue) {
     if (queue->taken.prefetched.count > PREFETCHED_MAX / 2) return;
     while (queue->taken.returned.count && queue->taken.prefetched.count < PREFETCHED_MAX &&
            queue->taken.prefetched_bytes < PREFETCHED_BYTES_MAX) {
-        if (!returned_prefetch(queue, amqp_taken_first(&queue->taken.returned))) return;
+        if (!requeued_body_prefetch(queue, amqp_taken_first(&queue->taken.returned))) return;
     }
 }
 
-static struct amqp_taken *returned_first(struct amqp_queue *queue, bool wants_bodies) {
+static struct amqp_taken *first_requeued_message(struct amqp_queue *queue, bool wants_bodies) {
     const struct rt_pqueue *returned = &queue->taken.returned;
     const struct rt_pqueue *prefetched = &queue->taken.prefetched;
-    if (wants_bodies) prefetched_refill(queue);
+    if (wants_bodies) requeued_prefetch_refill(queue);
     while (returned->count || prefetched->count) {
         bool is_prefetched =
             !returned->count ||
@@ -31,7 +31,7 @@ static struct amqp_taken *returned_first(struct amqp_queue *queue, bool wants_bo
         bool needs_body = !is_prefetched && (wants_bodies || first->is_unread);
         if (first->is_missing)
             amqp_taken_ack(queue, first);
-        else if (!needs_body || !returned_prefetch(queue, first))
+        else if (!needs_body || !requeued_body_prefetch(queue, first))
             return first;
     }
     return NULL;
@@ -39,7 +39,8 @@ static struct amqp_taken *returned_first(struct amqp_queue *queue, bool wants_bo
 
 // Whether this requeued message's body is the only reason that memory is tight. The backlog's first
 // message then cannot be read to compare priorities.
-static bool fills_memory(const struct amqp_queue *queue, const struct amqp_taken *returned) {
+static bool body_makes_memory_tight(const struct amqp_queue *queue,
+                                    const struct amqp_taken *returned) {
     const struct rt_budget *flight = queue->tenant->budgets[AMQP_POOL_FLIGHT];
     const size_t size = returned && returned->message ? returned->message->body.size : 0;
     return size > AMQP_LARGE_BYTES && rt_budget_is_tight(flight) &&
@@ -49,7 +50,7 @@ static bool fills_memory(const struct amqp_queue *queue, const struct amqp_taken
 enum amqp_head_state amqp_head_find(struct amqp_queue *queue, bool wants_bodies,
                                     struct amqp_head *head) {
     struct amqp_backlog *backlog = queue->backlog;
-    struct amqp_taken *returned = returned_first(queue, wants_bodies);
+    struct amqp_taken *returned = first_requeued_message(queue, wants_bodies);
     if (returned && returned->is_unread) return AMQP_HEAD_UNREAD;
     if (returned && returned->turn > queue->taken.head_total &&
         backlog->kind->counts(backlog).ready)
@@ -62,7 +63,7 @@ enum amqp_head_state amqp_head_find(struct amqp_queue *queue, bool wants_bodies,
         if (!returned || amqp_traits_precede(&head->traits, &returned->traits))
             return AMQP_HEAD_FOUND;
     } else if (!is_returned_first && backlog->kind->counts(backlog).ready &&
-               !fills_memory(queue, returned)) {
+               !body_makes_memory_tight(queue, returned)) {
         return AMQP_HEAD_UNREAD;
     }
     if (!returned)

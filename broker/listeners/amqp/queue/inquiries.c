@@ -55,7 +55,7 @@ struct amqp_queue_stats amqp_queue_stats_of(const struct amqp_queue *queue) {
 }
 
 // After an error the queue opens anew, here or elsewhere, and the link repeats the request.
-static void on_stored(struct amqp_backlog_op *op, rt_err err) {
+static void on_backlog_op_done(struct amqp_backlog_op *op, rt_err err) {
     struct amqp_inquiry *inquiry = rt_container_of(op, struct amqp_inquiry, op);
     struct amqp_queue *queue = inquiry->queue;
     if (inquiry->request.kind == AMQP_REQUEST_PURGE) queue->is_purging = false;
@@ -74,7 +74,7 @@ static void flush_serve(struct amqp_queue *queue, struct amqp_inquiry *inquiry) 
         !amqp_queue_is_due_or_arm(queue, inquiry->deadline_ns))
         return;
     rt_list_remove(&inquiry->link);
-    inquiry->op.done = on_stored;
+    inquiry->op.done = on_backlog_op_done;
     queue->backlog->kind->flush(queue->backlog, &inquiry->op);
 }
 
@@ -86,7 +86,7 @@ static void purge_serve(struct amqp_queue *queue, struct amqp_inquiry *inquiry) 
     queue->is_purging = true;
     queue->rest_end_ns = 0;
     inquiry->purged = amqp_taken_purge(queue);
-    inquiry->op.done = on_stored;
+    inquiry->op.done = on_backlog_op_done;
     queue->backlog->kind->purge(queue->backlog, &inquiry->op);
 }
 

@@ -81,7 +81,7 @@ static void queue_end_continue(struct amqp_queue *queue) {
 
 // THE WORK OF A TURN
 
-static void newcomers_attach(struct amqp_queue *queue) {
+static void new_attachments_accept(struct amqp_queue *queue) {
     rt_list_each (node, &queue->newcomers) {
         amqp_attachment_notify(rt_container_of(node, struct amqp_attachment, link),
                                &(struct amqp_queue_event){.kind = AMQP_EVENT_ATTACHED});
@@ -96,7 +96,7 @@ static void queue_advance(struct amqp_queue *queue) {
     queue->has_new_terms = false;
     amqp_taken_forget_withdrawn(queue);
     amqp_taken_restore_dead(queue);
-    newcomers_attach(queue);
+    new_attachments_accept(queue);
     amqp_grace_check(queue);
     amqp_queue_consumers_admit(queue);
     amqp_taken_retry_due(queue);
@@ -110,24 +110,24 @@ static void queue_advance(struct amqp_queue *queue) {
     amqp_taken_review(queue);
 }
 
-static void on_turn(struct rt_account_wait *wait) {
+static void on_tenant_turn(struct rt_account_wait *wait) {
     struct amqp_queue *queue = rt_container_of(wait, struct amqp_queue, turn_wait);
     if (queue->state == AMQP_STATE_OPEN) queue_advance(queue);
 }
 
-static void on_work(struct rt_flush *flush) {
+static void on_queue_woken(struct rt_flush *flush) {
     struct amqp_queue *queue = rt_container_of(flush, struct amqp_queue, work);
     struct rt_account *account = queue->tenant->account;
     struct rt_loop *loop = queue->server->loop;
     if (queue->state == AMQP_STATE_OPENING) return;
     if (queue->state != AMQP_STATE_OPEN) return queue_end_continue(queue);
     if (!rt_account_work_begin(account, loop))
-        return rt_account_await_turn(account, loop, &queue->turn_wait, on_turn);
+        return rt_account_await_turn(account, loop, &queue->turn_wait, on_tenant_turn);
     queue_advance(queue);
     rt_account_work_end(account, loop);
 }
 
-static void on_alarm(struct rt_timer *timer) {
+static void on_wake_timer(struct rt_timer *timer) {
     amqp_queue_wake(rt_container_of(timer, struct amqp_queue, alarm));
 }
 
@@ -210,7 +210,7 @@ static void backlog_open(struct amqp_queue *queue, const struct amqp_queue_defin
         record->topic.size ? amqp_topic_backlog_open(&options) : amqp_memory_backlog_open(&options);
 }
 
-static void on_synced(struct amqp_vhost_sync *sync, rt_err err) {
+static void on_vhost_synced(struct amqp_vhost_sync *sync, rt_err err) {
     struct amqp_queue *queue = rt_container_of(sync, struct amqp_queue, sync);
     if (queue->state != AMQP_STATE_OPENING) return;
     if (err) return amqp_queue_end(queue, AMQP_QUEUE_FAILED);
@@ -241,11 +241,11 @@ struct amqp_queue *amqp_queue_start(struct amqp_server *server,
     queue->tenant = amqp_tenant_get(server, address->space);
     queue->publishes.copy_wait.wake = &queue->work;
     queue->hold.opened = on_vhost_opened;
-    queue->sync.done = on_synced;
+    queue->sync.done = on_vhost_synced;
     queue->watch.told = on_record_changed;
     definition_set(queue, &(struct amqp_queue_definition){.address = *address});
-    rt_flush_init(&queue->work, on_work, "amqp.queue");
-    rt_timer_init(&queue->alarm, server->loop, on_alarm, "amqp.queue.alarm");
+    rt_flush_init(&queue->work, on_queue_woken, "amqp.queue");
+    rt_timer_init(&queue->alarm, server->loop, on_wake_timer, "amqp.queue.alarm");
     rt_list_init(&queue->newcomers);
     rt_list_init(&queue->attachments);
     rt_list_init(&queue->publishes.undecided);

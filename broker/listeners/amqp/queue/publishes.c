@@ -32,21 +32,21 @@ enum { EXCESS_MAX = 4096, EXCESS_BYTES_MAX = 4 << 20, PACE = 256, PACE_BYTES = 1
 // those replies.
 enum { PASSING_MS = 2000 };
 
-static bool exceeds_by(uint64_t value, uint64_t limit, uint64_t excess) {
+static bool exceeds_limit_by(uint64_t value, uint64_t limit, uint64_t excess) {
     return value > limit && value - limit > excess;
 }
 
 // Whether a publish must wait so that drop-head keeps up, since each message is read before it is
 // dropped. Far above its limit, a queue stores more slowly than it drops. A publish waits only for
 // earlier appends, never for dead letters.
-static bool outruns_dropping(const struct amqp_queue *queue) {
+static bool must_wait_for_drop_head(const struct amqp_queue *queue) {
     const struct amqp_queue_terms *terms = queue->terms;
     uint64_t count = queue->publishes.appending, bytes = queue->publishes.appending_bytes;
     if (terms->length_max == AMQP_NO_LIMIT && terms->bytes_max == AMQP_NO_LIMIT) return false;
     if (count < PACE && bytes < PACE_BYTES) return false;
     const struct amqp_backlog_counts counts = amqp_queue_counts(queue);
-    return exceeds_by(counts.ready + count, terms->length_max, EXCESS_MAX) ||
-           exceeds_by(counts.ready_bytes + bytes, terms->bytes_max, EXCESS_BYTES_MAX);
+    return exceeds_limit_by(counts.ready + count, terms->length_max, EXCESS_MAX) ||
+           exceeds_limit_by(counts.ready_bytes + bytes, terms->bytes_max, EXCESS_BYTES_MAX);
 }
 
 // As in RabbitMQ, a quorum queue still accepts the message that takes it over its limit.
@@ -58,14 +58,15 @@ static bool is_within_limits(const struct amqp_queue_terms *terms, uint64_t leng
 
 // Decides whether a publish is appended, is refused or waits. It waits if the queue may only seem
 // full: a consumer with capacity may take messages, or counted entries may turn out to hold none.
-static enum verdict verdict_of(const struct amqp_queue *queue, const struct amqp_message *message) {
+static enum verdict publish_verdict_of(const struct amqp_queue *queue,
+                                       const struct amqp_message *message) {
     const struct amqp_queue_terms *terms = queue->terms;
     const size_t size = message->body.size;
     if (amqp_deletion_bars_publishes(queue)) return VERDICT_WAIT;
     // A stream is read in the order of its offsets, so it cannot hold a message back.
     if (terms->is_stream) return message->deliver_at_ms ? VERDICT_REFUSE : VERDICT_APPEND;
     if (terms->overflow == AMQP_OVERFLOW_DROP_HEAD)
-        return outruns_dropping(queue) ? VERDICT_WAIT : VERDICT_APPEND;
+        return must_wait_for_drop_head(queue) ? VERDICT_WAIT : VERDICT_APPEND;
     struct amqp_backlog_counts counts = amqp_queue_counts(queue);
     uint64_t length = counts.ready + queue->publishes.appending;
     uint64_t bytes = counts.ready_bytes + queue->publishes.appending_bytes;
@@ -119,7 +120,7 @@ static void publish_refuse(struct amqp_queue *queue, struct publish *publish) {
                                       publish->origin.identity ? &publish->passing : NULL);
 }
 
-static bool is_probing(const struct amqp_queue *queue) {
+static bool is_last_append_probe(const struct amqp_queue *queue) {
     assert(queue->publishes.appending);
     return rt_container_of(queue->publishes.unanswered.prev, struct publish, link)->origin.is_probe;
 }
@@ -133,7 +134,7 @@ static bool needs_probe(const struct amqp_queue *queue, const struct publish *pu
 
 // Reserves memory for the entry, which has the properties twice, once in Base64. Returns false if
 // the publish has to wait.
-static bool copy_begin(struct amqp_queue *queue, struct publish *publish) {
+static bool entry_memory_reserve(struct amqp_queue *queue, struct publish *publish) {
     if (!queue->definition->topic.size) return true;
     const size_t size =
         3 * (amqp_message_footprint(publish->message) - publish->size) + publish->size;
@@ -144,17 +145,17 @@ static bool copy_begin(struct amqp_queue *queue, struct publish *publish) {
 
 // Returns false if the publish has to wait.
 static bool publish_decide(struct amqp_queue *queue, struct publish *publish) {
-    enum verdict verdict = verdict_of(queue, publish->message);
+    enum verdict verdict = publish_verdict_of(queue, publish->message);
     if (verdict == VERDICT_WAIT) return false;
     if (verdict == VERDICT_REFUSE && needs_probe(queue, publish)) {
         // Waits for pending appends, since repeats among them may be counted twice. Pending
         // duplicate checks need no wait: the queue is full without them.
-        if (queue->publishes.appending && !is_probing(queue)) return false;
-        if (!copy_begin(queue, publish)) return false;
+        if (queue->publishes.appending && !is_last_append_probe(queue)) return false;
+        if (!entry_memory_reserve(queue, publish)) return false;
         publish->origin.is_probe = true;
         amqp_message_hold(publish->message);
         verdict = VERDICT_APPEND;
-    } else if (verdict == VERDICT_APPEND && !copy_begin(queue, publish)) {
+    } else if (verdict == VERDICT_APPEND && !entry_memory_reserve(queue, publish)) {
         return false;
     }
     rt_list_remove(&publish->link);
@@ -174,7 +175,8 @@ static bool publish_decide(struct amqp_queue *queue, struct publish *publish) {
 }
 
 // Returns the message that takes the place of the publish's own, or NULL.
-static const struct amqp_message *relayed_adopt(struct amqp_queue *queue, struct publish *publish) {
+static const struct amqp_message *relayed_body_share(struct amqp_queue *queue,
+                                                     struct publish *publish) {
     struct amqp_message draft = *publish->message;
     const bool is_shared = draft.body.size >= AMQP_SHARED_BYTES;
     const size_t size = AMQP_TARGET_BYTES + amqp_message_footprint(&draft);
@@ -196,7 +198,7 @@ void amqp_queue_publish(struct amqp_attachment *attachment,
                                 .origin = request->publish.origin,
                                 .size = request->publish.message->body.size};
     const struct amqp_message *adopted =
-        publish->origin.is_relayed ? relayed_adopt(queue, publish) : NULL;
+        publish->origin.is_relayed ? relayed_body_share(queue, publish) : NULL;
     bool is_first = rt_list_is_empty(&queue->publishes.undecided);
     rt_list_push_back(&queue->publishes.undecided, &publish->link);
     if (!is_first || !publish_decide(queue, publish)) amqp_message_hold(publish->message);

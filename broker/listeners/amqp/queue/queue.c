@@ -27,14 +27,14 @@ void amqp_queue_wake_after(struct amqp_queue *queue, uint64_t delay_ms) {
     amqp_queue_is_due_or_arm(queue, amqp_queue_now_ns(queue) + delay_ms * RT_NS_PER_MS);
 }
 
-static void on_memory(struct rt_account_wait *wait) {
+static void on_memory_available(struct rt_account_wait *wait) {
     amqp_queue_wake(rt_container_of(wait, struct amqp_queue, memory_wait));
 }
 
 bool amqp_queue_may_read(struct amqp_queue *queue) {
     if (!amqp_tenant_is_tight(queue->tenant, AMQP_POOL_FLIGHT)) return true;
     rt_account_await_memory(queue->tenant->account, queue->server->loop, &queue->memory_wait,
-                            on_memory);
+                            on_memory_available);
     return false;
 }
 

@@ -27,25 +27,26 @@ static void credit_add(int64_t *credit, int64_t more) {
     if (ckd_add(credit, *credit, more)) *credit = more > 0 ? INT64_MAX : INT64_MIN;
 }
 
-static void on_consume(struct amqp_queue_consumer *consumer,
-                       const struct amqp_queue_request *request) {
+static void on_consume_request(struct amqp_queue_consumer *consumer,
+                               const struct amqp_queue_request *request) {
     const bool is_stream = consumer->attachment->queue->terms->is_stream;
     (is_stream ? amqp_reader_subscribe : amqp_queue_consumer_subscribe)(consumer, request);
 }
 
-static void on_credit(struct amqp_queue_consumer *consumer,
-                      const struct amqp_queue_request *request) {
+static void on_credit_request(struct amqp_queue_consumer *consumer,
+                              const struct amqp_queue_request *request) {
     credit_add(&consumer->terms.credit.messages, request->credit.messages);
     credit_add(&consumer->terms.credit.bytes, request->credit.bytes);
 }
 
-static void on_get(struct amqp_queue_consumer *consumer, const struct amqp_queue_request *request) {
+static void on_get_request(struct amqp_queue_consumer *consumer,
+                           const struct amqp_queue_request *request) {
     consumer->open_gets++;
     amqp_inquiry_add(consumer->attachment, request);
 }
 
-static void on_settle(struct amqp_queue_consumer *consumer,
-                      const struct amqp_queue_request *request) {
+static void on_settle_request(struct amqp_queue_consumer *consumer,
+                              const struct amqp_queue_request *request) {
     if (consumer->attachment->queue->terms->is_stream)
         amqp_reader_settle(consumer, request->settle.id, request->settle.outcome);
     else if (request->settle.failures)
@@ -55,26 +56,26 @@ static void on_settle(struct amqp_queue_consumer *consumer,
         amqp_queue_consumer_settle(consumer, request->settle.id, request->settle.outcome);
 }
 
-static void on_cancel(struct amqp_queue_consumer *consumer,
-                      const struct amqp_queue_request *request) {
+static void on_cancel_request(struct amqp_queue_consumer *consumer,
+                              const struct amqp_queue_request *request) {
     struct amqp_attachment *attachment = consumer->attachment;
     amqp_queue_consumer_cancel(consumer);
     amqp_deletion_follow_cancel(attachment->queue, amqp_asker_of(attachment, request->serial));
 }
 
-static void on_close(struct amqp_queue_consumer *consumer,
-                     const struct amqp_queue_request *request) {
+static void on_close_request(struct amqp_queue_consumer *consumer,
+                             const struct amqp_queue_request *request) {
     amqp_queue_consumer_close(consumer);
-    on_cancel(consumer, request);
+    on_cancel_request(consumer, request);
 }
 
-static void on_claim(struct amqp_queue_consumer *consumer,
-                     const struct amqp_queue_request *request) {
+static void on_claim_request(struct amqp_queue_consumer *consumer,
+                             const struct amqp_queue_request *request) {
     amqp_claim_message(consumer, request->settle.id);
 }
 
-static void on_claimed(struct amqp_attachment *attachment,
-                       const struct amqp_queue_request *request) {
+static void on_claims_complete(struct amqp_attachment *attachment,
+                               const struct amqp_queue_request *request) {
     (void)request;
     amqp_claims_finish(attachment);
 }
@@ -85,25 +86,25 @@ static const struct handler {
     void (*of_consumer)(struct amqp_queue_consumer *, const struct amqp_queue_request *);
 } handlers[AMQP_REQUEST_KIND_COUNT] = {
     [AMQP_REQUEST_PUBLISH] = {.of_queue = amqp_queue_publish},
-    [AMQP_REQUEST_CONSUME] = {.of_consumer = on_consume},
-    [AMQP_REQUEST_CREDIT] = {.of_consumer = on_credit},
-    [AMQP_REQUEST_GET] = {.of_consumer = on_get},
-    [AMQP_REQUEST_SETTLE] = {.of_consumer = on_settle},
-    [AMQP_REQUEST_CANCEL] = {.of_consumer = on_cancel},
-    [AMQP_REQUEST_CLOSE] = {.of_consumer = on_close},
+    [AMQP_REQUEST_CONSUME] = {.of_consumer = on_consume_request},
+    [AMQP_REQUEST_CREDIT] = {.of_consumer = on_credit_request},
+    [AMQP_REQUEST_GET] = {.of_consumer = on_get_request},
+    [AMQP_REQUEST_SETTLE] = {.of_consumer = on_settle_request},
+    [AMQP_REQUEST_CANCEL] = {.of_consumer = on_cancel_request},
+    [AMQP_REQUEST_CLOSE] = {.of_consumer = on_close_request},
     [AMQP_REQUEST_FLUSH] = {.of_queue = amqp_inquiry_add},
     [AMQP_REQUEST_DECLARE] = {.of_queue = amqp_inquiry_add},
     [AMQP_REQUEST_PURGE] = {.of_queue = amqp_inquiry_add},
     [AMQP_REQUEST_DELETE] = {.of_queue = amqp_inquiry_add},
     [AMQP_REQUEST_STATS] = {.of_queue = amqp_inquiry_add},
-    [AMQP_REQUEST_CLAIM] = {.of_consumer = on_claim},
-    [AMQP_REQUEST_CLAIMED] = {.of_queue = on_claimed},
+    [AMQP_REQUEST_CLAIM] = {.of_consumer = on_claim_request},
+    [AMQP_REQUEST_CLAIMED] = {.of_queue = on_claims_complete},
 };
 
 // Replies to a FLUSH, GET or PURGE on a stream; these need a queue that removes messages. Returns
 // false for other requests.
-static bool stream_answer(struct amqp_attachment *attachment,
-                          const struct amqp_queue_request *request) {
+static bool stream_answer_queue_only(struct amqp_attachment *attachment,
+                                     const struct amqp_queue_request *request) {
     const bool is_flush = request->kind == AMQP_REQUEST_FLUSH;
     if (!is_flush && request->kind != AMQP_REQUEST_GET && request->kind != AMQP_REQUEST_PURGE)
         return false;
@@ -112,8 +113,8 @@ static bool stream_answer(struct amqp_attachment *attachment,
     return true;
 }
 
-static void host_request(struct amqp_attachment *attachment,
-                         const struct amqp_queue_request *request) {
+static void host_handle_request(struct amqp_attachment *attachment,
+                                const struct amqp_queue_request *request) {
     struct amqp_queue *queue = attachment->queue;
     assert(request->kind < AMQP_REQUEST_KIND_COUNT);
     if (!queue || queue->state != AMQP_STATE_OPEN) return;
@@ -122,7 +123,7 @@ static void host_request(struct amqp_attachment *attachment,
         queue->has_had_client = true;
         if (queue->backlog->kind->note_client) queue->backlog->kind->note_client(queue->backlog);
     }
-    if (queue->terms->is_stream && stream_answer(attachment, request)) return;
+    if (queue->terms->is_stream && stream_answer_queue_only(attachment, request)) return;
     const struct handler *handler = &handlers[request->kind];
     if (handler->of_queue) return handler->of_queue(attachment, request);
     struct amqp_queue_consumer *consumer = amqp_claim_consumer(attachment, request->consumer);
@@ -189,7 +190,7 @@ static void host_detach(struct amqp_attachment *attachment, bool may_return) {
 }
 
 static const struct amqp_queue_host host = {.attach = host_attach,
-                                            .request = host_request,
+                                            .request = host_handle_request,
                                             .detach = host_detach,
                                             .remove_record = amqp_deletion_remove_record};
 

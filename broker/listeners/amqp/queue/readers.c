@@ -40,9 +40,9 @@ void amqp_reader_settle(struct amqp_queue_consumer *consumer, struct amqp_messag
 
 // Admits a new consumer once its start position is known. One that starts at the next message must
 // get everything published after the reply, even if the stream moves before its first delivery.
-static void applicant_admit(struct amqp_queue_consumer *consumer) {
+static void new_reader_admit(struct amqp_queue_consumer *consumer) {
     struct broker_replay_start place;
-    if (!broker_replay_place(consumer->replay, &place)) return;
+    if (!broker_replay_get_position(consumer->replay, &place)) return;
     const struct amqp_queue_event placed = {
         .kind = AMQP_EVENT_PLACED, .consumer = consumer->id, .delivery.id.low = place.value};
     if (place.origin == BROKER_REPLAY_REACHED)
@@ -72,7 +72,7 @@ static void message_deliver(struct amqp_queue *queue, struct amqp_queue_consumer
 }
 
 static void reader_serve(struct amqp_queue *queue, struct amqp_queue_consumer *consumer) {
-    if (consumer->role == AMQP_ROLE_APPLICANT) applicant_admit(consumer);
+    if (consumer->role == AMQP_ROLE_APPLICANT) new_reader_admit(consumer);
     for (unsigned i = 0; consumer->has_room; i++) {
         int64_t offset;
         if (i == STEPS_MAX) return amqp_queue_consumer_make_due(consumer);

@@ -9,7 +9,8 @@ struct amqp_relayed {
     size_t refs;
 };
 
-static struct amqp_relayed *relayed_find(struct amqp_tenant *tenant, struct rt_slice body) {
+static struct amqp_relayed *relayed_body_get_or_add(struct amqp_tenant *tenant,
+                                                    struct rt_slice body) {
     const uint64_t key = (uint64_t)body.size << 32 | rt_crc32c(0, rt_slice_bytes(body));
     struct amqp_relayed *relayed;
     HASH_FIND(hh, tenant->relayed, &key, sizeof(key), relayed);
@@ -25,7 +26,8 @@ static struct amqp_relayed *relayed_find(struct amqp_tenant *tenant, struct rt_s
 
 struct amqp_relayed *amqp_relayed_get(struct amqp_tenant *tenant, struct rt_slice body) {
     const struct amqp_relayed *last = tenant->last_relayed;
-    if (!last || last->body.data != body.data) tenant->last_relayed = relayed_find(tenant, body);
+    if (!last || last->body.data != body.data)
+        tenant->last_relayed = relayed_body_get_or_add(tenant, body);
     tenant->last_relayed->refs++;
     return tenant->last_relayed;
 }

@@ -110,14 +110,15 @@ struct amqp_taken *amqp_taken_claim(struct amqp_queue *queue, struct amqp_messag
 
 // PLACES
 
-static struct rt_pqueue *place_heap(struct amqp_queue *queue, enum amqp_place place) {
+static struct rt_pqueue *heap_of_place(struct amqp_queue *queue, enum amqp_place place) {
     if (place == AMQP_PLACE_RESTING) return &queue->taken.resting;
     if (place == AMQP_PLACE_RETURNED) return &queue->taken.returned;
     return place == AMQP_PLACE_PREFETCHED ? &queue->taken.prefetched : NULL;
 }
 
 // Adds the message to the sums of its place if `sign` is 1, and subtracts it if that is -1.
-static void place_count(struct amqp_queue *queue, const struct amqp_taken *taken, int sign) {
+static void place_totals_update(struct amqp_queue *queue, const struct amqp_taken *taken,
+                                int sign) {
     uint64_t count = (uint64_t)sign, bytes = count * taken->traits.size;
     switch ((enum amqp_place)taken->place) {
     case AMQP_PLACE_HELD:
@@ -139,15 +140,15 @@ static void place_count(struct amqp_queue *queue, const struct amqp_taken *taken
 }
 
 void amqp_taken_move(struct amqp_queue *queue, struct amqp_taken *taken, enum amqp_place place) {
-    struct rt_pqueue *from = place_heap(queue, taken->place), *to = place_heap(queue, place);
+    struct rt_pqueue *from = heap_of_place(queue, taken->place), *to = heap_of_place(queue, place);
     if (from)
         rt_pqueue_remove(from, &taken->node);
     else if (taken->place != AMQP_PLACE_NONE)
         rt_list_remove(&taken->link);
     if (taken->place == AMQP_PLACE_DEAD) rt_free(taken->copies);
-    place_count(queue, taken, -1);
+    place_totals_update(queue, taken, -1);
     taken->place = (uint8_t)place;
-    place_count(queue, taken, 1);
+    place_totals_update(queue, taken, 1);
     if (to) rt_pqueue_add(to, &taken->node);
     if (from != &queue->taken.prefetched && to != &queue->taken.prefetched) return;
     queue->taken.prefetch_ns = amqp_queue_now_ns(queue);
@@ -157,8 +158,8 @@ void amqp_taken_move(struct amqp_queue *queue, struct amqp_taken *taken, enum am
 
 // BODIES
 
-static void body_keep(struct amqp_queue *queue, struct amqp_taken *taken,
-                      const struct amqp_backlog_item *item) {
+static void fetched_body_keep(struct amqp_queue *queue, struct amqp_taken *taken,
+                              const struct amqp_backlog_item *item) {
     assert(!taken->message);
     taken->message = amqp_message_compact(rt_loop_slabs(queue->server->loop), item->message);
     taken->traits.is_judged_elsewhere = item->is_judged_elsewhere;
@@ -172,7 +173,7 @@ static void body_keep(struct amqp_queue *queue, struct amqp_taken *taken,
     amqp_taken_move(queue, taken, AMQP_PLACE_PREFETCHED);
 }
 
-static void on_fetched(struct amqp_backlog_op *op, rt_err err) {
+static void on_body_fetched(struct amqp_backlog_op *op, rt_err err) {
     struct fetch *fetch = rt_container_of(op, struct fetch, op);
     struct amqp_queue *queue = fetch->queue;
     struct amqp_taken *taken = amqp_taken_find(queue, fetch->id);
@@ -184,7 +185,7 @@ static void on_fetched(struct amqp_backlog_op *op, rt_err err) {
             amqp_queue_end(queue, AMQP_QUEUE_MOVED);
         else if (taken->place == AMQP_PLACE_PREFETCHED ||
                  (taken->place == AMQP_PLACE_DEAD && !taken->is_parking))
-            body_keep(queue, taken, op->item);
+            fetched_body_keep(queue, taken, op->item);
     }
     amqp_queue_wake(queue);
     rt_free(fetch);
@@ -194,12 +195,12 @@ void amqp_taken_fetch(struct amqp_queue *queue, struct amqp_taken *taken) {
     assert(taken->place == AMQP_PLACE_PREFETCHED || taken->place == AMQP_PLACE_DEAD);
     if (taken->message || taken->is_fetching || taken->is_missing) return;
     struct fetch *fetch = rt_alloc(sizeof(*fetch));
-    *fetch = (struct fetch){.op.done = on_fetched, .queue = queue, .id = taken->traits.id};
+    *fetch = (struct fetch){.op.done = on_body_fetched, .queue = queue, .id = taken->traits.id};
     const struct amqp_backlog_item *item =
         queue->backlog->kind->fetch(queue->backlog, fetch->id, &fetch->op);
     taken->is_fetching = !item;
     if (!item) return;
-    body_keep(queue, taken, item);
+    fetched_body_keep(queue, taken, item);
     rt_free(fetch);
 }
 
@@ -220,7 +221,7 @@ bool amqp_taken_have_capacity(struct amqp_queue *queue) {
 }
 
 // Frees prefetched bodies, up to the first one that is still being fetched.
-static void prefetched_give_back(struct amqp_queue *queue) {
+static void prefetched_bodies_free(struct amqp_queue *queue) {
     for (struct amqp_taken *taken;
          (taken = amqp_taken_first(&queue->taken.prefetched)) && taken->message;) {
         amqp_taken_drop_body(taken);
@@ -235,7 +236,7 @@ void amqp_taken_review(struct amqp_queue *queue) {
     if (!queue->taken.prefetched.count) return;
     if (amqp_tenant_is_tight(queue->tenant, AMQP_POOL_FLIGHT) ||
         amqp_queue_is_due_or_arm(queue, idle_ns))
-        prefetched_give_back(queue);
+        prefetched_bodies_free(queue);
 }
 
 // OUTCOMES
@@ -250,8 +251,8 @@ void amqp_taken_ack(struct amqp_queue *queue, struct amqp_taken *taken) {
     rt_free(taken);
 }
 
-static void dead_add(struct amqp_queue *queue, struct amqp_taken *taken,
-                     enum amqp_death_reason reason) {
+static void dead_letter_enqueue(struct amqp_queue *queue, struct amqp_taken *taken,
+                                enum amqp_death_reason reason) {
     taken->reason = (uint8_t)reason;
     if (!queue->terms->has_dead_letter_exchange && !amqp_taken_awaits_region(taken) &&
         !amqp_taken_may_park(queue, taken))
@@ -276,20 +277,20 @@ void amqp_taken_dead_letter(struct amqp_queue *queue, struct amqp_taken *taken,
     const struct amqp_backlog_death death = {taken->traits.id, reason, taken->traits.size};
     if (needs_note && queue->terms->has_dead_letter_exchange && queue->backlog->kind->note_death)
         queue->backlog->kind->note_death(queue->backlog, death);
-    dead_add(queue, taken, reason);
+    dead_letter_enqueue(queue, taken, reason);
 }
 
-static void dead_restore(void *context, struct amqp_backlog_death death) {
+static void dead_letter_restore(void *context, struct amqp_backlog_death death) {
     struct amqp_taken *taken = amqp_taken_claim(context, death.id);
     if (!taken) return;
     taken->traits.size = death.size;
-    dead_add(context, taken, death.reason);
+    dead_letter_enqueue(context, taken, death.reason);
 }
 
 void amqp_taken_restore_dead(struct amqp_queue *queue) {
     if (queue->taken.has_restored || !queue->backlog->kind->visit_deaths) return;
     queue->taken.has_restored = true;
-    queue->backlog->kind->visit_deaths(queue->backlog, dead_restore, queue);
+    queue->backlog->kind->visit_deaths(queue->backlog, dead_letter_restore, queue);
 }
 
 void amqp_taken_keep_dead(struct amqp_queue *queue) {
@@ -340,7 +341,7 @@ void amqp_taken_settle(struct amqp_queue *queue, struct amqp_taken *taken,
                        enum amqp_outcome outcome) {
     assert(taken->place == AMQP_PLACE_HELD);
     if (taken->has_died && outcome != AMQP_OUTCOME_ACK)
-        return dead_add(queue, taken, taken->reason);
+        return dead_letter_enqueue(queue, taken, taken->reason);
     switch (outcome) {
     case AMQP_OUTCOME_ACK: queue->totals.acked++; return amqp_taken_ack(queue, taken);
     case AMQP_OUTCOME_REQUEUE:
@@ -356,7 +357,7 @@ void amqp_taken_settle(struct amqp_queue *queue, struct amqp_taken *taken,
 
 void amqp_taken_abandon(struct amqp_queue *queue, struct amqp_taken *taken) {
     assert(taken->place == AMQP_PLACE_HELD);
-    if (taken->has_died) return dead_add(queue, taken, taken->reason);
+    if (taken->has_died) return dead_letter_enqueue(queue, taken, taken->reason);
     taken_requeue(queue, taken, AMQP_OUTCOME_FAIL, false);
 }
 
@@ -380,7 +381,7 @@ void amqp_taken_forget_withdrawn(struct amqp_queue *queue) {
     HASH_ITER (hh, queue->taken.by_id, taken, next) {
         if (taken->place == AMQP_PLACE_DEAD || backlog->kind->is_taken(backlog, taken->traits.id))
             continue;
-        if (place_heap(queue, taken->place))
+        if (heap_of_place(queue, taken->place))
             amqp_taken_ack(queue, taken);
         else if (taken->place == AMQP_PLACE_HELD)
             taken->is_missing = true;

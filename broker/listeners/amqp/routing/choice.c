@@ -66,7 +66,7 @@ uint64_t amqp_candidate_seed(struct rt_bytes name, bool is_exchange) {
 }
 
 // Maps `bits` to a number strictly between 0 and 1. The mixing is that of SplitMix64.
-static double uniform_of(uint64_t bits) {
+static double uniform_fraction_of(uint64_t bits) {
     bits = (bits ^ (bits >> 30)) * UINT64_C(0xbf58476d1ce4e5b9);
     bits = (bits ^ (bits >> 27)) * UINT64_C(0x94d049bb133111eb);
     return (double)((bits ^ (bits >> 31)) >> 11 | 1) * 0x1p-53;
@@ -75,7 +75,8 @@ static double uniform_of(uint64_t bits) {
 // The smallest -ln(u) / weight wins, which gives each destination a share by its weight. Since 1 -
 // u is below -ln(u), most candidates are ruled out without computing the logarithm.
 void amqp_choice_offer(struct amqp_choice *choice, struct amqp_candidate candidate, void *target) {
-    const double u = uniform_of(choice->hash ^ candidate.seed), weight = (double)candidate.weight;
+    const double u = uniform_fraction_of(choice->hash ^ candidate.seed),
+                 weight = (double)candidate.weight;
     if (candidate.weight < 1 || (choice->target && 1 - u > choice->score * weight)) return;
     const double score = -log(u) / weight;
     if (choice->target && score >= choice->score) return;

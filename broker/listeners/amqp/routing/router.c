@@ -154,7 +154,7 @@ static size_t rule_size(const struct amqp_rule *rule) {
            ALLOCATION_BYTES;
 }
 
-static void rule_post(struct amqp_rule *rule, struct router_node *node) {
+static void rule_attach_to_node(struct amqp_rule *rule, struct router_node *node) {
     struct posting *posting = &rule->postings[rule->posting_count++];
     *posting = (struct posting){.node = node, .rule = rule};
     rt_list_push_back(&node->postings, &posting->link);
@@ -229,11 +229,11 @@ static struct amqp_rule *headers_rule_add(struct amqp_router *router, struct rt_
         rule = rule_new(count, RT_BYTES(NULL, 0), target);
         for (struct rt_reader r = rt_reader_over(rt_buf_bytes(&conditions));
              field_next(&r, &field);)
-            rule_post(rule, child_ensure(router, router->root, field.encoded));
+            rule_attach_to_node(rule, child_ensure(router, router->root, field.encoded));
         branch_prune(router, router->root);
     } else {
         rule = rule_new(1, rt_buf_bytes(&conditions), target);
-        rule_post(rule, rarest_condition_ensure(router, rule->required));
+        rule_attach_to_node(rule, rarest_condition_ensure(router, rule->required));
     }
     rt_buf_fini(&conditions);
     router->resident_size += rule_size(rule);
@@ -249,7 +249,7 @@ struct amqp_rule *amqp_router_add(struct amqp_router *router, struct rt_bytes ke
     struct router_node *node = router->root;
     if (router->kind == AMQP_ROUTER_DIRECT) node = child_ensure(router, node, key);
     if (router->kind == AMQP_ROUTER_TOPIC) node = topic_path_ensure(router, key);
-    rule_post(rule, node);
+    rule_attach_to_node(rule, node);
     router->resident_size += rule_size(rule);
     return rule;
 }
@@ -299,7 +299,7 @@ static bool headers_satisfy(struct amqp_matches *matches, struct rt_bytes condit
     return true;
 }
 
-static void node_report(const struct search *search, struct router_node *node) {
+static void node_targets_collect(const struct search *search, struct router_node *node) {
     struct amqp_matches *matches = search->matches;
     if (!node || node->reported == search->stamp) return;
     node->reported = search->stamp;
@@ -310,8 +310,8 @@ static void node_report(const struct search *search, struct router_node *node) {
     }
 }
 
-static void child_report(const struct search *search, struct rt_bytes text) {
-    node_report(search, child_find(search->router->root, word_of(search->router, text)));
+static void root_child_targets_collect(const struct search *search, struct rt_bytes text) {
+    node_targets_collect(search, child_find(search->router->root, word_of(search->router, text)));
 }
 
 static void headers_match(const struct search *search, struct rt_bytes headers) {
@@ -321,16 +321,16 @@ static void headers_match(const struct search *search, struct rt_bytes headers) 
     search->matches->steps_left -= (int64_t)(headers.size / BYTES_PER_STEP);
     rt_buf_clear(sorted);
     proto_amqp_table_canonicalize(sorted, headers);
-    node_report(search, search->router->root);
+    node_targets_collect(search, search->router->root);
     for (struct rt_reader r = rt_reader_over(rt_buf_bytes(sorted)); field_next(&r, &header);) {
         rt_buf_clear(presence);
         proto_amqp_put(presence, header.name, &any_value);
-        child_report(search, header.encoded);
-        child_report(search, rt_buf_bytes(presence));
+        root_child_targets_collect(search, header.encoded);
+        root_child_targets_collect(search, rt_buf_bytes(presence));
     }
 }
 
-static bool takes_any_words(const struct router_node *node) {
+static bool is_multi_word_wildcard(const struct router_node *node) {
     return node->parent && node->parent->any_words == node;
 }
 
@@ -339,8 +339,8 @@ static bool takes_any_words(const struct router_node *node) {
 static void node_activate(const struct search *search, struct router_node *node) {
     for (; node && node->activated != search->router->stamp; node = node->any_words) {
         node->activated = search->router->stamp;
-        if (takes_any_words(node) && !node->children)
-            node_report(search, node);
+        if (is_multi_word_wildcard(node) && !node->children)
+            node_targets_collect(search, node);
         else
             pointer_push(&search->matches->following, node);
     }
@@ -369,19 +369,19 @@ static void topic_match(const struct search *search, struct rt_bytes key) {
         struct word word = word_of(search->router, text);
         for (size_t i = 0; i < count; i++) {
             struct router_node *node = nodes[i];
-            if (takes_any_words(node)) node_activate(search, node);
+            if (is_multi_word_wildcard(node)) node_activate(search, node);
             node_activate(search, node->one_word);
             node_activate(search, child_find(node, word));
         }
         nodes = active_nodes_advance(search, &count);
     }
-    for (size_t i = 0; i < count; i++) node_report(search, nodes[i]);
+    for (size_t i = 0; i < count; i++) node_targets_collect(search, nodes[i]);
 }
 
 static void search_match(const struct search *search, const struct amqp_message *message) {
     enum amqp_router_kind kind = search->router->kind;
     struct rt_bytes key;
-    if (kind == AMQP_ROUTER_FANOUT) return node_report(search, search->router->root);
+    if (kind == AMQP_ROUTER_FANOUT) return node_targets_collect(search, search->router->root);
     if (kind == AMQP_ROUTER_HEADERS) return headers_match(search, message->headers);
     search->matches->steps_left -=
         (int64_t)((message->cc.size + message->bcc.size) / BYTES_PER_STEP);
@@ -390,7 +390,7 @@ static void search_match(const struct search *search, const struct amqp_message 
         if (kind == AMQP_ROUTER_TOPIC)
             topic_match(search, key);
         else
-            child_report(search, key);
+            root_child_targets_collect(search, key);
     }
 }
 

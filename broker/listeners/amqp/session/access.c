@@ -40,7 +40,7 @@ static bool check_allows(const struct amqp_rights_check *check, enum amqp_right 
     return broker_permission_also_allows(&check->permission, check->principal, &access);
 }
 
-static void on_permission(struct broker_permission *permission, rt_err err) {
+static void on_permission_decided(struct broker_permission *permission, rt_err err) {
     struct amqp_rights_check *check =
         rt_container_of(permission, struct amqp_rights_check, permission);
     unsigned rights = 0;
@@ -59,7 +59,7 @@ void amqp_rights_check(struct amqp_rights_check *check, const struct broker_prin
     check->principal = principal;
     check->space = space;
     check->done = done;
-    broker_permission_check(&check->permission, principal, &access, on_permission);
+    broker_permission_check(&check->permission, principal, &access, on_permission_decided);
 }
 
 void amqp_rights_abandon(struct amqp_rights_check *check) {

@@ -59,7 +59,8 @@ void amqp_channel_resume(struct amqp_channel *channel) {
 }
 
 // Stores a queue's reply. If there are several, a failure is not overwritten.
-static void on_answer(void *context, uint64_t cookie, const struct amqp_queue_event *answer) {
+static void on_queue_answered(void *context, uint64_t cookie,
+                              const struct amqp_queue_event *answer) {
     struct amqp_channel *channel = context;
     (void)cookie;
     if (channel->answer.result != AMQP_QUEUE_FAILED)
@@ -69,7 +70,7 @@ static void on_answer(void *context, uint64_t cookie, const struct amqp_queue_ev
 
 struct amqp_completion amqp_channel_await_answer(struct amqp_channel *channel, amqp_step_fn *next) {
     amqp_channel_await(channel, next);
-    return (struct amqp_completion){.done = on_answer, .context = channel};
+    return (struct amqp_completion){.done = on_queue_answered, .context = channel};
 }
 
 bool amqp_channel_has_answer(struct amqp_channel *channel, amqp_step_fn *again) {
@@ -84,7 +85,7 @@ bool amqp_channel_has_answer(struct amqp_channel *channel, amqp_step_fn *again) 
     return false;
 }
 
-static void on_synced(struct amqp_vhost_sync *sync, rt_err err) {
+static void on_vhost_synced(struct amqp_vhost_sync *sync, rt_err err) {
     struct amqp_channel *channel = rt_container_of(sync, struct amqp_channel, sync);
     channel->sync_err = err;
     amqp_channel_resume(channel);
@@ -93,7 +94,7 @@ static void on_synced(struct amqp_vhost_sync *sync, rt_err err) {
 // One sync serves all commands that have arrived so far.
 void amqp_channel_sync(struct amqp_channel *channel, amqp_step_fn *next) {
     channel->synced_number = channel->command_count;
-    channel->sync.done = on_synced;
+    channel->sync.done = on_vhost_synced;
     amqp_channel_await(channel, next);
     amqp_vhost_sync_start(&channel->sync, channel->conn->hold.vhost);
 }

@@ -160,7 +160,7 @@ static size_t command_size(const struct amqp_command *command) {
     return sizeof(*command) + command->payload.size + command->properties.size + command->body.size;
 }
 
-static void bytes_move(struct rt_writer *w, struct rt_bytes *bytes) {
+static void bytes_copy_and_repoint(struct rt_writer *w, struct rt_bytes *bytes) {
     rt_write_bytes(w, *bytes);
     bytes->data = w->at - bytes->size;
 }
@@ -174,9 +174,9 @@ void amqp_commands_submit(struct amqp_channel *channel, struct amqp_command comm
     struct amqp_command *kept = rt_alloc(size);
     struct rt_writer w = rt_writer_over(kept + 1, size - sizeof(*kept));
     *kept = command;
-    bytes_move(&w, &kept->payload);
-    bytes_move(&w, &kept->properties);
-    if (!command.body.slab) bytes_move(&w, &body);
+    bytes_copy_and_repoint(&w, &kept->payload);
+    bytes_copy_and_repoint(&w, &kept->properties);
+    if (!command.body.slab) bytes_copy_and_repoint(&w, &body);
     kept->body = rt_slice_hold((struct rt_slice){command.body.slab, body.data, body.size});
     rt_list_push_back(&channel->commands, &kept->link);
 }

@@ -63,7 +63,7 @@ static void publish_fail(struct publish *publish, enum amqp_queue_result result)
 
 // Reports a lost message by closing the channel or connection, the only way without confirms. As in
 // RabbitMQ, a refusal by a queue's x-overflow causes no error.
-static void loss_report(const struct publish *publish) {
+static void lost_publish_report(const struct publish *publish) {
     struct amqp_channel *channel = publish->channel;
     const char *text =
         "a published message was not stored: its queue has reached a memory limit, "
@@ -88,7 +88,7 @@ static void publish_count_down(struct publish *publish) {
     if (publish->channel) return amqp_channel_wake(publish->channel);
     if (publish->is_orphan) {
         publish->conn->orphans--;
-        loss_report(publish);
+        lost_publish_report(publish);
     }
     amqp_conn_wake(publish->conn);
     publish_free(publish);
@@ -103,7 +103,7 @@ static int name_hash_compare(const void *left, const void *right) {
     return (a > b) - (a < b);
 }
 
-static uint64_t cookie_of(const struct amqp_queue_definition *queue) {
+static uint64_t queue_cookie_of(const struct amqp_queue_definition *queue) {
     const uint32_t hash = rt_hash(queue->address.name.data, queue->address.name.size);
     return queue->address.id << COOKIE_ID_SHIFT | (queue->topic.size ? COOKIE_STORED : 0) | hash;
 }
@@ -118,7 +118,7 @@ static bool publish_has_missed_queue(const struct publish *publish) {
     size_t count = publish->deleted.size / sizeof(uint64_t);
     qsort(publish->deleted.data, count, sizeof(uint64_t), name_hash_compare);
     for (size_t i = 0; i < route.count; i++) {
-        const uint64_t cookie = cookie_of(route.targets[i].queue);
+        const uint64_t cookie = queue_cookie_of(route.targets[i].queue);
         const uint64_t *deleted =
             bsearch(&cookie, publish->deleted.data, count, sizeof(cookie), name_hash_compare);
         if (deleted && (*deleted != cookie || publish_is_answered(publish))) return true;
@@ -126,7 +126,7 @@ static bool publish_has_missed_queue(const struct publish *publish) {
     return false;
 }
 
-static void on_synced(struct amqp_vhost_sync *sync, rt_err err) {
+static void on_vhost_synced(struct amqp_vhost_sync *sync, rt_err err) {
     struct publish *publish = rt_container_of(sync, struct publish, sync);
     if (err || publish_has_missed_queue(publish))
         publish_fail(publish, err ? AMQP_QUEUE_FAILED : AMQP_QUEUE_NOT_STORED);
@@ -136,7 +136,8 @@ static void on_synced(struct amqp_vhost_sync *sync, rt_err err) {
 
 // SENDING
 
-static void on_answer(void *context, uint64_t cookie, const struct amqp_queue_event *answer) {
+static void on_queue_answered(void *context, uint64_t cookie,
+                              const struct amqp_queue_event *answer) {
     struct publish *publish = context;
     enum amqp_queue_result result = cookie & COOKIE_REPLY ? AMQP_QUEUE_OK : answer->result;
     if (cookie & COOKIE_STORED) append_end(publish);
@@ -153,7 +154,8 @@ static void on_answer(void *context, uint64_t cookie, const struct amqp_queue_ev
 static void target_send(struct publish *publish, const struct amqp_route_target *target) {
     struct amqp_server *server = publish->conn->server;
     const struct amqp_destination queue = amqp_destination_of(target->queue);
-    const struct amqp_completion completion = {on_answer, publish, cookie_of(target->queue)};
+    const struct amqp_completion completion = {on_queue_answered, publish,
+                                               queue_cookie_of(target->queue)};
     if (queue.topic.size) append_begin(publish);
     if (!target->delay_ms) return amqp_link_publish(server, &queue, publish->message, completion);
     struct amqp_message draft = *publish->message;
@@ -188,14 +190,14 @@ void amqp_confirms_send(struct amqp_channel *channel, const struct amqp_message 
                                 .awaited = count + is_reply,
                                 .charged_bytes = publish_size(message, count),
                                 .is_committed = channel->use.is_transactional,
-                                .sync.done = on_synced};
+                                .sync.done = on_vhost_synced};
     amqp_pressure_charge(conn, AMQP_MEMORY_UNSTORED, publish->charged_bytes);
     rt_list_push_back(&channel->publishes, &publish->link);
     channel->publish_count++;
     for (size_t i = 0; i < count; i++) target_send(publish, &targets[i]);
     if (is_reply)
         amqp_reply_send(conn->server, rt_buf_bytes(&conn->space), message->routing_key, message,
-                        (struct amqp_completion){on_answer, publish, COOKIE_REPLY});
+                        (struct amqp_completion){on_queue_answered, publish, COOKIE_REPLY});
     if (!publish->awaited) amqp_channel_wake(channel);
 }
 
@@ -229,7 +231,7 @@ static void failure_report(struct amqp_channel *channel, const struct publish *p
     if (publish->number)
         confirm_write(channel, PROTO_AMQP_BASIC_NACK, publish->number, 1);
     else if (!publish->is_committed)
-        loss_report(publish);
+        lost_publish_report(publish);
 }
 
 void amqp_confirms_flush(struct amqp_channel *channel) {

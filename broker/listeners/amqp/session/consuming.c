@@ -24,7 +24,7 @@ void amqp_do_qos(struct amqp_channel *channel, const struct proto_amqp_method *m
 }
 
 // Makes the command wait for a queue's reply about the subscriber. `done` must end by calling
-// answer_record.
+// answer_store_and_resume.
 static struct amqp_completion answer_await(struct amqp_subscriber *subscriber,
                                            void (*done)(void *, uint64_t,
                                                         const struct amqp_queue_event *),
@@ -34,8 +34,8 @@ static struct amqp_completion answer_await(struct amqp_subscriber *subscriber,
     return (struct amqp_completion){.done = done, .context = subscriber};
 }
 
-static void answer_record(struct amqp_subscriber *subscriber,
-                          const struct amqp_queue_event *answer) {
+static void answer_store_and_resume(struct amqp_subscriber *subscriber,
+                                    const struct amqp_queue_event *answer) {
     subscriber->channel->answer.result = answer->result;
     amqp_channel_resume(subscriber->channel);
     amqp_subscriber_unref(subscriber);
@@ -50,16 +50,17 @@ static void consume_ok_write(const struct amqp_subscriber *subscriber) {
 }
 
 // Sends consume-ok at once, not in the next step, since the first delivery may follow in this turn.
-static void on_consuming(void *context, uint64_t nowait, const struct amqp_queue_event *answer) {
+static void on_consume_answered(void *context, uint64_t nowait,
+                                const struct amqp_queue_event *answer) {
     struct amqp_subscriber *subscriber = context;
     if (answer->result != AMQP_QUEUE_OK)
         amqp_subscriber_retire(subscriber);
     else if (!nowait && amqp_channel_is_open(subscriber->channel))
         consume_ok_write(subscriber);
-    answer_record(subscriber, answer);
+    answer_store_and_resume(subscriber, answer);
 }
 
-static void consume_answered(struct amqp_channel *channel, const struct proto_amqp_method *method) {
+static void consume_finish(struct amqp_channel *channel, const struct proto_amqp_method *method) {
     struct amqp_name room;
     if (!amqp_channel_has_answer(channel, amqp_do_consume) ||
         channel->answer.result == AMQP_QUEUE_OK)
@@ -83,7 +84,7 @@ static const char *arguments_read(struct rt_bytes arguments, struct amqp_consume
 }
 
 // Returns the name of an argument that this type of queue does not support, or NULL.
-static const char *foreign_argument_find(struct rt_bytes arguments, bool is_stream) {
+static const char *unsupported_argument_find(struct rt_bytes arguments, bool is_stream) {
     static const char *const of_queues[] = {"x-priority", NULL};
     static const char *const of_streams[] = {AMQP_STREAM_OFFSET, AMQP_STREAM_FILTER,
                                              AMQP_STREAM_MATCH_UNFILTERED, NULL};
@@ -100,7 +101,7 @@ static bool terms_read(struct amqp_channel *channel, const struct proto_amqp_met
     const bool is_stream = queue->terms.is_stream;
     const uint64_t wall_ns = rt_machine_wall_ns(rt_loop_machine(channel->conn->server->loop));
     const char *invalid = arguments_read(method->arguments, consume);
-    const char *foreign = foreign_argument_find(method->arguments, is_stream);
+    const char *foreign = unsupported_argument_find(method->arguments, is_stream);
     if (is_stream && !amqp_stream_consume_read(method->arguments, wall_ns / RT_NS_PER_MS, consume))
         invalid = AMQP_STREAM_OFFSET;
     if (invalid)
@@ -136,7 +137,8 @@ static void queue_consume(struct amqp_channel *channel, const struct proto_amqp_
     struct amqp_consume consume = {.is_exclusive = method->exclusive};
     if (!queue || !terms_read(channel, method, queue, &consume)) return;
     struct amqp_subscriber *subscriber = amqp_subscriber_for_consume(channel, queue, method, tag);
-    struct amqp_completion completion = answer_await(subscriber, on_consuming, consume_answered);
+    struct amqp_completion completion =
+        answer_await(subscriber, on_consume_answered, consume_finish);
     completion.cookie = method->nowait;
     consume.prefetch = subscriber->prefetch;
     consume.credit = amqp_subscriber_take_credit(subscriber);
@@ -183,17 +185,18 @@ void amqp_do_consume(struct amqp_channel *channel, const struct proto_amqp_metho
 
 // CANCEL
 
-static void cancel_answered(struct amqp_channel *channel, const struct proto_amqp_method *method) {
+static void cancel_finish(struct amqp_channel *channel, const struct proto_amqp_method *method) {
     if (channel->has_left_auto_delete) {
         channel->has_left_auto_delete = false;
-        return amqp_channel_sync(channel, cancel_answered);
+        return amqp_channel_sync(channel, cancel_finish);
     }
     amqp_channel_reply(
         channel, method,
         AMQP_METHOD(PROTO_AMQP_BASIC_CANCEL_OK, .consumer_tag = method->consumer_tag));
 }
 
-static void on_cancelled(void *context, uint64_t cookie, const struct amqp_queue_event *answer) {
+static void on_cancel_answered(void *context, uint64_t cookie,
+                               const struct amqp_queue_event *answer) {
     struct amqp_subscriber *subscriber = context;
     struct amqp_channel *channel = subscriber->channel;
     (void)cookie;
@@ -201,7 +204,7 @@ static void on_cancelled(void *context, uint64_t cookie, const struct amqp_queue
         subscriber->queue->is_auto_delete &&
         amqp_queue_find(channel->conn->hold.vhost, subscriber->queue->address.name);
     amqp_subscriber_retire(subscriber);
-    answer_record(subscriber, answer);
+    answer_store_and_resume(subscriber, answer);
 }
 
 void amqp_do_cancel(struct amqp_channel *channel, const struct proto_amqp_method *method) {
@@ -209,9 +212,9 @@ void amqp_do_cancel(struct amqp_channel *channel, const struct proto_amqp_method
     struct amqp_subscriber *subscriber = amqp_subscriber_find(channel, method->consumer_tag);
     if (subscriber && subscriber->receiver)
         return amqp_receiver_cancel(subscriber->receiver,
-                                    answer_await(subscriber, on_cancelled, cancel_answered));
+                                    answer_await(subscriber, on_cancel_answered, cancel_finish));
     if (subscriber) amqp_subscriber_retire(subscriber);
-    cancel_answered(channel, method);
+    cancel_finish(channel, method);
 }
 
 // GET
@@ -224,10 +227,10 @@ static void on_get_result(void *context, uint64_t cookie, const struct amqp_queu
     subscriber->awaits_memory = false;
     (answer->result == AMQP_QUEUE_DELETED ? amqp_subscriber_retire
                                           : amqp_subscriber_close_if_idle)(context);
-    answer_record(context, answer);
+    answer_store_and_resume(context, answer);
 }
 
-static void get_answered(struct amqp_channel *channel, const struct proto_amqp_method *method) {
+static void get_finish(struct amqp_channel *channel, const struct proto_amqp_method *method) {
     if (!amqp_channel_has_answer(channel, amqp_do_get) || channel->answer.result == AMQP_QUEUE_OK)
         return;
     amqp_channel_reply(channel, method, AMQP_METHOD(PROTO_AMQP_BASIC_GET_EMPTY));
@@ -252,7 +255,7 @@ void amqp_do_get(struct amqp_channel *channel, const struct proto_amqp_method *m
                                  broker_role_memory_used_up);
     struct amqp_subscriber *subscriber = amqp_subscriber_for_get(channel, queue);
     subscriber->no_ack = method->no_ack;
-    amqp_receiver_get(subscriber->receiver, answer_await(subscriber, on_get_result, get_answered));
+    amqp_receiver_get(subscriber->receiver, answer_await(subscriber, on_get_result, get_finish));
 }
 
 // SETTLING

@@ -5,7 +5,7 @@
 
 // CHANGES OF THE VHOST
 
-static void on_changed(struct amqp_change *change) {
+static void on_topology_change_done(struct amqp_change *change) {
     amqp_channel_resume(rt_container_of(change, struct amqp_channel, change));
 }
 
@@ -37,13 +37,14 @@ void amqp_do_exchange_declare(struct amqp_channel *channel,
                                                 .is_durable = method->durable,
                                                 .is_auto_delete = method->auto_delete,
                                                 .is_internal = method->internal};
-    change_start(channel, request, amqp_do_exchange_declare, on_changed, change_answer);
+    change_start(channel, request, amqp_do_exchange_declare, on_topology_change_done,
+                 change_answer);
 }
 
 void amqp_do_exchange_delete(struct amqp_channel *channel, const struct proto_amqp_method *method) {
     const struct amqp_change_request request = {
         .action = AMQP_DELETE_EXCHANGE, .name = method->exchange, .if_unused = method->if_unused};
-    change_start(channel, request, amqp_do_exchange_delete, on_changed, change_answer);
+    change_start(channel, request, amqp_do_exchange_delete, on_topology_change_done, change_answer);
 }
 
 void amqp_do_exchange_binding(struct amqp_channel *channel,
@@ -55,7 +56,8 @@ void amqp_do_exchange_binding(struct amqp_channel *channel,
         .is_to_exchange = true,
         .key = method->routing_key,
         .arguments = method->arguments};
-    change_start(channel, request, amqp_do_exchange_binding, on_changed, change_answer);
+    change_start(channel, request, amqp_do_exchange_binding, on_topology_change_done,
+                 change_answer);
 }
 
 void amqp_do_queue_binding(struct amqp_channel *channel, const struct proto_amqp_method *method) {
@@ -67,7 +69,9 @@ void amqp_do_queue_binding(struct amqp_channel *channel, const struct proto_amqp
         .name = name,
         .key = method->queue.size || method->routing_key.size ? method->routing_key : name,
         .arguments = method->arguments};
-    if (name.size) change_start(channel, request, amqp_do_queue_binding, on_changed, change_answer);
+    if (name.size)
+        change_start(channel, request, amqp_do_queue_binding, on_topology_change_done,
+                     change_answer);
 }
 
 // QUEUE.DECLARE
@@ -89,7 +93,8 @@ static void declare_ok_write(struct amqp_channel *channel, const struct proto_am
                     .message_count = counts.messages, .consumer_count = counts.consumers));
 }
 
-static void declare_answered(struct amqp_channel *channel, const struct proto_amqp_method *method) {
+static void queue_declare_finish(struct amqp_channel *channel,
+                                 const struct proto_amqp_method *method) {
     if (channel->change.error.code) return amqp_channel_refuse(channel, &channel->change.error);
     if (amqp_channel_has_answer(channel, amqp_do_queue_declare))
         declare_ok_write(channel, method, channel->answer);
@@ -97,7 +102,7 @@ static void declare_answered(struct amqp_channel *channel, const struct proto_am
 
 // `change->queue` is valid only during this call. The first request to the queue also creates its
 // topic.
-static void on_declared(struct amqp_change *change) {
+static void on_queue_declared(struct amqp_change *change) {
     struct amqp_channel *channel = rt_container_of(change, struct amqp_channel, change);
     const struct amqp_queue_definition *queue = change->error.code ? NULL : change->queue;
     if (queue && queue->is_exclusive) amqp_exclusives_add(channel->conn, queue);
@@ -105,13 +110,13 @@ static void on_declared(struct amqp_change *change) {
         amqp_name_strip(queue->address.name, &channel->use.last_queue);
         queue_request_send(channel, queue,
                            (struct amqp_queue_request){.kind = AMQP_REQUEST_DECLARE},
-                           declare_answered);
+                           queue_declare_finish);
     }
     amqp_channel_resume(channel);
 }
 
-static void reply_queue_answered(struct amqp_channel *channel,
-                                 const struct proto_amqp_method *method) {
+static void reply_queue_declare_finish(struct amqp_channel *channel,
+                                       const struct proto_amqp_method *method) {
     if (channel->answer.result == AMQP_QUEUE_DELETED)
         return amqp_channel_fail(channel, PROTO_AMQP_NOT_FOUND, "no queue " AMQP_NAMED,
                                  AMQP_NAME_IN(channel, method->queue));
@@ -130,23 +135,25 @@ void amqp_do_queue_declare(struct amqp_channel *channel, const struct proto_amqp
                                                 .is_auto_delete = method->auto_delete,
                                                 .is_exclusive = method->exclusive};
     if (rt_bytes_equal(method->queue, RT_BYTES_LITERAL(AMQP_REPLY_TO)))
-        return reply_queue_answered(channel, method);
+        return reply_queue_declare_finish(channel, method);
     if (amqp_reply_is_address(method->queue))
         return amqp_reply_send(conn->server, rt_buf_bytes(&conn->space), method->queue, NULL,
-                               amqp_channel_await_answer(channel, reply_queue_answered));
+                               amqp_channel_await_answer(channel, reply_queue_declare_finish));
     if (!amqp_confirms_have_arrived(channel, amqp_do_queue_declare)) return;
-    change_start(channel, request, amqp_do_queue_declare, on_declared, declare_answered);
+    change_start(channel, request, amqp_do_queue_declare, on_queue_declared, queue_declare_finish);
 }
 
 // QUEUE.PURGE AND QUEUE.DELETE
 
-static void count_reply(struct amqp_channel *channel, const struct proto_amqp_method *method) {
+static void message_count_reply(struct amqp_channel *channel,
+                                const struct proto_amqp_method *method) {
     amqp_channel_reply(channel, method,
                        AMQP_METHOD(method->id + 1, .message_count = channel->answer.messages));
 }
 
-static void purge_answered(struct amqp_channel *channel, const struct proto_amqp_method *method) {
-    if (amqp_channel_has_answer(channel, amqp_do_queue_purge)) count_reply(channel, method);
+static void queue_purge_finish(struct amqp_channel *channel,
+                               const struct proto_amqp_method *method) {
+    if (amqp_channel_has_answer(channel, amqp_do_queue_purge)) message_count_reply(channel, method);
 }
 
 void amqp_do_queue_purge(struct amqp_channel *channel, const struct proto_amqp_method *method) {
@@ -159,10 +166,11 @@ void amqp_do_queue_purge(struct amqp_channel *channel, const struct proto_amqp_m
                           AMQP_NAME_IN(channel, queue->address.name));
     else if (queue)
         queue_request_send(channel, queue, (struct amqp_queue_request){.kind = AMQP_REQUEST_PURGE},
-                           purge_answered);
+                           queue_purge_finish);
 }
 
-static void delete_answered(struct amqp_channel *channel, const struct proto_amqp_method *method) {
+static void queue_delete_finish(struct amqp_channel *channel,
+                                const struct proto_amqp_method *method) {
     struct amqp_name room;
     const struct rt_bytes name = amqp_channel_queue_name(channel, method, &room);
     if (!amqp_channel_has_answer(channel, amqp_do_queue_delete)) return;
@@ -173,8 +181,8 @@ static void delete_answered(struct amqp_channel *channel, const struct proto_amq
                                                                              : "not empty");
     // If another broker has removed the record, this one may not have heard of it yet.
     if (amqp_queue_find(channel->conn->hold.vhost, name))
-        return amqp_channel_sync(channel, count_reply);
-    count_reply(channel, method);
+        return amqp_channel_sync(channel, message_count_reply);
+    message_count_reply(channel, method);
 }
 
 void amqp_do_queue_delete(struct amqp_channel *channel, const struct proto_amqp_method *method) {
@@ -187,9 +195,10 @@ void amqp_do_queue_delete(struct amqp_channel *channel, const struct proto_amqp_
     const struct amqp_queue_definition *queue = amqp_queue_find(channel->conn->hold.vhost, name);
     if (!amqp_permits_allow_deletion(channel, name, queue, amqp_do_queue_delete)) return;
     if (!queue) {
-        if (amqp_channel_knows_vhost(channel, amqp_do_queue_delete)) count_reply(channel, method);
+        if (amqp_channel_knows_vhost(channel, amqp_do_queue_delete))
+            message_count_reply(channel, method);
         return;
     }
     queue = amqp_channel_find_queue(channel, name, amqp_do_queue_delete);
-    if (queue) queue_request_send(channel, queue, request, delete_answered);
+    if (queue) queue_request_send(channel, queue, request, queue_delete_finish);
 }

@@ -16,7 +16,7 @@ enum {
 
 // Converts an MQTT topic name to a routing key by swapping slashes and dots. `name` has at most
 // AMQP_NAME_MAX bytes.
-static struct rt_bytes key_of(struct rt_bytes name, struct amqp_name *room) {
+static struct rt_bytes routing_key_from_mqtt_topic(struct rt_bytes name, struct amqp_name *room) {
     for (size_t i = 0; i < name.size; i++) {
         const uint8_t c = name.data[i];
         room->data[i] = c == '/' || c == '.' ? (uint8_t)('/' + '.' - c) : c;
@@ -54,7 +54,8 @@ static void property_convert(const struct proto_mqtt_property *property,
         properties->flags |= PROTO_AMQP_HAS_CONTENT_TYPE;
         properties->content_type = value;
     } else if (property->key == PROTO_MQTT_RESPONSE_TOPIC && is_short) {
-        header_add(headers, RT_BYTES_LITERAL("x-reply-to-topic"), key_of(value, &room));
+        header_add(headers, RT_BYTES_LITERAL("x-reply-to-topic"),
+                   routing_key_from_mqtt_topic(value, &room));
     } else if (property->key == PROTO_MQTT_CORRELATION_DATA) {
         if (!is_short || rt_utf8_valid_size(value) != value.size)
             return header_add(headers, RT_BYTES_LITERAL("x-correlation-id"), value);
@@ -87,7 +88,7 @@ const struct amqp_message *amqp_message_of_device(struct rt_slab_pool *pool,
     }
     const struct amqp_publication publication = {
         .exchange = RT_BYTES_LITERAL(BROKER_TOPIC_EXCHANGE),
-        .routing_key = key_of(source->name, &room),
+        .routing_key = routing_key_from_mqtt_topic(source->name, &room),
         .properties = &properties,
         .body = {.data = source->payload.data, .size = source->payload.size},
         .now_ms = now_ms};

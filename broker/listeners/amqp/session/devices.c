@@ -82,28 +82,28 @@ static struct rt_bytes namespace_of(const struct inlet *inlet) {
     return RT_BYTES(inlet->space, inlet->hh.keylen);
 }
 
-static void warn(struct inlet *inlet, const char *event, struct rt_bytes why) {
+static void mqtt_message_warn(struct inlet *inlet, const char *event, struct rt_bytes why) {
     if (rt_log_allows(&inlet->devices->log_limit, AMQP_LISTENER))
         rt_log_warn(AMQP_LISTENER, "a message of MQTT %s namespace=%.*s why=%.*s", event,
                     AMQP_TEXT(namespace_of(inlet)), AMQP_TEXT(why));
 }
 
 // Reports that a queue will never get the message. Counts it once, however many queues miss it.
-static void miss_report(struct transfer *transfer, bool is_denied, const char *event,
-                        struct rt_bytes why) {
+static void undelivered_message_report(struct transfer *transfer, bool is_denied, const char *event,
+                                       struct rt_bytes why) {
     bool *has_counted = is_denied ? &transfer->was_denied : &transfer->was_refused;
     if (!*has_counted)
         amqp_count(transfer->inlet->devices->server,
                    is_denied ? AMQP_STATISTIC_DENIED : AMQP_STATISTIC_REFUSED, 1);
     *has_counted = true;
-    warn(transfer->inlet, event, why);
+    mqtt_message_warn(transfer->inlet, event, why);
 }
 
 static struct transfer *transfer_first(const struct rt_list *list) {
     return rt_list_is_empty(list) ? NULL : rt_container_of(list->next, struct transfer, link);
 }
 
-static struct stall *stall_find(const struct inlet *inlet, uint64_t id) {
+static struct stall *stalled_queue_find(const struct inlet *inlet, uint64_t id) {
     struct stall *stall = NULL;
     HASH_FIND(hh, inlet->stalls, &id, sizeof(id), stall);
     return stall;
@@ -113,7 +113,7 @@ static void target_set_stalled(const struct transfer *transfer, struct target *t
                                bool is_stalled) {
     if (target->is_stalled == is_stalled) return;
     struct inlet *inlet = transfer->inlet;
-    struct stall *stall = stall_find(inlet, target->id);
+    struct stall *stall = stalled_queue_find(inlet, target->id);
     const size_t size = sizeof(*transfer) + amqp_message_footprint(transfer->message);
     if (!stall) {
         stall = RT_NEW(struct stall);
@@ -150,7 +150,7 @@ static void transfer_end(struct transfer *transfer) {
 
 // SENDING
 
-static void failed_retry(struct inlet *inlet, unsigned count);
+static void failed_transfers_retry(struct inlet *inlet, unsigned count);
 static void inlet_wake(struct inlet *inlet);
 
 static void attempt_end(struct transfer *transfer) {
@@ -161,7 +161,7 @@ static void attempt_end(struct transfer *transfer) {
         return rt_list_push_back(&inlet->failed, &transfer->link);
     if (!transfer->has_failed) {
         transfer_end(transfer);
-        if (was_retry) failed_retry(inlet, 2);
+        if (was_retry) failed_transfers_retry(inlet, 2);
         return;
     }
     rt_list_push_back(&inlet->failed, &transfer->link);
@@ -171,7 +171,8 @@ static void attempt_end(struct transfer *transfer) {
 
 // Handles a queue's reply. If the queue has not answered, it is unknown whether it is full, so only
 // QoS 0 gives up.
-static void on_answer(void *context, uint64_t index, const struct amqp_queue_event *answer) {
+static void on_queue_answered(void *context, uint64_t index,
+                              const struct amqp_queue_event *answer) {
     struct transfer *transfer = context;
     struct target *target = &transfer->targets[index];
     const bool is_missed = answer->result != AMQP_QUEUE_OK && answer->result != AMQP_QUEUE_DELETED;
@@ -184,9 +185,10 @@ static void on_answer(void *context, uint64_t index, const struct amqp_queue_eve
     if (is_missed && !transfer->inlet->devices->server->is_stopping) {
         const struct rt_bytes name = RT_BYTES(target->name.data, target->name.size);
         if (target->is_settled)
-            miss_report(transfer, false, "has missed a full or unreachable queue", name);
+            undelivered_message_report(transfer, false, "has missed a full or unreachable queue",
+                                       name);
         else
-            warn(transfer->inlet, "waits for a full or unreachable queue", name);
+            mqtt_message_warn(transfer->inlet, "waits for a full or unreachable queue", name);
     }
     if (--transfer->answers_missing == 0) attempt_end(transfer);
 }
@@ -197,7 +199,7 @@ static void target_send(struct transfer *transfer, size_t index,
     transfer->answers_missing++;
     amqp_link_publish_letter(transfer->inlet->devices->server, &destination, transfer->message,
                              transfer->letter,
-                             (struct amqp_completion){on_answer, transfer, index});
+                             (struct amqp_completion){on_queue_answered, transfer, index});
 }
 
 // Returns NULL if the queue is gone.
@@ -209,7 +211,7 @@ static const struct amqp_queue_definition *queue_of(const struct inlet *inlet,
     return queue && amqp_queue_has_id(queue, target->id) ? queue : NULL;
 }
 
-static bool transfer_has_lost_choice(const struct transfer *transfer) {
+static bool chosen_queue_is_gone(const struct transfer *transfer) {
     for (size_t i = 0; transfer->has_choice && i < transfer->target_count; i++) {
         const struct target *target = &transfer->targets[i];
         if (!target->is_settled && !queue_of(transfer->inlet, target)) return true;
@@ -217,7 +219,7 @@ static bool transfer_has_lost_choice(const struct transfer *transfer) {
     return false;
 }
 
-static bool transfer_has_served(const struct transfer *transfer, uint64_t id) {
+static bool transfer_has_served_queue(const struct transfer *transfer, uint64_t id) {
     const size_t count = transfer->served.size / sizeof(id);
     return count && bsearch(&id, transfer->served.data, count, sizeof(id), rt_order_u64);
 }
@@ -244,12 +246,12 @@ static void transfer_resend(struct transfer *transfer) {
 
 // Retries `count` failed messages. A message whose queues are all gone ends here, and is not
 // counted.
-static void failed_retry(struct inlet *inlet, unsigned count) {
+static void failed_transfers_retry(struct inlet *inlet, unsigned count) {
     for (struct transfer *next; count && (next = transfer_first(&inlet->failed)) != NULL;) {
         rt_list_remove(&next->link);
         next->is_retry = true;
         next->has_failed = false;
-        if (transfer_has_lost_choice(next)) {
+        if (chosen_queue_is_gone(next)) {
             transfer_unroute(next);
             continue;
         }
@@ -261,9 +263,9 @@ static void failed_retry(struct inlet *inlet, unsigned count) {
     }
 }
 
-static void on_retry(struct rt_timer *timer) {
+static void on_retry_due(struct rt_timer *timer) {
     struct inlet *inlet = rt_container_of(timer, struct inlet, retry);
-    failed_retry(inlet, RETRY_PROBES);
+    failed_transfers_retry(inlet, RETRY_PROBES);
     if (!rt_list_is_empty(&inlet->failed)) rt_timer_retry(timer, RT_RETRY_NORMAL);
 }
 
@@ -294,7 +296,8 @@ static bool targets_admit(struct transfer *transfer, const struct amqp_route *ro
     if (guard.error.code == PROTO_AMQP_INTERNAL_ERROR) return false;
     if (!guard.error.code) return true;
     // Counts as denied, not as refused, which would raise an alert: an operator set this rule.
-    miss_report(transfer, true, "was kept from a queue", rt_bytes_of(guard.error.text));
+    undelivered_message_report(transfer, true, "was kept from a queue",
+                               rt_bytes_of(guard.error.text));
     return true;
 }
 
@@ -316,8 +319,8 @@ static uint64_t transfer_route(struct transfer *transfer) {
         amqp_route_dead_letter(inlet->hold.vhost, transfer->message, transfer->letter.identity);
     if (route.due_ns) return route.due_ns;
     if (route.is_too_costly)
-        miss_report(transfer, false, "was not routed",
-                    RT_BYTES_LITERAL("its bindings take too many steps"));
+        undelivered_message_report(transfer, false, "was not routed",
+                                   RT_BYTES_LITERAL("its bindings take too many steps"));
     if (!route.count) return 0;
     targets_free(transfer);
     transfer->targets = rt_alloc_zero(route.count, sizeof(*transfer->targets));
@@ -332,7 +335,7 @@ static uint64_t transfer_route(struct transfer *transfer) {
         target->id = queue->address.id;
         target->name.size = (uint8_t)queue->address.name.size;
         memcpy(target->name.data, queue->address.name.data, target->name.size);
-        target->is_settled |= transfer_has_served(transfer, target->id);
+        target->is_settled |= transfer_has_served_queue(transfer, target->id);
         // Skips a queue whose x-pulsar-topic is MQTT's data topic. The queue reads the message from
         // there, and would write it back.
         target->is_settled |= rt_bytes_equal(queue->terms.pulsar_topic, transfer->data_topic);
@@ -341,7 +344,7 @@ static uint64_t transfer_route(struct transfer *transfer) {
     return 0;
 }
 
-static void unrouted_route(struct rt_flush *flush) {
+static void waiting_messages_route(struct rt_flush *flush) {
     struct inlet *inlet = rt_container_of(flush, struct inlet, route);
     struct amqp_server *server = inlet->devices->server;
     const bool is_missing = inlet->is_missing;
@@ -355,8 +358,9 @@ static void unrouted_route(struct rt_flush *flush) {
     for (struct transfer *next; (next = transfer_first(&inlet->unrouted)) != NULL;) {
         if (++count > TURN_MESSAGES) return rt_timer_after(&inlet->pause, 0);
         if (inlet->is_open && !next->message && inlet_has_routes(inlet))
-            miss_report(next, false, "was not routed",
-                        RT_BYTES_LITERAL("its topic or properties are too long for AMQP"));
+            undelivered_message_report(
+                next, false, "was not routed",
+                RT_BYTES_LITERAL("its topic or properties are too long for AMQP"));
         const uint64_t due_ns = inlet->is_open && next->message ? transfer_route(next) : 0;
         if (due_ns) return rt_timer_at(&inlet->pause, due_ns);
         rt_list_remove(&next->link);
@@ -374,17 +378,18 @@ static void on_pause_over(struct rt_timer *timer) {
     inlet_wake(rt_container_of(timer, struct inlet, pause));
 }
 
-static void on_opened(struct amqp_vhost_hold *hold, rt_err err) {
+static void on_vhost_opened(struct amqp_vhost_hold *hold, rt_err err) {
     struct inlet *inlet = rt_container_of(hold, struct inlet, hold);
     inlet->is_open = !err;
     inlet->is_missing = err == RT_ENOTFOUND && !rt_list_is_empty(&inlet->unrouted);
     if (!err || err == RT_ENOTFOUND) return inlet_wake(inlet);
     if (!inlet->devices->server->is_stopping)
-        warn(inlet, "waits for the bindings of its vhost", rt_bytes_of(rt_err_text(err)));
+        mqtt_message_warn(inlet, "waits for the bindings of its vhost",
+                          rt_bytes_of(rt_err_text(err)));
     rt_timer_retry(&inlet->pause, RT_RETRY_NORMAL);
 }
 
-static void on_gone(struct amqp_vhost_hold *hold) {
+static void on_vhost_gone(struct amqp_vhost_hold *hold) {
     amqp_vhost_close(hold);
     rt_container_of(hold, struct inlet, hold)->is_open = false;
 }
@@ -397,12 +402,12 @@ static struct inlet *inlet_ensure(struct broker_topic_exchange *exchange, struct
     inlet = rt_alloc_zero(1, sizeof(*inlet) + space.size);
     memcpy(inlet->space, space.data, space.size);
     inlet->devices = devices;
-    inlet->hold = (struct amqp_vhost_hold){.opened = on_opened, .gone = on_gone};
+    inlet->hold = (struct amqp_vhost_hold){.opened = on_vhost_opened, .gone = on_vhost_gone};
     rt_list_init(&inlet->unrouted);
     rt_list_init(&inlet->failed);
-    rt_flush_init(&inlet->route, unrouted_route, "amqp.devices");
+    rt_flush_init(&inlet->route, waiting_messages_route, "amqp.devices");
     rt_timer_init(&inlet->pause, devices->server->loop, on_pause_over, "amqp.devices");
-    rt_timer_init(&inlet->retry, devices->server->loop, on_retry, "amqp.devices_retry");
+    rt_timer_init(&inlet->retry, devices->server->loop, on_retry_due, "amqp.devices_retry");
     HASH_ADD_KEYPTR(hh, devices->inlets, inlet->space, space.size, inlet);
     return inlet;
 }
@@ -425,11 +430,12 @@ static bool exchange_is_congested(struct broker_topic_exchange *exchange, struct
     bool is_congested = false;
     for (size_t i = 0; i < route.count && !is_congested; i++) {
         const struct amqp_queue_address *address = &route.targets[i].queue->address;
-        const struct stall *stall = stall_find(inlet, address->id);
+        const struct stall *stall = stalled_queue_find(inlet, address->id);
         is_congested = stall && stall->bytes > STALLED_BYTES_MAX;
         if (is_congested)
-            warn(inlet, "was refused, since too many wait for a full or unreachable queue",
-                 address->name);
+            mqtt_message_warn(inlet,
+                              "was refused, since too many wait for a full or unreachable queue",
+                              address->name);
     }
     amqp_message_drop(message);
     return is_congested;

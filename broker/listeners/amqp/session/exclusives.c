@@ -22,7 +22,7 @@ static void on_queue_changed(struct amqp_queue_watch *watch, enum amqp_queue_new
 }
 
 // Ignores errors, since the topology keeps retrying the deletion.
-static void on_deleted(struct amqp_change *deletion) {
+static void on_queue_deleted(struct amqp_change *deletion) {
     struct amqp_exclusive *exclusive = rt_container_of(deletion, struct amqp_exclusive, deletion);
     exclusive->conn->deletions--;
     amqp_conn_wake(exclusive->conn);
@@ -38,7 +38,7 @@ void amqp_exclusives_add(struct amqp_conn *conn, const struct amqp_queue_definit
                                          .conn = conn,
                                          .queue = queue,
                                          .watch.told = on_queue_changed,
-                                         .deletion.done = on_deleted};
+                                         .deletion.done = on_queue_deleted};
     HASH_ADD(hh, conn->exclusives, id, sizeof(uint64_t), exclusive);
     amqp_queue_watch_start(&exclusive->watch, queue);
 }
@@ -55,6 +55,6 @@ void amqp_exclusives_delete(struct amqp_conn *conn) {
         conn->deletions++;
         amqp_queue_watch_end(&exclusive->watch);
         if (amqp_change_start(&exclusive->deletion, conn->hold.vhost, &request))
-            on_deleted(&exclusive->deletion);
+            on_queue_deleted(&exclusive->deletion);
     }
 }

@@ -21,8 +21,8 @@ static const char *operation_word(enum broker_operation operation) {
 }
 
 // Sets the guard's error and returns false. `object` names what was refused in the error text.
-static bool refuse(struct amqp_guard *guard, const struct broker_access *access,
-                   enum broker_verdict verdict, const char *kind, struct rt_bytes object) {
+static bool access_refuse(struct amqp_guard *guard, const struct broker_access *access,
+                          enum broker_verdict verdict, const char *kind, struct rt_bytes object) {
     if (verdict == BROKER_RULES_UNKNOWN) {
         proto_amqp_error_set(&guard->error, PROTO_AMQP_INTERNAL_ERROR,
                              "the permissions cannot be read now");
@@ -55,9 +55,9 @@ static bool name_check(struct amqp_guard *guard, enum broker_resource resource,
     if (missing)
         access = access_of(guard, resource,
                            missing & AMQP_RIGHT_WRITE ? BROKER_OP_WRITE : BROKER_OP_READ, name);
-    if (resource == BROKER_ON_QUEUE) return refuse(guard, &access, verdict, "queue", name);
-    return refuse(guard, &access, verdict, "exchange",
-                  name.size ? name : RT_BYTES_LITERAL("amq.default"));
+    if (resource == BROKER_ON_QUEUE) return access_refuse(guard, &access, verdict, "queue", name);
+    return access_refuse(guard, &access, verdict, "exchange",
+                         name.size ? name : RT_BYTES_LITERAL("amq.default"));
 }
 
 bool amqp_guard_queue(struct amqp_guard *guard, enum broker_operation operation,
@@ -77,7 +77,7 @@ static bool key_check(struct amqp_guard *guard, enum broker_operation operation,
     access.query.key = key;
     access.query.client = rt_bytes_of(amqp_vhost_name(guard->vhost));
     const enum broker_verdict verdict = broker_principal_ruling(guard->principal, &access).verdict;
-    return verdict_permits(guard, verdict) || refuse(guard, &access, verdict, "topic", key);
+    return verdict_permits(guard, verdict) || access_refuse(guard, &access, verdict, "topic", key);
 }
 
 static bool has_type_topic(const struct amqp_guard *guard, struct rt_bytes name) {
@@ -116,9 +116,9 @@ bool amqp_guard_limits_keys(const struct amqp_guard *guard, struct rt_bytes exch
 
 // TOPICS
 
-static struct broker_access denial_access(const struct amqp_guard *guard,
-                                          enum broker_operation operation,
-                                          const struct broker_name *topic) {
+static struct broker_access deny_only_access_request(const struct amqp_guard *guard,
+                                                     enum broker_operation operation,
+                                                     const struct broker_name *topic) {
     struct broker_access access =
         access_of(guard, BROKER_ON_TOPIC, operation, RT_BYTES_LITERAL(""));
     access.topic = topic;
@@ -127,7 +127,7 @@ static struct broker_access denial_access(const struct amqp_guard *guard,
 }
 
 bool amqp_guard_limits_topics(const struct amqp_guard *guard, enum broker_operation operation) {
-    const struct broker_access access = denial_access(guard, operation, NULL);
+    const struct broker_access access = deny_only_access_request(guard, operation, NULL);
     return !verdict_permits(guard, broker_principal_ruling(guard->principal, &access).verdict);
 }
 
@@ -136,9 +136,9 @@ static bool topic_check(struct amqp_guard *guard, enum broker_operation operatio
                         struct rt_bytes full) {
     struct broker_name topic;
     if (!full.size || broker_name_parse(full, &topic)) return true;
-    const struct broker_access access = denial_access(guard, operation, &topic);
+    const struct broker_access access = deny_only_access_request(guard, operation, &topic);
     const enum broker_verdict verdict = broker_principal_ruling(guard->principal, &access).verdict;
-    return verdict_permits(guard, verdict) || refuse(guard, &access, verdict, "topic", full);
+    return verdict_permits(guard, verdict) || access_refuse(guard, &access, verdict, "topic", full);
 }
 
 // Like topic_check for the topic of a queue, which need not exist.
@@ -151,7 +151,7 @@ static bool queue_topic_check(struct amqp_guard *guard, enum broker_operation op
     return may;
 }
 
-static bool is_ruled(const struct amqp_guard *guard) {
+static bool principal_has_rules(const struct amqp_guard *guard) {
     return amqp_principal_is_ruled(guard->principal, amqp_vhost_space(guard->vhost));
 }
 
@@ -162,7 +162,7 @@ static bool pulsar_topic_check(struct amqp_guard *guard, enum broker_operation o
     const bool writes = operation == BROKER_OP_WRITE;
     if (!topic.size) return true;
     if (!topic_check(guard, writes ? BROKER_OP_WRITE : BROKER_OP_READ, topic)) return false;
-    if (writes && !is_ruled(guard)) return true;
+    if (writes && !principal_has_rules(guard)) return true;
     if (guard->has_permit)
         return guard->has_permit(guard, writes ? BROKER_PRODUCE : BROKER_CONSUME, topic, queue);
     if (guard->rights & AMQP_RIGHT_MANAGE) return true;
@@ -212,7 +212,8 @@ static bool all_queues_check(struct amqp_guard *guard, enum broker_operation ope
 static bool destinations_check(struct amqp_guard *guard, struct rt_bytes name) {
     const struct amqp_exchange *exchange = amqp_exchange_find(guard->vhost, name);
     struct rt_bytes alternate;
-    if (!exchange || (!is_ruled(guard) && !amqp_guard_limits_topics(guard, BROKER_OP_WRITE)))
+    if (!exchange ||
+        (!principal_has_rules(guard) && !amqp_guard_limits_topics(guard, BROKER_OP_WRITE)))
         return true;
     const struct amqp_policy *policy = amqp_exchange_policy(exchange);
     if (!name.size ||

@@ -95,7 +95,7 @@ static void login_refuse(struct amqp_conn *conn, const char *why) {
                    "Login was refused using authentication mechanism %s: %s", conn->mechanism, why);
 }
 
-static void on_login(struct broker_principal *principal, rt_err err, const char *why) {
+static void on_login_checked(struct broker_principal *principal, rt_err err, const char *why) {
     struct amqp_conn *conn = rt_container_of(principal, struct amqp_conn, principal);
     const struct amqp_settings *settings = conn->server->settings;
     if (err == RT_EACCESS || err == RT_EREFUSED) return login_refuse(conn, why);
@@ -138,12 +138,12 @@ static void do_start_ok(struct amqp_conn *conn, const struct proto_amqp_method *
     if (!mechanism->read(method->response, &login) || login.user.size > LOGIN_NAME_MAX)
         return login_refuse(conn, "the credentials are missing or malformed");
     rt_buf_append(&conn->login_name, login.user);
-    login.done = on_login;
+    login.done = on_login_checked;
     rt_err err = broker_principal_login(&conn->principal, &login, &why);
-    if (err != RT_EAGAIN) on_login(&conn->principal, err, why.text);
+    if (err != RT_EAGAIN) on_login_checked(&conn->principal, err, why.text);
 }
 
-static void on_new_secret(struct broker_principal *principal, rt_err err, const char *why) {
+static void on_new_secret_checked(struct broker_principal *principal, rt_err err, const char *why) {
     struct amqp_conn *conn = rt_container_of(principal, struct amqp_conn, principal);
     amqp_conn_wake(conn);
     if (!err)
@@ -158,9 +158,9 @@ static void do_update_secret(struct amqp_conn *conn, const struct proto_amqp_met
     struct rt_why why = {0};
     login.user = rt_buf_bytes(&conn->login_name);
     login.password = method->secret;
-    login.done = on_new_secret;
+    login.done = on_new_secret_checked;
     rt_err err = broker_principal_renew(&conn->principal, &login, &why);
-    if (err != RT_EAGAIN) on_new_secret(&conn->principal, err, why.text);
+    if (err != RT_EAGAIN) on_new_secret_checked(&conn->principal, err, why.text);
 }
 
 // TUNE AND OPEN
@@ -200,7 +200,7 @@ static void open_refuse(struct amqp_conn *conn, rt_err err) {
                        AMQP_TEXT(conn->vhost_name), rt_err_text(err));
 }
 
-static void on_vhost(struct amqp_vhost_hold *hold, rt_err err) {
+static void on_vhost_opened(struct amqp_vhost_hold *hold, rt_err err) {
     struct amqp_conn *conn = rt_container_of(hold, struct amqp_conn, hold);
     if (conn->state != AMQP_CONN_OPENS_VHOST) return;
     if (err) return open_refuse(conn, err);
@@ -215,7 +215,7 @@ static void on_vhost_gone(struct amqp_vhost_hold *hold) {
 }
 
 // Rights are checked before the vhost is opened, so a stranger does not learn which vhosts exist.
-static void on_rights(struct amqp_rights_check *check, rt_err err, unsigned rights) {
+static void on_vhost_rights_checked(struct amqp_rights_check *check, rt_err err, unsigned rights) {
     struct amqp_conn *conn = rt_container_of(check, struct amqp_conn, opening);
     const struct broker_access access =
         amqp_right_access(AMQP_RIGHT_READ, rt_buf_bytes(&conn->space));
@@ -232,7 +232,7 @@ static void on_rights(struct amqp_rights_check *check, rt_err err, unsigned righ
     broker_principal_use_tenant(&conn->principal,
                                 rt_bytes_of(rt_account_name(conn->tenant->account)));
     amqp_permits_set_rights(conn, rights);
-    conn->hold = (struct amqp_vhost_hold){.opened = on_vhost, .gone = on_vhost_gone};
+    conn->hold = (struct amqp_vhost_hold){.opened = on_vhost_opened, .gone = on_vhost_gone};
     amqp_vhost_open(&conn->hold, conn->server, rt_buf_bytes(&conn->space));
 }
 
@@ -250,7 +250,8 @@ static void do_open(struct amqp_conn *conn, const struct proto_amqp_method *meth
     broker_net_conn_logged_in(&conn->net);
     broker_principal_charge_stream(&conn->principal, &conn->net.stream);
     amqp_conn_set_state(conn, AMQP_CONN_OPENS_VHOST, AMQP_LINK_TIMEOUT_MS);
-    amqp_rights_check(&conn->opening, &conn->principal, rt_buf_bytes(&conn->space), on_rights);
+    amqp_rights_check(&conn->opening, &conn->principal, rt_buf_bytes(&conn->space),
+                      on_vhost_rights_checked);
 }
 
 static void do_close(struct amqp_conn *conn) {

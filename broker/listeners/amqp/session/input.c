@@ -19,7 +19,7 @@ static void large_bodies_refuse(struct amqp_conn *conn) {
                    "too many channels are sending large messages at once");
 }
 
-static void incoming_keep(struct amqp_channel *channel, struct rt_bytes bytes) {
+static void incoming_bytes_append(struct amqp_channel *channel, struct rt_bytes bytes) {
     struct amqp_conn *conn = channel->conn;
     const struct rt_budget *flight = conn->tenant->budgets[AMQP_POOL_FLIGHT];
     amqp_pressure_charge_incoming(channel, bytes.size);
@@ -32,9 +32,9 @@ static void incoming_keep(struct amqp_channel *channel, struct rt_bytes bytes) {
 
 // Stores a piece of the body. A large body is charged already, and gets its own slab, which the
 // message takes over.
-static void body_keep(struct amqp_channel *channel, struct rt_bytes piece) {
+static void body_piece_append(struct amqp_channel *channel, struct rt_bytes piece) {
     struct amqp_incoming *incoming = &channel->incoming;
-    if (incoming->body_size <= AMQP_LARGE_BYTES) return incoming_keep(channel, piece);
+    if (incoming->body_size <= AMQP_LARGE_BYTES) return incoming_bytes_append(channel, piece);
     if (!incoming->large_body)
         incoming->large_body =
             rt_slab_get_exact(rt_loop_slabs(channel->conn->server->loop), incoming->body_size);
@@ -44,7 +44,7 @@ static void body_keep(struct amqp_channel *channel, struct rt_bytes piece) {
 }
 
 // `body` is the whole body if it has come in one frame, and empty otherwise.
-static void incoming_submit(struct amqp_channel *channel, struct rt_bytes body) {
+static void incoming_command_submit(struct amqp_channel *channel, struct rt_bytes body) {
     const struct amqp_incoming *incoming = &channel->incoming;
     struct rt_reader r = rt_reader_over(rt_buf_bytes(&incoming->bytes));
     struct amqp_command command = {.body_size = incoming->body_size};
@@ -65,7 +65,7 @@ static void method_receive(struct amqp_channel *channel, struct rt_bytes payload
         amqp_pressure_on_publish(channel->conn);
     channel->incoming.expects = AMQP_EXPECTS_HEADER;
     channel->incoming.method_size = payload.size;
-    incoming_keep(channel, payload);
+    incoming_bytes_append(channel, payload);
 }
 
 // A body above the limit is refused before it arrives, and then skipped.
@@ -82,11 +82,12 @@ static void header_receive(struct amqp_channel *channel, struct rt_bytes payload
     incoming->properties_size = header.properties.size;
     incoming->body_size = incoming->missing = header.body_size;
     incoming->is_skipped = header.body_size > amqp_body_size_max(channel->conn->server);
-    incoming_keep(channel, header.properties);
+    incoming_bytes_append(channel, header.properties);
     if (!incoming->is_skipped && header.body_size > AMQP_LARGE_BYTES &&
         !amqp_pressure_on_body(channel))
         return large_bodies_refuse(channel->conn);
-    if (incoming->is_skipped || !incoming->missing) incoming_submit(channel, RT_BYTES(NULL, 0));
+    if (incoming->is_skipped || !incoming->missing)
+        incoming_command_submit(channel, RT_BYTES(NULL, 0));
     if (!incoming->missing) amqp_pressure_clear_incoming(channel);
 }
 
@@ -96,10 +97,11 @@ static void body_receive(struct amqp_channel *channel, struct rt_bytes payload) 
     if (payload.size > incoming->missing)
         return amqp_conn_fail(channel->conn, PROTO_AMQP_BASIC_PUBLISH, PROTO_AMQP_FRAME_ERROR,
                               "the body is larger than its content header says");
-    if (!incoming->is_skipped && !is_whole) body_keep(channel, payload);
+    if (!incoming->is_skipped && !is_whole) body_piece_append(channel, payload);
     incoming->missing -= payload.size;
     if (incoming->missing) return;
-    if (!incoming->is_skipped) incoming_submit(channel, is_whole ? payload : RT_BYTES(NULL, 0));
+    if (!incoming->is_skipped)
+        incoming_command_submit(channel, is_whole ? payload : RT_BYTES(NULL, 0));
     amqp_pressure_clear_incoming(channel);
 }
 

@@ -58,7 +58,7 @@ static void readers_refuse(struct amqp_conn *conn, struct rt_bytes queue) {
     }
 }
 
-static void clearance_forget(struct amqp_conn *conn) {
+static void publish_permit_cache_clear(struct amqp_conn *conn) {
     if (conn->clearance) conn->clearance->generation = 0;
 }
 
@@ -77,7 +77,7 @@ static void on_rights_rechecked(struct amqp_rights_check *check, rt_err err, uns
 // another right instead.
 static void right_lose(struct amqp_conn *conn, enum amqp_right right) {
     conn->rights &= ~(unsigned)right;
-    clearance_forget(conn);
+    publish_permit_cache_clear(conn);
     if (conn->rights & AMQP_RIGHTS_ALL || conn->state > AMQP_CONN_OPEN) return;
     amqp_rights_abandon(&conn->opening);
     amqp_rights_check(&conn->opening, &conn->principal, rt_buf_bytes(&conn->space),
@@ -109,13 +109,13 @@ static void right_watch(struct amqp_conn *conn, enum amqp_right right, struct br
 void amqp_permits_set_rights(struct amqp_conn *conn, unsigned rights) {
     conn->rights = rights;
     conn->needs_no_grants = broker_principal_needs_no_grants(&conn->principal);
-    clearance_forget(conn);
+    publish_permit_cache_clear(conn);
     right_watch(conn, AMQP_RIGHT_WRITE, &conn->write_grant, on_write_revoked);
     right_watch(conn, AMQP_RIGHT_READ, &conn->read_grant, on_read_revoked);
     right_watch(conn, AMQP_RIGHT_MANAGE, &conn->manage_grant, on_manage_revoked);
 }
 
-static void on_rights(struct amqp_rights_check *check, rt_err err, unsigned rights) {
+static void on_rights_checked(struct amqp_rights_check *check, rt_err err, unsigned rights) {
     struct amqp_channel *channel = rt_container_of(check, struct amqp_channel, rights_check);
     if (err)
         amqp_channel_fail(channel, PROTO_AMQP_INTERNAL_ERROR, "%s", broker_no_metadata);
@@ -143,7 +143,7 @@ static void on_permit_revoked(struct broker_grant *grant) {
     struct amqp_permit *permit = rt_container_of(grant, struct amqp_permit, grant);
     if (permit->access.action == BROKER_CONSUME)
         readers_refuse(permit->conn, permit->access.subscription);
-    clearance_forget(permit->conn);
+    publish_permit_cache_clear(permit->conn);
     HASH_DEL(permit->conn->permits, permit);
     permit_free(permit);
 }
@@ -242,7 +242,7 @@ static bool access_check_fail(const struct asking *asking) {
         amqp_channel_sync(channel, asking->again);
     amqp_channel_await(channel, asking->again);
     amqp_rights_check(&channel->rights_check, &conn->principal, rt_buf_bytes(&conn->space),
-                      on_rights);
+                      on_rights_checked);
     return false;
 }
 
@@ -315,7 +315,7 @@ static bool name_is(const struct amqp_name *name, struct rt_bytes text) {
     return rt_bytes_equal(text, RT_BYTES(name->data, name->size));
 }
 
-static void clearance_begin(struct amqp_channel *channel, uint64_t generation) {
+static void publish_permit_cache_init(struct amqp_channel *channel, uint64_t generation) {
     struct amqp_conn *conn = channel->conn;
     const struct asking asking = access_check_of(channel, NULL);
     if (!conn->clearance) conn->clearance = RT_NEW(struct amqp_clearance);
@@ -333,7 +333,7 @@ bool amqp_permits_allow_publish(struct amqp_channel *channel, struct rt_bytes ex
     if (conn->needs_no_grants) return true;
     const uint64_t generation = broker_rules_generation(conn->server->service);
     if (!conn->clearance || conn->clearance->generation != generation)
-        clearance_begin(channel, generation);
+        publish_permit_cache_init(channel, generation);
     struct amqp_clearance *self = conn->clearance;
     for (size_t i = 0; i < self->exchange_count && i < KNOWN_EXCHANGES; i++) {
         self->current = i;

@@ -21,7 +21,7 @@ void amqp_pressure_charge(struct amqp_conn *conn, enum amqp_memory kind, size_t 
     conn->sessions->held_bytes += size;
     conn->tenant->publishing_bytes += size;
     amqp_tenant_charge(conn->tenant, AMQP_POOL_FLIGHT, size);
-    broker_principal_count_flight(&conn->principal, (ptrdiff_t)size);
+    broker_principal_add_flight_bytes(&conn->principal, (ptrdiff_t)size);
 }
 
 void amqp_pressure_release(struct amqp_conn *conn, enum amqp_memory kind, size_t size) {
@@ -30,7 +30,7 @@ void amqp_pressure_release(struct amqp_conn *conn, enum amqp_memory kind, size_t
     conn->sessions->held_bytes -= size;
     conn->tenant->publishing_bytes -= size;
     amqp_tenant_release(conn->tenant, AMQP_POOL_FLIGHT, size);
-    broker_principal_count_flight(&conn->principal, -(ptrdiff_t)size);
+    broker_principal_add_flight_bytes(&conn->principal, -(ptrdiff_t)size);
 }
 
 bool amqp_pressure_admits_state(struct amqp_conn *conn, size_t size) {
@@ -47,7 +47,7 @@ bool amqp_pressure_admits_state(struct amqp_conn *conn, size_t size) {
 
 enum level { LEVEL_PLENTY, LEVEL_SCARCE, LEVEL_EXHAUSTED };
 
-static enum level level_of(const struct amqp_conn *conn) {
+static enum level memory_pressure_level(const struct amqp_conn *conn) {
     const struct rt_budget *flight = conn->tenant->budgets[AMQP_POOL_FLIGHT];
     const size_t own = conn->tenant->publishing_bytes, used = conn->sessions->held_bytes;
     const size_t limit = conn->sessions->held_bytes_max;
@@ -69,7 +69,7 @@ static bool body_has_memory(const struct amqp_conn *conn) {
 static bool conn_has_memory(struct amqp_conn *conn) {
     const size_t *held = conn->held_bytes;
     const size_t moving = held[AMQP_MEMORY_WAITING] + held[AMQP_MEMORY_UNSTORED];
-    const enum level level = level_of(conn);
+    const enum level level = memory_pressure_level(conn);
     if (moving >= (size_t)conn->server->settings->publish_bytes_max) return false;
     if (level != LEVEL_PLENTY && moving >= SCARCE_SHARE_BYTES) return false;
     if (conn->announcer && !body_has_memory(conn)) return false;

@@ -100,7 +100,7 @@ static void message_route(struct amqp_channel *channel, const struct amqp_messag
     amqp_confirms_send(channel, message, route.targets, route.count);
 }
 
-static void publish_shed(struct amqp_channel *channel) {
+static void publish_refuse_as_full(struct amqp_channel *channel) {
     if (channel->use.confirms) return amqp_confirms_refuse(channel);
     amqp_channel_fail(channel, PROTO_AMQP_PRECONDITION_FAILED,
                       "a queue in memory is full, and this connection has to acknowledge messages "
@@ -124,7 +124,7 @@ void amqp_do_publish(struct amqp_channel *channel, const struct proto_amqp_metho
             "geminga.maxEntrySize or maxMessageSize)",
             command->body_size, amqp_body_size_max(channel->conn->server));
     if (!amqp_permits_allow_publish(channel, method->exchange, amqp_do_publish)) return;
-    if (channel->conn->sheds) return publish_shed(channel);
+    if (channel->conn->sheds) return publish_refuse_as_full(channel);
     const struct amqp_message *message = message_build(channel, method, &error);
     if (!message) return message_refuse(channel, method->exchange, &error);
     message_route(channel, message, method->mandatory);

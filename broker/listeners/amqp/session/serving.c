@@ -20,7 +20,7 @@ enum {
 // TIME
 
 // Returns whether the deadline has passed. Otherwise the timer is armed for it.
-static bool is_due(struct amqp_conn *conn, uint64_t deadline_ns) {
+static bool deadline_is_due_or_arm(struct amqp_conn *conn, uint64_t deadline_ns) {
     if (amqp_conn_now(conn) >= deadline_ns) return true;
     amqp_conn_check_by(conn, deadline_ns);
     return false;
@@ -38,7 +38,7 @@ static void state_time_out(struct amqp_conn *conn) {
 static void heartbeat_send(struct amqp_conn *conn) {
     if (!conn->heartbeat_s && !conn->is_blocked) return;
     uint64_t half_ns = (conn->heartbeat_s ? conn->heartbeat_s : PROBE_S) * RT_NS_PER_S / 2;
-    if (!is_due(conn, conn->spoke_ns + half_ns)) return;
+    if (!deadline_is_due_or_arm(conn, conn->spoke_ns + half_ns)) return;
     amqp_output_heartbeat(conn);
     amqp_conn_check_by(conn, amqp_conn_now(conn) + half_ns);
 }
@@ -50,7 +50,8 @@ static void silence_check(struct amqp_conn *conn) {
         conn->heard_ns = amqp_conn_now(conn);
     conn->heard_bytes = conn->net.stream.stats.in_bytes;
     if (!conn->heartbeat_s ||
-        !is_due(conn, conn->heard_ns + conn->heartbeat_s * RT_NS_PER_S / 2 * SILENT_HALVES))
+        !deadline_is_due_or_arm(
+            conn, conn->heard_ns + conn->heartbeat_s * RT_NS_PER_S / 2 * SILENT_HALVES))
         return;
     amqp_count(conn->server, AMQP_STATISTIC_HEARTBEAT_TIMEOUTS, 1);
     amqp_conn_log_close(conn, "missed heartbeats from client");
@@ -61,7 +62,7 @@ static void silence_check(struct amqp_conn *conn) {
 // client is spared, since it cannot acknowledge.
 static void consumer_timeout_check(struct amqp_channel *channel) {
     struct amqp_conn *conn = channel->conn;
-    if (!is_due(conn, channel->timeout_ns)) return;
+    if (!deadline_is_due_or_arm(conn, channel->timeout_ns)) return;
     const struct amqp_unacked *urgent = amqp_tags_most_urgent(&channel->tags);
     const uint64_t now_ns = amqp_conn_now(conn),
                    deadline_ns = urgent ? urgent->deadline_ns : AMQP_NEVER;
@@ -74,10 +75,10 @@ static void consumer_timeout_check(struct amqp_channel *channel) {
         channel->number, urgent->subscriber->timeout_ms);
 }
 
-static void on_timer(struct rt_timer *timer) {
+static void on_connection_timer(struct rt_timer *timer) {
     struct amqp_conn *conn = rt_container_of(timer, struct amqp_conn, timer);
     conn->timer_ns = AMQP_NEVER;
-    if (is_due(conn, conn->state_deadline_ns)) state_time_out(conn);
+    if (deadline_is_due_or_arm(conn, conn->state_deadline_ns)) state_time_out(conn);
     if (conn->state == AMQP_CONN_CLOSING) return;
     for (struct amqp_channel *channel = conn->channels; channel; channel = channel->hh.next) {
         consumer_timeout_check(channel);
@@ -89,8 +90,8 @@ static void on_timer(struct rt_timer *timer) {
     if (conn->state <= AMQP_CONN_OPEN) silence_check(conn);
 }
 
-static void on_expired(struct broker_principal *principal, enum broker_access_loss loss,
-                       struct broker_grant *grant) {
+static void on_credentials_expired(struct broker_principal *principal, enum broker_access_loss loss,
+                                   struct broker_grant *grant) {
     assert(loss == BROKER_ACCESS_EXPIRED && !grant);
     amqp_conn_fail(rt_container_of(principal, struct amqp_conn, principal), 0,
                    PROTO_AMQP_CONNECTION_FORCED, "%s",
@@ -185,7 +186,7 @@ static void on_drained(struct rt_conn *stream) {
     }
 }
 
-static void on_closed(struct broker_net_conn *net, rt_err why) {
+static void on_socket_closed(struct broker_net_conn *net, rt_err why) {
     struct amqp_conn *conn = conn_of(&net->stream);
     bool has_commands = conn->state == AMQP_CONN_OPEN || conn->state == AMQP_CONN_FINISHING;
     if (why == RT_ETIMEDOUT && has_commands)
@@ -194,13 +195,13 @@ static void on_closed(struct broker_net_conn *net, rt_err why) {
                         LOST_FINISH_MS);
 }
 
-static void on_dismissed(struct broker_net_conn *net) {
+static void on_broker_stepped_aside(struct broker_net_conn *net) {
     struct amqp_conn *conn = conn_of(&net->stream);
     if (conn->state < AMQP_CONN_OPEN) return amqp_conn_hang_up(conn, NULL);
     amqp_conn_fail(conn, 0, PROTO_AMQP_CONNECTION_FORCED, "%s", broker_stepped_aside);
 }
 
-static void on_incoming(const struct broker_net_incoming *incoming) {
+static void on_incoming_connection(const struct broker_net_incoming *incoming) {
     struct amqp_sessions *sessions = incoming->home->owner;
     struct amqp_server *server = sessions->server;
     struct amqp_conn *conn = rt_alloc(sizeof(*conn));
@@ -213,19 +214,19 @@ static void on_incoming(const struct broker_net_incoming *incoming) {
     rt_machine_entropy(rt_loop_machine(server->loop), &conn->id, sizeof(conn->id));
     conn->id = conn->id >> 1 | 1;  // positive as an int64_t
     conn->connected_ms = amqp_conn_wall_ms(conn);
-    broker_principal_init(&conn->principal, server->service, on_expired);
+    broker_principal_init(&conn->principal, server->service, on_credentials_expired);
     rt_list_init(&conn->wake_link);
     rt_list_init(&conn->woken_channels);
     conn->number = ++sessions->last_number;
     HASH_ADD(hh, sessions->conns, number, sizeof(conn->number), conn);
-    rt_timer_init(&conn->timer, server->loop, on_timer, "amqp.connection");
+    rt_timer_init(&conn->timer, server->loop, on_connection_timer, "amqp.connection");
     broker_net_conn_accept(&conn->net, incoming);
 }
 
 // THE STOP
 
 // A drain answers the commands that have arrived, and then closes with 320.
-static void on_stop(struct broker_net_conn *net, bool is_graceful) {
+static void on_listener_stop(struct broker_net_conn *net, bool is_graceful) {
     struct amqp_conn *conn = conn_of(&net->stream);
     if (!is_graceful) return amqp_conn_set_state(conn, AMQP_CONN_CLOSING, AMQP_NEVER);
     if (conn->state != AMQP_CONN_OPEN && conn->state != AMQP_CONN_FINISHING)
@@ -239,16 +240,16 @@ static bool stop_poll(struct broker_net_loop *home, bool is_graceful) {
     sessions->is_draining |= is_graceful;
     if (is_graceful) return sessions->conns != NULL;
     for (struct amqp_conn *conn = sessions->conns; conn; conn = conn->hh.next) {
-        if (conn->state != AMQP_CONN_CLOSING) on_stop(&conn->net, false);
+        if (conn->state != AMQP_CONN_CLOSING) on_listener_stop(&conn->net, false);
     }
     return false;
 }
 
 const struct broker_net_protocol amqp_protocol = {.key = "amqpListeners",
-                                                  .on_incoming = on_incoming,
+                                                  .on_incoming = on_incoming_connection,
                                                   .on_frame = on_frame,
                                                   .on_drained = on_drained,
-                                                  .on_closed = on_closed,
-                                                  .on_dismissed = on_dismissed,
-                                                  .on_stop = on_stop,
+                                                  .on_closed = on_socket_closed,
+                                                  .on_dismissed = on_broker_stepped_aside,
+                                                  .on_stop = on_listener_stop,
                                                   .stop_poll = stop_poll};

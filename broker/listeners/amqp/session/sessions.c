@@ -17,7 +17,7 @@ static void sessions_free(struct amqp_sessions *sessions) {
     rt_free(sessions);
 }
 
-static void on_turn(struct rt_task *turn) {
+static void woken_connections_serve(struct rt_task *turn) {
     struct amqp_sessions *sessions = rt_container_of(turn, struct amqp_sessions, turn);
     struct rt_list woken;
     sessions->has_turn = false;
@@ -35,7 +35,7 @@ void amqp_sessions_open(struct amqp_server *server) {
     rt_machine_entropy(rt_loop_machine(server->loop), &sessions->hash_secret,
                        sizeof(sessions->hash_secret));
     rt_list_init(&sessions->woken);
-    rt_task_init(&sessions->turn, on_turn, "amqp.sessions");
+    rt_task_init(&sessions->turn, woken_connections_serve, "amqp.sessions");
     rt_flush_init(&sessions->tally, on_counts_flush, "amqp.tally");
 }
 

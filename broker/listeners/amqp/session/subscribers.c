@@ -26,7 +26,8 @@ void amqp_subscriber_unref(struct amqp_subscriber *subscriber) {
     rt_free(subscriber);
 }
 
-static void on_closed(void *context, uint64_t cookie, const struct amqp_queue_event *answer) {
+static void on_receiver_closed(void *context, uint64_t cookie,
+                               const struct amqp_queue_event *answer) {
     (void)cookie;
     (void)answer;  // A queue that was not reached requeues the messages by itself.
     amqp_subscriber_unref(context);
@@ -58,8 +59,8 @@ static void subscriber_close(struct amqp_subscriber *subscriber) {
         channel->reply_box = NULL;
         return amqp_subscriber_unref(subscriber);
     }
-    amqp_receiver_close(subscriber->receiver,
-                        (struct amqp_completion){.done = on_closed, .context = subscriber});
+    amqp_receiver_close(subscriber->receiver, (struct amqp_completion){.done = on_receiver_closed,
+                                                                       .context = subscriber});
     subscriber->receiver = NULL;
 }
 
@@ -88,7 +89,7 @@ void amqp_subscribers_close(struct amqp_channel *channel) {
     channel->prefetched = 0;
 }
 
-static void on_cancelled(void *context) {
+static void on_cancelled_by_queue(void *context) {
     struct amqp_subscriber *subscriber = context;
     struct amqp_channel *channel = subscriber->channel;
     if (channel->conn->takes_cancels && amqp_channel_is_open(channel))
@@ -149,7 +150,8 @@ static void credit_refresh_request(struct amqp_channel *channel) {
     amqp_channel_wake(channel);
 }
 
-static void on_recalled(void *context, uint64_t cookie, const struct amqp_queue_event *answer) {
+static void on_credit_recalled(void *context, uint64_t cookie,
+                               const struct amqp_queue_event *answer) {
     struct amqp_subscriber *subscriber = context;
     (void)cookie;
     (void)answer;
@@ -167,12 +169,12 @@ static void recall_begin(struct amqp_subscriber *subscriber) {
     credit_give(subscriber);
     amqp_link_ask(subscriber->channel->conn->server, &queue,
                   &(struct amqp_queue_request){.kind = AMQP_REQUEST_STATS},
-                  (struct amqp_completion){.done = on_recalled, .context = subscriber});
+                  (struct amqp_completion){.done = on_credit_recalled, .context = subscriber});
 }
 
 // DELIVERIES
 
-static void on_memory(struct rt_account_wait *wait) {
+static void on_memory_available(struct rt_account_wait *wait) {
     struct amqp_conn *conn = rt_container_of(wait, struct amqp_conn, memory_wait);
     conn->memory_turn = conn->tenant->oversized_deliveries + 1;
     for (struct amqp_channel *channel = conn->channels; channel; channel = channel->hh.next) {
@@ -199,7 +201,7 @@ static bool output_has_memory(struct amqp_subscriber *subscriber, size_t size) {
     }
     subscriber->awaits_memory = true;
     rt_account_await_memory(conn->tenant->account, conn->server->loop, &conn->memory_wait,
-                            on_memory);
+                            on_memory_available);
     return false;
 }
 
@@ -219,7 +221,7 @@ static void delivery_write(struct amqp_subscriber *subscriber, const struct amqp
     if (!sessions->sent++) rt_flush_later(sessions->server->loop, &sessions->tally);
 }
 
-static void delivery_keep(struct amqp_subscriber *subscriber, struct amqp_held *held) {
+static void unacked_delivery_add(struct amqp_subscriber *subscriber, struct amqp_held *held) {
     struct amqp_channel *channel = subscriber->channel;
     uint64_t deadline_ns = subscriber->timeout_ms ? amqp_conn_now(channel->conn) +
                                                         subscriber->timeout_ms * RT_NS_PER_MS
@@ -258,11 +260,11 @@ static void on_delivered(void *context, struct amqp_held *held,
     if (subscriber->no_ack || is_filtered_out)
         amqp_receiver_settle(subscriber->receiver, held, AMQP_OUTCOME_ACK);
     else
-        delivery_keep(subscriber, held);
+        unacked_delivery_add(subscriber, held);
     if (is_filtered_out || subscriber->credit.bytes <= WINDOW_BYTES / 2) credit_give(subscriber);
 }
 
-static void on_reply(void *context, const struct amqp_message *message) {
+static void on_direct_reply(void *context, const struct amqp_message *message) {
     struct amqp_subscriber *subscriber = context;
     if (consumer_capacity(subscriber))
         delivery_write(subscriber, &(struct amqp_delivery){.message = message}, 0);
@@ -316,7 +318,7 @@ static struct amqp_subscriber *subscriber_new(struct amqp_channel *channel, stru
 static void receiver_open(struct amqp_subscriber *subscriber,
                           const struct amqp_queue_definition *queue) {
     static const struct amqp_receiver_events events = {.delivered = on_delivered,
-                                                       .cancelled = on_cancelled};
+                                                       .cancelled = on_cancelled_by_queue};
     const struct amqp_destination destination = amqp_destination_of(queue);
     struct amqp_queue_definition brief = *queue;
     brief.arguments = RT_BYTES(NULL, 0);
@@ -344,8 +346,8 @@ struct amqp_subscriber *amqp_subscriber_for_consume(struct amqp_channel *channel
     if (queue)
         receiver_open(subscriber, queue);
     else
-        channel->reply_box =
-            amqp_reply_box_open(conn->server, rt_buf_bytes(&conn->space), on_reply, subscriber);
+        channel->reply_box = amqp_reply_box_open(conn->server, rt_buf_bytes(&conn->space),
+                                                 on_direct_reply, subscriber);
     return subscriber;
 }
 

@@ -106,11 +106,12 @@ static void commit_end(struct amqp_channel *channel, const struct proto_amqp_met
     amqp_channel_reply(channel, method, AMQP_METHOD(PROTO_AMQP_TX_COMMIT_OK));
 }
 
-static void commit_settle(struct amqp_channel *channel, const struct proto_amqp_method *method) {
+static void commit_send_settlements(struct amqp_channel *channel,
+                                    const struct proto_amqp_method *method) {
     size_t count;
     const struct amqp_settlement *settlements = settlements_of(channel, &count);
     if (channel->publish_count) {
-        channel->next = commit_settle;
+        channel->next = commit_send_settlements;
         return;
     }
     if (!count || channel->answer.result != AMQP_QUEUE_OK) return commit_end(channel, method);
@@ -127,13 +128,13 @@ static void commit_settle(struct amqp_channel *channel, const struct proto_amqp_
 
 // Sends ahead of the publishes only the settlements for target queues that are in memory and full,
 // since those may be waiting for this commit.
-static void commit_free_capacity(struct amqp_channel *channel,
-                                 const struct proto_amqp_method *method) {
+static void commit_settle_targets_first(struct amqp_channel *channel,
+                                        const struct proto_amqp_method *method) {
     size_t count, kept = 0;
     struct amqp_settlement *settlements = settlements_of(channel, &count);
-    if (!amqp_confirms_have_arrived(channel, commit_free_capacity)) return;
+    if (!amqp_confirms_have_arrived(channel, commit_settle_targets_first)) return;
     if (!channel->publish_count || channel->answer.result != AMQP_QUEUE_OK)
-        return commit_settle(channel, method);
+        return commit_send_settlements(channel, method);
     for (size_t i = 0; i < count; i++) {
         if (settlements[i].makes_room) {
             amqp_subscriber_settle(&settlements[i]);
@@ -143,7 +144,7 @@ static void commit_free_capacity(struct amqp_channel *channel,
         }
     }
     channel->uncommitted_acks.size = kept * sizeof(*settlements);
-    commit_settle(channel, method);
+    commit_send_settlements(channel, method);
 }
 
 // Reads the next target whose queue still exists.
@@ -158,7 +159,7 @@ static bool target_next(const struct amqp_channel *channel, struct rt_reader *r,
 }
 
 // Sets `makes_room` of the uncommitted settlements.
-static void settlements_mark(struct amqp_channel *channel) {
+static void target_queue_settlements_mark(struct amqp_channel *channel) {
     size_t count;
     struct amqp_settlement *settlements = settlements_of(channel, &count);
     struct rt_buf ids = {0};
@@ -216,8 +217,8 @@ static bool publish_is_permitted(struct amqp_channel *channel, const struct unco
 
 // Whether a queue that an exchange chose for the message has been deleted since. The exchange would
 // now choose another queue, which lacks the message.
-static bool publish_has_lost_choice(const struct amqp_channel *channel,
-                                    const struct uncommitted *publish) {
+static bool chosen_queue_is_gone(const struct amqp_channel *channel,
+                                 const struct uncommitted *publish) {
     struct rt_reader r = rt_reader_over(rt_buf_bytes(&publish->targets));
     struct amqp_route_target target;
     size_t count = 0;
@@ -243,7 +244,7 @@ static void commit_publish(struct amqp_channel *channel, const struct proto_amqp
         publish_send(channel, publish);
         publish_free(channel, publish);
     }
-    commit_free_capacity(channel, method);
+    commit_settle_targets_first(channel, method);
 }
 
 void amqp_do_tx_commit(struct amqp_channel *channel, const struct proto_amqp_method *method) {
@@ -251,10 +252,10 @@ void amqp_do_tx_commit(struct amqp_channel *channel, const struct proto_amqp_met
     rt_list_each (node, &channel->uncommitted) {
         const struct uncommitted *publish = rt_container_of(node, struct uncommitted, link);
         if (!publish_is_permitted(channel, publish)) return;
-        if (publish_has_lost_choice(channel, publish))
+        if (chosen_queue_is_gone(channel, publish))
             return amqp_channel_fail(channel, PROTO_AMQP_PRECONDITION_FAILED,
                                      "a queue for a message was deleted; nothing was committed");
     }
-    settlements_mark(channel);
+    target_queue_settlements_mark(channel);
     commit_publish(channel, method);
 }

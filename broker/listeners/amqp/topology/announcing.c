@@ -37,8 +37,8 @@ static void round_check(struct amqp_writer *writer) {
         round_end(writer);
 }
 
-static void on_answer(struct broker_remote_call *remote, const struct broker_refusal *refusal,
-                      struct rt_bytes answer) {
+static void on_sync_call_answered(struct broker_remote_call *remote,
+                                  const struct broker_refusal *refusal, struct rt_bytes answer) {
     struct sync_call *call = rt_container_of(remote, struct sync_call, remote);
     struct amqp_writer *writer = call->writer;
     (void)refusal, (void)answer;
@@ -59,13 +59,13 @@ static void call_start(struct amqp_writer *writer, const char *broker) {
     call->remote = (struct broker_remote_call){.handler = AMQP_SYNC_HANDLER,
                                                .broker = rt_bytes_of(broker),
                                                .bytes = writer->vhost->model.space,
-                                               .done = on_answer};
+                                               .done = on_sync_call_answered};
     rt_list_push_back(&self->calls, &call->link);
     broker_remote_call_start(writer->server->service, &call->remote);
 }
 
-static void on_brokers(struct broker_remote_brokers *query,
-                       const struct broker_remote_broker *brokers, size_t count) {
+static void on_brokers_listed(struct broker_remote_brokers *query,
+                              const struct broker_remote_broker *brokers, size_t count) {
     struct amqp_writer *writer = rt_container_of(query, struct amqp_writer, announcing.brokers);
     writer->announcing.is_listing = false;
     if (writer->end) return amqp_writer_step_soon(writer);
@@ -83,7 +83,7 @@ static void on_timeout(struct rt_timer *timer) {
 void amqp_announcing_init(struct amqp_writer *writer) {
     struct amqp_announcing *self = &writer->announcing;
     // All brokers are asked, since one without a port for AMQP may route the messages of MQTT.
-    self->brokers = (struct broker_remote_brokers){.done = on_brokers};
+    self->brokers = (struct broker_remote_brokers){.done = on_brokers_listed};
     rt_list_init(&self->calls);
     rt_timer_init(&self->timeout, writer->server->loop, on_timeout, "amqp.announcing");
 }

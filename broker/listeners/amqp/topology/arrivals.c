@@ -5,7 +5,7 @@
 
 #include "proto/amqp/tables.h"
 
-static struct rt_bytes name_of(const struct amqp_end *end) {
+static struct rt_bytes endpoint_name_of(const struct amqp_end *end) {
     return end->exchange ? end->exchange->exchange.name : end->queue->queue.address.name;
 }
 
@@ -22,7 +22,7 @@ static enum amqp_arrival_step alias_change(struct amqp_arrival *self, enum amqp_
     snprintf(self->digits, sizeof(self->digits), "%016" PRIx64, alias);
     return change_request(self,
                           (struct amqp_change_request){.action = action,
-                                                       .name = name_of(end),
+                                                       .name = endpoint_name_of(end),
                                                        .is_to_exchange = end->exchange != NULL,
                                                        .key = rt_bytes_of(self->digits),
                                                        .copied_id = alias});
@@ -41,7 +41,7 @@ static enum amqp_arrival_step twin_confirm(struct amqp_arrival *self,
     return alias_change(self, AMQP_BIND, end, own);
 }
 
-static bool is_twin(const struct amqp_item *item, const struct amqp_record *record) {
+static bool has_same_declaration(const struct amqp_item *item, const struct amqp_record *record) {
     struct amqp_record own;
     return !amqp_record_decode(item->data, &own) && !own.broker.size &&
            own.flags == record->flags && rt_bytes_equal(own.type, record->type) &&
@@ -62,15 +62,17 @@ static bool has_tombstone(const struct amqp_model *model, const struct amqp_reco
     return amqp_model_item(model, rt_bytes_of(key.text)) != NULL;
 }
 
-static enum amqp_arrival_step end_add(struct amqp_arrival *self, const struct amqp_model *model,
-                                      const struct amqp_record *record) {
+static enum amqp_arrival_step exchange_or_queue_add(struct amqp_arrival *self,
+                                                    const struct amqp_model *model,
+                                                    const struct amqp_record *record) {
     const bool is_queue = record->kind == AMQP_RECORD_QUEUE;
     const struct amqp_queue_item *queue = is_queue ? amqp_model_queue(model, record->name) : NULL;
     const struct amqp_exchange_item *exchange =
         is_queue ? NULL : amqp_model_exchange(model, record->name);
     if (amqp_model_end(model, record->id)) return AMQP_ARRIVAL_CONFLICTS;
     if (queue || exchange) {
-        if (!is_twin(queue ? &queue->item : &exchange->item, record)) return AMQP_ARRIVAL_CONFLICTS;
+        if (!has_same_declaration(queue ? &queue->item : &exchange->item, record))
+            return AMQP_ARRIVAL_CONFLICTS;
         if (queue && drops_at_limit(queue)) return AMQP_ARRIVAL_CONFLICTS;
         amqp_twin_key(queue ? queue->end->id : exchange->end->id, record->id, &self->offer);
         self->twin = queue;
@@ -93,8 +95,8 @@ static enum amqp_arrival_step end_add(struct amqp_arrival *self, const struct am
 // Removes one id of an exchange or queue. The object is deleted with its last id, so a cluster
 // deletes only what it has seen. An auto-delete exchange may still be used by local in-memory
 // queues, which other clusters do not know. It then gets a new id, and is replicated again.
-static enum amqp_arrival_step end_remove(struct amqp_arrival *self, const struct amqp_end *end,
-                                         uint64_t id) {
+static enum amqp_arrival_step exchange_or_queue_remove_id(struct amqp_arrival *self,
+                                                          const struct amqp_end *end, uint64_t id) {
     const struct amqp_exchange_item *exchange = end->exchange;
     const bool is_auto_delete = exchange && exchange->exchange.is_auto_delete;
     if (id != end->id) return alias_change(self, AMQP_UNBIND, end, id);
@@ -103,7 +105,7 @@ static enum amqp_arrival_step end_remove(struct amqp_arrival *self, const struct
         return alias_change(self, AMQP_BIND, end, self->unused_id);
     return change_request(self, (struct amqp_change_request){
                                     .action = exchange ? AMQP_DELETE_EXCHANGE : AMQP_DELETE_QUEUE,
-                                    .name = name_of(end),
+                                    .name = endpoint_name_of(end),
                                     .if_unused = is_auto_delete,
                                     .queue_id = id});
 }
@@ -120,8 +122,8 @@ static enum amqp_arrival_step binding_change(struct amqp_arrival *self,
     if (!source->exchange) return AMQP_ARRIVAL_IS_INVALID;
     return change_request(
         self, (struct amqp_change_request){.action = action,
-                                           .source = name_of(source),
-                                           .name = name_of(destination),
+                                           .source = endpoint_name_of(source),
+                                           .name = endpoint_name_of(destination),
                                            .is_to_exchange = destination->exchange != NULL,
                                            .key = record->name,
                                            .arguments = record->arguments});
@@ -141,7 +143,8 @@ static enum amqp_arrival_step policy_change(struct amqp_arrival *self,
 }
 
 // A request keeps the fields that it does not name, and removes the empty ones.
-static enum amqp_arrival_step defaults_put(struct amqp_arrival *self, struct rt_bytes arguments) {
+static enum amqp_arrival_step vhost_defaults_put(struct amqp_arrival *self,
+                                                 struct rt_bytes arguments) {
     static const char *const fields[] = {"description", "tags"};
     const struct amqp_queue_terms terms =
         amqp_queue_terms_of(arguments, (struct amqp_queue_policies){0});
@@ -165,10 +168,11 @@ static enum amqp_arrival_step tombstone_decide(struct amqp_arrival *self,
                                                const struct amqp_record *own) {
     switch (own->kind) {
     case AMQP_RECORD_EXCHANGE:
-    case AMQP_RECORD_QUEUE: return end_remove(self, amqp_model_end(model, own->id), own->id);
+    case AMQP_RECORD_QUEUE:
+        return exchange_or_queue_remove_id(self, amqp_model_end(model, own->id), own->id);
     case AMQP_RECORD_BINDING: return binding_change(self, model, own, AMQP_UNBIND);
     case AMQP_RECORD_POLICY: return policy_change(self, own, AMQP_DELETE_POLICY);
-    case AMQP_RECORD_DEFAULTS: return defaults_put(self, RT_BYTES(NULL, 0));
+    case AMQP_RECORD_DEFAULTS: return vhost_defaults_put(self, RT_BYTES(NULL, 0));
     case AMQP_RECORD_TOMBSTONE: break;
     }
     return AMQP_ARRIVAL_IS_INVALID;
@@ -196,10 +200,10 @@ enum amqp_arrival_step amqp_arrival_decide(struct amqp_arrival *arrival,
         return AMQP_ARRIVAL_IS_INVALID;
     switch (record.kind) {
     case AMQP_RECORD_EXCHANGE:
-    case AMQP_RECORD_QUEUE: return end_add(arrival, model, &record);
+    case AMQP_RECORD_QUEUE: return exchange_or_queue_add(arrival, model, &record);
     case AMQP_RECORD_BINDING: return binding_change(arrival, model, &record, AMQP_BIND);
     case AMQP_RECORD_POLICY: return policy_change(arrival, &record, AMQP_PUT_POLICY);
-    case AMQP_RECORD_DEFAULTS: return defaults_put(arrival, record.arguments);
+    case AMQP_RECORD_DEFAULTS: return vhost_defaults_put(arrival, record.arguments);
     case AMQP_RECORD_TOMBSTONE: break;
     }
     return AMQP_ARRIVAL_IS_INVALID;

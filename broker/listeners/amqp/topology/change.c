@@ -32,7 +32,7 @@ static void job_free(struct amqp_job *job) {
 
 // SYNCS
 
-static void on_synced(struct rt_task *task);
+static void on_sync_job_done(struct rt_task *task);
 
 static void syncs_send(struct amqp_vhost *vhost) {
     if (vhost->end) return amqp_vhost_step_soon(vhost);
@@ -40,10 +40,10 @@ static void syncs_send(struct amqp_vhost *vhost) {
     struct amqp_job *job = RT_NEW(struct amqp_job);
     job->is_sync = vhost->is_syncing = true;
     rt_list_splice(&vhost->syncs, &vhost->next_syncs);
-    job_send(job, vhost, on_synced);
+    job_send(job, vhost, on_sync_job_done);
 }
 
-static void on_synced(struct rt_task *task) {
+static void on_sync_job_done(struct rt_task *task) {
     struct amqp_job *job = rt_container_of(task, struct amqp_job, task);
     struct amqp_vhost *vhost = job->vhost;
     amqp_syncs_complete(&vhost->syncs, vhost->end ? RT_ECANCELED : job->err);
@@ -74,7 +74,7 @@ static void failure_describe(struct proto_amqp_error *error, const struct amqp_v
                          vhost->model.name, why);
 }
 
-static void on_changed(struct rt_task *task);
+static void on_change_job_done(struct rt_task *task);
 
 static void change_send(struct amqp_change *change, struct amqp_vhost *vhost,
                         const struct amqp_intent *intent) {
@@ -87,7 +87,7 @@ static void change_send(struct amqp_change *change, struct amqp_vhost *vhost,
     job->change = change;
     if (change) change->job = job;
     vhost->changes[job->subject % AMQP_SUBJECT_BUCKETS]++;
-    job_send(job, vhost, on_changed);
+    job_send(job, vhost, on_change_job_done);
 }
 
 static void change_complete(struct amqp_change *change, const struct amqp_job *job) {
@@ -109,7 +109,7 @@ static void change_complete(struct amqp_change *change, const struct amqp_job *j
     change->done(change);
 }
 
-static void on_changed(struct rt_task *task) {
+static void on_change_job_done(struct rt_task *task) {
     struct amqp_job *job = rt_container_of(task, struct amqp_job, task);
     job->vhost->changes[job->subject % AMQP_SUBJECT_BUCKETS]--;
     if (job->is_model_trusted)
@@ -127,7 +127,7 @@ static void on_changed(struct rt_task *task) {
 
 // Whether this loop's copy shows that the request changes nothing. Frameworks repeat their
 // declarations for each connection, and some for each message.
-static bool is_in_force(const struct amqp_vhost *vhost, const struct amqp_intent *intent) {
+static bool is_already_applied(const struct amqp_vhost *vhost, const struct amqp_intent *intent) {
     struct amqp_plan plan = {0};
     struct proto_amqp_error error;
     if (rt_loop_now(vhost->server->loop) >= vhost->trusted_until_ns) return false;
@@ -154,7 +154,7 @@ bool amqp_change_start(struct amqp_change *change, struct amqp_vhost *vhost,
     if (declares_queue && !intent.request.name.size && !request->is_passive)
         intent.generated_name =
             amqp_name_generate(rt_loop_machine(vhost->server->loop), "amq.gen-", &names.name);
-    if (is_in_force(vhost, &intent)) {
+    if (is_already_applied(vhost, &intent)) {
         if (declares_queue) results->queue = amqp_queue_find(vhost, intent.request.name);
         return true;
     }

@@ -284,9 +284,9 @@ static enum proto_amqp_code stream_check(const struct amqp_resource *queue,
     return PROTO_AMQP_OK;
 }
 
-static enum proto_amqp_code replicated_check(const struct amqp_resource *queue,
-                                             const struct amqp_change_request *request,
-                                             const char *type) {
+static enum proto_amqp_code replicated_type_check(const struct amqp_resource *queue,
+                                                  const struct amqp_change_request *request,
+                                                  const char *type) {
     const char *property = request->is_durable ? NULL : "non-durable";
     if (!request->name.size)
         return REFUSE(queue, "Cannot declare a server-named queue for type rabbit_%s_queue", type);
@@ -299,7 +299,8 @@ static enum proto_amqp_code replicated_check(const struct amqp_resource *queue,
 
 // Refuses a name that ends in BROKER_PARKED_SUFFIX. Such a queue would share its topic with another
 // queue's parked messages, which its users may not be allowed to read.
-static enum proto_amqp_code suffix_check(const struct amqp_resource *queue, struct rt_bytes name) {
+static enum proto_amqp_code parked_suffix_check(const struct amqp_resource *queue,
+                                                struct rt_bytes name) {
     if (!rt_bytes_ends_with(name, BROKER_PARKED_SUFFIX)) return PROTO_AMQP_OK;
     return proto_amqp_error_set(queue->error, PROTO_AMQP_ACCESS_REFUSED,
                                 "the suffix '" BROKER_PARKED_SUFFIX
@@ -315,11 +316,11 @@ enum proto_amqp_code amqp_check_new_queue(const struct amqp_resource *queue, str
     // A replicated queue skips the name checks, since another cluster may have generated its name.
     enum proto_amqp_code code =
         request->copied_id ? PROTO_AMQP_OK : prefix_check(queue, request->name);
-    if (!code && !request->copied_id) code = suffix_check(queue, request->name);
+    if (!code && !request->copied_id) code = parked_suffix_check(queue, request->name);
     if (!code) code = reference_check(queue, request->arguments, "x-dead-letter-exchange");
     if (!code) code = queue_arguments_check(queue, request->arguments, &terms);
     if (!code && (terms.is_quorum || terms.is_stream))
-        code = replicated_check(queue, request, amqp_queue_type_name(&terms));
+        code = replicated_type_check(queue, request, amqp_queue_type_name(&terms));
     if (!code && terms.is_stream) code = stream_check(queue, request->arguments);
     return code ? code : pulsar_topic_check(queue, space, request);
 }

@@ -42,7 +42,7 @@ static void snapshot_write(struct rt_buf *out, const struct amqp_model *model) {
     }
 }
 
-static void on_applied(struct rt_task *task) {
+static void on_loop_applied_changes(struct rt_task *task) {
     struct amqp_copy *copy = rt_container_of(task, struct amqp_copy, task);
     struct amqp_writer *writer = copy->writer;
     rt_buf_fini(&copy->sent);
@@ -71,7 +71,7 @@ static void changes_apply(struct rt_task *task) {
         vhost->is_ready = true;
         amqp_vhost_step_soon(vhost);
     }
-    rt_task_init(task, on_applied, "amqp.copy_applied");
+    rt_task_init(task, on_loop_applied_changes, "amqp.copy_applied");
     rt_post(vhost->server->all->loop, task);
 }
 

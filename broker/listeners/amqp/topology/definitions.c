@@ -15,7 +15,7 @@ enum { KEY_ARGUMENTS_MAX = 768, ID_FIELD_SIZE = AMQP_ID_DIGITS + 1, DIGEST_SIGN 
 
 // KEYS
 
-static const char *key_terminate(struct rt_buf *key) {
+static const char *key_to_c_string(struct rt_buf *key) {
     rt_buf_append(key, RT_BYTES("", 1));
     return (const char *)key->data;
 }
@@ -37,27 +37,27 @@ static void binding_key_write(const struct amqp_record *record, struct rt_buf *k
 const char *amqp_definition_key(const struct amqp_record *record, struct rt_buf *key) {
     rt_buf_clear(key);
     switch (record->kind) {
-    case AMQP_RECORD_BINDING: binding_key_write(record, key); return key_terminate(key);
+    case AMQP_RECORD_BINDING: binding_key_write(record, key); return key_to_c_string(key);
     case AMQP_RECORD_EXCHANGE: rt_buf_print(key, "exchange/" ID_FORMAT "/", record->id); break;
     case AMQP_RECORD_QUEUE: rt_buf_print(key, "queue/" ID_FORMAT "/", record->id); break;
     case AMQP_RECORD_POLICY:
         rt_buf_print(key, record->flags & AMQP_RECORD_OF_OPERATOR ? "operator-policy/" : "policy/");
         break;
     case AMQP_RECORD_DEFAULTS: rt_buf_print(key, "vhost/"); break;
-    case AMQP_RECORD_TOMBSTONE: return key_terminate(key);
+    case AMQP_RECORD_TOMBSTONE: return key_to_c_string(key);
     }
     broker_name_encode(record->name, key);
-    return key_terminate(key);
+    return key_to_c_string(key);
 }
 
 const char *amqp_twin_key(uint64_t own, uint64_t other, struct rt_buf *key) {
     rt_buf_clear(key);
     rt_buf_print(key, TWIN_PREFIX ID_FORMAT "/" ID_FORMAT, own, other);
-    return key_terminate(key);
+    return key_to_c_string(key);
 }
 
 // Reads the id after the key's first slash or, if `index` is 1, the next id. Returns 0 for none.
-static uint64_t key_id(const char *key, size_t index) {
+static uint64_t id_in_key(const char *key, size_t index) {
     const char *slash = strchr(key, '/');
     const struct rt_bytes rest = rt_bytes_of(slash ? slash + 1 : "");
     const size_t at = index * ID_FIELD_SIZE;
@@ -65,8 +65,8 @@ static uint64_t key_id(const char *key, size_t index) {
 }
 
 bool amqp_twin_key_parse(const char *key, uint64_t *own, uint64_t *other) {
-    *own = key_id(key, 0);
-    *other = key_id(key, 1);
+    *own = id_in_key(key, 0);
+    *other = id_in_key(key, 1);
     return strncmp(key, TWIN_PREFIX, strlen(TWIN_PREFIX)) == 0 && *own >= AMQP_BUILT_IN_IDS &&
            *other >= AMQP_BUILT_IN_IDS;
 }
@@ -119,7 +119,7 @@ static void binding_visit(struct visit *self, const struct amqp_binding_item *bi
 
 // Visits the keys of an exchange or queue. A binding counts only while both its ends exist, so its
 // keys change with theirs.
-static void end_visit(struct visit *self, const struct amqp_end *end) {
+static void exchange_or_queue_keys_visit(struct visit *self, const struct amqp_end *end) {
     struct amqp_record record;
     if (!end_is_replicated(end) || amqp_record_decode(item_of(end)->data, &record)) return;
     for (record.id = 0; (record.id = amqp_end_next_id(end, record.id)) != 0;) {
@@ -141,11 +141,13 @@ void amqp_definition_keys_visit(const struct amqp_item *item, bool visits_all,
     const struct amqp_binding_item *binding = (const void *)item;
     struct amqp_record record;
     if (item->kind == AMQP_RECORD_EXCHANGE)
-        end_visit(&self, rt_container_of(item, struct amqp_exchange_item, item)->end);
+        exchange_or_queue_keys_visit(&self,
+                                     rt_container_of(item, struct amqp_exchange_item, item)->end);
     else if (item->kind == AMQP_RECORD_QUEUE)
-        end_visit(&self, rt_container_of(item, struct amqp_queue_item, item)->end);
+        exchange_or_queue_keys_visit(&self,
+                                     rt_container_of(item, struct amqp_queue_item, item)->end);
     else if (item->kind == AMQP_RECORD_BINDING && binding->alias)
-        end_visit(&self, binding->destination);
+        exchange_or_queue_keys_visit(&self, binding->destination);
     else if (item->kind == AMQP_RECORD_BINDING)
         binding_visit(&self, binding);
     else if (item->kind != AMQP_RECORD_TOMBSTONE && item->kind &&
@@ -165,14 +167,15 @@ static bool has_key(const struct amqp_record *record, const char *key) {
 
 // Returns the item's definition if it matches `key` once its ids are replaced by those in `key`.
 // Otherwise returns an empty one.
-static struct amqp_definition candidate_check(const struct amqp_item *item, const char *key) {
+static struct amqp_definition item_definition_if_key_matches(const struct amqp_item *item,
+                                                             const char *key) {
     struct amqp_definition found = {item, {.flags = 0}};
     struct amqp_record *record = &found.record;
     if (!item || amqp_record_decode(item->data, record)) return (struct amqp_definition){0};
-    if (record->id) record->id = key_id(key, 0);
+    if (record->id) record->id = id_in_key(key, 0);
     if (record->kind == AMQP_RECORD_BINDING) {
-        record->source_id = key_id(key, 0);
-        record->destination_id = key_id(key, 1);
+        record->source_id = id_in_key(key, 0);
+        record->destination_id = id_in_key(key, 1);
     }
     const bool is_empty = record->kind == AMQP_RECORD_DEFAULTS && !record->arguments.size;
     return !is_empty && has_key(record, key) ? found : (struct amqp_definition){0};
@@ -181,12 +184,12 @@ static struct amqp_definition candidate_check(const struct amqp_item *item, cons
 static struct amqp_definition record_find(const struct amqp_model *model,
                                           const struct amqp_record *record, const char *key) {
     const struct amqp_key stored = amqp_record_key(record);
-    return candidate_check(amqp_model_item(model, rt_bytes_of(stored.text)), key);
+    return item_definition_if_key_matches(amqp_model_item(model, rt_bytes_of(stored.text)), key);
 }
 
 static struct amqp_definition binding_find(const struct amqp_model *model, const char *key) {
-    const struct amqp_end *source = amqp_definition_end(model, key_id(key, 0));
-    const struct amqp_end *destination = amqp_definition_end(model, key_id(key, 1));
+    const struct amqp_end *source = amqp_definition_end(model, id_in_key(key, 0));
+    const struct amqp_end *destination = amqp_definition_end(model, id_in_key(key, 1));
     const size_t start = strlen(BINDING_PREFIX) + 2 * (size_t)ID_FIELD_SIZE;
     const char *last = strrchr(key, '/');
     struct amqp_definition found = {0};
@@ -198,7 +201,7 @@ static struct amqp_definition binding_find(const struct amqp_model *model, const
             const struct amqp_binding_item *binding =
                 rt_container_of(node, struct amqp_binding_item, incoming);
             if (!found.item && binding->source == source && binding->binding.arguments.size)
-                found = candidate_check(&binding->item, key);
+                found = item_definition_if_key_matches(&binding->item, key);
         }
     } else if (!broker_name_decode(RT_BYTES(key + start, (size_t)(last - key) - start), &name) &&
                name.size <= UINT8_MAX && !rt_base64_decode(rt_bytes_of(last + 1), &arguments) &&
@@ -215,7 +218,8 @@ static struct amqp_definition binding_find(const struct amqp_model *model, const
     return found;
 }
 
-static struct amqp_definition named_find(const struct amqp_model *model, const char *key) {
+static struct amqp_definition policy_or_defaults_find(const struct amqp_model *model,
+                                                      const char *key) {
     const char *slash = strchr(key, '/');
     struct amqp_definition found = {0};
     struct rt_buf name = {0};
@@ -232,9 +236,9 @@ static struct amqp_definition named_find(const struct amqp_model *model, const c
 
 struct amqp_definition amqp_definition_find(const struct amqp_model *model, const char *key) {
     if (strncmp(key, BINDING_PREFIX, strlen(BINDING_PREFIX)) == 0) return binding_find(model, key);
-    if (key[0] != 'e' && key[0] != 'q') return named_find(model, key);
-    const struct amqp_end *end = amqp_definition_end(model, key_id(key, 0));
-    return candidate_check(end ? item_of(end) : NULL, key);
+    if (key[0] != 'e' && key[0] != 'q') return policy_or_defaults_find(model, key);
+    const struct amqp_end *end = amqp_definition_end(model, id_in_key(key, 0));
+    return item_definition_if_key_matches(end ? item_of(end) : NULL, key);
 }
 
 // VALUES

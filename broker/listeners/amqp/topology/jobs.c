@@ -221,7 +221,7 @@ void amqp_jobs_end_cascades(struct amqp_writer *writer, uint64_t clock) {
         job_announce(job_of(writer->cascading.next));
 }
 
-static void on_written(struct broker_folder_write *write, rt_err err) {
+static void on_change_written(struct broker_folder_write *write, rt_err err) {
     struct amqp_job *job = rt_container_of(write, struct amqp_job, progress.write);
     job->progress.writer->write_count--;
     if (err == RT_EAGAIN && job->progress.write_count < JOB_WRITES_MAX) return job_sync(job);
@@ -315,7 +315,7 @@ static void job_plan(struct amqp_job *job) {
     if (job->error.code) return job_finish(job, RT_OK);
     if (!plan->count) return job_succeed(job);
     if (plan->adds_stored_queue && !progress->is_name_free) return job_check_name(job);
-    progress->write = (struct broker_folder_write){plan->edits, plan->count, on_written};
+    progress->write = (struct broker_folder_write){plan->edits, plan->count, on_change_written};
     if (!broker_folder_write_start(writer->folder, &progress->write)) return job_sync(job);
     progress->write_count++;
     writer->write_count++;

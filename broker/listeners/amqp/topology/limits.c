@@ -7,8 +7,8 @@
 
 // WHICH CLUSTER HAS WHICH POLICY: "held/CLUSTER/DIGEST/", then the key of the policy
 
-static const char *held_key(const char *cluster, const struct amqp_item *policy,
-                            struct rt_buf *key) {
+static const char *held_policy_key(const char *cluster, const struct amqp_item *policy,
+                                   struct rt_buf *key) {
     struct amqp_record record;
     struct rt_buf own = {0};
     RT_IGNORE(amqp_record_decode(policy->data, &record));  // the model has accepted it
@@ -23,7 +23,7 @@ static const char *held_key(const char *cluster, const struct amqp_item *policy,
 void amqp_held_key_visit(struct broker_definition_worker *worker, const struct amqp_item *policy,
                          amqp_definition_key_fn *visit) {
     struct rt_buf key = {0};
-    visit(worker, held_key(broker_service_cluster(worker->service), policy, &key));
+    visit(worker, held_policy_key(broker_service_cluster(worker->service), policy, &key));
     rt_buf_fini(&key);
 }
 
@@ -36,7 +36,7 @@ json_t *amqp_held_read(struct broker_definition_worker *worker, const struct amq
     const struct amqp_item *policy =
         rest.size ? amqp_definition_find(model, (const char *)rest.data).item : NULL;
     struct rt_buf key = {0};
-    const bool is_held = policy && strcmp(held_key(own, policy, &key), worker->key) == 0;
+    const bool is_held = policy && strcmp(held_policy_key(own, policy, &key), worker->key) == 0;
     rt_buf_fini(&key);
     return is_held ? json_object() : NULL;
 }
@@ -49,15 +49,15 @@ static bool has_policy(struct broker_definition_worker *worker, const char *clus
                     strcmp(cluster, broker_service_cluster(worker->service)) != 0))
         return true;
     const bool exists =
-        broker_definition_state(worker, held_key(cluster, &policy->item, &key)).exists;
+        broker_definition_state(worker, held_policy_key(cluster, &policy->item, &key)).exists;
     rt_buf_fini(&key);
     return exists;
 }
 
 // COMPARING TERMS
 
-static bool removes_more(const struct amqp_queue_terms *terms,
-                         const struct amqp_queue_terms *former) {
+static bool terms_lose_more_messages(const struct amqp_queue_terms *terms,
+                                     const struct amqp_queue_terms *former) {
     const bool loses_letters =
         former->has_dead_letter_exchange &&
         (!terms->has_dead_letter_exchange ||
@@ -89,7 +89,7 @@ static const struct amqp_queue_item *harmed_queue_find(struct broker_definition_
                                                        const struct amqp_policy_item *policy) {
     for (const struct amqp_queue_item *at = model->queues; at; at = at->by_name.next) {
         const struct amqp_queue_terms terms = amqp_policies_preview(model, at, policy);
-        if (!removes_more(&terms, &at->queue.terms)) continue;
+        if (!terms_lose_more_messages(&terms, &at->queue.terms)) continue;
         const char *source = queue_state(worker, at->queue.address.name, at->end->id).source;
         if (!source || !has_policy(worker, source, policy)) return at;
     }
@@ -122,7 +122,7 @@ static rt_err queue_check(struct broker_definition_worker *worker,
                           const struct amqp_queue_item *item, uint64_t id, struct rt_why *why) {
     const struct amqp_queue_terms bare =
         amqp_queue_terms_of(item->queue.arguments, (struct amqp_queue_policies){0});
-    if (!removes_more(&item->queue.terms, &bare)) return RT_OK;
+    if (!terms_lose_more_messages(&item->queue.terms, &bare)) return RT_OK;
     const struct broker_definition_state state = queue_state(worker, item->queue.address.name, id);
     if (!state.source) return RT_ENOTFOUND;
     if (!has_policy(worker, state.source, item->policy) ||

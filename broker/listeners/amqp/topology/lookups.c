@@ -129,8 +129,8 @@ const struct amqp_binding *amqp_binding_next_from(const struct amqp_exchange *so
     return NULL;
 }
 
-static const struct amqp_binding *incoming_next(const struct amqp_end *end,
-                                                const struct amqp_binding *after) {
+static const struct amqp_binding *incoming_binding_next(const struct amqp_end *end,
+                                                        const struct amqp_binding *after) {
     struct rt_list *node = after ? binding_item(after)->incoming.next : end->incoming.next;
     for (; node != &end->incoming; node = node->next) {
         const struct amqp_binding_item *item =
@@ -142,12 +142,12 @@ static const struct amqp_binding *incoming_next(const struct amqp_end *end,
 
 const struct amqp_binding *amqp_binding_next_to_exchange(const struct amqp_exchange *exchange,
                                                          const struct amqp_binding *after) {
-    return incoming_next(exchange_item(exchange)->end, after);
+    return incoming_binding_next(exchange_item(exchange)->end, after);
 }
 
 const struct amqp_binding *amqp_binding_next_to_queue(const struct amqp_queue_definition *queue,
                                                       const struct amqp_binding *after) {
-    return incoming_next(queue_item(queue)->end, after);
+    return incoming_binding_next(queue_item(queue)->end, after);
 }
 
 // POLICIES

@@ -63,14 +63,14 @@ enum amqp_router_kind amqp_exchange_router_kind(struct rt_bytes type, struct rt_
 
 // ENDS AND BINDINGS
 
-static struct amqp_end *end_find(const struct amqp_model *model, uint64_t id) {
+static struct amqp_end *binding_end_find(const struct amqp_model *model, uint64_t id) {
     struct amqp_end *end = NULL;
     HASH_FIND(hh, model->ends, &id, sizeof(id), end);
     return end;
 }
 
-static struct amqp_end *end_ensure(struct amqp_model *model, uint64_t id) {
-    struct amqp_end *end = end_find(model, id);
+static struct amqp_end *binding_end_ensure(struct amqp_model *model, uint64_t id) {
+    struct amqp_end *end = binding_end_find(model, id);
     if (end) return end;
     end = RT_NEW(struct amqp_end);
     end->id = id;
@@ -80,16 +80,16 @@ static struct amqp_end *end_ensure(struct amqp_model *model, uint64_t id) {
     return end;
 }
 
-static bool end_is_known(const struct amqp_end *end) {
+static bool end_has_exchange_or_queue(const struct amqp_end *end) {
     return end && (end->exchange || end->queue);
 }
 
 struct amqp_end *amqp_model_end(const struct amqp_model *model, uint64_t id) {
-    struct amqp_end *end = end_find(model, id);
+    struct amqp_end *end = binding_end_find(model, id);
     struct amqp_binding_item *alias = NULL;
-    if (end_is_known(end)) return end;
+    if (end_has_exchange_or_queue(end)) return end;
     HASH_FIND(by_alias, model->aliases, &id, sizeof(id), alias);
-    return alias && end_is_known(alias->destination) ? alias->destination : NULL;
+    return alias && end_has_exchange_or_queue(alias->destination) ? alias->destination : NULL;
 }
 
 uint64_t amqp_end_next_id(const struct amqp_end *end, uint64_t after) {
@@ -104,8 +104,9 @@ uint64_t amqp_end_next_id(const struct amqp_end *end, uint64_t after) {
     return 0;
 }
 
-static void end_free_if_unused(struct amqp_model *model, struct amqp_end *end) {
-    if (end_is_known(end) || !rt_list_is_empty(&end->outgoing) || !rt_list_is_empty(&end->incoming))
+static void binding_end_free_if_unused(struct amqp_model *model, struct amqp_end *end) {
+    if (end_has_exchange_or_queue(end) || !rt_list_is_empty(&end->outgoing) ||
+        !rt_list_is_empty(&end->incoming))
         return;
     assert(model->ends);
     HASH_DEL(model->ends, end);
@@ -122,7 +123,7 @@ static void binding_activate(struct amqp_model *model, struct amqp_binding_item 
     struct amqp_exchange_item *source = self->source->exchange;
     struct amqp_end *to = self->destination;
     struct amqp_binding *binding = &self->binding;
-    if (self->rule || !source || !end_is_known(to)) return;
+    if (self->rule || !source || !end_has_exchange_or_queue(to)) return;
     binding->source = source->exchange.name;
     binding->is_to_exchange = to->exchange != NULL;
     binding->destination =
@@ -159,18 +160,18 @@ static void bindings_visit(struct amqp_model *model, const struct amqp_end *end,
         visit(model, rt_container_of(node, struct amqp_binding_item, incoming));
 }
 
-static void end_detach_item(struct amqp_model *model, struct amqp_end *end) {
+static void binding_end_detach_item(struct amqp_model *model, struct amqp_end *end) {
     bindings_visit(model, end, binding_deactivate);
     end->exchange = NULL;
     end->queue = NULL;
-    end_free_if_unused(model, end);
+    binding_end_free_if_unused(model, end);
 }
 
 static void binding_add(struct amqp_model *model, struct amqp_binding_item *self,
                         const struct amqp_record *record) {
     self->binding = (struct amqp_binding){.key = record->name, .arguments = record->arguments};
-    self->source = end_ensure(model, record->source_id);
-    self->destination = end_ensure(model, record->destination_id);
+    self->source = binding_end_ensure(model, record->source_id);
+    self->destination = binding_end_ensure(model, record->destination_id);
     rt_list_push_back(&self->source->outgoing, &self->outgoing);
     if (record->source_id == AMQP_DEFAULT_EXCHANGE_ID) self->alias = amqp_id_parse(record->name);
     if (self->alias) HASH_ADD(by_alias, model->aliases, alias, sizeof(self->alias), self);
@@ -184,9 +185,9 @@ static void binding_remove(struct amqp_model *model, struct amqp_binding_item *s
     binding_deactivate(model, self);
     if (self->alias) HASH_DELETE(by_alias, model->aliases, self);
     rt_list_remove(&self->outgoing);
-    end_free_if_unused(model, self->source);
+    binding_end_free_if_unused(model, self->source);
     rt_list_remove(&self->incoming);
-    end_free_if_unused(model, self->destination);
+    binding_end_free_if_unused(model, self->destination);
 }
 
 // EXCHANGES, QUEUES AND POLICIES
@@ -205,7 +206,7 @@ static void exchange_add(struct amqp_model *model, struct amqp_exchange_item *se
     self->router.kind = amqp_exchange_router_kind(record->type, record->arguments);
     self->router.secret = model->secret;
     self->delays = rt_bytes_equal(record->type, RT_BYTES_LITERAL(AMQP_DELAYED_TYPE));
-    self->end = end_ensure(model, record->id);
+    self->end = binding_end_ensure(model, record->id);
     self->end->exchange = self;
     unsigned hash = hash_of(model, name);
     HASH_ADD_KEYPTR_BYHASHVALUE(by_name, model->exchanges, name.data, name.size, hash, self);
@@ -216,7 +217,7 @@ static void exchange_add(struct amqp_model *model, struct amqp_exchange_item *se
 
 static void exchange_remove(struct amqp_model *model, struct amqp_exchange_item *self) {
     HASH_DELETE(by_name, model->exchanges, self);
-    end_detach_item(model, self->end);
+    binding_end_detach_item(model, self->end);
     assert(!self->router.root);
 }
 
@@ -249,7 +250,7 @@ static void queue_add(struct amqp_model *model, struct amqp_queue_item *self,
     model->resident_size += self->topic.capacity + self->pulsar_topic.capacity;
     if (record->kind == AMQP_RECORD_TOMBSTONE)
         return rt_list_push_back(&model->tombstones, &self->item.link);
-    self->end = end_ensure(model, record->id);
+    self->end = binding_end_ensure(model, record->id);
     self->end->queue = self;
     if (self->topic.size && self->pulsar_topic.size)
         rt_list_push_back(&model->fed, &self->item.link);
@@ -263,7 +264,7 @@ static void queue_remove(struct amqp_model *model, struct amqp_queue_item *self,
                          enum amqp_queue_news news) {
     if (self->end) {
         HASH_DELETE(by_name, model->queues, self);
-        end_detach_item(model, self->end);
+        binding_end_detach_item(model, self->end);
         self->end = NULL;
         amqp_queue_watches_notify(self, news);
     }
@@ -383,7 +384,7 @@ static bool record_is_valid(const struct amqp_model *model, struct rt_bytes key,
         rt_pattern_free(pattern);
         return is_valid;
     }
-    if (end_is_known(end_find(model, record->id))) return false;
+    if (end_has_exchange_or_queue(binding_end_find(model, record->id))) return false;
     return record->kind == AMQP_RECORD_QUEUE ||
            (!rt_bytes_starts_with(record->name, RT_BYTES_LITERAL(AMQP_RESERVED_PREFIX)) &&
             amqp_exchange_router_kind(record->type, record->arguments) != AMQP_ROUTER_UNKNOWN);

@@ -51,7 +51,7 @@ static struct broker_folder_edit *item_delete(struct amqp_plan *plan,
 
 // Adds an edit of the id's marker record, since versions cannot tell a record from a recreated one
 // with the same name.
-static void marker_edit(struct amqp_plan *plan, enum broker_folder_verb verb, uint64_t id) {
+static void id_marker_edit_add(struct amqp_plan *plan, enum broker_folder_verb verb, uint64_t id) {
     if (id >= AMQP_BUILT_IN_IDS) edit_add(plan, verb, amqp_marker_key(id), RT_BYTES_LITERAL(""));
 }
 
@@ -84,7 +84,7 @@ static enum proto_amqp_code record_create(const struct planner *self,
             "the tenant of vhost '%s' has used up its share of the broker's memory", model->name);
     }
     record_store(self->plan, verb, record);
-    marker_edit(self->plan, verb, record->id);
+    id_marker_edit_add(self->plan, verb, record->id);
     return PROTO_AMQP_OK;
 }
 
@@ -97,8 +97,8 @@ static const struct amqp_item *item_of(const struct planner *self,
 void amqp_plan_add_removal(struct amqp_plan *plan, const struct amqp_item *item) {
     item_delete(plan, item)->version = item->version;
     if (item->kind == AMQP_RECORD_EXCHANGE)
-        marker_edit(plan, BROKER_FOLDER_DELETE,
-                    rt_container_of(item, struct amqp_exchange_item, item)->end->id);
+        id_marker_edit_add(plan, BROKER_FOLDER_DELETE,
+                           rt_container_of(item, struct amqp_exchange_item, item)->end->id);
 }
 
 void amqp_plan_fini(struct amqp_plan *plan) {
@@ -141,7 +141,7 @@ static enum proto_amqp_code exchange_delete(const struct planner *self) {
                                     AMQP_RESOURCE " in use", AMQP_RESOURCE_OF(&self->subject));
     struct broker_folder_edit *deletion = item_delete(self->plan, &current->item);
     if (self->request->if_unused) deletion->version = current->item.version;
-    marker_edit(self->plan, BROKER_FOLDER_DELETE, current->end->id);
+    id_marker_edit_add(self->plan, BROKER_FOLDER_DELETE, current->end->id);
     return PROTO_AMQP_OK;
 }
 
@@ -250,7 +250,7 @@ static enum proto_amqp_code queue_delete(const struct planner *self) {
     }
     self->plan->deletes_candidate = is_choice_candidate(current->end);
     item_delete(self->plan, &current->item);
-    marker_edit(self->plan, BROKER_FOLDER_DELETE, current->end->id);
+    id_marker_edit_add(self->plan, BROKER_FOLDER_DELETE, current->end->id);
     if (current->topic.size) tombstone_create(self, current);
     return PROTO_AMQP_OK;
 }
@@ -295,8 +295,8 @@ static enum proto_amqp_code binding_create(const struct planner *self) {
     // broker's metadata session.
     bool is_ephemeral = to->queue && rt_bytes_equal(to->queue->queue.broker, self->intent->broker);
     if (record_create(self, &record, is_ephemeral)) return error->code;
-    marker_edit(self->plan, BROKER_FOLDER_CHECK, record.source_id);
-    marker_edit(self->plan, BROKER_FOLDER_CHECK, record.destination_id);
+    id_marker_edit_add(self->plan, BROKER_FOLDER_CHECK, record.source_id);
+    id_marker_edit_add(self->plan, BROKER_FOLDER_CHECK, record.destination_id);
     if (source->exchange.is_auto_delete)
         edit_add(self->plan, BROKER_FOLDER_REPLACE, source->item.key, source->item.data);
     return PROTO_AMQP_OK;
@@ -312,8 +312,8 @@ static enum proto_amqp_code binding_delete(const struct planner *self) {
     if (!current) return PROTO_AMQP_OK;
     if (access_check(self, to)) return self->subject.error->code;
     item_delete(self->plan, current);
-    marker_edit(self->plan, BROKER_FOLDER_CHECK, record.source_id);
-    marker_edit(self->plan, BROKER_FOLDER_CHECK, record.destination_id);
+    id_marker_edit_add(self->plan, BROKER_FOLDER_CHECK, record.source_id);
+    id_marker_edit_add(self->plan, BROKER_FOLDER_CHECK, record.destination_id);
     return PROTO_AMQP_OK;
 }
 

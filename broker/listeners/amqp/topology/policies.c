@@ -49,7 +49,7 @@ static bool policy_applies(const struct amqp_policy_item *item, struct subject s
            rt_pattern_matches(item->pattern, subject.name);
 }
 
-static bool outranks(const struct amqp_policy_item *a, const struct amqp_policy_item *b) {
+static bool policy_outranks(const struct amqp_policy_item *a, const struct amqp_policy_item *b) {
     if (!b) return true;
     if (a->policy.priority != b->policy.priority) return a->policy.priority > b->policy.priority;
     return rt_bytes_compare(a->policy.name, b->policy.name) <= 0;
@@ -69,7 +69,8 @@ static const struct amqp_policy_item *policy_choose(const struct amqp_model *mod
     rt_list_each (node, &model->policies) {
         const struct amqp_policy_item *item =
             rt_container_of(node, struct amqp_policy_item, item.link);
-        if (!is_same_policy(item, put) && outranks(item, best) && policy_applies(item, subject))
+        if (!is_same_policy(item, put) && policy_outranks(item, best) &&
+            policy_applies(item, subject))
             best = item;
     }
     return best;
@@ -79,14 +80,14 @@ static struct rt_bytes definition_of(const struct amqp_policy_item *item) {
     return item ? item->policy.definition : RT_BYTES(NULL, 0);
 }
 
-static void terms_derive(struct amqp_queue_item *item) {
+static void queue_terms_update(struct amqp_queue_item *item) {
     const struct amqp_queue_policies policies = {definition_of(item->policy),
                                                  definition_of(item->operator_policy)};
     item->queue.terms = amqp_queue_terms_of(item->queue.arguments, policies);
     item->queue.terms.pulsar_topic = rt_buf_bytes(&item->pulsar_topic);
 }
 
-static void alternate_derive(struct amqp_exchange_item *item) {
+static void alternate_exchange_update(struct amqp_exchange_item *item) {
     const struct rt_bytes name = RT_BYTES_LITERAL("alternate-exchange");
     struct proto_amqp_value value;
     bool is_set = proto_amqp_table_find(item->exchange.arguments, name, &value) ||
@@ -97,7 +98,7 @@ static void alternate_derive(struct amqp_exchange_item *item) {
 void amqp_policies_apply_to_queue(const struct amqp_model *model, struct amqp_queue_item *item) {
     item->policy = policy_choose(model, queue_subject(item, false), NULL);
     item->operator_policy = policy_choose(model, queue_subject(item, true), NULL);
-    if (item->policy || item->operator_policy) terms_derive(item);
+    if (item->policy || item->operator_policy) queue_terms_update(item);
 }
 
 struct amqp_queue_terms amqp_policies_preview(const struct amqp_model *model,
@@ -117,7 +118,7 @@ struct amqp_queue_terms amqp_policies_preview(const struct amqp_model *model,
 void amqp_policies_apply_to_exchange(const struct amqp_model *model,
                                      struct amqp_exchange_item *item) {
     item->policy = policy_choose(model, exchange_subject(item), NULL);
-    alternate_derive(item);
+    alternate_exchange_update(item);
 }
 
 // A callback may end any watch, so each watch is removed from `untold` before it is called.
@@ -140,7 +141,8 @@ struct replacement {
 // Returns whether the choice has changed. All patterns are tried only if the chosen policy is gone.
 static bool chosen_policy_update(const struct replacement *change, struct subject subject,
                                  const struct amqp_policy_item **chosen) {
-    if (change->added && outranks(change->added, *chosen) && policy_applies(change->added, subject))
+    if (change->added && policy_outranks(change->added, *chosen) &&
+        policy_applies(change->added, subject))
         *chosen = change->added;
     else if (change->former && *chosen == change->former)
         *chosen = policy_choose(change->model, subject, NULL);
@@ -154,13 +156,13 @@ void amqp_policies_replace(const struct amqp_model *model, const struct amqp_pol
     const struct replacement change = {model, former, added};
     for (struct amqp_exchange_item *item = model->exchanges; item; item = item->by_name.next) {
         if (chosen_policy_update(&change, exchange_subject(item), &item->policy))
-            alternate_derive(item);
+            alternate_exchange_update(item);
     }
     for (struct amqp_queue_item *item = model->queues; item; item = item->by_name.next) {
         if (!chosen_policy_update(&change, queue_subject(item, false), &item->policy) &&
             !chosen_policy_update(&change, queue_subject(item, true), &item->operator_policy))
             continue;
-        terms_derive(item);
+        queue_terms_update(item);
         amqp_queue_watches_notify(item, AMQP_NEWS_TERMS);
     }
 }

@@ -64,7 +64,7 @@ static void named_queues_add(struct amqp_model *model, const struct amqp_message
 }
 
 // A stored queue belongs to no broker, and so counts as local on each.
-static bool is_local(const struct amqp_model *model, const struct amqp_end *end) {
+static bool is_local_queue(const struct amqp_model *model, const struct amqp_end *end) {
     return end->queue && (!end->queue->queue.broker.size ||
                           rt_bytes_equal(end->queue->queue.broker, rt_buf_bytes(&model->broker)));
 }
@@ -90,7 +90,7 @@ static struct amqp_end *destination_choose(struct amqp_model *model,
     rt_list_each (node, &item->end->outgoing) {
         const struct amqp_binding_item *binding =
             rt_container_of(node, struct amqp_binding_item, outgoing);
-        if (binding->rule && (!is_random || is_local(model, binding->destination)))
+        if (binding->rule && (!is_random || is_local_queue(model, binding->destination)))
             amqp_choice_offer(&choice, binding->candidate, binding->destination);
     }
     return choice.target;

@@ -54,7 +54,7 @@ void amqp_syncs_complete(struct rt_list *syncs, rt_err err) {
 
 // VHOSTS
 
-static void on_step(struct rt_flush *flush) {
+static void on_vhost_step(struct rt_flush *flush) {
     struct amqp_vhost *vhost = rt_container_of(flush, struct amqp_vhost, step);
     holders_notify(vhost);
     if (!vhost->end || vhost->job_count) return;
@@ -92,7 +92,7 @@ struct amqp_vhost *amqp_vhost_new(struct amqp_server *server, struct rt_bytes sp
     rt_list_init(&vhost->told);
     rt_list_init(&vhost->next_syncs);
     rt_list_init(&vhost->syncs);
-    rt_flush_init(&vhost->step, on_step, "amqp.vhost");
+    rt_flush_init(&vhost->step, on_vhost_step, "amqp.vhost");
     unsigned hash = (unsigned)rt_siphash(topology->secret, 0, space);
     HASH_ADD_KEYPTR_BYHASHVALUE(hh, topology->vhosts, vhost->space.data, space.size, hash, vhost);
     topology->refs++;

@@ -20,7 +20,7 @@ static void sweep_end(struct amqp_writer *writer) {
     amqp_jobs_end_cascades(writer, UINT64_MAX);
 }
 
-static void on_written(struct broker_folder_write *write, rt_err err) {
+static void on_removals_written(struct broker_folder_write *write, rt_err err) {
     struct amqp_writer *writer = rt_container_of(write, struct amqp_writer, sweep.write);
     struct amqp_sweep *sweep = &writer->sweep;
     amqp_plan_fini(&sweep->plan);
@@ -65,7 +65,8 @@ void amqp_sweep_run(struct amqp_writer *writer) {
     if (!has_work(&writer->vhost->model)) return sweep_end(writer);
     sweep->settled_clock = sweep->ticket_clock;
     sweep_plan(writer);
-    sweep->write = (struct broker_folder_write){sweep->plan.edits, sweep->plan.count, on_written};
+    sweep->write =
+        (struct broker_folder_write){sweep->plan.edits, sweep->plan.count, on_removals_written};
     if (sweep->plan.count && broker_folder_write_start(writer->folder, &sweep->write)) return;
     amqp_plan_fini(&sweep->plan);
     sweep_sync(writer);

@@ -63,11 +63,11 @@ static void request_end(struct sync_request *request, rt_err err) {
     rt_free(request);
 }
 
-static void on_synced(struct amqp_vhost_sync *sync, rt_err err) {
+static void on_vhost_synced(struct amqp_vhost_sync *sync, rt_err err) {
     request_end(rt_container_of(sync, struct sync_request, sync), err);
 }
 
-static void on_opened(struct amqp_vhost_hold *hold, rt_err err) {
+static void on_vhost_opened(struct amqp_vhost_hold *hold, rt_err err) {
     struct sync_request *request = rt_container_of(hold, struct sync_request, hold);
     if (err) return request_end(request, err);
     amqp_vhost_sync_start(&request->sync, hold->vhost);
@@ -79,8 +79,8 @@ static void on_sync_request(struct broker_remote_request *remote) {
     if (server->is_stopping || !amqp_vhost_find(server, remote->bytes))
         return broker_remote_answer(remote, NULL, RT_BYTES(NULL, 0));
     struct sync_request *request = RT_NEW(struct sync_request);
-    *request =
-        (struct sync_request){.remote = remote, .hold.opened = on_opened, .sync.done = on_synced};
+    *request = (struct sync_request){
+        .remote = remote, .hold.opened = on_vhost_opened, .sync.done = on_vhost_synced};
     amqp_vhost_open(&request->hold, server, remote->bytes);
 }
 

@@ -29,7 +29,7 @@ static bool has_prefix(const char *key, const char *prefix) {
 
 static void operation_end(struct worker *self, rt_err err, const char *why) {
     self->operation = NULL;
-    broker_definition_done(self->outer, err, why);
+    broker_definition_operation_done(self->outer, err, why);
 }
 
 static void worker_resume(struct worker *self) {
@@ -39,44 +39,46 @@ static void worker_resume(struct worker *self) {
 
 // LOCAL DEFINITIONS
 
-static void key_report_changed(void *outer, const char *key) {
+static void changed_key_report(void *outer, const char *key) {
     broker_definition_changed(outer, key);
 }
 
-static void key_report_found(void *outer, const char *key) {
+static void found_key_report(void *outer, const char *key) {
     broker_definition_found(outer, key);
 }
 
-static void offers_visit(const struct worker *self, amqp_definition_key_fn *visit) {
+static void offered_twin_keys_visit(const struct worker *self, amqp_definition_key_fn *visit) {
     const char *key;
     const json_t *value;
     json_object_foreach(self->offers, key, value) visit(self->outer, key);
 }
 
-static void on_record(struct amqp_record_watch *watch, const struct amqp_item *item, bool goes) {
+static void on_record_changed(struct amqp_record_watch *watch, const struct amqp_item *item,
+                              bool goes) {
     const struct worker *self = rt_container_of(watch, struct worker, watch);
     if (self->regions.region.sharing.keeps_queues_local) return;
-    amqp_definition_keys_visit(item, goes, key_report_changed, self->outer);
+    amqp_definition_keys_visit(item, goes, changed_key_report, self->outer);
     if (item->kind == AMQP_RECORD_POLICY)
-        amqp_held_key_visit(self->outer, item, key_report_changed);
-    if (goes && item->kind != AMQP_RECORD_BINDING) offers_visit(self, key_report_changed);
+        amqp_held_key_visit(self->outer, item, changed_key_report);
+    if (goes && item->kind != AMQP_RECORD_BINDING)
+        offered_twin_keys_visit(self, changed_key_report);
 }
 
 static void definitions_list(struct worker *self) {
     rt_list_each (node, &self->hold.vhost->model.policies)
         amqp_held_key_visit(self->outer, rt_container_of(node, struct amqp_item, link),
-                            key_report_found);
+                            found_key_report);
     for (const struct amqp_item *item = self->hold.vhost->model.items; item; item = item->hh.next) {
         const struct amqp_binding_item *binding = (const void *)item;
         // A binding's keys are listed with its exchange or queue, unless both ends are built in.
         if (item->kind != AMQP_RECORD_BINDING || binding->destination->id < AMQP_BUILT_IN_IDS)
-            amqp_definition_keys_visit(item, false, key_report_found, self->outer);
+            amqp_definition_keys_visit(item, false, found_key_report, self->outer);
     }
-    offers_visit(self, key_report_found);
+    offered_twin_keys_visit(self, found_key_report);
     operation_end(self, RT_OK, NULL);
 }
 
-static json_t *twin_read(struct worker *self, uint64_t own, uint64_t other) {
+static json_t *twin_definition_read(struct worker *self, uint64_t own, uint64_t other) {
     const struct amqp_model *model = &self->hold.vhost->model;
     const struct amqp_end *end = amqp_definition_end(model, own);
     const bool is_confirmed = end && end == amqp_model_end(model, other);
@@ -89,7 +91,7 @@ static void definition_read(struct worker *self) {
     struct broker_definition_worker *outer = self->outer;
     uint64_t own, other;
     if (amqp_twin_key_parse(outer->key, &own, &other)) {
-        outer->value = twin_read(self, own, other);
+        outer->value = twin_definition_read(self, own, other);
     } else if (has_prefix(outer->key, AMQP_HELD_PREFIX)) {
         outer->value = amqp_held_read(outer, model);
     } else {
@@ -103,7 +105,7 @@ static void definition_read(struct worker *self) {
 
 // DEFINITIONS OF OTHER CLUSTERS
 
-static void on_changed(struct amqp_change *change) {
+static void on_topology_change_done(struct amqp_change *change) {
     struct worker *self = rt_container_of(change, struct worker, change);
     worker_resume(self);
     if (change->error.code) operation_end(self, RT_EREFUSED, change->error.text);
@@ -113,11 +115,12 @@ static void change_start(struct worker *self, const struct amqp_change_request *
     if (++self->change_count > CHANGES_MAX)
         return operation_end(self, RT_EAGAIN, "it does not take effect here");
     self->is_waiting = true;
-    self->change = (struct amqp_change){.done = on_changed};
-    if (amqp_change_start(&self->change, self->hold.vhost, request)) on_changed(&self->change);
+    self->change = (struct amqp_change){.done = on_topology_change_done};
+    if (amqp_change_start(&self->change, self->hold.vhost, request))
+        on_topology_change_done(&self->change);
 }
 
-static void offer_add(struct worker *self, const char *key) {
+static void twin_offer_add(struct worker *self, const char *key) {
     if (json_object_get(self->offers, key)) return;
     json_object_set_new(self->offers, key, json_true());
     broker_definition_changed(self->outer, key);
@@ -138,7 +141,7 @@ static void definition_apply(struct worker *self) {
         amqp_arrival_fini(&arrival);
         return operation_end(self, err, why.text);
     }
-    if (step == AMQP_ARRIVAL_OFFERS) offer_add(self, (const char *)arrival.offer.data);
+    if (step == AMQP_ARRIVAL_OFFERS) twin_offer_add(self, (const char *)arrival.offer.data);
     switch (step) {
     case AMQP_ARRIVAL_DONE: operation_end(self, RT_OK, NULL); break;
     case AMQP_ARRIVAL_CHANGES: change_start(self, &arrival.request); break;
@@ -186,7 +189,7 @@ static void on_opened(struct amqp_vhost_hold *hold, rt_err err) {
 
 // Fails if the namespace keeps its queues local, so that definitions sent earlier do not look
 // deleted.
-static void on_step(struct rt_flush *flush) {
+static void on_worker_step(struct rt_flush *flush) {
     struct worker *self = rt_container_of(flush, struct worker, step);
     if (!self->operation || self->is_waiting || !self->regions.region.is_known) return;
     if (self->regions.region.sharing.keeps_queues_local)
@@ -198,7 +201,7 @@ static void on_step(struct rt_flush *flush) {
     amqp_vhost_open(&self->hold, self->server, rt_bytes_of(self->outer->space));
 }
 
-static void on_regions(struct broker_region_watch *watch) {
+static void on_regions_changed(struct broker_region_watch *watch) {
     struct worker *self = rt_container_of(watch, struct worker, regions);
     if (self->was_local && !watch->region.sharing.keeps_queues_local)
         broker_definition_rescan(self->outer);
@@ -232,10 +235,10 @@ static void worker_open(struct broker_definition_worker *outer) {
                             .server = outer->context,
                             .hold.opened = on_opened,
                             .sync.done = on_synced,
-                            .watch.told = on_record,
-                            .regions.changed = on_regions,
+                            .watch.told = on_record_changed,
+                            .regions.changed = on_regions_changed,
                             .offers = json_object()};
-    rt_flush_init(&self->step, on_step, "amqp.travel");
+    rt_flush_init(&self->step, on_worker_step, "amqp.travel");
     broker_region_watch_start(&self->regions, outer->service, rt_bytes_of(outer->space));
 }
 
@@ -248,7 +251,7 @@ static void worker_close(struct broker_definition_worker *outer) {
     rt_flush_forget(self->server->loop, &self->step);
     json_decref(self->offers);
     rt_free(self);
-    if (was_busy) broker_definition_done(outer, RT_ECANCELED, NULL);
+    if (was_busy) broker_definition_operation_done(outer, RT_ECANCELED, NULL);
 }
 
 // QUEUES IN MEMORY. Each broker reports its own.
@@ -269,19 +272,19 @@ static void gaps_report(struct broker_gap_source *source, struct broker_gap_repo
     }
 }
 
-static bool is_translated(const char *key) {
+static bool is_twin_or_vhost_key(const char *key) {
     return has_prefix(key, "twin/") || has_prefix(key, "vhost/");
 }
 
 // Twin keys count too: a merged queue needs them to be restored with all its ids.
-static bool has_messages(const char *key) {
+static bool is_queue_or_twin_key(const char *key) {
     return has_prefix(key, "queue/") || has_prefix(key, "twin/");
 }
 
 void amqp_travel_open(struct amqp_server *server) {
     static const struct broker_definition_kind kind = {.name = AMQP_LISTENER,
-                                                       .is_translated = is_translated,
-                                                       .has_messages = has_messages,
+                                                       .is_translated = is_twin_or_vhost_key,
+                                                       .has_messages = is_queue_or_twin_key,
                                                        .open = worker_open,
                                                        .close = worker_close,
                                                        .list = worker_list,

@@ -92,7 +92,7 @@ static void visit_end(struct visit *visit) {
     rt_free(visit);
 }
 
-static void on_visited(struct rt_task *task) {
+static void on_visit_returned(struct rt_task *task) {
     struct visit *visit = rt_container_of(task, struct visit, task);
     struct amqp_walk *walk = visit->walk;
     visit_end(visit);
@@ -101,11 +101,11 @@ static void on_visited(struct rt_task *task) {
 
 // This function and the next four run on the queue's loop.
 static void visit_return(struct visit *visit) {
-    rt_task_init(&visit->task, on_visited, "amqp.visited");
+    rt_task_init(&visit->task, on_visit_returned, "amqp.visited");
     rt_post(visit->server->all->loop, &visit->task);
 }
 
-static void on_discarded(struct amqp_discard *discard, rt_err err) {
+static void on_tombstone_discarded(struct amqp_discard *discard, rt_err err) {
     struct visit *visit = rt_container_of(discard, struct visit, discard);
     visit->err = err;
     visit_return(visit);
@@ -116,7 +116,7 @@ static void event_ignore(void *context, const struct amqp_queue_event *event) {
     (void)event;
 }
 
-static void visit_finish(void *context, bool starts) {
+static void queue_start_and_return(void *context, bool starts) {
     struct visit *visit = context;
     struct amqp_server *server = visit->server;
     const struct amqp_queue_host *host = server->queue_host;
@@ -134,13 +134,13 @@ static void queue_visit(struct rt_task *task) {
         return visit_return(visit);
     if (visit->is_tombstone && server->topology->discard) {
         visit->discard = (struct amqp_discard){queue->address, queue->topic,
-                                               queue->terms.pulsar_topic, on_discarded};
+                                               queue->terms.pulsar_topic, on_tombstone_discarded};
         return server->topology->discard(server, &visit->discard);
     }
     if (visit->needs_messages && !broker_name_parse(queue->topic, &topic))
-        return broker_backlog_probe(server->service, &topic, queue->address.id, visit_finish,
-                                    visit);
-    visit_finish(visit, !visit->is_tombstone);
+        return broker_backlog_probe(server->service, &topic, queue->address.id,
+                                    queue_start_and_return, visit);
+    queue_start_and_return(visit, !visit->is_tombstone);
 }
 
 static void visit_send(struct visit *visit, unsigned loop) {
@@ -169,7 +169,7 @@ static void batch_end(struct amqp_walk *walk) {
     walk_free_if_done(walk);
 }
 
-static void on_owners(struct broker_owners_query *lookup) {
+static void on_owners_found(struct broker_owners_query *lookup) {
     struct amqp_walk *walk = rt_container_of(lookup, struct amqp_walk, lookup);
     const struct broker_surveyed_topic *topic = lookup->topics;
     for (struct visit *visit; (visit = visit_pop(&walk->batch)) != NULL; topic++) {
@@ -188,7 +188,7 @@ static void batch_begin(struct amqp_walk *walk) {
     *lookup =
         (struct broker_owners_query){.topics = rt_alloc_zero(room + 1, sizeof(*lookup->topics)),
                                      .limit_ms = LOOKUP_LIMIT_MS,
-                                     .done = on_owners};
+                                     .done = on_owners_found};
     for (; room && (visit = visit_pop(&walk->planned)) != NULL; room--) {
         if (!visit->queue->topic.size) {
             visit_send(visit, visit->queue->loop);
@@ -212,7 +212,8 @@ static bool needs_visit(const struct amqp_writer *writer,
            (queue->topic.size || rt_bytes_equal(queue->broker, rt_buf_bytes(&writer->broker)));
 }
 
-static bool gets_metrics(struct amqp_walk *walk, const struct amqp_queue_definition *queue) {
+static bool metrics_slot_try_take(struct amqp_walk *walk,
+                                  const struct amqp_queue_definition *queue) {
     return queue->topic.size && !queue->is_exclusive && !queue->is_auto_delete &&
            walk->metered++ < walk->server->settings->metered_max;
 }
@@ -222,7 +223,7 @@ static void vhost_walk(struct amqp_walk *walk, struct amqp_writer *writer) {
     const struct amqp_model *model = &writer->vhost->model;
     bool meters = writer->walks++ % ROUNDS_PER_METERING == 0;
     for (struct amqp_queue_item *item = model->queues; item; item = item->by_name.next) {
-        bool is_metered = gets_metrics(walk, &item->queue) && meters;
+        bool is_metered = metrics_slot_try_take(walk, &item->queue) && meters;
         bool has_timers = needs_visit(writer, &item->queue);
         if (has_timers || is_metered) visit_enqueue(walk, item, !has_timers);
     }
@@ -237,12 +238,12 @@ static void vhost_walk(struct amqp_walk *walk, struct amqp_writer *writer) {
     amqp_writer_step_soon(writer);
 }
 
-static void on_found(struct broker_folder_list *list, struct rt_bytes space) {
+static void on_vhost_folder_found(struct broker_folder_list *list, struct rt_bytes space) {
     const struct amqp_walk *walk = rt_container_of(list, struct amqp_walk, list);
     if (amqp_namespace_is_valid(space)) amqp_writer_ensure(walk->server, space);
 }
 
-static void on_listed(struct broker_folder_list *list, rt_err err) {
+static void on_vhost_folders_listed(struct broker_folder_list *list, rt_err err) {
     rt_container_of(list, struct amqp_walk, list)->rounds_to_list = err ? 1 : ROUNDS_PER_LIST;
 }
 
@@ -256,7 +257,7 @@ static void round_begin(struct amqp_walk *walk) {
         vhost_walk(walk, vhost->writer);
 }
 
-static void on_timer(struct rt_timer *timer) {
+static void on_next_batch_due(struct rt_timer *timer) {
     struct amqp_walk *walk = rt_container_of(timer, struct amqp_walk, timer);
     const struct broker_service *service = walk->server->service;
     if (walk->server->is_stopping || broker_service_is_stopping(service)) return;
@@ -269,10 +270,11 @@ static void on_timer(struct rt_timer *timer) {
 void amqp_walk_open(struct amqp_server *server) {
     struct amqp_walk *walk = server->topology->walk = RT_NEW(struct amqp_walk);
     walk->server = server;
-    walk->list = (struct broker_folder_list){.found = on_found, .done = on_listed};
+    walk->list = (struct broker_folder_list){.found = on_vhost_folder_found,
+                                             .done = on_vhost_folders_listed};
     rt_list_init(&walk->planned);
     rt_list_init(&walk->batch);
-    rt_timer_init(&walk->timer, server->loop, on_timer, "amqp.walk");
+    rt_timer_init(&walk->timer, server->loop, on_next_batch_due, "amqp.walk");
     rt_timer_after(&walk->timer, SOON_MS * RT_NS_PER_MS);
     server->topology->refs++;
 }

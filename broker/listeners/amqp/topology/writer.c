@@ -17,7 +17,7 @@ static void watch_notify(const struct amqp_writer *writer, struct rt_bytes key, 
     if (item) writer->watch->told(writer->watch, item, goes);
 }
 
-static void on_record(void *context, const struct broker_folder_record *change) {
+static void on_record_changed(void *context, const struct broker_folder_record *change) {
     struct amqp_writer *writer = context;
     struct amqp_model *model = &writer->vhost->model;
     const struct amqp_item *former = writer->watch ? amqp_model_item(model, change->key) : NULL;
@@ -42,7 +42,7 @@ static void former_queues_delete(struct amqp_writer *writer) {
     }
 }
 
-static void on_synced(void *context, uint64_t ticket) {
+static void on_folder_synced(void *context, uint64_t ticket) {
     struct amqp_writer *writer = context;
     if (!writer->ticket_done) former_queues_delete(writer);
     writer->ticket_done = ticket;
@@ -50,7 +50,8 @@ static void on_synced(void *context, uint64_t ticket) {
 }
 
 static void folder_open(struct amqp_writer *writer) {
-    static const struct broker_folder_events events = {.changed = on_record, .synced = on_synced};
+    static const struct broker_folder_events events = {.changed = on_record_changed,
+                                                       .synced = on_folder_synced};
     struct broker_service *service = writer->server->service;
     broker_remote_own_name(service, &writer->broker);
     if (!writer->broker.size)
@@ -63,7 +64,7 @@ static void folder_open(struct amqp_writer *writer) {
 // THE NAMESPACE. It is watched through a document, whose snapshot shows whether the namespace
 // exists even if the document does not.
 
-static void spaces_list(const json_t *document, struct rt_bytes space, json_t *spaces) {
+static void spaces_list_none(const json_t *document, struct rt_bytes space, json_t *spaces) {
     (void)document;
     (void)space;
     (void)spaces;
@@ -80,10 +81,12 @@ static rt_err existence_parse(json_t *value, const struct broker_service *servic
     return RT_OK;
 }
 
-static const struct broker_document_kind existence = {
-    .name = AMQP_LISTENER, .list_spaces = spaces_list, .make = existence_parse, .drop = rt_free};
+static const struct broker_document_kind existence = {.name = AMQP_LISTENER,
+                                                      .list_spaces = spaces_list_none,
+                                                      .make = existence_parse,
+                                                      .drop = rt_free};
 
-static void on_existence(struct broker_document_watch *watch, void *exists) {
+static void on_namespace_existence_known(struct broker_document_watch *watch, void *exists) {
     struct amqp_writer *writer = rt_container_of(watch, struct amqp_writer, space_watch);
     writer->space_exists = *(const bool *)exists;
     if (!writer->space_exists) amqp_writer_end(writer, RT_ENOTFOUND);
@@ -118,7 +121,7 @@ static void vhost_advance(struct amqp_writer *writer) {
         rt_timer_after(&writer->tick, TICK_MS * RT_NS_PER_MS);
 }
 
-static void on_step(struct rt_flush *flush) {
+static void on_writer_step(struct rt_flush *flush) {
     struct amqp_writer *writer = rt_container_of(flush, struct amqp_writer, step);
     if (!writer->end) vhost_advance(writer);
     if (writer->end || writer->vhost->is_ready) amqp_copies_flush(writer);
@@ -126,7 +129,7 @@ static void on_step(struct rt_flush *flush) {
         writer_free(writer);
 }
 
-static void on_tick(struct rt_timer *timer) {
+static void on_timeout_check_due(struct rt_timer *timer) {
     struct amqp_writer *writer = rt_container_of(timer, struct amqp_writer, tick);
     if (!writer->vhost->is_ready && amqp_wait_is_over(writer->server, writer->opened_ns))
         return amqp_writer_end(writer, RT_EUNREACHABLE);
@@ -147,9 +150,10 @@ struct amqp_vhost *amqp_writer_ensure(struct amqp_server *server, struct rt_byte
     writer->vhost = amqp_vhost_new(server, space);
     writer->vhost->writer = writer;
     writer->opened_ns = rt_loop_now(server->loop);
-    writer->space_watch = (struct broker_document_watch){.changed = on_existence, .is_fresh = true};
-    rt_flush_init(&writer->step, on_step, "amqp.keeper");
-    rt_timer_init(&writer->tick, server->loop, on_tick, "amqp.keeper_tick");
+    writer->space_watch =
+        (struct broker_document_watch){.changed = on_namespace_existence_known, .is_fresh = true};
+    rt_flush_init(&writer->step, on_writer_step, "amqp.keeper");
+    rt_timer_init(&writer->tick, server->loop, on_timeout_check_due, "amqp.keeper_tick");
     amqp_announcing_init(writer);
     server->topology->refs++;
     broker_document_watch_start(&writer->space_watch, server->service, &existence, space);

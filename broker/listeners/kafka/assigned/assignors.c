@@ -48,30 +48,31 @@ static void heap_fill(struct balance *self, const struct kafka_assignor_topic *t
 
 // UNIFORM
 
-static uint32_t least_loaded_assign(struct balance *self) {
+static uint32_t least_loaded_member_take(struct balance *self) {
     uint32_t member = self->heap[0];
     self->loads[member]++;
     heap_sift(self, 0);
     return member;
 }
 
-static void unowned_assign(struct balance *self, const struct kafka_assignor_topic *topic) {
+static void unowned_partitions_assign(struct balance *self,
+                                      const struct kafka_assignor_topic *topic) {
     heap_fill(self, topic);
     for (uint32_t i = 0; i < topic->partition_count; i++) {
-        if (topic->owners[i] == KAFKA_NO_MEMBER) topic->owners[i] = least_loaded_assign(self);
+        if (topic->owners[i] == KAFKA_NO_MEMBER) topic->owners[i] = least_loaded_member_take(self);
     }
 }
 
 // Moves partitions to less loaded members, but only from members with more than `kept`. Returns
 // whether any has moved.
-static bool surplus_move(struct balance *self, const struct kafka_assignor_topic *topic,
-                         uint64_t kept) {
+static bool surplus_partitions_move(struct balance *self, const struct kafka_assignor_topic *topic,
+                                    uint64_t kept) {
     bool has_moved = false;
     heap_fill(self, topic);
     for (uint32_t i = topic->partition_count; i-- > 0;) {
         uint32_t owner = topic->owners[i], load = self->loads[owner];
         if (load <= kept || load <= self->loads[self->heap[0]] + 1) continue;
-        topic->owners[i] = least_loaded_assign(self);
+        topic->owners[i] = least_loaded_member_take(self);
         self->loads[owner]--;
         heap_sift(self, self->places[owner]);
         has_moved = true;
@@ -92,15 +93,17 @@ void kafka_assign_uniform(const struct kafka_assignor_topic *topics, size_t topi
             if (topics[t].owners[i] != KAFKA_NO_MEMBER) self.loads[topics[t].owners[i]]++;
         }
     }
-    for (size_t t = 0; t < topic_count; t++) unowned_assign(&self, &topics[t]);
+    for (size_t t = 0; t < topic_count; t++) unowned_partitions_assign(&self, &topics[t]);
     // The members above the average give first, so that no member both gives and takes.
     uint64_t average = total / member_count;
-    for (size_t t = 0; t < topic_count; t++) surplus_move(&self, &topics[t], average + 1);
-    for (size_t t = 0; t < topic_count; t++) surplus_move(&self, &topics[t], average);
+    for (size_t t = 0; t < topic_count; t++)
+        surplus_partitions_move(&self, &topics[t], average + 1);
+    for (size_t t = 0; t < topic_count; t++) surplus_partitions_move(&self, &topics[t], average);
     bool has_moved = true;
     for (unsigned pass = 0; has_moved && pass < PASSES_MAX; pass++) {
         has_moved = false;
-        for (size_t t = 0; t < topic_count; t++) has_moved |= surplus_move(&self, &topics[t], 0);
+        for (size_t t = 0; t < topic_count; t++)
+            has_moved |= surplus_partitions_move(&self, &topics[t], 0);
     }
     rt_free(self.loads);
     rt_free(self.places);

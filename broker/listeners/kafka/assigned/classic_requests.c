@@ -10,24 +10,25 @@ static struct kafka_roster *roster_of(const struct kafka_group_call *call) {
 
 static int16_t member_identify(const struct kafka_roster *roster, struct rt_bytes id,
                                struct rt_bytes instance_id, struct kafka_roster_member **member) {
-    *member = instance_id.size ? kafka_roster_instance(roster, instance_id)
+    *member = instance_id.size ? kafka_roster_member_by_instance_id(roster, instance_id)
                                : kafka_roster_member(roster, id);
     if (!*member) return PROTO_KAFKA_UNKNOWN_MEMBER_ID;
     return rt_bytes_equal((*member)->id, id) ? 0 : PROTO_KAFKA_FENCED_INSTANCE_ID;
 }
 
-static int16_t classic_identify(const struct kafka_roster *roster, struct rt_bytes id,
-                                struct rt_bytes instance_id, struct kafka_roster_member **member) {
+static int16_t classic_member_identify(const struct kafka_roster *roster, struct rt_bytes id,
+                                       struct rt_bytes instance_id,
+                                       struct kafka_roster_member **member) {
     int16_t error = member_identify(roster, id, instance_id, member);
     if (error) return error;
     return kafka_member_is_classic(&(*member)->state) ? 0 : PROTO_KAFKA_UNKNOWN_MEMBER_ID;
 }
 
 // A valid request of a member is also its heartbeat.
-static int16_t sender_admit(const struct kafka_group_call *call, struct rt_bytes id,
-                            struct rt_bytes instance_id, int32_t generation,
-                            struct kafka_roster_member **member) {
-    int16_t error = classic_identify(roster_of(call), id, instance_id, member);
+static int16_t member_generation_check(const struct kafka_group_call *call, struct rt_bytes id,
+                                       struct rt_bytes instance_id, int32_t generation,
+                                       struct kafka_roster_member **member) {
+    int16_t error = classic_member_identify(roster_of(call), id, instance_id, member);
     if (error) return error;
     if (generation != (*member)->state.epoch) return PROTO_KAFKA_ILLEGAL_GENERATION;
     (*member)->heard_ns = rt_loop_now(call->group->groups->loop);
@@ -46,9 +47,10 @@ static int16_t join_prepare(struct kafka_beat_call *beat, struct kafka_group_cal
     const struct kafka_roster *roster = roster_of(call);
     struct kafka_roster_member *member = kafka_roster_member(roster, beat->beat.member_id);
     const struct kafka_roster_member *instance =
-        kafka_roster_instance(roster, body->group_instance_id);
+        kafka_roster_member_by_instance_id(roster, body->group_instance_id);
     if (body->member_id.size) {
-        int16_t error = classic_identify(roster, body->member_id, body->group_instance_id, &member);
+        int16_t error =
+            classic_member_identify(roster, body->member_id, body->group_instance_id, &member);
         if (error) return error;
     } else if (instance && !kafka_member_is_replaceable(&instance->state)) {
         return PROTO_KAFKA_COORDINATOR_LOAD_IN_PROGRESS;  // classic clients know no better error
@@ -120,8 +122,8 @@ static void sync_group_serve(struct kafka_group_call *call) {
     const struct proto_kafka_sync_group_request *body = call->request->body;
     struct proto_kafka_sync_group_response *response = call->request->response;
     struct kafka_roster_member *member;
-    int16_t error =
-        sender_admit(call, body->member_id, body->group_instance_id, body->generation_id, &member);
+    int16_t error = member_generation_check(call, body->member_id, body->group_instance_id,
+                                            body->generation_id, &member);
     if (error) return kafka_group_call_fail(call, error);
     // A member that has joined before the conversion names the protocol that the group had chosen.
     struct rt_bytes protocol =
@@ -145,8 +147,8 @@ static void sync_group_serve(struct kafka_group_call *call) {
 static void heartbeat_serve(struct kafka_group_call *call) {
     const struct proto_kafka_heartbeat_request *body = call->request->body;
     struct kafka_roster_member *member;
-    int16_t error =
-        sender_admit(call, body->member_id, body->group_instance_id, body->generation_id, &member);
+    int16_t error = member_generation_check(call, body->member_id, body->group_instance_id,
+                                            body->generation_id, &member);
     if (error) return kafka_group_call_fail(call, error);
     if (!member->rejoin_since_ns &&
         kafka_member_can_reconcile(roster_of(call), member, &call->request->arena))

@@ -16,7 +16,7 @@ static void listing_query_serve(struct broker_remote_request *request) {
     for (struct coord_group *group = space ? space->groups : NULL; group; group = group->hh.next) {
         const unsigned hidden = coord_group_config(group, COORD_PROBES_CONFIG).size > 0;
         if (HASH_COUNT(group->records[COORD_SECTION_CONFIGS]) > hidden &&
-            !coord_group_is_former(group))
+            !coord_group_is_of_deleted_namespace(group))
             rt_buf_append(&names, RT_BYTES(&group->name, sizeof(group->name)));
     }
     const struct kafka_name_set answer = {(void *)names.data, names.size / sizeof(struct rt_bytes)};
@@ -51,8 +51,8 @@ static void search_end(struct search *self, int16_t error) {
 
 static void next_partition_find(struct search *self);
 
-static void on_answered(struct kafka_query *query, const struct broker_refusal *refusal,
-                        const void *answer) {
+static void on_group_names_answered(struct kafka_query *query, const struct broker_refusal *refusal,
+                                    const void *answer) {
     struct search *self = rt_container_of(query, struct search, query);
     const struct kafka_name_set *names = answer;
     if (refusal) return search_end(self, PROTO_KAFKA_REQUEST_TIMED_OUT);
@@ -83,7 +83,7 @@ static void on_partition_found(struct broker_machine_call *placing,
                                        .answer_table = &kafka_name_set_table,
                                        .arena = &request->arena,
                                        .call.retry_ms = KAFKA_REQUEST_TIMEOUT_MS,
-                                       .done = on_answered};
+                                       .done = on_group_names_answered};
     kafka_query_send(&self->query, NULL, NULL);
 }
 

@@ -30,7 +30,8 @@ struct storing {
     struct config_answer answer;
 };
 
-static void on_stored(struct broker_machine_write *write, const struct broker_refusal *refusal) {
+static void on_changes_stored(struct broker_machine_write *write,
+                              const struct broker_refusal *refusal) {
     struct storing *self = rt_container_of(write, struct storing, write);
     if (refusal)
         kafka_query_refuse(self->request, BROKER_REASON_NOT_READY, refusal->why);
@@ -71,18 +72,18 @@ static void changes_store(struct broker_remote_request *request, struct coord_gr
         return kafka_query_refuse(request, BROKER_REASON_NOT_ALLOWED,
                                   "The groups of the namespace have used up their memory");
     struct storing *self = RT_NEW(struct storing);
-    *self = (struct storing){.write.done = on_stored, .request = request};
+    *self = (struct storing){.write.done = on_changes_stored, .request = request};
     self->answer.changes_share_group = group->kind && group->kind->type == KAFKA_GROUP_SHARE;
     rt_err err = coord_group_configs_append(group, records, changes->pairs_count, &self->write);
-    if (err) on_stored(&self->write, &(struct broker_refusal){.why = rt_err_text(err)});
+    if (err) on_changes_stored(&self->write, &(struct broker_refusal){.why = rt_err_text(err)});
 }
 
 static void changes_serve(struct broker_remote_request *request, const struct config_list *changes,
                           struct rt_arena *arena) {
     struct coord_group *group = coord_group_open(request->state, request->key);
     struct rt_why why = {"The name of the group is invalid"};
-    if (group && coord_group_is_former(group)) {
-        coord_group_end_former(group);
+    if (group && coord_group_is_of_deleted_namespace(group)) {
+        coord_group_purge_former_records(group);
         return kafka_query_refuse(request, BROKER_REASON_NOT_READY, "The group is being deleted");
     }
     if (!group || (changes->pairs_count && changes_check(group, changes, &why)))
@@ -114,13 +115,13 @@ struct asking {
     struct rt_timer confirmation;
 };
 
-static void change_confirm(struct rt_timer *timer) {
+static void on_confirmation_delay_over(struct rt_timer *timer) {
     struct kafka_config_call *call = rt_container_of(timer, struct asking, confirmation)->call;
     call->done(call, 0, NULL);
 }
 
-static void on_answered(struct kafka_query *query, const struct broker_refusal *refusal,
-                        const void *answer) {
+static void on_config_query_answered(struct kafka_query *query,
+                                     const struct broker_refusal *refusal, const void *answer) {
     struct asking *self = rt_container_of(query, struct asking, query);
     struct kafka_config_call *call = self->call;
     struct rt_arena *arena = query->arena;
@@ -133,7 +134,7 @@ static void on_answered(struct kafka_query *query, const struct broker_refusal *
     const struct config_answer *list = answer;
     if (list->changes_share_group) {
         uint64_t wait_ms = KAFKA_SHARE_CONFIGS_LIFE_MS + KAFKA_SHARE_CONFIGS_MARGIN_MS;
-        rt_timer_init(&self->confirmation, query->server->loop, change_confirm,
+        rt_timer_init(&self->confirmation, query->server->loop, on_confirmation_delay_over,
                       "kafka.group_configs");
         return rt_timer_after(&self->confirmation, wait_ms * RT_NS_PER_MS);
     }
@@ -196,7 +197,7 @@ static void on_access_checked(struct kafka_request *request, const enum kafka_ve
         .answer_table = &config_answer_table,
         .arena = &request->arena,
         .call.retry_ms = KAFKA_REQUEST_TIMEOUT_MS,
-        .done = on_answered};
+        .done = on_config_query_answered};
     kafka_query_send(&self->query, &config_list_table, &changes);
 }
 

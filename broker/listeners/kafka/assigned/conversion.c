@@ -49,9 +49,9 @@ typedef bool id_find_fn(const void *source, struct rt_bytes name,
                         const struct proto_kafka_uuid **id);
 
 // The result's `items` is NULL if a topic is not known.
-static struct kafka_partition_set set_from_names(const struct proto_kafka_topic_partitions *topics,
-                                                 size_t count, id_find_fn *find, const void *source,
-                                                 struct rt_arena *arena) {
+static struct kafka_partition_set partition_set_from_names(
+    const struct proto_kafka_topic_partitions *topics, size_t count, id_find_fn *find,
+    const void *source, struct rt_arena *arena) {
     size_t total = 0;
     for (size_t i = 0; i < count; i++) total += topics[i].partitions_count;
     struct kafka_partition_set set = kafka_partition_set_new(total, arena);
@@ -76,8 +76,9 @@ static bool roster_id_find(const void *roster, struct rt_bytes name,
 struct kafka_partition_set kafka_subscription_owned(
     const struct proto_kafka_consumer_protocol_subscription *subscription,
     const struct kafka_roster *roster, struct rt_arena *arena) {
-    return set_from_names(subscription->owned_partitions, subscription->owned_partitions_count,
-                          roster_id_find, roster, arena);
+    return partition_set_from_names(subscription->owned_partitions,
+                                    subscription->owned_partitions_count, roster_id_find, roster,
+                                    arena);
 }
 
 static int id_compare(const void *id, const void *item) {
@@ -148,7 +149,7 @@ static struct convert *classic_members_read(const struct kafka_classic *classic,
     for (const struct kafka_classic_member *each = classic->members; each; each = each->hh.next) {
         next->member = each;
         next->subscription =
-            kafka_subscription_decode(kafka_classic_metadata(classic, each), arena);
+            kafka_subscription_decode(kafka_classic_member_metadata(classic, each), arena);
         next->assignment = assignment_decode(rt_buf_bytes(&each->assignment), arena);
         *why =
             "A classic member has a malformed subscription or assignment, more than 10000 "
@@ -200,8 +201,8 @@ struct found_topics {
     const struct kafka_topic *topics;
 };
 
-static bool found_id_find(const void *source, struct rt_bytes name,
-                          const struct proto_kafka_uuid **id) {
+static bool looked_up_topic_id_find(const void *source, struct rt_bytes name,
+                                    const struct proto_kafka_uuid **id) {
     const struct found_topics *found = source;
     const struct rt_bytes *item = kafka_name_set_find(found->names, name);
     if (!item) return false;
@@ -216,12 +217,12 @@ static struct kafka_partition_set assignments_resolve(struct convert *all, size_
                                                       struct rt_arena *arena) {
     size_t total = 0;
     for (struct convert *each = all; each < all + count; each++) {
-        each->assigned = set_from_names(each->assignment->assigned_partitions,
-                                        each->assignment->assigned_partitions_count, found_id_find,
-                                        found, arena);
-        each->owned =
-            set_from_names(each->subscription->owned_partitions,
-                           each->subscription->owned_partitions_count, found_id_find, found, arena);
+        each->assigned = partition_set_from_names(each->assignment->assigned_partitions,
+                                                  each->assignment->assigned_partitions_count,
+                                                  looked_up_topic_id_find, found, arena);
+        each->owned = partition_set_from_names(each->subscription->owned_partitions,
+                                               each->subscription->owned_partitions_count,
+                                               looked_up_topic_id_find, found, arena);
         if (!each->assigned.items || !each->owned.items) return (struct kafka_partition_set){0};
         total += each->assigned.items_count;
     }
@@ -308,8 +309,8 @@ static bool classic_member_add(struct kafka_classic *classic,
                                                       (uint32_t)state->rebalance_timeout_ms,
                                                   .protocols = state->protocols,
                                                   .protocol_count = state->protocols_count};
-    if (!kafka_classic_accepts(classic, &profile) ||
-        kafka_classic_instance(classic, profile.instance_id))
+    if (!kafka_classic_accepts_protocols(classic, &profile) ||
+        kafka_classic_member_by_instance_id(classic, profile.instance_id))
         return false;
     classic->leader = kafka_classic_member_put(classic, &profile, NULL);
     return true;
@@ -321,7 +322,7 @@ bool kafka_downgrade_encode(const struct kafka_roster *roster, struct rt_buf *ou
     while (member && classic_member_add(&classic, member)) member = member->hh.next;
     if (!member) {
         kafka_classic_text_set(&classic.protocol_type, RT_BYTES_LITERAL("consumer"));
-        kafka_classic_text_set(&classic.protocol, kafka_classic_vote(&classic));
+        kafka_classic_text_set(&classic.protocol, kafka_classic_elect_protocol(&classic));
         kafka_classic_assign(&classic, classic.leader, KAFKA_CLASSIC_CONVERTED);
         kafka_classic_encode(&classic, out);
     }

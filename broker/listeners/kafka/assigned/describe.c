@@ -45,9 +45,9 @@ static struct topic_name *topics_index(const struct kafka_roster *roster,
     return table;
 }
 
-static struct proto_kafka_described_assignment set_describe(struct kafka_partition_set set,
-                                                            struct topic_name *names,
-                                                            struct rt_arena *arena) {
+static struct proto_kafka_described_assignment assignment_describe(struct kafka_partition_set set,
+                                                                   struct topic_name *names,
+                                                                   struct rt_arena *arena) {
     size_t count;
     const struct proto_kafka_topic_id_partitions *topics =
         kafka_partition_set_to_topics(set, &count, arena);
@@ -79,8 +79,8 @@ static struct proto_kafka_consumer_group_describe_response_member member_describ
         .subscribed_topic_names = named.items,
         .subscribed_topic_names_count = named.items_count,
         .subscribed_topic_regex = optional_copy(arena, state->pattern),
-        .assignment = set_describe(state->assigned, names, arena),
-        .target_assignment = set_describe(member->target, names, arena),
+        .assignment = assignment_describe(state->assigned, names, arena),
+        .target_assignment = assignment_describe(member->target, names, arena),
         .member_type = kafka_member_is_classic(state) ? MEMBER_TYPE_CLASSIC : MEMBER_TYPE_CONSUMER};
 }
 

@@ -210,9 +210,9 @@ static void on_topics_found(struct kafka_lookup *lookup) {
         if (topic->presence == KAFKA_TOPIC_UNDECIDED)
             self->has_lookup_failed = true;
         else if (topic->presence == KAFKA_TOPIC_EXISTS)
-            kafka_roster_learn_topic(&self->roster, name, topic->id, topic->partitions);
+            kafka_roster_set_topic_metadata(&self->roster, name, topic->id, topic->partitions);
         else
-            kafka_roster_learn_topic(&self->roster, name, (struct proto_kafka_uuid){{0}}, 0);
+            kafka_roster_set_topic_metadata(&self->roster, name, (struct proto_kafka_uuid){{0}}, 0);
     }
     self->lookup_due_ns =
         now_ns(self) + (LOOKUP_MS + LOOKUP_MS_PER_TOPIC * lookup->count) * RT_NS_PER_MS;
@@ -273,8 +273,8 @@ struct downgrade {
 };
 
 // On success the group's state is already freed.
-static void on_downgraded(struct broker_machine_write *write,
-                          const struct broker_refusal *refusal) {
+static void on_downgrade_written(struct broker_machine_write *write,
+                                 const struct broker_refusal *refusal) {
     struct downgrade *downgrade = rt_container_of(write, struct downgrade, write);
     const struct coord_group *group = downgrade->group;
     rt_free(downgrade);
@@ -291,7 +291,7 @@ static void downgrade_if_due(struct kafka_group_state *self) {
         return;
     struct rt_buf value = {0};
     struct downgrade *downgrade = RT_NEW(struct downgrade);
-    *downgrade = (struct downgrade){{.done = on_downgraded}, self->group};
+    *downgrade = (struct downgrade){{.done = on_downgrade_written}, self->group};
     self->downgrade_due_ns = now_ns(self) + rt_backoff_max_ns(RT_RETRY_LONG, 1);
     self->is_converting =
         kafka_downgrade_encode(&self->roster, &value) &&
@@ -331,7 +331,8 @@ static void group_state_advance(struct kafka_group_state *self) {
     }
 }
 
-static void on_written(struct broker_machine_write *write, const struct broker_refusal *refusal) {
+static void on_records_written(struct broker_machine_write *write,
+                               const struct broker_refusal *refusal) {
     struct kafka_group_state *self = rt_container_of(write, struct kafka_group_state, write);
     struct kafka_beat_call *beat = self->writer;
     self->is_writing = false;
@@ -347,7 +348,7 @@ static void on_written(struct broker_machine_write *write, const struct broker_r
     group_state_advance(self);
 }
 
-static void on_timer(struct rt_timer *timer) {
+static void on_upkeep_timer(struct rt_timer *timer) {
     group_state_advance(rt_container_of(timer, struct kafka_group_state, timer));
 }
 
@@ -361,7 +362,7 @@ void kafka_group_state_queue_heartbeat(struct kafka_group_call *call,
     group_state_advance(self);
 }
 
-static void beats_withdraw(struct rt_list *beats, const struct kafka_group_call *call) {
+static void call_heartbeats_withdraw(struct rt_list *beats, const struct kafka_group_call *call) {
     rt_list_each_safe (node, beats) {
         if (rt_container_of(node, struct kafka_beat_call, link)->call == call) rt_list_remove(node);
     }
@@ -369,8 +370,8 @@ static void beats_withdraw(struct rt_list *beats, const struct kafka_group_call 
 
 void kafka_group_state_withdraw(struct kafka_group_call *call) {
     struct kafka_group_state *self = call->group->state;
-    beats_withdraw(&self->beats, call);
-    beats_withdraw(&self->beats_for_plan, call);
+    call_heartbeats_withdraw(&self->beats, call);
+    call_heartbeats_withdraw(&self->beats_for_plan, call);
 }
 
 void kafka_group_state_remove_members(struct kafka_group_call *call,
@@ -387,10 +388,10 @@ struct kafka_group_state *kafka_group_state_new(struct coord_group *group, bool 
     struct kafka_group_state *self = RT_NEW(struct kafka_group_state);
     self->group = group;
     self->roster.is_shared = is_shared;
-    self->write.done = on_written;
+    self->write.done = on_records_written;
     rt_list_init(&self->beats);
     rt_list_init(&self->beats_for_plan);
-    rt_timer_init(&self->timer, group->groups->loop, on_timer, "kafka.assigned");
+    rt_timer_init(&self->timer, group->groups->loop, on_upkeep_timer, "kafka.assigned");
     return self;
 }
 

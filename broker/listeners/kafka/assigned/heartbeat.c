@@ -51,7 +51,8 @@ static void heartbeat_refuse(struct kafka_request *request, int16_t error, const
 
 // AT THE COORDINATOR
 
-static bool needs_upgrade(const struct heartbeat *self, const struct coord_group *group) {
+static bool needs_upgrade_from_classic(const struct heartbeat *self,
+                                       const struct coord_group *group) {
     return self->call.beat.epoch == KAFKA_EPOCH_JOINS && self->kind->type == KAFKA_GROUP_CONSUMER &&
            group->kind && group->kind->type == KAFKA_GROUP_CLASSIC &&
            group->kind->summarize(group).has_members;
@@ -61,9 +62,9 @@ static void heartbeat_submit(struct kafka_group_call *call) {
     struct heartbeat *self = call->request->state;
     struct coord_group *group = call->group;
     int16_t error = 0;
-    if (needs_upgrade(self, group)) return kafka_upgrade_run(&self->upgrade, call);
+    if (needs_upgrade_from_classic(self, group)) return kafka_upgrade_run(&self->upgrade, call);
     if (self->call.beat.epoch == KAFKA_EPOCH_JOINS)
-        error = kafka_group_claim(group, self->kind);
+        error = kafka_group_claim_for_kind(group, self->kind);
     else if (group->kind != self->kind)
         error = PROTO_KAFKA_UNKNOWN_MEMBER_ID;
     if (error == PROTO_KAFKA_GROUP_ID_NOT_FOUND)
@@ -77,7 +78,7 @@ static void group_call_fail(struct kafka_request *request, size_t index, int16_t
     ((struct heartbeat *)request->state)->error = error;
 }
 
-static void pattern_match(struct kafka_request *request, struct rt_bytes pattern);
+static void pattern_match_start(struct kafka_request *request, struct rt_bytes pattern);
 static void group_call_start(struct kafka_request *request);
 
 static void on_group_call_done(struct kafka_request *request) {
@@ -87,7 +88,7 @@ static void on_group_call_done(struct kafka_request *request) {
         return kafka_upgrade_look_up_topics(&self->upgrade, request, group_call_start);
     if (self->error || !self->call.due_pattern.size || self->call.has_tried_pattern)
         return heartbeat_answer(request);
-    pattern_match(request, self->call.due_pattern);
+    pattern_match_start(request, self->call.due_pattern);
 }
 
 static void group_call_start(struct kafka_request *request) {
@@ -102,7 +103,7 @@ static void group_call_start(struct kafka_request *request) {
 
 // Called when the pattern cannot be matched now. An existing member keeps the topics matched
 // before; a joining one has to retry.
-static void pattern_give_up(struct kafka_request *request) {
+static void on_pattern_match_unavailable(struct kafka_request *request) {
     const struct heartbeat *self = request->state;
     if (self->call.beat.epoch != KAFKA_EPOCH_JOINS) return group_call_start(request);
     heartbeat_refuse(request, PROTO_KAFKA_COORDINATOR_LOAD_IN_PROGRESS, NULL);
@@ -113,7 +114,7 @@ static void on_matched_topics_checked(struct kafka_request *request,
     struct heartbeat *self = request->state;
     struct kafka_name_set all = self->match.names, permitted = {.items = all.items};
     for (size_t i = 0; i < all.items_count; i++) {
-        if (verdicts[i] == KAFKA_UNDECIDED) return pattern_give_up(request);
+        if (verdicts[i] == KAFKA_UNDECIDED) return on_pattern_match_unavailable(request);
         if (verdicts[i] == KAFKA_PERMITTED) permitted.items[permitted.items_count++] = all.items[i];
     }
     if (permitted.items_count > KAFKA_MEMBER_TOPICS_MAX)
@@ -123,26 +124,27 @@ static void on_matched_topics_checked(struct kafka_request *request,
     group_call_start(request);
 }
 
-static void on_matched(struct kafka_request *request) {
+static void on_pattern_matched(struct kafka_request *request) {
     struct heartbeat *self = request->state;
-    if (!self->match.names.items) return pattern_give_up(request);
+    if (!self->match.names.items) return on_pattern_match_unavailable(request);
     kafka_group_topics_check(request, self->group, self->match.names, KAFKA_TOPICS_FILTERED,
                              on_matched_topics_checked);
 }
 
-static void match_start(struct kafka_request *request) {
+static void on_match_memory_granted(struct kafka_request *request) {
     struct heartbeat *self = request->state;
     struct rt_why why = {{0}};
     self->call.has_tried_pattern = true;
-    self->match = (struct kafka_topic_match){.request = request, .done = on_matched};
+    self->match = (struct kafka_topic_match){.request = request, .done = on_pattern_matched};
     if (kafka_topic_match_start(&self->match, self->pattern, &why))
         heartbeat_refuse(request, PROTO_KAFKA_INVALID_REGULAR_EXPRESSION,
                          rt_arena_print(&request->arena, "The pattern is invalid: %s", why.text));
 }
 
-static void pattern_match(struct kafka_request *request, struct rt_bytes pattern) {
+static void pattern_match_start(struct kafka_request *request, struct rt_bytes pattern) {
     ((struct heartbeat *)request->state)->pattern = pattern;
-    if (kafka_request_reserve(request, KAFKA_LIST_BYTES, match_start)) match_start(request);
+    if (kafka_request_reserve(request, KAFKA_LIST_BYTES, on_match_memory_granted))
+        on_match_memory_granted(request);
 }
 
 // PERMISSIONS
@@ -152,7 +154,7 @@ static void on_named_topics_checked(struct kafka_request *request,
     const struct kafka_beat *beat = &((struct heartbeat *)request->state)->call.beat;
     int16_t error = kafka_group_topics_error(verdicts, beat->named.items_count);
     if (error) return heartbeat_refuse(request, error, NULL);
-    if (beat->pattern.size) return pattern_match(request, beat->pattern);
+    if (beat->pattern.size) return pattern_match_start(request, beat->pattern);
     group_call_start(request);
 }
 
@@ -167,7 +169,7 @@ static void on_group_checked(struct kafka_request *request, const enum kafka_ver
 
 // THE REQUEST
 
-static void consumer_beat_read(struct kafka_request *request, struct heartbeat *self) {
+static void consumer_heartbeat_read(struct kafka_request *request, struct heartbeat *self) {
     const struct proto_kafka_consumer_group_heartbeat_request *body = request->body;
     struct rt_arena *arena = &request->arena;
     self->group = body->group_id;
@@ -190,7 +192,7 @@ static void consumer_beat_read(struct kafka_request *request, struct heartbeat *
         rt_bytes_of(rt_arena_print(arena, "%016llx%016llx", random[0], random[1]));
 }
 
-static void share_beat_read(struct kafka_request *request, struct heartbeat *self) {
+static void share_heartbeat_read(struct kafka_request *request, struct heartbeat *self) {
     const struct proto_kafka_share_group_heartbeat_request *body = request->body;
     self->group = body->group_id;
     self->call.beat = (struct kafka_beat){
@@ -203,7 +205,7 @@ static void share_beat_read(struct kafka_request *request, struct heartbeat *sel
 }
 
 // Returns NULL if the heartbeat is valid.
-static const char *beat_find_fault(const struct kafka_beat *beat) {
+static const char *heartbeat_validate(const struct kafka_beat *beat) {
     if (!beat->member_id.size || (beat->instance_id.data && !beat->instance_id.size))
         return "The member id or instance id is empty.";
     if (beat->member_id.size > ID_SIZE_MAX || beat->instance_id.size > ID_SIZE_MAX ||
@@ -232,11 +234,11 @@ void kafka_assigned_heartbeat_handle(struct kafka_request *request,
     self->kind = self->upgrade.kind = kind;
     self->upgrade.beat = &self->call;
     if (kind->type == KAFKA_GROUP_SHARE)
-        share_beat_read(request, self);
+        share_heartbeat_read(request, self);
     else
-        consumer_beat_read(request, self);
+        consumer_heartbeat_read(request, self);
     beat->client_id = request->header.client_id;
-    const char *fault = self->group.size ? beat_find_fault(beat) : "The group id is empty.";
+    const char *fault = self->group.size ? heartbeat_validate(beat) : "The group id is empty.";
     if (fault) return heartbeat_refuse(request, PROTO_KAFKA_INVALID_REQUEST, fault);
     if (beat->assignor.data &&
         !rt_bytes_equal(beat->assignor, RT_BYTES_LITERAL(KAFKA_ASSIGNOR_UNIFORM)) &&

@@ -20,14 +20,15 @@ static void *group_open(struct coord_group *group) {
 
 // Accepts a slightly old epoch, since a commit may race with the heartbeat that raises it, unless
 // the member has given up a partition in between.
-static int16_t member_check(struct coord_group *group, const struct kafka_member_claim *claim) {
+static int16_t member_epoch_check(struct coord_group *group,
+                                  const struct kafka_member_claim *claim) {
     const struct kafka_roster *roster = roster_of(group);
     bool commits = claim->use == KAFKA_OFFSETS_COMMIT;
     if (claim->epoch < 0 && (!roster->members || (!commits && !claim->member_id.size))) return 0;
     const struct kafka_roster_member *member = kafka_roster_member(roster, claim->member_id);
     // Fences the member: on UNKNOWN_MEMBER_ID a classic one would rejoin and take the instance id
     // back.
-    if (!member && kafka_roster_instance(roster, claim->instance_id))
+    if (!member && kafka_roster_member_by_instance_id(roster, claim->instance_id))
         return PROTO_KAFKA_FENCED_INSTANCE_ID;
     if (!member) return PROTO_KAFKA_UNKNOWN_MEMBER_ID;
     bool is_classic = kafka_member_is_classic(&member->state);
@@ -43,8 +44,8 @@ static bool group_subscribes_to(struct coord_group *group, struct rt_bytes topic
     return kafka_roster_topic(roster_of(group), topic) != NULL;
 }
 
-static void group_list_assigned(const struct coord_group *group, coord_assigned_fn *each,
-                                void *context) {
+static void assigned_partitions_visit(const struct coord_group *group, coord_assigned_fn *each,
+                                      void *context) {
     struct rt_arena arena = {0};
     struct proto_kafka_consumer_group_describe_response_group described = {0};
     kafka_roster_describe_members(roster_of(group), &described, &(struct kafka_name_set){0},
@@ -63,8 +64,9 @@ static void group_list_assigned(const struct coord_group *group, coord_assigned_
 }
 
 // `member` is NULL if the member has left.
-static void member_log_write(struct kafka_shown_key key, const struct kafka_roster_member *member,
-                             struct kafka_offsets_log *log) {
+static void member_write_to_offsets_log(struct kafka_shown_key key,
+                                        const struct kafka_roster_member *member,
+                                        struct kafka_offsets_log *log) {
     struct rt_arena arena = {0};
     struct kafka_shown_member shown;
     struct kafka_shown_assignment assignment;
@@ -95,22 +97,22 @@ static void member_log_write(struct kafka_shown_key key, const struct kafka_rost
     rt_arena_fini(&arena);
 }
 
-static void group_log_write(const struct coord_group *group, struct rt_bytes key, bool exists,
-                            struct kafka_offsets_log *log) {
+static void group_write_to_offsets_log(const struct coord_group *group, struct rt_bytes key,
+                                       bool exists, struct kafka_offsets_log *log) {
     const struct kafka_shown_key shown_key = {KAFKA_SHOWN_CONSUMER_GROUP, group->name,
                                               .name = rt_bytes_skip(key, 1)};
     const struct kafka_roster *roster = exists ? roster_of(group) : NULL;
     if (key.size && key.data[0] == KAFKA_ROSTER_KEY_MEMBER)
-        member_log_write(shown_key, roster ? kafka_roster_member(roster, shown_key.name) : NULL,
-                         log);
+        member_write_to_offsets_log(
+            shown_key, roster ? kafka_roster_member(roster, shown_key.name) : NULL, log);
     if (key.size && key.data[0] == KAFKA_ROSTER_KEY_EPOCH)
         kafka_offsets_log_put(log, shown_key,
                               roster ? &(struct kafka_shown_consumer_group){roster->epoch.number}
                                      : NULL);
 }
 
-static const struct kafka_kind_calls calls = {.check_member = member_check,
-                                              .show = group_log_write,
+static const struct kafka_kind_calls calls = {.check_member = member_epoch_check,
+                                              .show = group_write_to_offsets_log,
                                               .classic_calls = &kafka_consumer_classic_calls};
 
 static const struct coord_group_kind kind = {.type = KAFKA_GROUP_CONSUMER,
@@ -122,7 +124,7 @@ static const struct coord_group_kind kind = {.type = KAFKA_GROUP_CONSUMER,
                                              .close = kafka_group_state_close,
                                              .summarize = kafka_group_state_summarize,
                                              .subscribes_to = group_subscribes_to,
-                                             .list_assigned = group_list_assigned,
+                                             .list_assigned = assigned_partitions_visit,
                                              .calls = &calls};
 
 static void heartbeat_handle(struct kafka_request *request) {

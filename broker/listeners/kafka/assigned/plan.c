@@ -62,7 +62,7 @@ static void members_list(struct planning *self) {
     roster->uses_range = range_lead > 0;
 }
 
-static bool is_planned(const struct kafka_roster_topic *topic) {
+static bool topic_is_assignable(const struct kafka_roster_topic *topic) {
     return topic->partitions && !topic->withheld_ns;
 }
 
@@ -70,7 +70,7 @@ static void topics_list(struct planning *self) {
     struct rt_arena *arena = &self->arena;
     self->topics = rt_arena_zero(arena, HASH_COUNT(self->roster->topics), sizeof(*self->topics));
     for (struct kafka_roster_topic *topic = self->roster->topics; topic; topic = topic->hh.next) {
-        if (is_planned(topic))
+        if (topic_is_assignable(topic))
             self->topics[self->topic_count++] = (struct planned_topic){topic->id, topic};
     }
     qsort(self->topics, self->topic_count, sizeof(*self->topics), id_compare);
@@ -87,10 +87,10 @@ static void topics_list(struct planning *self) {
 }
 
 // Enters the member as a subscriber, and as the owner of the partitions that it may keep.
-static void member_register(struct planning *self, uint32_t number) {
+static void member_add_to_assignor_input(struct planning *self, uint32_t number) {
     const struct kafka_roster_member *member = self->members[number].member;
     for (size_t i = 0; i < member->topic_count; i++) {
-        if (!is_planned(member->topics[i])) continue;
+        if (!topic_is_assignable(member->topics[i])) continue;
         struct kafka_assignor_topic *share = &self->shares[member->topics[i]->plan_index];
         uint32_t count = share->subscriber_count;
         bool is_repeated = count && share->subscribers[count - 1] == number;
@@ -111,11 +111,12 @@ static void member_register(struct planning *self, uint32_t number) {
 
 // THE TARGETS
 
-static bool is_uniform(const struct kafka_roster *roster) {
+static bool uses_uniform_assignor(const struct kafka_roster *roster) {
     return !roster->is_shared && !roster->uses_range;
 }
 
-static void target_add(struct planning *self, uint32_t number, size_t topic, uint32_t partition) {
+static void member_target_add_partition(struct planning *self, uint32_t number, size_t topic,
+                                        uint32_t partition) {
     struct kafka_partition_set *target = &self->members[number].target;
     if (target->items)
         target->items[target->items_count] =
@@ -123,11 +124,12 @@ static void target_add(struct planning *self, uint32_t number, size_t topic, uin
     target->items_count++;
 }
 
-static void topic_distribute(struct planning *self, size_t topic) {
+static void topic_partitions_assign(struct planning *self, size_t topic) {
     const struct kafka_assignor_topic *share = &self->shares[topic];
     uint32_t subscribers = share->subscriber_count, partitions = share->partition_count;
-    if (is_uniform(self->roster)) {
-        for (uint32_t i = 0; i < partitions; i++) target_add(self, share->owners[i], topic, i);
+    if (uses_uniform_assignor(self->roster)) {
+        for (uint32_t i = 0; i < partitions; i++)
+            member_target_add_partition(self, share->owners[i], topic, i);
         return;
     }
     for (uint32_t rank = 0; rank < subscribers; rank++) {
@@ -135,19 +137,19 @@ static void topic_distribute(struct planning *self, size_t topic) {
             self->roster->is_shared ? kafka_assign_shared(rank, subscribers, partitions)
                                     : kafka_assign_range(rank, subscribers, partitions);
         for (uint32_t i = range.first; i < range.end; i++)
-            target_add(self, share->subscribers[rank], topic, i);
+            member_target_add_partition(self, share->subscribers[rank], topic, i);
     }
 }
 
 // The first pass counts each member's partitions, and the second fills them in.
 static void targets_build(struct planning *self) {
-    for (size_t t = 0; t < self->topic_count; t++) topic_distribute(self, t);
+    for (size_t t = 0; t < self->topic_count; t++) topic_partitions_assign(self, t);
     rt_arena_clear(&self->roster->targets);
     for (uint32_t i = 0; i < self->member_count; i++) {
         struct kafka_partition_set *target = &self->members[i].target;
         *target = kafka_partition_set_new(target->items_count, &self->roster->targets);
     }
-    for (size_t t = 0; t < self->topic_count; t++) topic_distribute(self, t);
+    for (size_t t = 0; t < self->topic_count; t++) topic_partitions_assign(self, t);
 }
 
 static uint64_t digest_add(uint64_t digest, struct rt_bytes bytes, uint64_t number) {
@@ -169,8 +171,9 @@ size_t kafka_plan_build(struct kafka_roster *roster) {
     struct planning self = {.roster = roster};
     members_list(&self);
     topics_list(&self);
-    for (uint32_t i = 0; i < self.member_count; i++) member_register(&self, i);
-    if (is_uniform(roster)) kafka_assign_uniform(self.shares, self.topic_count, self.member_count);
+    for (uint32_t i = 0; i < self.member_count; i++) member_add_to_assignor_input(&self, i);
+    if (uses_uniform_assignor(roster))
+        kafka_assign_uniform(self.shares, self.topic_count, self.member_count);
     targets_build(&self);
     uint64_t digest = FNV_BASIS;
     size_t work = 0;
@@ -183,7 +186,7 @@ size_t kafka_plan_build(struct kafka_roster *roster) {
     rt_arena_fini(&self.arena);
     roster->digest = digest ? (int64_t)digest : 1;
     roster->needs_plan = false;
-    kafka_roster_count_settled(roster);
+    kafka_roster_recount_settled_members(roster);
     return work;
 }
 

@@ -16,9 +16,9 @@ static bool epoch_is_accepted(const struct kafka_roster *roster,
 }
 
 // `instance` is the member that has the heartbeat's instance id.
-static int16_t beat_check(const struct kafka_roster *roster, const struct kafka_beat *beat,
-                          const struct kafka_roster_member *member,
-                          const struct kafka_roster_member *instance) {
+static int16_t heartbeat_check(const struct kafka_roster *roster, const struct kafka_beat *beat,
+                               const struct kafka_roster_member *member,
+                               const struct kafka_roster_member *instance) {
     bool joins = beat->epoch == KAFKA_EPOCH_JOINS;
     if (instance && instance != member) {
         if (!joins || member) return PROTO_KAFKA_FENCED_INSTANCE_ID;
@@ -34,7 +34,8 @@ static int16_t beat_check(const struct kafka_roster *roster, const struct kafka_
 
 // THE NEXT STATE
 
-static void state_update(struct kafka_member_state *state, const struct kafka_beat *beat) {
+static void member_state_apply_heartbeat(struct kafka_member_state *state,
+                                         const struct kafka_beat *beat) {
     if (beat->epoch == KAFKA_EPOCH_JOINS)
         *state =
             (struct kafka_member_state){.assigned = state->assigned, .matched = state->matched};
@@ -53,7 +54,7 @@ static void state_update(struct kafka_member_state *state, const struct kafka_be
     if (!state->pattern.size) state->matched = (struct kafka_name_set){0};
 }
 
-static bool may_own_any(const struct kafka_beat *beat, struct kafka_partition_set set) {
+static bool member_may_own_any_of(const struct kafka_beat *beat, struct kafka_partition_set set) {
     return set.items_count &&
            (!beat->owned.items || kafka_partition_set_count_common(set, beat->owned));
 }
@@ -85,9 +86,9 @@ static bool report_is_outdated(const struct kafka_roster_member *member,
 }
 
 // Returns the member's target without the partitions that other members still own.
-static struct kafka_partition_set available_target_build(const struct kafka_roster *roster,
-                                                         const struct kafka_roster_member *member,
-                                                         struct rt_arena *arena) {
+static struct kafka_partition_set target_without_others_owned(
+    const struct kafka_roster *roster, const struct kafka_roster_member *member,
+    struct rt_arena *arena) {
     struct kafka_partition_set set = kafka_partition_set_new(member->target.items_count, arena);
     for (size_t i = 0; i < member->target.items_count; i++) {
         const struct kafka_partition_id *id = &member->target.items[i];
@@ -103,14 +104,14 @@ static struct kafka_partition_set available_target_build(const struct kafka_rost
 static void state_reconcile(const struct kafka_roster *roster,
                             const struct kafka_roster_member *member, const struct kafka_beat *beat,
                             struct kafka_member_state *state, struct rt_arena *arena) {
-    if (may_own_any(beat, state->revoking)) return;
+    if (member_may_own_any_of(beat, state->revoking)) return;
     // A report by itself follows the revocation. One among all fields may only repeat an older one.
     if (state->revoking.items_count && may_have_missed_answer(roster, beat) &&
         report_is_outdated(member, beat, arena))
         return;
     struct kafka_partition_set surplus =
         kafka_partition_set_without(state->assigned, member->target, arena);
-    if (!roster->is_shared && may_own_any(beat, surplus)) {
+    if (!roster->is_shared && member_may_own_any_of(beat, surplus)) {
         state->assigned = kafka_partition_set_without(state->assigned, surplus, arena);
         state->revoking = surplus;
         return;
@@ -125,7 +126,7 @@ static void state_reconcile(const struct kafka_roster *roster,
     if (state->epoch != roster->epoch.number) state->previous_epoch = beat->epoch;
     state->epoch = roster->epoch.number;
     state->revoking = (struct kafka_partition_set){0};
-    state->assigned = available_target_build(roster, member, arena);
+    state->assigned = target_without_others_owned(roster, member, arena);
 }
 
 // DECISIONS
@@ -134,12 +135,13 @@ bool kafka_member_can_reconcile(const struct kafka_roster *roster,
                                 const struct kafka_roster_member *member, struct rt_arena *arena) {
     if (member->is_settled || !member->target.items || !kafka_plan_is_stored(roster)) return false;
     return member->state.epoch != roster->epoch.number || member->state.revoking.items_count ||
-           available_target_build(roster, member, arena).items_count == member->target.items_count;
+           target_without_others_owned(roster, member, arena).items_count ==
+               member->target.items_count;
 }
 
-static struct kafka_beat_outcome leave_decide(const struct kafka_roster_member *member,
-                                              const struct kafka_beat *beat,
-                                              struct rt_arena *arena) {
+static struct kafka_beat_outcome member_leave_decide(const struct kafka_roster_member *member,
+                                                     const struct kafka_beat *beat,
+                                                     struct rt_arena *arena) {
     struct kafka_member_state state = member->state;
     state.epoch = KAFKA_EPOCH_AWAY;
     state.revoking = (struct kafka_partition_set){0};
@@ -152,14 +154,15 @@ static struct kafka_beat_outcome leave_decide(const struct kafka_roster_member *
 struct kafka_beat_outcome kafka_beat_decide(const struct kafka_roster *roster,
                                             const struct kafka_beat *beat, struct rt_arena *arena) {
     const struct kafka_roster_member *member = kafka_roster_member(roster, beat->member_id),
-                                     *instance = kafka_roster_instance(roster, beat->instance_id);
-    struct kafka_beat_outcome outcome = {.error = beat_check(roster, beat, member, instance)};
+                                     *instance = kafka_roster_member_by_instance_id(
+                                         roster, beat->instance_id);
+    struct kafka_beat_outcome outcome = {.error = heartbeat_check(roster, beat, member, instance)};
     if (outcome.error) return outcome;
-    if (member && beat->epoch < KAFKA_EPOCH_JOINS) return leave_decide(member, beat, arena);
+    if (member && beat->epoch < KAFKA_EPOCH_JOINS) return member_leave_decide(member, beat, arena);
 
     const struct kafka_roster_member *former = member ? member : instance;
     struct kafka_member_state state = former ? former->state : (struct kafka_member_state){0};
-    state_update(&state, beat);
+    member_state_apply_heartbeat(&state, beat);
     bool is_alike = member && kafka_member_has_same_subscription(&state, &member->state);
     bool has_plan = is_alike && member->target.items && kafka_plan_is_stored(roster);
     if (has_plan) state_reconcile(roster, member, beat, &state, arena);

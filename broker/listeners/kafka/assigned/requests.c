@@ -21,8 +21,8 @@ const void *kafka_query_decode(const struct proto_kafka_table *table, struct rt_
     return NULL;
 }
 
-static void on_answered(struct broker_retried_call *call, const struct broker_refusal *refusal,
-                        struct rt_bytes bytes) {
+static void on_query_answered(struct broker_retried_call *call,
+                              const struct broker_refusal *refusal, struct rt_bytes bytes) {
     struct kafka_query *self = rt_container_of(call, struct kafka_query, call);
     const void *answer =
         refusal ? NULL : kafka_query_decode(self->answer_table, bytes, self->arena, &refusal);
@@ -32,7 +32,7 @@ static void on_answered(struct broker_retried_call *call, const struct broker_re
 void kafka_query_send(struct kafka_query *query, const struct proto_kafka_table *table,
                       const void *value) {
     if (table) query->call.remote.bytes = kafka_query_encode(table, value, query->arena);
-    query->call.done = on_answered;
+    query->call.done = on_query_answered;
     broker_retried_call_start(query->server->service, &query->call);
 }
 

@@ -61,7 +61,7 @@ struct broker_record kafka_roster_topic_record(struct rt_bytes name, bool is_use
 
 // TOPICS
 
-static struct rt_bytes name_store(void *memory, struct rt_bytes name) {
+static struct rt_bytes name_copy_into(void *memory, struct rt_bytes name) {
     if (name.size) memcpy(memory, name.data, name.size);
     return RT_BYTES(memory, name.size);
 }
@@ -77,7 +77,7 @@ static struct kafka_roster_topic *topic_ensure(struct kafka_roster *roster, stru
     struct kafka_roster_topic *topic = kafka_roster_topic(roster, name);
     if (topic) return topic;
     topic = rt_alloc_zero(1, sizeof(*topic) + name.size);
-    topic->name = name_store(topic + 1, name);
+    topic->name = name_copy_into(topic + 1, name);
     HASH_ADD_KEYPTR(hh, roster->topics, topic->name.data, name.size, topic);
     return topic;
 }
@@ -104,8 +104,8 @@ static void topic_unsubscribe(struct kafka_roster *roster, struct kafka_roster_t
     topic_free_if_unused(roster, topic);
 }
 
-void kafka_roster_learn_topic(struct kafka_roster *roster, struct rt_bytes name,
-                              struct proto_kafka_uuid id, uint32_t partitions) {
+void kafka_roster_set_topic_metadata(struct kafka_roster *roster, struct rt_bytes name,
+                                     struct proto_kafka_uuid id, uint32_t partitions) {
     struct kafka_roster_topic *topic = kafka_roster_topic(roster, name);
     if (!topic || !topic->subscriber_count) return;
     if (topic->partitions != partitions || memcmp(&topic->id, &id, sizeof(id)) != 0)
@@ -128,20 +128,20 @@ struct kafka_name_set kafka_roster_used_topics(const struct kafka_roster *roster
 
 // OWNED PARTITIONS
 
-static struct kafka_roster_owned *owned_find(const struct kafka_roster *roster,
-                                             const struct kafka_partition_id *id) {
+static struct kafka_roster_owned *owned_partition_find(const struct kafka_roster *roster,
+                                                       const struct kafka_partition_id *id) {
     struct kafka_roster_owned *owned = NULL;
     HASH_FIND(hh, roster->owned, id, sizeof(*id), owned);
     return owned;
 }
 
 bool kafka_roster_is_owned(const struct kafka_roster *roster, const struct kafka_partition_id *id) {
-    return owned_find(roster, id) != NULL;
+    return owned_partition_find(roster, id) != NULL;
 }
 
-static void owned_add(struct kafka_roster *roster, struct kafka_partition_set set) {
+static void owned_partitions_add(struct kafka_roster *roster, struct kafka_partition_set set) {
     for (size_t i = 0; !roster->is_shared && i < set.items_count; i++) {
-        struct kafka_roster_owned *owned = owned_find(roster, &set.items[i]);
+        struct kafka_roster_owned *owned = owned_partition_find(roster, &set.items[i]);
         if (!owned) {
             owned = RT_NEW(struct kafka_roster_owned);
             owned->id = set.items[i];
@@ -151,9 +151,9 @@ static void owned_add(struct kafka_roster *roster, struct kafka_partition_set se
     }
 }
 
-static void owned_remove(struct kafka_roster *roster, struct kafka_partition_set set) {
+static void owned_partitions_remove(struct kafka_roster *roster, struct kafka_partition_set set) {
     for (size_t i = 0; !roster->is_shared && i < set.items_count; i++) {
-        struct kafka_roster_owned *owned = owned_find(roster, &set.items[i]);
+        struct kafka_roster_owned *owned = owned_partition_find(roster, &set.items[i]);
         assert(owned && roster->owned);
         if (--owned->owners) continue;
         HASH_DEL(roster->owned, owned);
@@ -170,8 +170,8 @@ struct kafka_roster_member *kafka_roster_member(const struct kafka_roster *roste
     return member;
 }
 
-struct kafka_roster_member *kafka_roster_instance(const struct kafka_roster *roster,
-                                                  struct rt_bytes instance_id) {
+struct kafka_roster_member *kafka_roster_member_by_instance_id(const struct kafka_roster *roster,
+                                                               struct rt_bytes instance_id) {
     struct kafka_roster_member *member = NULL;
     if (instance_id.size)
         HASH_FIND(by_instance, roster->instances, instance_id.data, instance_id.size, member);
@@ -185,7 +185,8 @@ bool kafka_member_has_same_subscription(const struct kafka_member_state *a,
            rt_bytes_equal(a->assignor, b->assignor);
 }
 
-static void member_count_settled(struct kafka_roster *roster, struct kafka_roster_member *member) {
+static void member_update_is_settled(struct kafka_roster *roster,
+                                     struct kafka_roster_member *member) {
     const struct kafka_member_state *state = &member->state;
     roster->settled_members -= member->is_settled;
     member->is_settled =
@@ -195,19 +196,21 @@ static void member_count_settled(struct kafka_roster *roster, struct kafka_roste
     roster->settled_members += member->is_settled;
 }
 
-void kafka_roster_count_settled(struct kafka_roster *roster) {
+void kafka_roster_recount_settled_members(struct kafka_roster *roster) {
     for (struct kafka_roster_member *member = roster->members; member; member = member->hh.next)
-        member_count_settled(roster, member);
+        member_update_is_settled(roster, member);
 }
 
-static void instance_remove(struct kafka_roster *roster, struct kafka_roster_member *member) {
+static void instance_id_unregister(struct kafka_roster *roster,
+                                   struct kafka_roster_member *member) {
     if (!member->has_instance) return;
     assert(roster->instances);
     HASH_DELETE(by_instance, roster->instances, member);
     member->has_instance = false;
 }
 
-static void member_state_index(struct kafka_roster *roster, struct kafka_roster_member *member) {
+static void member_state_add_to_indexes(struct kafka_roster *roster,
+                                        struct kafka_roster_member *member) {
     const struct kafka_member_state *state = &member->state;
     member->topics = (struct kafka_roster_topic **)rt_arena_zero(
         &member->arena, state->named.items_count + state->matched.items_count,
@@ -220,21 +223,21 @@ static void member_state_index(struct kafka_roster *roster, struct kafka_roster_
             member->topics[member->topic_count++] =
                 topic_subscribe(roster, state->matched.items[i]);
     }
-    owned_add(roster, state->assigned);
-    owned_add(roster, state->revoking);
+    owned_partitions_add(roster, state->assigned);
+    owned_partitions_add(roster, state->revoking);
     roster->classic_members += kafka_member_is_classic(state);
     roster->member_bytes += member->arena.used_bytes;
     member->has_instance = state->instance_id.size > 0;
     if (member->has_instance)
         HASH_ADD_KEYPTR(by_instance, roster->instances, state->instance_id.data,
                         state->instance_id.size, member);
-    member_count_settled(roster, member);
+    member_update_is_settled(roster, member);
 }
 
 static void member_state_release(struct kafka_roster *roster, struct kafka_roster_member *member) {
     for (size_t i = 0; i < member->topic_count; i++) topic_unsubscribe(roster, member->topics[i]);
-    owned_remove(roster, member->state.assigned);
-    owned_remove(roster, member->state.revoking);
+    owned_partitions_remove(roster, member->state.assigned);
+    owned_partitions_remove(roster, member->state.revoking);
     roster->classic_members -= kafka_member_is_classic(&member->state);
     roster->member_bytes -= member->arena.used_bytes;
     rt_arena_fini(&member->arena);
@@ -244,14 +247,14 @@ static struct kafka_roster_member *member_ensure(struct kafka_roster *roster, st
     struct kafka_roster_member *member = kafka_roster_member(roster, id);
     if (member) return member;
     member = rt_alloc_zero(1, sizeof(*member) + id.size);
-    member->id = name_store(member + 1, id);
+    member->id = name_copy_into(member + 1, id);
     HASH_ADD_KEYPTR(hh, roster->members, member->id.data, id.size, member);
     roster->needs_plan = true;
     return member;
 }
 
 static void member_remove(struct kafka_roster *roster, struct kafka_roster_member *member) {
-    instance_remove(roster, member);
+    instance_id_unregister(roster, member);
     member_state_release(roster, member);
     roster->settled_members -= member->is_settled;
     roster->needs_plan = true;
@@ -275,11 +278,11 @@ static rt_err member_apply(struct kafka_roster *roster, struct rt_bytes id, stru
     if (!kafka_member_has_same_subscription(state, &former.state)) roster->needs_plan = true;
     if (!kafka_partition_set_equals(state->revoking, former.state.revoking))
         member->revoking_since_ns = 0;
-    instance_remove(roster, member);
+    instance_id_unregister(roster, member);
     member->arena = arena;
     member->value = value;
     member->state = *state;
-    member_state_index(roster, member);
+    member_state_add_to_indexes(roster, member);
     member_state_release(roster, &former);
     return RT_OK;
 }
@@ -292,7 +295,7 @@ static rt_err epoch_apply(struct kafka_roster *roster, struct rt_bytes value) {
     rt_err err = epoch ? RT_OK : RT_ECORRUPT;
     if (epoch) roster->epoch = *epoch;
     rt_arena_fini(&arena);
-    if (roster->digest) kafka_roster_count_settled(roster);  // a replay has no plan
+    if (roster->digest) kafka_roster_recount_settled_members(roster);  // a replay has no plan
     return err;
 }
 

@@ -101,15 +101,16 @@ void kafka_roster_fini(struct kafka_roster *roster);
 // Fails with RT_ECORRUPT, and changes nothing, if the record is not understood.
 rt_err kafka_roster_apply(struct kafka_roster *roster, const struct broker_record *record);
 // Records what the topic directory knows of a topic, if the group still uses it.
-void kafka_roster_learn_topic(struct kafka_roster *roster, struct rt_bytes name,
-                              struct proto_kafka_uuid id, uint32_t partitions);
-void kafka_roster_count_settled(struct kafka_roster *roster);  // after the targets have changed
+void kafka_roster_set_topic_metadata(struct kafka_roster *roster, struct rt_bytes name,
+                                     struct proto_kafka_uuid id, uint32_t partitions);
+void kafka_roster_recount_settled_members(
+    struct kafka_roster *roster);  // after the targets have changed
 
 // These three return NULL if there is none.
 struct kafka_roster_member *kafka_roster_member(const struct kafka_roster *roster,
                                                 struct rt_bytes id);
-struct kafka_roster_member *kafka_roster_instance(const struct kafka_roster *roster,
-                                                  struct rt_bytes instance_id);
+struct kafka_roster_member *kafka_roster_member_by_instance_id(const struct kafka_roster *roster,
+                                                               struct rt_bytes instance_id);
 struct kafka_roster_topic *kafka_roster_topic(const struct kafka_roster *roster,
                                               struct rt_bytes name);
 // Whether a member of a consumer group has the partition, or is still giving it up.

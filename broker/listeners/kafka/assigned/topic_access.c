@@ -41,17 +41,18 @@ int16_t kafka_group_topics_error(const enum kafka_verdict *verdicts, size_t coun
 
 // PATTERNS
 
-static void match_end(struct kafka_topic_match *match, bool is_known) {
+static void pattern_match_end(struct kafka_topic_match *match, bool is_known) {
     rt_pattern_free(match->pattern);
     match->names = kafka_name_set_from(is_known ? match->names.items : NULL,
                                        match->names.items_count, &match->request->arena);
     match->done(match->request);
 }
 
-static void match_continue(struct rt_task *task) {
+static void pattern_match_continue(struct rt_task *task) {
     struct kafka_topic_match *match = rt_container_of(task, struct kafka_topic_match, task);
     const struct kafka_request *request = match->request;
-    if (request->conn->is_closed || request->server->is_stopping) return match_end(match, false);
+    if (request->conn->is_closed || request->server->is_stopping)
+        return pattern_match_end(match, false);
     for (int64_t work = STEPS_PER_TURN; match->next < match->lookup.count;) {
         if (work <= 0) return rt_defer(request->server->loop, task);
         struct rt_bytes name =
@@ -62,15 +63,15 @@ static void match_continue(struct rt_task *task) {
         match->next += !match->is_within_name;
         if (result == RT_PATTERN_MATCHES) match->names.items[match->names.items_count++] = name;
     }
-    match_end(match, true);
+    pattern_match_end(match, true);
 }
 
-static void on_listed(struct kafka_lookup *lookup) {
+static void on_topics_listed(struct kafka_lookup *lookup) {
     struct kafka_topic_match *match = rt_container_of(lookup, struct kafka_topic_match, lookup);
-    if (lookup->is_list_undecided) return match_end(match, false);
+    if (lookup->is_list_undecided) return pattern_match_end(match, false);
     match->names.items = rt_arena_zero(lookup->arena, lookup->count, sizeof(struct rt_bytes));
-    rt_task_init(&match->task, match_continue, "kafka.pattern");
-    match_continue(&match->task);
+    rt_task_init(&match->task, pattern_match_continue, "kafka.pattern");
+    pattern_match_continue(&match->task);
 }
 
 rt_err kafka_topic_match_start(struct kafka_topic_match *match, struct rt_bytes pattern,
@@ -84,7 +85,7 @@ rt_err kafka_topic_match_start(struct kafka_topic_match *match, struct rt_bytes 
                                           .lists = true,
                                           .sees_internal = true,
                                           .arena = &request->arena,
-                                          .done = on_listed};
+                                          .done = on_topics_listed};
     kafka_lookup_start(request->server, &match->lookup);
     return RT_OK;
 }

@@ -66,18 +66,18 @@ struct known_accesses {
     struct broker_known_accesses permitted;
     struct broker_tenant_uses tenants;
     // Set once the connection's namespace was found to exist. `space_end_ms` is what
-    // broker_space_end_ms() returned then.
+    // broker_space_deleted_ms() returned then.
     bool has_found_space;
     uint64_t space_end_ms;
     uint64_t generation;  // of the tables, when that value was last compared
 };
 
-static struct known_accesses *known_accesses_of(struct kafka_conn *conn) {
+static struct known_accesses *access_cache_of(struct kafka_conn *conn) {
     if (!conn->states[KAFKA_ACCESS]) conn->states[KAFKA_ACCESS] = RT_NEW(struct known_accesses);
     return conn->states[KAFKA_ACCESS];
 }
 
-static void conn_forget(struct kafka_conn *conn) {
+static void access_cache_free(struct kafka_conn *conn) {
     struct known_accesses *all = conn->states[KAFKA_ACCESS];
     if (!all) return;
     broker_known_accesses_fini(&all->permitted);
@@ -85,13 +85,13 @@ static void conn_forget(struct kafka_conn *conn) {
     rt_free(all);
 }
 
-const struct kafka_module kafka_access_module = {.forget_conn = conn_forget};
+const struct kafka_module kafka_access_module = {.forget_conn = access_cache_free};
 
 // Returns false after closing the connection, as Kafka does at its limits of connections.
-static bool tenant_admits(struct kafka_conn *conn, const struct broker_access *access) {
+static bool tenant_admits_conn(struct kafka_conn *conn, const struct broker_access *access) {
     const struct broker_tenant_client client = {.role = conn->principal.role,
                                                 .role_list = conn->principal.lists.client};
-    if (broker_tenant_use(&known_accesses_of(conn)->tenants, conn->server->service,
+    if (broker_tenant_use(&access_cache_of(conn)->tenants, conn->server->service,
                           broker_access_space(access), &client))
         return true;
     kafka_conn_close(conn, broker_tenant_has_no_connections);
@@ -124,13 +124,13 @@ static struct broker_access next_access(const struct access_check *check) {
     return access;
 }
 
-static void check_continue(struct access_check *check);
+static void access_check_continue(struct access_check *check);
 
-static void check_resume(struct kafka_request *request) {
-    check_continue(request->check);
+static void on_check_resumed(struct kafka_request *request) {
+    access_check_continue(request->check);
 }
 
-static void check_end(struct kafka_request *request) {
+static void access_check_end(struct kafka_request *request) {
     request->check->done(request, request->check->verdicts);
 }
 
@@ -140,26 +140,26 @@ static bool next_access_lacks_owner(const struct access_check *check) {
            broker_access_lacks_owner(&check->request->conn->principal, &check->accesses[check->at]);
 }
 
-static void on_claimed(void *context, rt_err err) {
+static void on_ownership_claimed(void *context, rt_err err) {
     struct access_check *check = context;
     if (err) check->verdicts[check->at] = err == RT_ETOOBIG ? KAFKA_DENIED : KAFKA_UNDECIDED;
     check->at++;
-    check_continue(check);
+    access_check_continue(check);
 }
 
 // Claims ownership of a group or id that has no owner. Altering offsets does not count as joining,
 // since tools do that for other roles' groups.
-static bool next_access_claim(struct access_check *check) {
+static bool next_access_claim_ownership(struct access_check *check) {
     const struct proto_kafka_api *api = check->request->handler->api;
     const bool joins =
         api != &proto_kafka_offset_commit_api && api != &proto_kafka_alter_share_group_offsets_api;
     return next_access_lacks_owner(check) &&
            broker_owner_claim(&check->permission, &check->request->conn->principal,
-                              &check->accesses[check->at], joins, on_claimed, check);
+                              &check->accesses[check->at], joins, on_ownership_claimed, check);
 }
 
 // Returns false if the check waits for a claim.
-static bool covered_accesses_decide(struct access_check *check) {
+static bool accesses_decide_by_permission(struct access_check *check) {
     struct kafka_conn *conn = check->request->conn;
     struct broker_access access = next_access(check);
     struct rt_bytes space = broker_access_space(&access);
@@ -173,75 +173,77 @@ static bool covered_accesses_decide(struct access_check *check) {
             broker_permission_decide_further(&check->permission, &conn->principal, &access);
         if (err == RT_EACCESS)
             check->verdicts[check->at] = KAFKA_DENIED;
-        else if (err || !tenant_admits(conn, &access))
+        else if (err || !tenant_admits_conn(conn, &access))
             check->verdicts[check->at] = KAFKA_UNDECIDED;
-        else if (next_access_claim(check))
+        else if (next_access_claim_ownership(check))
             return false;
         else
-            broker_access_remember(&known_accesses_of(conn)->permitted, &conn->principal, &access);
+            broker_access_remember(&access_cache_of(conn)->permitted, &conn->principal, &access);
     }
     return true;
 }
 
-static void on_permission(struct broker_permission *permission, rt_err err) {
+static void on_permission_checked(struct broker_permission *permission, rt_err err) {
     struct access_check *check = rt_container_of(permission, struct access_check, permission);
     check->has_failed = err && err != RT_EACCESS && err != RT_ENOTFOUND;
-    if (check->has_failed || covered_accesses_decide(check)) check_continue(check);
+    if (check->has_failed || accesses_decide_by_permission(check)) access_check_continue(check);
 }
 
-static void check_continue(struct access_check *check) {
+static void access_check_continue(struct access_check *check) {
     struct kafka_conn *conn = check->request->conn;
     bool may_read = !check->has_failed && !conn->server->is_stopping &&
                     rt_loop_now(conn->server->loop) < check->deadline_ns;
     for (size_t left = KAFKA_ITEMS_PER_STEP; check->at < check->count; check->at++) {
-        if (!left--) return kafka_request_yield(check->request, check_resume);
+        if (!left--) return kafka_request_yield(check->request, on_check_resumed);
         struct broker_access access = next_access(check);
-        if (broker_access_is_known(&known_accesses_of(conn)->permitted, &access) &&
+        if (broker_access_is_known(&access_cache_of(conn)->permitted, &access) &&
             !next_access_lacks_owner(check))
             continue;
-        access.is_quiet = true;  // covered_accesses_decide() asks again
+        access.is_quiet = true;  // accesses_decide_by_permission() asks again
         if (may_read)
             return broker_permission_check(&check->permission, &conn->principal, &access,
-                                           on_permission);
+                                           on_permission_checked);
         check->verdicts[check->at] = KAFKA_UNDECIDED;
     }
     // Yields first after a long check, since the handler's next step will be long, too.
-    if (check->count > KAFKA_ITEMS_PER_STEP) return kafka_request_yield(check->request, check_end);
-    check_end(check->request);
+    if (check->count > KAFKA_ITEMS_PER_STEP)
+        return kafka_request_yield(check->request, access_check_end);
+    access_check_end(check->request);
 }
 
 // Charges a superuser to the topic's tenant. For other principals that happens when their grants
 // are watched, but a superuser's are not.
-static void superuser_use_tenant(struct kafka_conn *conn, const struct broker_access *access) {
+static void superuser_use_tenant_account(struct kafka_conn *conn,
+                                         const struct broker_access *access) {
     if (access->topic && broker_principal_is_superuser(&conn->principal))
         broker_principal_use_tenant(&conn->principal, access->topic->tenant);
 }
 
-static void check_begin(struct access_check *check) {
+static void accesses_begin_deciding(struct access_check *check) {
     struct kafka_conn *conn = check->request->conn;
-    if (check->count) superuser_use_tenant(conn, check->accesses);
+    if (check->count) superuser_use_tenant_account(conn, check->accesses);
     if (!broker_principal_is_superuser(&conn->principal) ||
         (check->count && next_access_lacks_owner(check))) {
         check->deadline_ns = rt_loop_now(conn->server->loop) + CHECK_MAX_MS * RT_NS_PER_MS;
-        return check_continue(check);
+        return access_check_continue(check);
     }
-    bool is_admitted = !check->count || tenant_admits(conn, check->accesses);
+    bool is_admitted = !check->count || tenant_admits_conn(conn, check->accesses);
     for (size_t i = 0; !is_admitted && i < check->count; i++) check->verdicts[i] = KAFKA_UNDECIDED;
-    check_end(check->request);
+    access_check_end(check->request);
 }
 
 // THE NAMESPACE of groups and transactional ids. Coordinators keep serving while it cannot be read.
 // A connection waits for the read only once, and again for each InitProducerId.
 
-static void on_tables(struct broker_manage_request *tables) {
+static void on_auth_tables_refreshed(struct broker_manage_request *tables) {
     broker_manage_fini(tables);
-    check_begin(rt_container_of(tables, struct access_check, tables));
+    accesses_begin_deciding(rt_container_of(tables, struct access_check, tables));
 }
 
 // Refreshes this broker's copy of the namespace deletion times, by an empty edit. The namespace may
 // have been recreated since. With a slow clock, its first records would then seem to belong to the
 // deleted one.
-static void tables_await(struct access_check *check) {
+static void auth_tables_refresh(struct access_check *check) {
     const struct kafka_conn *conn = check->request->conn;
     const char *tenant =
         rt_arena_text(&check->request->arena, broker_tenant_of(rt_bytes_of(conn->space)));
@@ -251,32 +253,32 @@ static void tables_await(struct access_check *check) {
                                                    .value = json_array(),
                                                    .is_dry_run = true,
                                                    .is_permitted = true,
-                                                   .done = on_tables};
+                                                   .done = on_auth_tables_refreshed};
     broker_manage_start(&check->tables, &conn->principal);
 }
 
-static void on_namespace(struct broker_defaults_query *query, rt_err err) {
+static void on_namespace_looked_up(struct broker_defaults_query *query, rt_err err) {
     struct access_check *check = rt_container_of(query, struct access_check, space);
     struct kafka_conn *conn = check->request->conn;
     bool is_missing = err ? err == RT_ENOTFOUND : query->is_deleted;
-    known_accesses_of(conn)->has_found_space = !is_missing;
-    if (!is_missing) return err ? check_begin(check) : tables_await(check);
+    access_cache_of(conn)->has_found_space = !is_missing;
+    if (!is_missing) return err ? accesses_begin_deciding(check) : auth_tables_refresh(check);
     if (rt_log_allows(&conn->server->log_limit, KAFKA_LISTENER))
         rt_log_warn(KAFKA_LISTENER,
                     "refused a group or a transactional id, because the namespace does not exist "
                     "namespace=%s",
                     conn->space);
     for (size_t i = 0; i < check->count; i++) check->verdicts[i] = KAFKA_DENIED;
-    check_end(check->request);
+    access_check_end(check->request);
 }
 
-static void namespace_find(struct access_check *check) {
+static void namespace_existence_check(struct access_check *check) {
     struct kafka_conn *conn = check->request->conn;
-    struct known_accesses *all = known_accesses_of(conn);
+    struct known_accesses *all = access_cache_of(conn);
     uint64_t generation = broker_rules_generation(conn->server->service);
     struct broker_name name;
     if (generation != all->generation) {
-        uint64_t end_ms = broker_space_end_ms(conn->server->service, conn->space);
+        uint64_t end_ms = broker_space_deleted_ms(conn->server->service, conn->space);
         all->has_found_space &= end_ms == all->space_end_ms;
         all->space_end_ms = end_ms;
         all->generation = generation;
@@ -288,8 +290,8 @@ static void namespace_find(struct access_check *check) {
         broker_service_lacks_metadata(conn->server->service) ||
         !kafka_topic_name_resolve(conn->space, RT_BYTES_LITERAL("any"), &check->request->arena,
                                   &name))
-        return check_begin(check);
-    check->space.done = on_namespace;
+        return accesses_begin_deciding(check);
+    check->space.done = on_namespace_looked_up;
     broker_survey_defaults(conn->server->service, &name, &check->space);
 }
 
@@ -297,8 +299,8 @@ static void namespace_find(struct access_check *check) {
 
 // The first access gives the kind of all, since a request checks groups and transactional ids
 // separately from topics.
-static void check_start(struct kafka_request *request, const struct broker_access *accesses,
-                        size_t count, bool lists_operations, kafka_verdicts_fn *done) {
+static void access_check_start(struct kafka_request *request, const struct broker_access *accesses,
+                               size_t count, bool lists_operations, kafka_verdicts_fn *done) {
     struct access_check *check = request->check = rt_arena_alloc(&request->arena, sizeof(*check));
     enum broker_resource resource = count ? accesses->query.resource : BROKER_ON_DEFAULT;
     if (lists_operations) count *= OPERATIONS;
@@ -310,26 +312,26 @@ static void check_start(struct kafka_request *request, const struct broker_acces
         .lists_operations = lists_operations,
         .done = done};
     if (resource == BROKER_ON_GROUP || resource == BROKER_ON_TRANSACTIONAL_ID)
-        return namespace_find(check);
-    check_begin(check);
+        return namespace_existence_check(check);
+    accesses_begin_deciding(check);
 }
 
 void kafka_request_check_access(struct kafka_request *request, const struct broker_access *accesses,
                                 size_t count, kafka_verdicts_fn *done) {
-    check_start(request, accesses, count, false, done);
+    access_check_start(request, accesses, count, false, done);
 }
 
 void kafka_request_check_one(struct kafka_request *request, struct broker_access access,
                              kafka_verdicts_fn *done) {
     struct broker_access *kept = rt_arena_alloc(&request->arena, sizeof(*kept));
     *kept = access;
-    check_start(request, kept, 1, false, done);
+    access_check_start(request, kept, 1, false, done);
 }
 
 void kafka_request_check_operations(struct kafka_request *request,
                                     const struct broker_access *accesses, size_t count,
                                     kafka_verdicts_fn *done) {
-    check_start(request, accesses, count, true, done);
+    access_check_start(request, accesses, count, true, done);
 }
 
 // THE AUDIT LOG

@@ -17,7 +17,7 @@ void kafka_conn_unref(struct kafka_conn *conn) {
     if (--conn->refs == 0 && conn->is_closed) kafka_conn_advance_later(conn);
 }
 
-void kafka_conn_logged_in(struct kafka_conn *conn) {
+void kafka_conn_mark_logged_in(struct kafka_conn *conn) {
     if (conn->is_closed) return;
     broker_net_conn_logged_in(&conn->net);
     broker_principal_charge_stream(&conn->principal, &conn->net.stream);

@@ -41,7 +41,7 @@ struct kafka_conn {
 void kafka_conn_ref(struct kafka_conn *conn);
 void kafka_conn_unref(struct kafka_conn *conn);
 // Called once the principal is known. The connection is charged to its account from now on.
-void kafka_conn_logged_in(struct kafka_conn *conn);
+void kafka_conn_mark_logged_in(struct kafka_conn *conn);
 struct rt_bytes kafka_conn_host(struct kafka_conn *conn);  // the client's address without its port
 // Reads no further request for `wait_ns`.
 void kafka_conn_throttle(struct kafka_conn *conn, uint64_t wait_ns);

@@ -47,7 +47,7 @@ static size_t used_bytes_of(const struct kafka_request *request) {
 
 // TIME
 
-static void on_turn(struct rt_account_wait *wait) {
+static void on_account_turn(struct rt_account_wait *wait) {
     struct kafka_request *request = rt_container_of(wait, struct kafka_request, memory.turn);
     // The next step may begin a wait, which must be cut short on a closed connection or a stopping
     // broker.
@@ -60,7 +60,7 @@ void kafka_request_yield(struct kafka_request *request, kafka_step_fn *step) {
     assert(!rt_account_is_waiting(&request->memory.turn));
     request->memory.next = step;
     rt_account_await_turn(broker_principal_account(&request->conn->principal),
-                          request->server->loop, &request->memory.turn, on_turn);
+                          request->server->loop, &request->memory.turn, on_account_turn);
 }
 
 // RESERVATIONS
@@ -72,7 +72,8 @@ static struct kafka_request *request_of(struct rt_list *node) {
 // Whether the request may overdraw its budget. Requests of one connection overdraw together, since
 // one may wait for an earlier one. Once the broker's whole budget is exceeded, only one connection
 // of all accounts may.
-static bool may_overdraw(const struct kafka_request *request, const struct rt_budget *budget) {
+static bool may_overdraw_budget(const struct kafka_request *request,
+                                const struct rt_budget *budget) {
     const struct rt_budget *whole = rt_flight_budget(request->server->loop, NULL);
     bool is_exceeded = rt_budget_used(whole) > rt_budget_room(whole), is_free = true;
     rt_list_each (node, &request->server->overdrafts) {
@@ -86,7 +87,7 @@ static bool may_overdraw(const struct kafka_request *request, const struct rt_bu
 // Returns a pointer to the end time of the account's pause between huge requests, or NULL if none
 // applies. Decoding, preparing and encoding such a request take up to 100 ms without yielding. So
 // these requests are spaced out while other accounts use the loop.
-static uint64_t *huge_pause_of(const struct kafka_request *request) {
+static uint64_t *huge_request_pause_end_of(const struct kafka_request *request) {
     if (request->is_handled || request->memory.wanted <= HUGE_BYTES) return NULL;
     struct rt_account *account = broker_principal_account(&request->conn->principal);
     if (!rt_account_contends(account, request->server->loop, RT_RESOURCE_LOOPS)) return NULL;
@@ -96,14 +97,15 @@ static uint64_t *huge_pause_of(const struct kafka_request *request) {
 
 // Returns whether the wanted memory could be reserved. Reservations leave half of the budget to
 // input and to reads.
-static bool reservation_try(struct kafka_request *request) {
+static bool memory_try_reserve(struct kafka_request *request) {
     struct kafka_request_memory *memory = &request->memory;
     struct rt_budget *budget = budget_of(request->conn);
     bool is_small = memory->wanted <= SMALL_BYTES;
-    uint64_t now_ns = rt_loop_now(request->server->loop), *pause_ns = huge_pause_of(request);
+    uint64_t now_ns = rt_loop_now(request->server->loop),
+             *pause_ns = huge_request_pause_end_of(request);
     if (pause_ns && now_ns < *pause_ns) return false;
     if (!is_small && rt_budget_used(budget) + memory->wanted > rt_budget_room(budget) / 2) {
-        if (!may_overdraw(request, budget)) return false;
+        if (!may_overdraw_budget(request, budget)) return false;
         memory->overdrawn = budget;
     }
     if (pause_ns) *pause_ns = now_ns + (memory->wanted - HUGE_BYTES) * HUGE_PAUSE_NS_PER_BYTE;
@@ -119,7 +121,7 @@ static void reservations_retry(struct rt_timer *timer) {
         struct kafka_request *request = request_of(node);
         if (!request->is_handled && (request->conn->is_closed || server->is_stopping))
             request->memory.wanted = 0;  // It only ends.
-        if (reservation_try(request)) kafka_request_yield(request, request->memory.next);
+        if (memory_try_reserve(request)) kafka_request_yield(request, request->memory.next);
     }
     if (!rt_list_is_empty(&server->reservations))
         rt_timer_after(timer, ROOM_POLL_MS * RT_NS_PER_MS);
@@ -132,7 +134,7 @@ bool kafka_request_reserve(struct kafka_request *request, size_t more, kafka_ste
         return false;
     }
     request->memory.wanted = more;
-    if (reservation_try(request)) return true;
+    if (memory_try_reserve(request)) return true;
     kafka_request_charge_memory(request);
     request->memory.next = granted;
     if (rt_list_is_empty(&server->reservations)) {
@@ -143,7 +145,7 @@ bool kafka_request_reserve(struct kafka_request *request, size_t more, kafka_ste
     return false;
 }
 
-static void overdraft_end(struct kafka_request *request) {
+static void budget_overdraft_end(struct kafka_request *request) {
     struct kafka_server *server = request->server;
     if (!request->memory.overdrawn) return;
     request->memory.overdrawn = NULL;
@@ -152,7 +154,7 @@ static void overdraft_end(struct kafka_request *request) {
 }
 
 void kafka_request_charge_memory(struct kafka_request *request) {
-    overdraft_end(request);
+    budget_overdraft_end(request);
     rt_charge_set(&request->memory.charge, budget_of(request->conn), used_bytes_of(request));
 }
 
@@ -171,7 +173,7 @@ int16_t kafka_request_grow_memory(struct kafka_request *request, size_t more) {
 }
 
 void kafka_request_release_memory(struct kafka_request *request) {
-    overdraft_end(request);
+    budget_overdraft_end(request);
     assert(!rt_list_is_linked(&request->memory.link) &&
            !rt_account_is_waiting(&request->memory.turn));
     rt_charge_end(&request->memory.charge);

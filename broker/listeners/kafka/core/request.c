@@ -35,7 +35,7 @@ void kafka_records_append(struct kafka_request *request, struct proto_kafka_reco
 
 // RESPONSES
 
-static void outputs_send(struct rt_conn *stream, const struct kafka_output *last) {
+static void output_slices_send(struct rt_conn *stream, const struct kafka_output *last) {
     const struct kafka_output *output = last;
     do {
         output = output->next;
@@ -55,7 +55,7 @@ static void response_send(const struct kafka_request *request) {
         rt_read_into(&gaps, &gap, sizeof(gap));
         assert(gap.outside);
         rt_conn_send(stream, RT_BYTES(request->encoded.data + sent, gap.offset - sent));
-        outputs_send(stream, gap.outside);
+        output_slices_send(stream, gap.outside);
         sent = gap.offset;
     }
     rt_conn_send(stream, rt_bytes_skip(request->encoded, sent));

@@ -54,7 +54,7 @@ static void waiting_request_start(struct kafka_conn *conn) {
     kafka_conn_throttle(conn, broker_principal_charge_time(&conn->principal, began_ns, spent_ns));
 }
 
-static void reading_update(struct kafka_conn *conn) {
+static void conn_pause_or_resume_reading(struct kafka_conn *conn) {
     bool is_full = conn->waiting || conn->request_bytes > RUNNING_BYTES_MAX ||
                    conn->request_count >= (size_t)conn->server->settings->queued_requests_max;
     broker_net_conn_set_reading(&conn->net, conn->is_closed || !is_full);
@@ -69,7 +69,7 @@ static void on_account_turn(struct rt_account_wait *turn) {
     if (rt_account_work_begin(account, loop)) {
         waiting_request_start(conn);
         rt_account_work_end(account, loop);
-        reading_update(conn);
+        conn_pause_or_resume_reading(conn);
     } else {
         rt_account_await_turn(account, loop, turn, on_account_turn);
     }
@@ -84,7 +84,8 @@ static void conn_log_in_without_sasl(struct kafka_conn *conn) {
     const struct broker_login login = {.certificate = is_certified ? name : NULL,
                                        .peer = rt_conn_peer(&conn->net.stream),
                                        .protocol = "kafka"};
-    if (!broker_principal_login(&conn->principal, &login, &why)) return kafka_conn_logged_in(conn);
+    if (!broker_principal_login(&conn->principal, &login, &why))
+        return kafka_conn_mark_logged_in(conn);
     broker_listener_count(conn->server->listener, KAFKA_STATISTIC_FAILED_LOGINS, 1);
     kafka_conn_close(conn, why.text);
 }
@@ -114,13 +115,13 @@ static void on_frame(struct rt_conn *stream, const struct rt_frame *frame) {
         return conn->takes_bare_frame(conn, rt_frame_bytes(frame, LENGTH_BYTES, size));
     conn->waiting = kafka_request_new(conn, rt_frame_slice(frame, LENGTH_BYTES, size));
     waiting_request_start(conn);
-    reading_update(conn);
+    conn_pause_or_resume_reading(conn);
 }
 
 // ENDING
 
 // A handler may end any request of its connection, which moves that request to `answered`.
-static void requests_hurry(struct kafka_conn *conn) {
+static void running_requests_cut_waits(struct kafka_conn *conn) {
     for (struct rt_list *node = conn->running.next; node != &conn->running; node = node->next) {
         struct kafka_request *request = request_of(node);
         void (*hurry)(struct kafka_request *) = request->hurry;
@@ -147,13 +148,13 @@ static void conn_free(struct kafka_conn *conn) {
     rt_free(conn);
 }
 
-static void conn_wind_down(struct kafka_conn *conn) {
+static void conn_shutdown_continue(struct kafka_conn *conn) {
     if (conn->waiting && conn->is_closed) {
         kafka_request_free(conn->waiting);
         conn->waiting = NULL;
-        reading_update(conn);
+        conn_pause_or_resume_reading(conn);
     }
-    requests_hurry(conn);
+    running_requests_cut_waits(conn);
     if (rt_list_is_empty(&conn->running)) kafka_conn_close(conn, NULL);
     if (conn->request_count || !conn->net.is_closed) return;
     if (!conn->is_forgotten) modules_forget_conn(conn);
@@ -166,8 +167,8 @@ static void conn_advance(struct rt_task *task) {
     for (struct rt_list *node; (node = rt_list_pop_front(&conn->answered));)
         kafka_request_free(request_of(node));
     if (conn->waiting) on_account_turn(&conn->turn);
-    reading_update(conn);
-    if (conn->is_closed || conn->server->is_stopping) conn_wind_down(conn);
+    conn_pause_or_resume_reading(conn);
+    if (conn->is_closed || conn->server->is_stopping) conn_shutdown_continue(conn);
 }
 
 static void on_closed(struct broker_net_conn *net, rt_err why) {
@@ -193,13 +194,13 @@ static void on_access_lost(struct broker_principal *principal, enum broker_acces
                                                    : broker_expiry_reason(&principal->expiry));
 }
 
-static bool is_busy(const struct broker_net_conn *net) {
+static bool conn_has_requests(const struct broker_net_conn *net) {
     return net->is_logged_in && conn_of_net(net)->request_count;
 }
 
 // Starts no further request, and closes each connection when its requests have ended. Each call
 // also hurries the requests that have begun to wait since the last one.
-static bool stop_poll(struct broker_net_loop *home, bool is_graceful) {
+static bool conns_stop_and_check_open(struct broker_net_loop *home, bool is_graceful) {
     struct kafka_server *server = home->owner;
     (void)is_graceful;
     server->is_stopping = true;
@@ -220,17 +221,17 @@ static void on_drained(struct rt_conn *stream) {
 
 // May run within broker_net_conn_accept. Sets the endpoint first: a connection without one counts
 // as a stand-in (stand_in.h), which has no socket to close.
-static void on_admission(struct broker_net_conn *net) {
+static void on_admission_decided(struct broker_net_conn *net) {
     struct kafka_conn *conn = conn_of_net(net);
     conn->endpoint = broker_net_conn_endpoint(net);
     if (net->admission.refusal) kafka_conn_close(conn, net->admission.refusal);
 }
 
-static void on_dismissed(struct broker_net_conn *net) {
+static void on_conn_dismissed(struct broker_net_conn *net) {
     kafka_conn_close(conn_of_net(net), NULL);
 }
 
-static void on_incoming(const struct broker_net_incoming *incoming) {
+static void on_incoming_conn(const struct broker_net_incoming *incoming) {
     struct kafka_server *server = incoming->home->owner;
     const struct kafka_settings *settings = server->settings;
     struct kafka_conn *conn = RT_NEW(struct kafka_conn);
@@ -250,14 +251,14 @@ static void on_incoming(const struct broker_net_incoming *incoming) {
 
 struct broker_net *kafka_net_new(const struct broker_listener *listener) {
     static const struct broker_net_protocol protocol = {.key = "kafkaListeners",
-                                                        .on_incoming = on_incoming,
+                                                        .on_incoming = on_incoming_conn,
                                                         .on_frame = on_frame,
                                                         .on_drained = on_drained,
                                                         .on_closed = on_closed,
-                                                        .on_admission = on_admission,
-                                                        .on_dismissed = on_dismissed,
-                                                        .is_busy = is_busy,
-                                                        .stop_poll = stop_poll};
+                                                        .on_admission = on_admission_decided,
+                                                        .on_dismissed = on_conn_dismissed,
+                                                        .is_busy = conn_has_requests,
+                                                        .stop_poll = conns_stop_and_check_open};
     const struct kafka_settings *settings = listener->settings;
     const uint64_t idle_ms = (uint64_t)settings->idle_ms;
     const struct rt_stream_options stream = {

@@ -44,7 +44,8 @@ static void on_throttle_end(struct rt_timer *timer) {
     (void)timer;  // no further request waits
 }
 
-void kafka_stand_in_run(struct kafka_server *server, const struct kafka_stand_in_call *call) {
+void kafka_stand_in_run_request(struct kafka_server *server,
+                                const struct kafka_stand_in_call *call) {
     struct stand_in *self = RT_NEW(struct stand_in);
     struct kafka_conn *conn = &self->conn;
     char host[RT_IP_TEXT_SIZE] = "";

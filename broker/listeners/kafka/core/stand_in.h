@@ -19,6 +19,7 @@ struct kafka_stand_in_call {
     void *context;
 };
 // The server must not be stopping.
-void kafka_stand_in_run(struct kafka_server *server, const struct kafka_stand_in_call *call);
+void kafka_stand_in_run_request(struct kafka_server *server,
+                                const struct kafka_stand_in_call *call);
 
 #endif

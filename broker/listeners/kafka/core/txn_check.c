@@ -19,8 +19,8 @@ struct rt_bytes kafka_txn_key(const char *space, struct rt_bytes transactional_i
     return RT_BYTES(key, size);
 }
 
-static void on_answer(struct broker_remote_call *call, const struct broker_refusal *refusal,
-                      struct rt_bytes answer) {
+static void on_txn_check_answered(struct broker_remote_call *call,
+                                  const struct broker_refusal *refusal, struct rt_bytes answer) {
     struct kafka_txn_check *check = rt_container_of(call, struct kafka_txn_check, call);
     struct rt_reader r = rt_reader_over(answer);
     uint8_t verdict = rt_read_u8(&r);
@@ -47,7 +47,7 @@ void kafka_txn_check_start(struct broker_service *service, struct kafka_txn_chec
         .handler = check->adds ? KAFKA_TXN_ADD_HANDLER : KAFKA_TXN_CHECK_HANDLER,
         .key = kafka_txn_key(check->space, check->transactional_id, &arena),
         .bytes = rt_buf_bytes(&bytes),
-        .done = on_answer};
+        .done = on_txn_check_answered};
     broker_remote_call_start(service, &check->call);
     rt_buf_fini(&bytes);
     rt_arena_fini(&arena);

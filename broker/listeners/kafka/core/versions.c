@@ -18,18 +18,18 @@ static bool software_text_is_valid(struct rt_bytes text) {
     return text.size > 0;
 }
 
-static int shown_size(struct rt_bytes text) {
+static int software_text_clamped_size(struct rt_bytes text) {
     return text.size < SOFTWARE_TEXT_MAX ? (int)text.size : SOFTWARE_TEXT_MAX;
 }
 
-static bool client_software_record(struct kafka_conn *conn,
-                                   const struct proto_kafka_api_versions_request *body) {
+static bool client_software_remember(struct kafka_conn *conn,
+                                     const struct proto_kafka_api_versions_request *body) {
     struct rt_bytes name = body->client_software_name, version = body->client_software_version;
     if (!software_text_is_valid(name) || !software_text_is_valid(version)) return false;
     if (strcmp(conn->software, KAFKA_LISTENER) == 0)
-        conn->software =
-            rt_arena_print(&conn->arena, "%.*s %.*s", shown_size(name), (const char *)name.data,
-                           shown_size(version), (const char *)version.data);
+        conn->software = rt_arena_print(
+            &conn->arena, "%.*s %.*s", software_text_clamped_size(name), (const char *)name.data,
+            software_text_clamped_size(version), (const char *)version.data);
     return true;
 }
 
@@ -82,7 +82,7 @@ static void versions_handle(struct kafka_request *request) {
         response->error_code = PROTO_KAFKA_UNSUPPORTED_VERSION;
         api_key_append(response, request->handler);
     } else if (request->header.api_version >= FIRST_WITH_SOFTWARE &&
-               !client_software_record(request->conn, request->body)) {
+               !client_software_remember(request->conn, request->body)) {
         response->error_code = PROTO_KAFKA_INVALID_REQUEST;
     }
     for (size_t key = 0; !response->error_code && key < KAFKA_API_KEYS; key++) {

@@ -11,13 +11,13 @@ static struct kafka_session *session_of(const struct kafka_request *request) {
     return request->conn->states[KAFKA_FETCH];
 }
 
-static struct kafka_session_partition *unbound_of(struct rt_list *node) {
+static struct kafka_session_partition *unbound_partition_of(struct rt_list *node) {
     return rt_container_of(node, struct kafka_session_partition, unbound_link);
 }
 
 // WAITING FOR RECORDS
 
-static void on_copy_memory(struct broker_copy_wait *room, bool has_room) {
+static void on_copy_memory_wait_ended(struct broker_copy_wait *room, bool has_room) {
     struct kafka_session *session = rt_container_of(room, struct kafka_session, room);
     struct kafka_request *request = session->request;
     has_room &= !request->conn->is_closed;
@@ -26,30 +26,31 @@ static void on_copy_memory(struct broker_copy_wait *room, bool has_room) {
     kafka_request_answer(request);
 }
 
-static void on_polled(struct broker_poll_round *round) {
+static void on_poll_round_done(struct broker_poll_round *round) {
     struct kafka_session *session = rt_container_of(round, struct kafka_session, round);
     struct kafka_conn *conn = session->conn;
     struct broker_copy_wait *room = &session->room;
     broker_principal_release(&conn->principal, round->bytes_min);
-    if (!kafka_conn_lacks_memory(conn)) return on_copy_memory(room, true);
+    if (!kafka_conn_lacks_memory(conn)) return on_copy_memory_wait_ended(room, true);
     *room = (struct broker_copy_wait){.account = broker_principal_account(&conn->principal),
                                       .bytes = kafka_fetch_bytes_to_copy(session),
-                                      .done = on_copy_memory};
+                                      .done = on_copy_memory_wait_ended};
     if (broker_copy_has_memory(rt_flight_budget(conn->server->loop, room->account), room->bytes))
-        return on_copy_memory(room, true);
+        return on_copy_memory_wait_ended(room, true);
     broker_copy_wait_start(room, conn->server->loop);
 }
 
-static void fetch_hurry(struct kafka_request *request) {
+static void fetch_cut_wait_short(struct kafka_request *request) {
     broker_poll_hurry(session_of(request)->poll);
 }
 
-static size_t size_within_limit(int32_t asked) {
+static size_t fetch_bytes_clamp(int32_t asked) {
     if (asked < 0) return 0;
     return asked < BROKER_POLL_BYTES_MAX ? (size_t)asked : BROKER_POLL_BYTES_MAX;
 }
 
-static bool may_wait(const struct kafka_request *request, const struct kafka_session *session) {
+static bool fetch_may_wait(const struct kafka_request *request,
+                           const struct kafka_session *session) {
     const struct proto_kafka_fetch_request *body = request->body;
     return body->max_wait_ms > 0 && body->min_bytes > 0 && !rt_list_is_empty(&session->fetched) &&
            rt_list_is_empty(&session->unbound) && !session->has_revoked &&
@@ -63,10 +64,10 @@ static void poll_round_start(struct kafka_request *request) {
     struct broker_principal *principal = &request->conn->principal;
     struct broker_poll_round *round = &session->round;
     *round = (struct broker_poll_round){
-        .bytes_min = size_within_limit(body->min_bytes),
-        .bytes_max = size_within_limit(body->max_bytes),
-        .wait_ms = may_wait(request, session) ? (uint64_t)body->max_wait_ms : 0,
-        .done = on_polled};
+        .bytes_min = fetch_bytes_clamp(body->min_bytes),
+        .bytes_max = fetch_bytes_clamp(body->max_bytes),
+        .wait_ms = fetch_may_wait(request, session) ? (uint64_t)body->max_wait_ms : 0,
+        .done = on_poll_round_done};
     if (round->wait_ms > session->wait_max_ms) round->wait_ms = session->wait_max_ms;
     // Reads no more than a response may convert, since the rest would have to be read again.
     size_t converted_max = session->converts ? kafka_fetch_converted_max(request->conn) : SIZE_MAX;
@@ -80,7 +81,7 @@ static void poll_round_start(struct kafka_request *request) {
         !broker_principal_admits(principal, round->bytes_min, request->conn->software))
         round->bytes_min = 0;
     session->request = request;
-    request->hurry = fetch_hurry;
+    request->hurry = fetch_cut_wait_short;
     kafka_request_charge_memory(request);
     broker_poll_start(session->poll, round);
     broker_principal_charge(principal, round->bytes_min);
@@ -95,23 +96,24 @@ struct binding {
     struct broker_name *names;  // of the unbound partitions, in their order
 };
 
-static void on_epochs(struct kafka_epoch_check *epochs) {
+static void on_leader_epochs_checked(struct kafka_epoch_check *epochs) {
     const struct binding *binding = rt_container_of(epochs, struct binding, epochs);
     const struct broker_name *name = binding->names;
     rt_list_each_safe (node, &session_of(epochs->request)->unbound) {
-        if (!unbound_of(node)->error) kafka_session_bind(unbound_of(node), name);
+        if (!unbound_partition_of(node)->error)
+            kafka_session_partition_bind(unbound_partition_of(node), name);
         name++;
     }
     kafka_internal_partitions_read(epochs->request, session_of(epochs->request), poll_round_start);
 }
 
-static void on_targets(struct kafka_targets *targets) {
+static void on_target_topics_found(struct kafka_targets *targets) {
     struct binding *binding = rt_container_of(targets, struct binding, targets);
     struct broker_name *name = binding->names;
     rt_list_each (node, &session_of(targets->request)->unbound) {
-        struct kafka_session_partition *partition = unbound_of(node);
-        partition->error = kafka_targets_partition(targets, partition->topic->target - 1,
-                                                   (int32_t)partition->key.index, name);
+        struct kafka_session_partition *partition = unbound_partition_of(node);
+        partition->error = kafka_targets_resolve_partition(targets, partition->topic->target - 1,
+                                                           (int32_t)partition->key.index, name);
         partition->is_internal = partition->error == KAFKA_TARGET_IS_INTERNAL;
         if (partition->is_internal)
             partition->error = PROTO_KAFKA_NONE;
@@ -123,16 +125,17 @@ static void on_targets(struct kafka_targets *targets) {
     for (size_t i = 0; i < targets->count; i++) {
         binding->topics[i]->target = 0;
         if (!targets->errors[i])
-            kafka_session_topic_permit(binding->topics[i], &targets->lookup.topics[i].name);
+            kafka_session_topic_watch_grant(binding->topics[i], &targets->lookup.topics[i].name);
     }
-    kafka_epoch_check_start(&binding->epochs, on_epochs);
+    kafka_epoch_check_start(&binding->epochs, on_leader_epochs_checked);
 }
 
-static void partitions_bind(struct kafka_request *request, struct kafka_session *session) {
+static void unbound_partitions_resolve(struct kafka_request *request,
+                                       struct kafka_session *session) {
     struct binding *binding = rt_arena_zero(&request->arena, 1, sizeof(*binding));
     size_t count = 0, partitions = 0;
     rt_list_each (node, &session->unbound) {
-        struct kafka_session_topic *topic = unbound_of(node)->topic;
+        struct kafka_session_topic *topic = unbound_partition_of(node)->topic;
         if (!topic->target) topic->target = ++count;
         partitions++;
     }
@@ -141,13 +144,15 @@ static void partitions_bind(struct kafka_request *request, struct kafka_session 
     kafka_targets_init(&binding->targets, request, count);
     binding->topics = rt_arena_zero(&request->arena, count, sizeof(*binding->topics));
     rt_list_each (node, &session->unbound) {
-        struct kafka_session_topic *topic = unbound_of(node)->topic;
+        struct kafka_session_topic *topic = unbound_partition_of(node)->topic;
         size_t index = topic->target - 1;
         binding->topics[index] = topic;
         binding->targets.keys[index].name = topic->name;
-        kafka_targets_expect(&binding->targets, index, (int32_t)unbound_of(node)->key.index);
+        kafka_targets_expect_partition(&binding->targets, index,
+                                       (int32_t)unbound_partition_of(node)->key.index);
     }
-    kafka_targets_find(&binding->targets, broker_topic_access(NULL, BROKER_OP_READ), on_targets);
+    kafka_targets_find(&binding->targets, broker_topic_access(NULL, BROKER_OP_READ),
+                       on_target_topics_found);
 }
 
 void kafka_fetch_handle(struct kafka_request *request) {
@@ -161,5 +166,5 @@ void kafka_fetch_handle(struct kafka_request *request) {
     response->session_id = session->id;
     if (rt_list_is_empty(&session->unbound))
         return kafka_internal_partitions_read(request, session, poll_round_start);
-    partitions_bind(request, session);
+    unbound_partitions_resolve(request, session);
 }

@@ -14,18 +14,18 @@ struct reading {
     kafka_step_fn *next;
 };
 
-static struct kafka_session_partition *partition_at(const struct reading *self) {
+static struct kafka_session_partition *current_partition(const struct reading *self) {
     return rt_container_of(self->at, struct kafka_session_partition, link);
 }
 
-static void reading_continue(struct reading *self);
+static void next_partition_read(struct reading *self);
 
-static void on_read(struct kafka_offsets_read *read, int16_t error) {
+static void on_partition_read(struct kafka_offsets_read *read, int16_t error) {
     struct reading *self = rt_container_of(read, struct reading, read);
-    struct kafka_session_partition *partition = partition_at(self);
+    struct kafka_session_partition *partition = current_partition(self);
     struct rt_arena *arena = &self->request->arena;
     if (error) {
-        kafka_session_unbind(partition, error);
+        kafka_session_partition_unbind(partition, error);
     } else {
         struct kafka_internal_records *records = rt_arena_alloc(arena, sizeof(*records));
         *records = (struct kafka_internal_records){read->answer.bounds,
@@ -39,12 +39,12 @@ static void on_read(struct kafka_offsets_read *read, int16_t error) {
             self->session->wait_max_ms = WAIT_MAX_MS;
     }
     rt_buf_fini(&read->batch);
-    reading_continue(self);
+    next_partition_read(self);
 }
 
-static void read_start(struct reading *self, const struct broker_name *name) {
+static void partition_read_start(struct reading *self, const struct broker_name *name) {
     const struct kafka_offsets_topic *topic = &self->request->server->offsets_topic;
-    const struct kafka_session_partition *partition = partition_at(self);
+    const struct kafka_session_partition *partition = current_partition(self);
     size_t left = self->bytes < self->bytes_max ? self->bytes_max - self->bytes : 0;
     self->read = (struct kafka_offsets_read){
         .space = broker_name_namespace(name),
@@ -53,21 +53,21 @@ static void read_start(struct reading *self, const struct broker_name *name) {
         .fetches = true,
         .bytes_max = partition->bytes_max < left ? partition->bytes_max : left,
         .takes_large_record = !self->bytes,
-        .done = on_read};
+        .done = on_partition_read};
     topic->read(topic->machines, &self->read);
 }
 
-static void reading_continue(struct reading *self) {
+static void next_partition_read(struct reading *self) {
     struct kafka_request *request = self->request;
     while ((self->at = self->at->next) != &self->session->fetched) {
-        struct kafka_session_partition *partition = partition_at(self);
+        struct kafka_session_partition *partition = current_partition(self);
         struct broker_name name;
         if (!partition->is_internal) continue;
         if (!request->conn->is_closed &&
             kafka_topic_name_resolve(request->conn->space, partition->topic->name, &request->arena,
                                      &name))
-            return read_start(self, &name);
-        kafka_session_unbind(partition, PROTO_KAFKA_NOT_LEADER_OR_FOLLOWER);
+            return partition_read_start(self, &name);
+        kafka_session_partition_unbind(partition, PROTO_KAFKA_NOT_LEADER_OR_FOLLOWER);
     }
     self->next(request);
 }
@@ -85,5 +85,5 @@ void kafka_internal_partitions_read(struct kafka_request *request, struct kafka_
                          .at = &session->fetched,
                          .bytes_max = asked < BROKER_POLL_BYTES_MAX ? asked : BROKER_POLL_BYTES_MAX,
                          .next = next};
-    reading_continue(self);
+    next_partition_read(self);
 }

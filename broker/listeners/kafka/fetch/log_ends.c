@@ -44,8 +44,8 @@ struct errands {
 
 static void lookups_continue(struct kafka_epoch_check *epochs);
 
-static void lookup_end(struct errand *errand, int16_t error,
-                       const struct broker_offset_answer *answer) {
+static void offset_lookup_end(struct errand *errand, int16_t error,
+                              const struct broker_offset_answer *answer) {
     *errand->error = error;
     if (!error) *errand->offset = answer->offset;
     if (!error && errand->timestamp) *errand->timestamp = answer->timestamp;
@@ -58,8 +58,9 @@ struct internal_errand {
     struct errand *errand;
 };
 
-static void on_internal_answer(struct kafka_offsets_read *read, int16_t error) {
-    lookup_end(rt_container_of(read, struct internal_errand, read)->errand, error, &read->answer);
+static void on_internal_offset_found(struct kafka_offsets_read *read, int16_t error) {
+    offset_lookup_end(rt_container_of(read, struct internal_errand, read)->errand, error,
+                      &read->answer);
 }
 
 static void internal_topic_query(struct errand *errand) {
@@ -70,20 +71,21 @@ static void internal_topic_query(struct errand *errand) {
         {.space = broker_name_namespace(&targets->lookup.topics[errand->topic].name),
          .partition = (uint32_t)errand->partition,
          .query = errand->lookup.query,
-         .done = on_internal_answer},
+         .done = on_internal_offset_found},
         errand};
     topic->read(topic->machines, &self->read);
 }
 
-static void on_answer(struct broker_offset_lookup *lookup, enum broker_offset_outcome outcome) {
+static void on_offset_found(struct broker_offset_lookup *lookup,
+                            enum broker_offset_outcome outcome) {
     struct errand *errand = rt_container_of(lookup, struct errand, lookup);
     bool is_pending = outcome == BROKER_OFFSETS_NOT_KNOWN || outcome == BROKER_OFFSETS_UNREADABLE;
     int16_t error = kafka_offsets_error(outcome);
     if (is_pending) error = errand->all->not_known;
-    lookup_end(errand, error, &lookup->answer);
+    offset_lookup_end(errand, error, &lookup->answer);
 }
 
-static int16_t lookup_begin(struct errand *errand) {
+static int16_t offset_lookup_begin(struct errand *errand) {
     struct errands *all = errand->all;
     const struct kafka_request *request = all->targets.request;
     if (*errand->error || !errand->offset) return *errand->error;
@@ -93,7 +95,7 @@ static int16_t lookup_begin(struct errand *errand) {
     if (request->conn->is_closed || rt_loop_now(request->server->loop) > all->deadline_ns)
         return all->not_known;
     all->under_way++;
-    errand->lookup.done = on_answer;
+    errand->lookup.done = on_offset_found;
     errand->lookup.only_looks = !request->conn->endpoint;  // for the admin API (core/stand_in.h)
     if (errand->is_internal)
         internal_topic_query(errand);
@@ -102,7 +104,7 @@ static int16_t lookup_begin(struct errand *errand) {
     return PROTO_KAFKA_NONE;
 }
 
-static void deletions_audit(const struct errands *all) {
+static void record_deletions_audit(const struct errands *all) {
     struct kafka_request *request = all->targets.request;
     for (const struct errand *errand = all->items; errand < all->items + all->count; errand++) {
         const struct broker_offset_request *query = &errand->lookup.query;
@@ -118,19 +120,19 @@ static void lookups_continue(struct kafka_epoch_check *epochs) {
     struct errands *all = rt_container_of(epochs, struct errands, epochs);
     while (all->begun < all->count && all->under_way < LOOKUPS_MAX) {
         struct errand *errand = &all->items[all->begun++];
-        *errand->error = lookup_begin(errand);
+        *errand->error = offset_lookup_begin(errand);
     }
     if (all->under_way) return;
-    deletions_audit(all);
+    record_deletions_audit(all);
     kafka_request_answer(epochs->request);
 }
 
-static void on_targets(struct kafka_targets *targets) {
+static void on_target_topics_found(struct kafka_targets *targets) {
     struct errands *all = rt_container_of(targets, struct errands, targets);
     kafka_epoch_check_init(&all->epochs, targets->request, all->count);
     for (struct errand *errand = all->items; errand < all->items + all->count; errand++) {
-        int16_t error =
-            kafka_targets_partition(targets, errand->topic, errand->partition, &errand->name);
+        int16_t error = kafka_targets_resolve_partition(targets, errand->topic, errand->partition,
+                                                        &errand->name);
         if (error == KAFKA_TARGET_IS_INTERNAL)
             errand->is_internal = true;
         else if (error)
@@ -155,7 +157,7 @@ static struct errand *lookup_add(struct errands *all, size_t topic, int32_t part
     struct errand *errand = &all->items[all->count++];
     *errand =
         (struct errand){.all = all, .topic = topic, .partition = partition, .leader_epoch = -1};
-    kafka_targets_expect(&all->targets, topic, partition);
+    kafka_targets_expect_partition(&all->targets, topic, partition);
     return errand;
 }
 
@@ -186,8 +188,8 @@ static void offset_query_choose(struct errand *errand, int64_t timestamp, int16_
         query->subject = BROKER_OFFSET_LAST_TIERED;
 }
 
-static void listed_topic_add(struct errands *all, size_t index,
-                             struct proto_kafka_list_offsets_response_topic *out) {
+static void list_offsets_add_topic(struct errands *all, size_t index,
+                                   struct proto_kafka_list_offsets_response_topic *out) {
     struct kafka_request *request = all->targets.request;
     const struct proto_kafka_list_offsets_request *body = request->body;
     const struct proto_kafka_list_offsets_request_topic *topic = &body->topics[index];
@@ -218,16 +220,19 @@ void kafka_list_offsets_handle(struct kafka_request *request) {
     response->topics_count = body->topics_count;
     response->topics =
         PROTO_KAFKA_NEW(&request->arena, list_offsets_response_topic, body->topics_count);
-    for (size_t i = 0; i < body->topics_count; i++) listed_topic_add(all, i, &response->topics[i]);
-    kafka_targets_find(&all->targets, broker_topic_access(NULL, BROKER_OP_DESCRIBE), on_targets);
+    for (size_t i = 0; i < body->topics_count; i++)
+        list_offsets_add_topic(all, i, &response->topics[i]);
+    kafka_targets_find(&all->targets, broker_topic_access(NULL, BROKER_OP_DESCRIBE),
+                       on_target_topics_found);
 }
 
 // OFFSET FOR LEADER EPOCH. A new owner never truncates a log, so each epoch lasts to the log's end.
 // The answer is a confirmed end, since a client would read a former owner's stale end as a
 // truncation.
 
-static void epoch_topic_add(struct errands *all, size_t index,
-                            struct proto_kafka_offset_for_leader_epoch_response_topic *out) {
+static void leader_epoch_lookups_add_topic(
+    struct errands *all, size_t index,
+    struct proto_kafka_offset_for_leader_epoch_response_topic *out) {
     struct kafka_request *request = all->targets.request;
     const struct proto_kafka_offset_for_leader_epoch_request *body = request->body;
     const struct proto_kafka_offset_for_leader_epoch_request_topic *topic = &body->topics[index];
@@ -257,16 +262,17 @@ void kafka_offset_for_leader_epoch_handle(struct kafka_request *request) {
     response->topics_count = body->topics_count;
     response->topics = PROTO_KAFKA_NEW(&request->arena, offset_for_leader_epoch_response_topic,
                                        body->topics_count);
-    for (size_t i = 0; i < body->topics_count; i++) epoch_topic_add(all, i, &response->topics[i]);
+    for (size_t i = 0; i < body->topics_count; i++)
+        leader_epoch_lookups_add_topic(all, i, &response->topics[i]);
     struct broker_access access = broker_topic_access(NULL, BROKER_OP_DESCRIBE);
     access.query.or_cluster = BROKER_OP_CLUSTER_ACTION;
-    kafka_targets_find(&all->targets, access, on_targets);
+    kafka_targets_find(&all->targets, access, on_target_topics_found);
 }
 
 // DELETE RECORDS
 
-static void deletion_topic_add(struct errands *all, size_t index,
-                               struct proto_kafka_delete_records_response_topic *out) {
+static void delete_records_add_topic(struct errands *all, size_t index,
+                                     struct proto_kafka_delete_records_response_topic *out) {
     struct kafka_request *request = all->targets.request;
     const struct proto_kafka_delete_records_request *body = request->body;
     const struct proto_kafka_delete_records_request_topic *topic = &body->topics[index];
@@ -296,6 +302,7 @@ void kafka_delete_records_handle(struct kafka_request *request) {
     response->topics =
         PROTO_KAFKA_NEW(&request->arena, delete_records_response_topic, body->topics_count);
     for (size_t i = 0; i < body->topics_count; i++)
-        deletion_topic_add(all, i, &response->topics[i]);
-    kafka_targets_find(&all->targets, broker_topic_access(NULL, BROKER_OP_DELETE), on_targets);
+        delete_records_add_topic(all, i, &response->topics[i]);
+    kafka_targets_find(&all->targets, broker_topic_access(NULL, BROKER_OP_DELETE),
+                       on_target_topics_found);
 }

@@ -32,7 +32,7 @@ struct filling {
 
 // RECORDS
 
-static void copied_append(struct filling *self, struct proto_kafka_records *records) {
+static void copy_buffer_flush(struct filling *self, struct proto_kafka_records *records) {
     if (self->copied.size)
         kafka_records_append(self->request, records, rt_buf_bytes(&self->copied));
     rt_buf_clear(&self->copied);
@@ -50,10 +50,10 @@ static struct rt_bytes batch_build(struct filling *self, const struct broker_pol
     return (struct rt_bytes){0};
 }
 
-static void batch_rest_append(struct filling *self, struct proto_kafka_records *records,
-                              struct rt_slice entry, struct rt_bytes rest) {
+static void batch_rest_copy_or_share(struct filling *self, struct proto_kafka_records *records,
+                                     struct rt_slice entry, struct rt_bytes rest) {
     if (rest.size < SHARED_BYTES_MIN) return rt_buf_append(&self->copied, rest);
-    copied_append(self, records);
+    copy_buffer_flush(self, records);
     kafka_records_append_slice(self->request, records,
                                (struct rt_slice){entry.slab, rest.data, rest.size});
 }
@@ -61,7 +61,7 @@ static void batch_rest_append(struct filling *self, struct proto_kafka_records *
 // Whether a gap in the offsets is sent as a transaction marker, since kafkajs gets stuck at an
 // empty batch. kafka-go and kafka-python 2.0 would hand a marker to the application, but they fetch
 // with older versions.
-static bool is_gap_a_marker(const struct filling *self, bool has_transactions) {
+static bool gap_needs_txn_marker(const struct filling *self, bool has_transactions) {
     return has_transactions || self->request->header.api_version == KAFKAJS_VERSION;
 }
 
@@ -88,17 +88,17 @@ static size_t records_fill(struct filling *self, const struct kafka_session_part
             self->copied.size = before;
             break;
         }
-        batch_rest_append(self, records, entry->bytes, rest);
+        batch_rest_copy_or_share(self, records, entry->bytes, rest);
         self->bytes += size;
         if (size) reached = entry->behind.point.offset;
     }
     if (used == count && reached < end &&
         (!self->bytes || self->bytes + PROTO_KAFKA_GAP_BATCH_SIZE <= limit)) {
         proto_kafka_gap_batch_encode(
-            end - 1, is_gap_a_marker(self, partition->item->has_transactions), &self->copied);
+            end - 1, gap_needs_txn_marker(self, partition->item->has_transactions), &self->copied);
         self->bytes += PROTO_KAFKA_GAP_BATCH_SIZE;
     }
-    copied_append(self, records);
+    copy_buffer_flush(self, records);
     return used;
 }
 
@@ -106,17 +106,17 @@ static void internal_records_fill(struct filling *self, const struct kafka_inter
                                   struct proto_kafka_records *records) {
     rt_buf_append(&self->copied, read->batch);
     if (read->is_gap)
-        proto_kafka_gap_batch_encode(read->bounds.end - 1, is_gap_a_marker(self, false),
+        proto_kafka_gap_batch_encode(read->bounds.end - 1, gap_needs_txn_marker(self, false),
                                      &self->copied);
     if (self->bytes && self->bytes + self->copied.size > self->session->round.bytes_max)
         rt_buf_clear(&self->copied);
     self->bytes += self->copied.size;
-    copied_append(self, records);
+    copy_buffer_flush(self, records);
 }
 
 // PARTITIONS
 
-static void throttle_record(struct filling *self, const struct broker_poll_item *item) {
+static void throttle_time_update(struct filling *self, const struct broker_poll_item *item) {
     uint64_t now_ns = rt_loop_now(self->request->server->loop);
     if (item->throttled_until_ns <= now_ns) {
         self->has_unthrottled |= item->polled.count > 0;
@@ -128,8 +128,8 @@ static void throttle_record(struct filling *self, const struct broker_poll_item 
 
 // Gives the consumer an error until it seeks past a chunked message that is too large. A part of it
 // would be a wrong value, a null value a tombstone, and a gap a silent loss.
-static bool partial_entry_refuse(struct filling *self,
-                                 const struct kafka_session_partition *partition) {
+static bool partial_message_refuse(struct filling *self,
+                                   const struct kafka_session_partition *partition) {
     const struct broker_polled *polled = &partition->item->polled;
     if (!polled->count || !polled->entries[0].is_partial ||
         polled->entries[0].offset > polled->begin)
@@ -156,12 +156,12 @@ static bool partition_fill(struct filling *self, struct kafka_session_partition 
         out->error_code = PROTO_KAFKA_NOT_LEADER_OR_FOLLOWER;
     out->high_watermark = out->last_stable_offset = out->log_start_offset = -1;
     if (!item && !partition->is_internal) return true;
-    if (item && partial_entry_refuse(self, partition)) {
+    if (item && partial_message_refuse(self, partition)) {
         out->error_code = PROTO_KAFKA_MESSAGE_TOO_LARGE;
         return true;
     }
     if (item) {
-        throttle_record(self, item);
+        throttle_time_update(self, item);
         broker_poll_item_release(item, records_fill(self, partition, &out->records));
     } else {
         internal_records_fill(self, partition->internal, &out->records);
@@ -184,13 +184,13 @@ static struct kafka_session_partition *changed_partition_of(struct rt_list *node
     return rt_container_of(node, struct broker_poll_item, news_link)->context;
 }
 
-static void failed_items_unbind(struct kafka_session *session) {
+static void failed_partitions_unbind(struct kafka_session *session) {
     kafka_session_drop_revoked(session);
     rt_list_each_safe (node, &session->round.news) {
         struct kafka_session_partition *partition = changed_partition_of(node);
         enum broker_offset_outcome outcome = partition->item->outcome;
         if (outcome && outcome != BROKER_OFFSETS_NOT_KNOWN)
-            kafka_session_unbind(partition, kafka_offsets_error(outcome));
+            kafka_session_partition_unbind(partition, kafka_offsets_error(outcome));
     }
 }
 
@@ -199,35 +199,40 @@ struct candidate {
     struct kafka_session_partition *partition;
 };
 
-static void candidate_add(struct rt_buf *candidates, struct kafka_session_partition *partition) {
+static void response_candidate_add(struct rt_buf *candidates,
+                                   struct kafka_session_partition *partition) {
     const struct candidate candidate = {partition->turn, partition};
     rt_buf_append(candidates, RT_BYTES(&candidate, sizeof(candidate)));
 }
 
-static int turn_compare(const void *a, const void *b) {
+static int candidate_compare_by_turn(const void *a, const void *b) {
     const struct candidate *x = a, *y = b;
     return (x->turn > y->turn) - (x->turn < y->turn);
 }
 
 // Lists the partitions that the response may name, in their order.
-static void candidates_list(struct kafka_session *session, bool is_full, struct rt_buf *list) {
+static void response_partitions_list(struct kafka_session *session, bool is_full,
+                                     struct rt_buf *list) {
     if (is_full) {
         rt_list_each (node, &session->fetched)
-            candidate_add(list, rt_container_of(node, struct kafka_session_partition, link));
+            response_candidate_add(list,
+                                   rt_container_of(node, struct kafka_session_partition, link));
         return;
     }
-    rt_list_each (node, &session->round.news) candidate_add(list, changed_partition_of(node));
+    rt_list_each (node, &session->round.news)
+        response_candidate_add(list, changed_partition_of(node));
     rt_list_each (node, &session->unbound)
-        candidate_add(list, rt_container_of(node, struct kafka_session_partition, unbound_link));
+        response_candidate_add(list,
+                               rt_container_of(node, struct kafka_session_partition, unbound_link));
     for (struct rt_list *node = session->fetched.next;
          session->has_internal && node != &session->fetched; node = node->next) {
         struct kafka_session_partition *partition =
             rt_container_of(node, struct kafka_session_partition, link);
-        if (partition->is_internal) candidate_add(list, partition);
+        if (partition->is_internal) response_candidate_add(list, partition);
     }
     if (list->size)
         qsort(list->data, list->size / sizeof(struct candidate), sizeof(struct candidate),
-              turn_compare);
+              candidate_compare_by_turn);
 }
 
 // Consecutive partitions of the same topic share an item of the response.
@@ -290,8 +295,8 @@ void kafka_fetch_response_fill(struct kafka_request *request, struct kafka_sessi
                               .converted_max = converted_max};
     fetches->scratch.pulsar_plain_max = broker_expansion_max(request->server->loop);
     struct rt_buf candidates = {0};
-    failed_items_unbind(session);
-    candidates_list(session, is_full, &candidates);
+    failed_partitions_unbind(session);
+    response_partitions_list(session, is_full, &candidates);
     topics_fill(&filling, (const void *)candidates.data, candidates.size / sizeof(struct candidate),
                 is_full);
     assert(rt_list_is_empty(&session->round.news));

@@ -38,22 +38,24 @@ static struct kafka_session_topic *topic_add(struct kafka_session *session, stru
     return topic;
 }
 
-static void on_revoked(struct broker_grant *grant) {
+static void on_read_grant_revoked(struct broker_grant *grant) {
     struct kafka_session_topic *topic = rt_container_of(grant, struct kafka_session_topic, grant);
     topic->is_revoked = topic->session->has_revoked = true;
     broker_poll_hurry(topic->session->poll);
 }
 
-void kafka_session_topic_permit(struct kafka_session_topic *topic, const struct broker_name *name) {
+void kafka_session_topic_watch_grant(struct kafka_session_topic *topic,
+                                     const struct broker_name *name) {
     const struct broker_access access = broker_topic_access(name, BROKER_OP_READ);
     topic->is_revoked = false;
-    topic->grant.revoked = on_revoked;
+    topic->grant.revoked = on_read_grant_revoked;
     broker_grant_watch(&topic->grant, &topic->session->conn->principal, &access);
 }
 
 // PARTITIONS
 
-void kafka_session_bind(struct kafka_session_partition *partition, const struct broker_name *name) {
+void kafka_session_partition_bind(struct kafka_session_partition *partition,
+                                  const struct broker_name *name) {
     rt_list_remove(&partition->unbound_link);
     partition->topic->session->has_internal |= partition->is_internal;
     if (partition->is_internal) return;
@@ -61,7 +63,7 @@ void kafka_session_bind(struct kafka_session_partition *partition, const struct 
     broker_poll_item_seek(partition->item, partition->offset, partition->bytes_max);
 }
 
-void kafka_session_unbind(struct kafka_session_partition *partition, int16_t error) {
+void kafka_session_partition_unbind(struct kafka_session_partition *partition, int16_t error) {
     if (partition->item) broker_poll_item_remove(partition->item);
     partition->item = NULL;
     partition->is_internal = false;
@@ -75,7 +77,7 @@ void kafka_session_drop_revoked(struct kafka_session *session) {
     struct kafka_session_partition *partition = session->has_revoked ? session->partitions : NULL;
     for (; partition; partition = partition->hh.next) {
         if (partition->topic->is_revoked && (partition->item || partition->is_internal))
-            kafka_session_unbind(partition, PROTO_KAFKA_TOPIC_AUTHORIZATION_FAILED);
+            kafka_session_partition_unbind(partition, PROTO_KAFKA_TOPIC_AUTHORIZATION_FAILED);
     }
     session->has_revoked = false;
 }
@@ -133,9 +135,9 @@ static void partition_pause(struct kafka_session *session,
     rt_list_push_back(&session->resting, &partition->link);
 }
 
-static void partition_set_fetched(struct kafka_session_partition *partition,
-                                  const struct proto_kafka_fetch_request_partition *asked,
-                                  bool is_full) {
+static void partition_apply_fetch_request(struct kafka_session_partition *partition,
+                                          const struct proto_kafka_fetch_request_partition *asked,
+                                          bool is_full) {
     struct kafka_session *session = partition->topic->session;
     if (is_full || !partition->is_fetched) {
         partition->is_fetched = true;
@@ -152,7 +154,7 @@ static void partition_set_fetched(struct kafka_session_partition *partition,
     if (partition->item && !has_new_epoch)
         broker_poll_item_seek(partition->item, partition->offset, partition->bytes_max);
     else if (!partition->is_internal)
-        kafka_session_unbind(partition, PROTO_KAFKA_NONE);
+        kafka_session_partition_unbind(partition, PROTO_KAFKA_NONE);
 }
 
 static bool has_capacity(const struct kafka_session *session, struct rt_bytes topic) {
@@ -162,8 +164,9 @@ static bool has_capacity(const struct kafka_session *session, struct rt_bytes to
                                    conn->software);
 }
 
-static bool topic_set_fetched(struct kafka_session *session,
-                              const struct proto_kafka_fetch_request_topic *asked, bool is_full) {
+static bool topic_apply_fetch_request(struct kafka_session *session,
+                                      const struct proto_kafka_fetch_request_topic *asked,
+                                      bool is_full) {
     struct kafka_session_topic *topic = topic_find(session, asked->topic);
     for (size_t i = 0; i < asked->partitions_count; i++) {
         int32_t index = asked->partitions[i].partition;
@@ -172,8 +175,8 @@ static bool topic_set_fetched(struct kafka_session *session,
             (asked->topic.size > NAME_SIZE_MAX || !has_capacity(session, asked->topic)))
             return false;
         if (!topic) topic = topic_add(session, asked->topic);
-        partition_set_fetched(partition ? partition : partition_add(topic, index),
-                              &asked->partitions[i], is_full);
+        partition_apply_fetch_request(partition ? partition : partition_add(topic, index),
+                                      &asked->partitions[i], is_full);
     }
     return true;
 }
@@ -204,7 +207,7 @@ struct kafka_session_holder {
     UT_hash_handle hh;
 };
 
-static void session_id_end(struct kafka_session *session, struct kafka_fetches *fetches) {
+static void session_id_release(struct kafka_session *session, struct kafka_fetches *fetches) {
     struct kafka_session_holder *holder = session->holder;
     session->id = session->next_epoch = 0;
     session->holder = NULL;
@@ -220,7 +223,7 @@ static void session_id_end(struct kafka_session *session, struct kafka_fetches *
 static void session_id_renew(struct kafka_session *session, bool is_wanted) {
     const struct kafka_server *server = session->conn->server;
     struct kafka_fetches *fetches = server->states[KAFKA_FETCH];
-    session_id_end(session, fetches);
+    session_id_release(session, fetches);
     if (!is_wanted) return;
     struct rt_account *account = broker_principal_account(&session->conn->principal);
     struct kafka_session_holder *holder = NULL;
@@ -297,7 +300,7 @@ struct kafka_session *kafka_session_update(const struct kafka_request *request) 
     idle_partitions_expire(session);
     kafka_session_drop_revoked(session);
     for (size_t i = 0; fits && i < body->topics_count; i++)
-        fits = topic_set_fetched(session, &body->topics[i], is_full);
+        fits = topic_apply_fetch_request(session, &body->topics[i], is_full);
     for (size_t i = 0; !is_full && i < body->forgotten_topics_data_count; i++)
         topic_forget(session, &body->forgotten_topics_data[i]);
     rt_list_each_safe (node, &unnamed) partition_pause(session, partition_of(node));

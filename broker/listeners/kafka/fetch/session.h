@@ -91,11 +91,13 @@ struct kafka_session *kafka_session_update(const struct kafka_request *request);
 void kafka_session_forget(struct kafka_conn *conn);
 
 // Watches the permission to consume the topic.
-void kafka_session_topic_permit(struct kafka_session_topic *topic, const struct broker_name *name);
+void kafka_session_topic_watch_grant(struct kafka_session_topic *topic,
+                                     const struct broker_name *name);
 // Unbinds the partitions of topics whose permission was revoked. No round is under way.
 void kafka_session_drop_revoked(struct kafka_session *session);
-void kafka_session_bind(struct kafka_session_partition *partition, const struct broker_name *name);
+void kafka_session_partition_bind(struct kafka_session_partition *partition,
+                                  const struct broker_name *name);
 // The next request looks the partition up again.
-void kafka_session_unbind(struct kafka_session_partition *partition, int16_t error);
+void kafka_session_partition_unbind(struct kafka_session_partition *partition, int16_t error);
 
 #endif

@@ -12,7 +12,8 @@ void kafka_targets_init(struct kafka_targets *targets, struct kafka_request *req
         .count = count};
 }
 
-void kafka_targets_expect(struct kafka_targets *targets, size_t index, int32_t partition) {
+void kafka_targets_expect_partition(struct kafka_targets *targets, size_t index,
+                                    int32_t partition) {
     struct kafka_topic_key *key = &targets->keys[index];
     if (partition >= 0 && (uint32_t)partition >= key->partitions_min)
         key->partitions_min = (uint32_t)partition + 1;
@@ -28,7 +29,8 @@ static int16_t topic_error(const struct kafka_topic_key *key, const struct kafka
     return key->name.data ? PROTO_KAFKA_UNKNOWN_TOPIC_OR_PARTITION : PROTO_KAFKA_UNKNOWN_TOPIC_ID;
 }
 
-static void on_verdicts(struct kafka_request *request, const enum kafka_verdict *verdicts) {
+static void on_topic_access_checked(struct kafka_request *request,
+                                    const enum kafka_verdict *verdicts) {
     struct kafka_targets *targets = request->state;
     for (size_t i = 0; i < targets->count; i++) {
         const struct kafka_topic *topic = &targets->lookup.topics[i];
@@ -38,7 +40,7 @@ static void on_verdicts(struct kafka_request *request, const enum kafka_verdict 
     targets->done(targets);
 }
 
-static void on_topics(struct kafka_lookup *lookup) {
+static void on_topics_found(struct kafka_lookup *lookup) {
     struct kafka_targets *targets = rt_container_of(lookup, struct kafka_targets, lookup);
     struct broker_access *accesses =
         rt_arena_zero(lookup->arena, targets->count + 1, sizeof(*accesses));
@@ -49,7 +51,7 @@ static void on_topics(struct kafka_lookup *lookup) {
         accesses[count] = targets->access;
         accesses[count++].topic = name;
     }
-    kafka_request_check_access(targets->request, accesses, count, on_verdicts);
+    kafka_request_check_access(targets->request, accesses, count, on_topic_access_checked);
 }
 
 void kafka_targets_find(struct kafka_targets *targets, struct broker_access access,
@@ -63,7 +65,7 @@ void kafka_targets_find(struct kafka_targets *targets, struct broker_access acce
                                             .count = targets->count,
                                             .sees_internal = true,
                                             .arena = &request->arena,
-                                            .done = on_topics};
+                                            .done = on_topics_found};
     kafka_lookup_start(request->server, &targets->lookup);
 }
 
@@ -77,8 +79,8 @@ static bool topic_copy_cached(struct kafka_request *request, const struct kafka_
     return kafka_topic_name_resolve(space, key->name, &request->arena, &topic->name);
 }
 
-void kafka_targets_find_at_once(struct kafka_targets *targets, struct broker_access access,
-                                void (*done)(struct kafka_targets *targets)) {
+void kafka_targets_find_cached_first(struct kafka_targets *targets, struct broker_access access,
+                                     void (*done)(struct kafka_targets *targets)) {
     struct kafka_request *request = targets->request;
     struct kafka_topic *topics =
         rt_arena_zero(&request->arena, targets->count + 1, sizeof(*topics));
@@ -90,11 +92,11 @@ void kafka_targets_find_at_once(struct kafka_targets *targets, struct broker_acc
     targets->access = access;
     targets->done = done;
     targets->lookup = (struct kafka_lookup){.arena = &request->arena, .topics = topics};
-    on_topics(&targets->lookup);
+    on_topics_found(&targets->lookup);
 }
 
-int16_t kafka_targets_partition(const struct kafka_targets *targets, size_t index,
-                                int32_t partition, struct broker_name *name) {
+int16_t kafka_targets_resolve_partition(const struct kafka_targets *targets, size_t index,
+                                        int32_t partition, struct broker_name *name) {
     const struct kafka_topic *topic = &targets->lookup.topics[index];
     if (targets->errors[index]) return targets->errors[index];
     if (partition < 0 || (uint32_t)partition >= topic->partitions)

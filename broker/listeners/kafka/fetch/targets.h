@@ -23,20 +23,20 @@ struct kafka_targets {
 
 void kafka_targets_init(struct kafka_targets *targets, struct kafka_request *request, size_t count);
 // The topic with this index is expected to have the partition.
-void kafka_targets_expect(struct kafka_targets *targets, size_t index, int32_t partition);
+void kafka_targets_expect_partition(struct kafka_targets *targets, size_t index, int32_t partition);
 // `access` is that of each topic, without the topic. `done` runs in a later turn.
 void kafka_targets_find(struct kafka_targets *targets, struct broker_access access,
                         void (*done)(struct kafka_targets *targets));
 // Like kafka_targets_find for topics by name, but `done` runs before the call returns if nothing
 // has to be read.
-void kafka_targets_find_at_once(struct kafka_targets *targets, struct broker_access access,
-                                void (*done)(struct kafka_targets *targets));
+void kafka_targets_find_cached_first(struct kafka_targets *targets, struct broker_access access,
+                                     void (*done)(struct kafka_targets *targets));
 // The error for a partition of __consumer_offsets. Requests that read ignore it and serve the
 // partition.
 enum { KAFKA_TARGET_IS_INTERNAL = PROTO_KAFKA_INVALID_TOPIC_EXCEPTION };
 // Returns the error of a partition, or else sets its name. `name` may be NULL.
-int16_t kafka_targets_partition(const struct kafka_targets *targets, size_t index,
-                                int32_t partition, struct broker_name *name);
+int16_t kafka_targets_resolve_partition(const struct kafka_targets *targets, size_t index,
+                                        int32_t partition, struct broker_name *name);
 
 int16_t kafka_offsets_error(enum broker_offset_outcome outcome);
 

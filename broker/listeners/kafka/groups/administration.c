@@ -34,7 +34,8 @@ static void members_describe(const struct kafka_classic *classic,
         member->client_id = rt_arena_copy(arena, each->profile.client_id);
         member->client_host = rt_arena_copy(arena, each->profile.client_host);
         if (!is_stable) continue;
-        member->member_metadata = rt_arena_copy(arena, kafka_classic_metadata(classic, each));
+        member->member_metadata =
+            rt_arena_copy(arena, kafka_classic_member_metadata(classic, each));
         member->member_assignment = rt_arena_copy(arena, rt_buf_bytes(&each->assignment));
     }
 }
@@ -68,7 +69,8 @@ static void describe_fail(struct kafka_request *request, size_t index, int16_t e
     response->groups[index].error_code = error;
 }
 
-static void on_operations(struct kafka_request *request, const enum kafka_verdict *verdicts) {
+static void on_group_operations_checked(struct kafka_request *request,
+                                        const enum kafka_verdict *verdicts) {
     const struct proto_kafka_describe_groups_response *response = request->response;
     for (size_t i = 0; i < response->groups_count; i++) {
         if (!response->groups[i].error_code)
@@ -81,7 +83,8 @@ static void on_operations(struct kafka_request *request, const enum kafka_verdic
 static void describe_finish(struct kafka_request *request) {
     const struct proto_kafka_describe_groups_request *body = request->body;
     if (!body->include_authorized_operations) return kafka_request_answer(request);
-    kafka_groups_check_operations(request, body->groups, body->groups_count, on_operations);
+    kafka_groups_check_operations(request, body->groups, body->groups_count,
+                                  on_group_operations_checked);
 }
 
 void kafka_describe_groups_handle(struct kafka_request *request) {
@@ -101,7 +104,7 @@ void kafka_describe_groups_handle(struct kafka_request *request) {
 
 // LISTGROUPS. The request's state is a buffer with the groups that were found.
 
-static bool filter_admits(const struct rt_bytes *filter, size_t count, const char *word) {
+static bool filter_accepts_word(const struct rt_bytes *filter, size_t count, const char *word) {
     for (size_t i = 0; i < count; i++) {
         if (filter[i].size == strlen(word) &&
             strncasecmp((const char *)filter[i].data, word, filter[i].size) == 0)
@@ -120,9 +123,9 @@ static void groups_collect(struct kafka_request *request, void *state) {
     for (struct coord_group *group = space->groups; group; group = group->hh.next) {
         const struct coord_group_summary summary = summary_of(group);
         const char *type = group->kind ? group->kind->name : kafka_classic_kind.name;
-        if (!coord_group_exists(group) || coord_group_is_former(group) ||
-            !filter_admits(body->states_filter, body->states_filter_count, summary.state) ||
-            !filter_admits(body->types_filter, body->types_filter_count, type))
+        if (!coord_group_exists(group) || coord_group_is_of_deleted_namespace(group) ||
+            !filter_accepts_word(body->states_filter, body->states_filter_count, summary.state) ||
+            !filter_accepts_word(body->types_filter, body->types_filter_count, type))
             continue;
         const struct proto_kafka_list_groups_response_group item = {
             .group_id = rt_arena_copy(&request->arena, group->name),
@@ -140,7 +143,8 @@ static void list_answer(struct kafka_request *request, int16_t error, size_t cou
     kafka_request_answer(request);
 }
 
-static void on_list_verdicts(struct kafka_request *request, const enum kafka_verdict *verdicts) {
+static void on_group_access_checked(struct kafka_request *request,
+                                    const enum kafka_verdict *verdicts) {
     const struct proto_kafka_list_groups_response *response = request->response;
     size_t kept = 0;
     for (size_t i = 0; i < response->groups_count; i++) {
@@ -159,7 +163,7 @@ static void on_list_verdicts(struct kafka_request *request, const enum kafka_ver
     list_answer(request, 0, kept);
 }
 
-static void on_listed(struct kafka_request *request, int16_t error) {
+static void on_groups_listed(struct kafka_request *request, int16_t error) {
     struct proto_kafka_list_groups_response *response = request->response;
     struct rt_buf *found = request->state;
     size_t count = response->groups_count = found->size / sizeof(*response->groups);
@@ -174,7 +178,7 @@ static void on_listed(struct kafka_request *request, int16_t error) {
         accesses[i].query.or_cluster = BROKER_OP_DESCRIBE;
         accesses[i].is_quiet = true;
     }
-    kafka_request_check_access(request, accesses, count, on_list_verdicts);
+    kafka_request_check_access(request, accesses, count, on_group_access_checked);
 }
 
 void kafka_list_groups_handle(struct kafka_request *request) {
@@ -182,5 +186,6 @@ void kafka_list_groups_handle(struct kafka_request *request) {
     if (body->states_filter_count + body->types_filter_count > FILTER_ITEMS_MAX)
         return list_answer(request, PROTO_KAFKA_INVALID_REQUEST, 0);
     request->state = rt_arena_zero(&request->arena, 1, sizeof(struct rt_buf));
-    kafka_machines_visit(request, kafka_group_machines(request->server), groups_collect, on_listed);
+    kafka_machines_visit(request, kafka_group_machines(request->server), groups_collect,
+                         on_groups_listed);
 }

@@ -41,43 +41,44 @@ static bool lacks_offset(const struct proto_kafka_offset_fetch_response_partitio
     return partition->committed_offset < 0 && !partition->error_code;
 }
 
-static void topic_next(struct filling *self);
+static void next_topic_fill(struct filling *self);
 
-static void topic_fail(struct filling *self) {
+static void group_fail_as_loading(struct filling *self) {
     self->group->error_code = PROTO_KAFKA_COORDINATOR_LOAD_IN_PROGRESS;
 }
 
-static bool is_given_up(struct filling *self) {
+static bool group_check_failed(struct filling *self) {
     if (self->request->conn->is_closed ||
         broker_service_is_stopping(self->request->server->service))
-        topic_fail(self);
+        group_fail_as_loading(self);
     return self->group->error_code != 0;
 }
 
 // ASKING THE OWNERS
 
-static void worker_continue(struct worker *worker);
+static void worker_query_next_partition(struct worker *worker);
 
-static void on_answer(struct broker_retried_call *call, const struct broker_refusal *refusal,
-                      struct rt_bytes answer) {
+static void on_awaited_offset_answered(struct broker_retried_call *call,
+                                       const struct broker_refusal *refusal,
+                                       struct rt_bytes answer) {
     struct worker *worker = rt_container_of(call, struct worker, call);
     struct rt_reader reader = rt_reader_over(answer);
     const int64_t offset = (int64_t)rt_read_be64(&reader);
     if (refusal || rt_reader_failed(&reader))
-        topic_fail(worker->filling);
+        group_fail_as_loading(worker->filling);
     else if (offset >= 0)
         worker->partition->committed_offset = offset;
-    worker_continue(worker);
+    worker_query_next_partition(worker);
 }
 
-static void worker_release(struct filling *self) {
-    if (--self->busy == 0) topic_next(self);
+static void busy_workers_count_down(struct filling *self) {
+    if (--self->busy == 0) next_topic_fill(self);
 }
 
-static void worker_continue(struct worker *worker) {
+static void worker_query_next_partition(struct worker *worker) {
     struct filling *self = worker->filling;
     const struct kafka_topic *found = self->lookup.topics;
-    while (!is_given_up(self) && self->next_partition < self->topic->partitions_count) {
+    while (!group_check_failed(self) && self->next_partition < self->topic->partitions_count) {
         worker->partition = &self->topic->partitions[self->next_partition++];
         const uint32_t index = (uint32_t)worker->partition->partition_index;
         struct rt_arena arena = {0};
@@ -87,21 +88,21 @@ static void worker_continue(struct worker *worker) {
                        .topic = kafka_topic_partition_name(found, index, &arena).full,
                        .bytes = self->mirror},
             .retry_ms = CALL_TIMEOUT_MS,
-            .done = on_answer};
+            .done = on_awaited_offset_answered};
         self->has_asked = true;
         broker_retried_call_start(self->request->server->service, &worker->call);
         return rt_arena_fini(&arena);
     }
-    worker_release(self);
+    busy_workers_count_down(self);
 }
 
-static void on_found(struct kafka_lookup *lookup) {
+static void on_topic_found(struct kafka_lookup *lookup) {
     struct filling *self = rt_container_of(lookup, struct filling, lookup);
     const char *space = self->request->conn->space;
-    if (lookup->topics->presence == KAFKA_TOPIC_UNDECIDED) topic_fail(self);
-    if (lookup->topics->presence != KAFKA_TOPIC_EXISTS) return topic_next(self);
+    if (lookup->topics->presence == KAFKA_TOPIC_UNDECIDED) group_fail_as_loading(self);
+    if (lookup->topics->presence != KAFKA_TOPIC_EXISTS) return next_topic_fill(self);
     if (!self->lacks_policies && !self->region.replicates && !lookup->topics->is_restored)
-        return topic_next(self);
+        return next_topic_fill(self);
     self->mirror = coord_mirror_name(BROKER_MIRRORS_OF_KAFKA, space, self->group->group_id,
                                      coord_offset_topic_name(space, self->key.name), &self->arena);
     self->next_partition = 0;
@@ -109,9 +110,9 @@ static void on_found(struct kafka_lookup *lookup) {
     self->busy = WORKERS + 1;
     for (struct worker *worker = self->workers; worker < self->workers + WORKERS; worker++) {
         worker->filling = self;
-        worker_continue(worker);
+        worker_query_next_partition(worker);
     }
-    worker_release(self);
+    busy_workers_count_down(self);
 }
 
 static void topic_find(struct filling *self) {
@@ -126,7 +127,7 @@ static void topic_find(struct filling *self) {
                                          .keys = &self->key,
                                          .count = 1,
                                          .arena = &self->arena,
-                                         .done = on_found};
+                                         .done = on_topic_found};
     kafka_lookup_start(self->request->server, &self->lookup);
 }
 
@@ -135,18 +136,18 @@ static void topic_find(struct filling *self) {
 // Whether the topic may be a restored one. While the metadata service is unreachable, an uncached
 // topic counts as not restored, since a lookup would fail for each new group. A restore commits its
 // groups' offsets, so they depend on the mirrors only until it has ended.
-static bool may_be_restored(const struct filling *self) {
+static bool topic_may_be_restored(const struct filling *self) {
     struct kafka_server *server = self->request->server;
     const struct kafka_topic *cached =
         kafka_directory_peek(server, self->request->conn->space, self->topic->name);
     return cached ? cached->is_restored : !broker_service_lacks_metadata(server->service);
 }
 
-static void on_region(struct broker_region_ask *ask, rt_err err) {
+static void on_replication_policy_read(struct broker_region_ask *ask, rt_err err) {
     struct filling *self = rt_container_of(ask, struct filling, region);
     self->lacks_policies = err != RT_OK;
-    if (!(err || ask->replicates || may_be_restored(self)) || is_given_up(self))
-        return topic_next(self);
+    if (!(err || ask->replicates || topic_may_be_restored(self)) || group_check_failed(self))
+        return next_topic_fill(self);
     topic_find(self);
 }
 
@@ -157,18 +158,18 @@ static bool topic_lacks_offset(const struct proto_kafka_offset_fetch_response_to
     return false;
 }
 
-static void topic_next(struct filling *self) {
+static void next_topic_fill(struct filling *self) {
     struct kafka_request *request = self->request;
     for (; self->group < self->groups_end; self->group++, self->next_topic = 0) {
         while (self->next_topic < self->group->topics_count) {
             self->topic = &self->group->topics[self->next_topic++];
             rt_arena_clear(&self->arena);
-            if (!topic_lacks_offset(self->topic) || is_given_up(self) ||
+            if (!topic_lacks_offset(self->topic) || group_check_failed(self) ||
                 !kafka_topic_name_resolve(request->conn->space, self->topic->name, &self->arena,
                                           &self->region.topic))
                 continue;
             if (self->lacks_policies) return topic_find(self);
-            self->region.done = on_region;
+            self->region.done = on_replication_policy_read;
             return broker_region_ask(request->server->service, &self->region);
         }
     }
@@ -184,5 +185,5 @@ void kafka_awaited_offsets_fill(struct kafka_request *request,
     self->done = done;
     self->group = response->groups;
     self->groups_end = response->groups + response->groups_count;
-    topic_next(self);
+    next_topic_fill(self);
 }

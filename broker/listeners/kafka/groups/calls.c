@@ -44,7 +44,8 @@ void kafka_group_call_end(struct kafka_group_call *call) {
     kafka_group_call_fail(call, 0);
 }
 
-static void on_written(struct broker_machine_write *write, const struct broker_refusal *refusal) {
+static void on_group_write_done(struct broker_machine_write *write,
+                                const struct broker_refusal *refusal) {
     kafka_group_call_fail(rt_container_of(write, struct kafka_group_call, write),
                           kafka_coordinator_error(refusal, NULL));
 }
@@ -54,7 +55,7 @@ void kafka_group_call_delete(struct kafka_group_call *call) {
         return kafka_group_call_fail(call, PROTO_KAFKA_NON_EMPTY_GROUP);
     struct coord_changes *changes = coord_changes_begin(call->group, COORD_CHANGES_EXCLUSIVE);
     coord_changes_remove_group(changes);
-    call->write.done = on_written;
+    call->write.done = on_group_write_done;
     rt_err err = coord_changes_store(changes, &call->write);
     if (err) kafka_group_call_fail(call, kafka_append_error(err));
 }
@@ -65,15 +66,15 @@ void kafka_group_calls_fail(struct coord_group *group) {
                               PROTO_KAFKA_NOT_COORDINATOR);
 }
 
-static void on_group_machine(struct broker_machine_call *machine_call,
-                             struct broker_machine *machine, void *state) {
+static void call_run_on_coordinator(struct broker_machine_call *machine_call,
+                                    struct broker_machine *machine, void *state) {
     struct round *round = rt_container_of(machine_call, struct round, machine_call);
     (void)machine;
     round->call.group = coord_group_open(state, machine_call->key);
     assert(round->call.group);
-    bool is_former = coord_group_is_former(round->call.group);
-    if (is_former) coord_group_end_former(round->call.group);
-    round->call.write.done = on_written;
+    bool is_former = coord_group_is_of_deleted_namespace(round->call.group);
+    if (is_former) coord_group_purge_former_records(round->call.group);
+    round->call.write.done = on_group_write_done;
     rt_list_push_back(&round->call.group->calls, &round->call.link);
     if (is_former)
         return kafka_group_call_fail(&round->call, PROTO_KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
@@ -81,8 +82,8 @@ static void on_group_machine(struct broker_machine_call *machine_call,
     round->api->run(&round->call);
 }
 
-static void call_withdraw(struct broker_machine_call *withdrawal, struct broker_machine *machine,
-                          void *state) {
+static void call_withdraw_on_coordinator(struct broker_machine_call *withdrawal,
+                                         struct broker_machine *machine, void *state) {
     struct round *round = rt_container_of(withdrawal, struct round, withdrawal);
     (void)machine;
     (void)state;
@@ -95,41 +96,43 @@ static void call_withdraw(struct broker_machine_call *withdrawal, struct broker_
 
 // ON THE CONNECTION'S LOOP
 
-static void round_continue(struct round *round);
+static void next_group_call(struct round *round);
 
-static void call_release(struct round *round) {
+static void group_call_count_down(struct round *round) {
     if (--round->under_way) return;
     round->call.index++;
-    round_continue(round);
+    next_group_call(round);
 }
 
-static void on_called(struct broker_machine_call *machine_call,
-                      const struct broker_refusal *refusal, const struct broker_location *owner) {
+static void on_group_call_done(struct broker_machine_call *machine_call,
+                               const struct broker_refusal *refusal,
+                               const struct broker_location *owner) {
     struct round *round = rt_container_of(machine_call, struct round, machine_call);
     int16_t error = refusal ? kafka_coordinator_error(refusal, owner) : round->error;
     round->call.request->hurry = NULL;
     round->lacks_metadata = refusal && refusal->reason == BROKER_REASON_NO_METADATA;
     if (error) round->api->fail(round->call.request, round->call.index, error);
-    call_release(round);
+    group_call_count_down(round);
 }
 
-static void on_withdrawn(struct broker_machine_call *withdrawal,
-                         const struct broker_refusal *refusal,
-                         const struct broker_location *owner) {
+static void on_call_withdrawn(struct broker_machine_call *withdrawal,
+                              const struct broker_refusal *refusal,
+                              const struct broker_location *owner) {
     (void)refusal;  // the call then ends with its machine, or by its own limit of time
     (void)owner;
-    call_release(rt_container_of(withdrawal, struct round, withdrawal));
+    group_call_count_down(rt_container_of(withdrawal, struct round, withdrawal));
 }
 
-static void request_hurry(struct kafka_request *request) {
+static void request_withdraw_call(struct kafka_request *request) {
     struct round *round = request->state;
     round->under_way++;
-    round->withdrawal = (struct broker_machine_call){
-        .key = round->machine_call.key, .run = call_withdraw, .done = on_withdrawn};
+    round->withdrawal = (struct broker_machine_call){.key = round->machine_call.key,
+                                                     .run = call_withdraw_on_coordinator,
+                                                     .done = on_call_withdrawn};
     broker_machine_call_start(kafka_group_machines(request->server), &round->withdrawal);
 }
 
-static int16_t group_refusal(const struct round *round) {
+static int16_t next_group_check(const struct round *round) {
     struct kafka_request *request = round->call.request;
     enum kafka_verdict verdict = round->verdicts[round->call.index];
     size_t size = round->names[round->call.index].size;
@@ -143,34 +146,35 @@ static int16_t group_refusal(const struct round *round) {
     return kafka_request_grow_memory(request, 0);
 }
 
-static void call_start(struct round *round) {
+static void group_call_start(struct round *round) {
     struct kafka_request *request = round->call.request;
     round->under_way++;
     round->machine_call = (struct broker_machine_call){
         .key =
             coord_group_key(request->conn->space, round->names[round->call.index], &request->arena),
-        .run = on_group_machine,
-        .done = on_called};
-    if (round->api->withdraw) request->hurry = request_hurry;
+        .run = call_run_on_coordinator,
+        .done = on_group_call_done};
+    if (round->api->withdraw) request->hurry = request_withdraw_call;
     broker_machine_call_start(kafka_group_machines(request->server), &round->machine_call);
 }
 
-static void round_continue(struct round *round) {
+static void next_group_call(struct round *round) {
     struct kafka_request *request = round->call.request;
     for (; round->call.index < round->count; round->call.index++) {
-        int16_t error = group_refusal(round);
-        if (!error) return call_start(round);
+        int16_t error = next_group_check(round);
+        if (!error) return group_call_start(round);
         round->api->fail(request, round->call.index, error);
     }
     if (round->api->finish) return round->api->finish(request);
     kafka_request_answer(request);
 }
 
-static void on_verdicts(struct kafka_request *request, const enum kafka_verdict *verdicts) {
+static void on_group_access_checked(struct kafka_request *request,
+                                    const enum kafka_verdict *verdicts) {
     struct round *round = request->state;
     if (!round->api->withdraw) request->state = round->handler_state;
     round->verdicts = verdicts;
-    round_continue(round);
+    next_group_call(round);
 }
 
 static const char *client_host_of(struct kafka_request *request) {
@@ -206,7 +210,7 @@ void kafka_group_request_run(struct kafka_request *request, const struct rt_byte
     rt_list_init(&round->call.link);
     request->state = round;
     kafka_request_check_access(request, accesses_of(request, names, count, api->operation), count,
-                               on_verdicts);
+                               on_group_access_checked);
 }
 
 // ALL MACHINES OF THIS BROKER
@@ -219,16 +223,17 @@ struct fanout {
     void (*done)(struct kafka_request *request, int16_t error);
 };
 
-static void machine_visit(struct broker_machine_call *call, struct broker_machine *machine,
-                          void *state) {
+static void coordinator_visit(struct broker_machine_call *call, struct broker_machine *machine,
+                              void *state) {
     const struct fanout *fanout = rt_container_of(call, struct fanout, call);
     (void)machine;
     fanout->visit(fanout->request, state);
     broker_machine_answer(call, NULL);
 }
 
-static void on_visited(struct broker_machine_call *call, const struct broker_refusal *refusal,
-                       const struct broker_location *owner) {
+static void on_coordinator_visited(struct broker_machine_call *call,
+                                   const struct broker_refusal *refusal,
+                                   const struct broker_location *owner) {
     const struct fanout *fanout = rt_container_of(call, struct fanout, call);
     if (refusal && !owner)
         return fanout->done(fanout->request, PROTO_KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
@@ -242,11 +247,11 @@ void kafka_machines_visit(struct kafka_request *request, struct broker_machines 
                           void (*visit)(struct kafka_request *request, void *state),
                           void (*done)(struct kafka_request *request, int16_t error)) {
     struct fanout *fanout = rt_arena_alloc(&request->arena, sizeof(*fanout));
-    *fanout =
-        (struct fanout){.call = {.names_partition = true, .run = machine_visit, .done = on_visited},
-                        .request = request,
-                        .machines = machines,
-                        .visit = visit,
-                        .done = done};
+    *fanout = (struct fanout){
+        .call = {.names_partition = true, .run = coordinator_visit, .done = on_coordinator_visited},
+        .request = request,
+        .machines = machines,
+        .visit = visit,
+        .done = done};
     broker_machine_call_start(machines, &fanout->call);
 }

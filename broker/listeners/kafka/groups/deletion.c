@@ -25,7 +25,7 @@ struct deletion {
 
 // ON THE COORDINATOR'S LOOP
 
-static void new_topics_collect(struct deletion *self, const struct coord_group *group) {
+static void unchecked_topics_collect(struct deletion *self, const struct coord_group *group) {
     struct rt_buf list = {0};
     const struct coord_stored *each = group->records[COORD_SECTION_OFFSETS];
     for (; each && self->checks_offsets; each = each->hh.next) {
@@ -50,7 +50,7 @@ static void group_delete_serve(struct kafka_group_call *call) {
         return kafka_group_call_fail(call, PROTO_KAFKA_GROUP_ID_NOT_FOUND);
     if (coord_group_has_members(group))
         return kafka_group_call_fail(call, PROTO_KAFKA_NON_EMPTY_GROUP);
-    new_topics_collect(self, group);
+    unchecked_topics_collect(self, group);
     if (self->has_new_topics) {
         size_t bytes = kafka_request_estimate(call->request, self->topics.items_count, 0);
         return kafka_group_call_fail(call, kafka_request_grow_memory(call->request, bytes));
@@ -80,7 +80,7 @@ static void next_group_delete(struct kafka_request *request) {
     group_call_start(self);
 }
 
-static void group_end(struct deletion *self, int16_t error) {
+static void group_deletion_end(struct deletion *self, int16_t error) {
     self->result++->error_code = error;
     kafka_request_yield(self->request, next_group_delete);
 }
@@ -93,7 +93,8 @@ static void on_topics_checked(struct kafka_targets *targets) {
         if (!error || presence == KAFKA_TOPIC_ABSENT || presence == KAFKA_TOPIC_ILLEGAL) continue;
         bool is_denied =
             presence == KAFKA_TOPIC_EXISTS && error == PROTO_KAFKA_TOPIC_AUTHORIZATION_FAILED;
-        return group_end(self, is_denied ? error : PROTO_KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
+        return group_deletion_end(self,
+                                  is_denied ? error : PROTO_KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
     }
     group_call_start(self);
 }
@@ -110,10 +111,10 @@ static void deletion_finish(struct kafka_request *request) {
     if (error || !self->has_new_topics) {
         if (error != PROTO_KAFKA_GROUP_AUTHORIZATION_FAILED)
             kafka_change_audit(request, "group", self->result->group_id, NULL, error);
-        return group_end(self, error);
+        return group_deletion_end(self, error);
     }
     if (self->checks++ == CHECKS_MAX)
-        return group_end(self, PROTO_KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
+        return group_deletion_end(self, PROTO_KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
     kafka_targets_init(&self->targets, request, self->topics.items_count);
     for (size_t i = 0; i < self->topics.items_count; i++)
         self->targets.keys[i].name = self->topics.items[i];

@@ -19,7 +19,7 @@ struct search {
     bool lacks_metadata;  // each further call would wait for seconds
 };
 
-static void search_answer(struct kafka_request *request) {
+static void response_send(struct kafka_request *request) {
     struct proto_kafka_find_coordinator_response *response = request->response;
     if (request->header.api_version < SEVERAL_KEYS_SINCE) {
         response->error_code = response->coordinators->error_code;
@@ -31,7 +31,7 @@ static void search_answer(struct kafka_request *request) {
     kafka_request_answer(request);
 }
 
-static void search_continue(struct search *search) {
+static void next_coordinator_find(struct search *search) {
     struct kafka_request *request = search->request;
     const struct proto_kafka_find_coordinator_response *response = request->response;
     for (; search->at < response->coordinators_count; search->at++) {
@@ -46,11 +46,12 @@ static void search_continue(struct search *search) {
                                : kafka_txn_key(request->conn->space, item->key, &request->arena);
         return broker_machine_call_start(search->machines, &search->call);
     }
-    search_answer(request);
+    response_send(request);
 }
 
-static void on_found(struct broker_machine_call *call, const struct broker_refusal *refusal,
-                     const struct broker_location *owner) {
+static void on_coordinator_found(struct broker_machine_call *call,
+                                 const struct broker_refusal *refusal,
+                                 const struct broker_location *owner) {
     struct search *search = rt_container_of(call, struct search, call);
     const struct proto_kafka_find_coordinator_response *response = search->request->response;
     struct proto_kafka_find_coordinator_response_coordinator *item =
@@ -66,16 +67,16 @@ static void on_found(struct broker_machine_call *call, const struct broker_refus
         item->error_message = rt_arena_copy(&search->request->arena, rt_bytes_of(refusal->why));
         search->lacks_metadata = refusal->reason == BROKER_REASON_NO_METADATA;
     }
-    search_continue(search);
+    next_coordinator_find(search);
 }
 
-static void on_nodes(struct kafka_request *request, const struct kafka_nodes *nodes) {
+static void on_brokers_listed(struct kafka_request *request, const struct kafka_nodes *nodes) {
     struct search *search = request->state;
     search->nodes = nodes;
-    search_continue(search);
+    next_coordinator_find(search);
 }
 
-static void on_verdicts(struct kafka_request *request, const enum kafka_verdict *verdicts) {
+static void on_access_checked(struct kafka_request *request, const enum kafka_verdict *verdicts) {
     const struct proto_kafka_find_coordinator_response *response = request->response;
     const struct search *search = request->state;
     int16_t denial = search->is_for_groups ? PROTO_KAFKA_GROUP_AUTHORIZATION_FAILED
@@ -88,16 +89,16 @@ static void on_verdicts(struct kafka_request *request, const enum kafka_verdict 
             response->coordinators[i].error_message =
                 RT_BYTES_LITERAL("Authorization failed. " BROKER_OWNERSHIP_RULE);
     }
-    kafka_request_find_nodes(request, on_nodes);
+    kafka_request_find_nodes(request, on_brokers_listed);
 }
 
-static void search_refuse(struct kafka_request *request, int16_t error, const char *why) {
+static void all_keys_refuse(struct kafka_request *request, int16_t error, const char *why) {
     const struct proto_kafka_find_coordinator_response *response = request->response;
     for (size_t i = 0; i < response->coordinators_count; i++) {
         response->coordinators[i].error_code = error;
         response->coordinators[i].error_message = rt_bytes_of(why);
     }
-    search_answer(request);
+    response_send(request);
 }
 
 void kafka_find_coordinator_handle(struct kafka_request *request) {
@@ -117,17 +118,17 @@ void kafka_find_coordinator_handle(struct kafka_request *request) {
                                     : kafka_txn_access(request->conn, key, BROKER_OP_DESCRIBE);
     }
     if (!is_for_groups && body->key_type != KEY_TRANSACTION)
-        return search_refuse(request, PROTO_KAFKA_INVALID_REQUEST,
-                             "The type of the key is not known");
+        return all_keys_refuse(request, PROTO_KAFKA_INVALID_REQUEST,
+                               "The type of the key is not known");
     // This is the only error on which all clients give up at once.
     if (!is_for_groups && !request->server->transaction_machines)
-        return search_refuse(request, PROTO_KAFKA_TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
-                             "Transactions are not enabled on this broker");
+        return all_keys_refuse(request, PROTO_KAFKA_TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
+                               "Transactions are not enabled on this broker");
     struct search *search = request->state = rt_arena_alloc(&request->arena, sizeof(*search));
-    *search = (struct search){.call = {.listener = KAFKA_LISTENER, .done = on_found},
+    *search = (struct search){.call = {.listener = KAFKA_LISTENER, .done = on_coordinator_found},
                               .request = request,
                               .machines = is_for_groups ? kafka_group_machines(request->server)
                                                         : request->server->transaction_machines,
                               .is_for_groups = is_for_groups};
-    kafka_request_check_access(request, accesses, count, on_verdicts);
+    kafka_request_check_access(request, accesses, count, on_access_checked);
 }

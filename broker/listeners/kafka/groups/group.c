@@ -22,7 +22,7 @@ int16_t kafka_append_error(rt_err err) {
     return err == RT_EBUSY ? PROTO_KAFKA_COORDINATOR_NOT_AVAILABLE : PROTO_KAFKA_POLICY_VIOLATION;
 }
 
-int16_t kafka_group_claim(struct coord_group *group, const struct coord_group_kind *kind) {
+int16_t kafka_group_claim_for_kind(struct coord_group *group, const struct coord_group_kind *kind) {
     if (group->kind == kind) return 0;
     bool exists = coord_group_exists(group);
     bool both_have_offsets = kind->has_offsets && (!group->kind || group->kind->has_offsets);
@@ -32,7 +32,7 @@ int16_t kafka_group_claim(struct coord_group *group, const struct coord_group_ki
     if (!exists && !coord_group_has_memory(group, 0)) return PROTO_KAFKA_POLICY_VIOLATION;
     if (group->kind) {
         struct coord_changes *changes = coord_changes_begin(group, COORD_CHANGES_EXCLUSIVE);
-        coord_changes_remove_kinds(changes);
+        coord_changes_remove_kind_records(changes);
         rt_err err = coord_changes_store(changes, NULL);
         if (err) return kafka_append_error(err);
     }

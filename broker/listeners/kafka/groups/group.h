@@ -80,7 +80,7 @@ struct broker_machines *kafka_group_machines(const struct kafka_server *server);
 // Changes the group to this kind if necessary, deleting the former kind's records. Called only
 // within the `run` of a call. Returns 0 or Kafka's error: GROUP_ID_NOT_FOUND if the group cannot
 // change its kind, POLICY_VIOLATION if the namespace has no free memory, or a coordinator's error.
-int16_t kafka_group_claim(struct coord_group *group, const struct coord_group_kind *kind);
+int16_t kafka_group_claim_for_kind(struct coord_group *group, const struct coord_group_kind *kind);
 // Kafka's error for an error of an append; 0 for none.
 int16_t kafka_append_error(rt_err err);
 

@@ -37,7 +37,7 @@ static void module_open(struct kafka_server *server) {
         .open = coordinator_open,
         .applied = kafka_views_apply_record,
         .close = coordinator_close,
-        .review = kafka_pending_review,
+        .review = kafka_pending_check_old_txns,
         .fail_calls = kafka_group_calls_fail};
     struct coord_groups *groups = coord_groups_open(server->service, &protocol, server);
     server->states[KAFKA_GROUPS] = groups;

@@ -51,13 +51,13 @@ static struct change *change_new(struct kafka_request *request, const struct kaf
     return change;
 }
 
-static void topic_add(struct change *change, struct rt_bytes name) {
+static void change_add_topic(struct change *change, struct rt_bytes name) {
     change->checks[change->check_count++] = (struct kafka_topic_check){
         .key.name = name, .group = change->group, .operation = BROKER_OP_READ};
 }
 
 // Adds a partition of the last topic.
-static void item_add(struct change *change, struct item given) {
+static void change_add_partition(struct change *change, struct item given) {
     struct kafka_topic_check *check = &change->checks[change->check_count - 1];
     struct item *item = *change->items_end = rt_arena_alloc(&change->request->arena, sizeof(*item));
     *item = given;
@@ -68,7 +68,7 @@ static void item_add(struct change *change, struct item given) {
 }
 
 // Kafka's limit counts characters. A byte that is not UTF-8 counts as one.
-static bool text_is_longer(struct rt_bytes text, size_t characters) {
+static bool text_exceeds_char_count(struct rt_bytes text, size_t characters) {
     for (; characters && text.size > characters; characters--) {
         size_t size = rt_utf8_decode(text, NULL);
         text = rt_bytes_skip(text, size ? size : 1);
@@ -76,11 +76,12 @@ static bool text_is_longer(struct rt_bytes text, size_t characters) {
     return text.size > characters;
 }
 
-static int16_t item_error(const struct item *item, const struct kafka_settings *settings) {
+static int16_t partition_item_error(const struct item *item,
+                                    const struct kafka_settings *settings) {
     if (item->check->error) return item->check->error;
     if ((uint32_t)item->partition >= item->check->topic->partitions)
         return PROTO_KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
-    return text_is_longer(item->metadata, (size_t)settings->offset_metadata_max)
+    return text_exceeds_char_count(item->metadata, (size_t)settings->offset_metadata_max)
                ? PROTO_KAFKA_OFFSET_METADATA_TOO_LARGE
                : 0;
 }
@@ -95,7 +96,7 @@ static void change_refuse(struct change *change, int16_t error) {
 static void on_topics_checked(struct kafka_request *request) {
     struct change *change = request->state;
     for (struct item *item = change->items; item; item = item->next) {
-        *item->error = item_error(item, request->server->settings);
+        *item->error = partition_item_error(item, request->server->settings);
         if (*item->error == PROTO_KAFKA_COORDINATOR_LOAD_IN_PROGRESS)
             return change_refuse(change, *item->error);
     }
@@ -117,7 +118,8 @@ static struct coord_offset offset_of(const struct coord_group *group, const stru
                                  .metadata = item->metadata};
 }
 
-static void changes_store_and_end(struct coord_changes *changes, struct kafka_group_call *call) {
+static void changes_store_and_end_call(struct coord_changes *changes,
+                                       struct kafka_group_call *call) {
     rt_err err = coord_changes_store(changes, &call->write);
     if (err) kafka_group_call_fail(call, kafka_append_error(err));
 }
@@ -136,7 +138,7 @@ static int16_t committer_check(struct coord_group *group, const struct kafka_mem
 
 // Even in a namespace without free memory, existing offsets can be updated. A transaction may do
 // so, too, while the group has fewer pending offsets than committed ones.
-static bool commit_fits(struct coord_group *group, const struct change *change) {
+static bool commit_fits_in_memory(struct coord_group *group, const struct change *change) {
     bool replaces = change->claim.use == KAFKA_OFFSETS_COMMIT ||
                     HASH_COUNT(group->records[COORD_SECTION_PENDING]) <
                         HASH_COUNT(group->records[COORD_SECTION_OFFSETS]);
@@ -162,13 +164,15 @@ static void offsets_commit(struct kafka_group_call *call) {
     struct coord_group *group = call->group;
     bool is_pending = change->claim.use == KAFKA_OFFSETS_TXN_COMMIT;
     int16_t error = committer_check(group, &change->claim);
-    if (!error && !commit_fits(group, change)) error = PROTO_KAFKA_INVALID_COMMIT_OFFSET_SIZE;
+    if (!error && !commit_fits_in_memory(group, change))
+        error = PROTO_KAFKA_INVALID_COMMIT_OFFSET_SIZE;
     if (error) return kafka_group_call_fail(call, error);
     bool is_exclusive =
         is_pending || group->records[COORD_SECTION_PENDING] || !coord_group_exists(group);
     struct coord_changes *changes = coord_changes_begin(
         group, is_exclusive ? COORD_CHANGES_EXCLUSIVE : COORD_CHANGES_OVERLAPPING);
-    uint64_t now_ms = coord_wall_ms(group->groups), order = coord_group_next_order(group, now_ms);
+    uint64_t now_ms = coord_wall_ms(group->groups),
+             order = coord_group_next_commit_order(group, now_ms);
     int64_t retention_ms = change->retention_ms;
     for (const struct item *item = change->items; item; item = item->next) {
         if (*item->error) continue;
@@ -185,7 +189,7 @@ static void offsets_commit(struct kafka_group_call *call) {
             changes, is_pending ? COORD_SECTION_PENDING : COORD_SECTION_OFFSETS, &offset);
         coord_changes_flush_if_large(changes);
     }
-    changes_store_and_end(changes, call);
+    changes_store_and_end_call(changes, call);
 }
 
 static void commit_fail(struct kafka_request *request, size_t index, int16_t error) {
@@ -226,10 +230,10 @@ void kafka_offset_commit_handle(struct kafka_request *request) {
         topic->partitions_count = given->partitions_count;
         topic->partitions = PROTO_KAFKA_NEW(&request->arena, offset_commit_response_partition,
                                             given->partitions_count);
-        topic_add(change, given->name);
+        change_add_topic(change, given->name);
         for (size_t j = 0; j < given->partitions_count; j++) {
             topic->partitions[j].partition_index = given->partitions[j].partition_index;
-            item_add(change, COMMIT_ITEM(given->partitions[j], topic->partitions[j]));
+            change_add_partition(change, COMMIT_ITEM(given->partitions[j], topic->partitions[j]));
         }
     }
     change_start(change);
@@ -237,7 +241,7 @@ void kafka_offset_commit_handle(struct kafka_request *request) {
 
 // COMMITS OF TRANSACTIONS
 
-static void on_txn_verdict(struct kafka_txn_check *check, enum kafka_txn_verdict verdict) {
+static void on_txn_checked(struct kafka_txn_check *check, enum kafka_txn_verdict verdict) {
     static const int16_t errors[] = {[KAFKA_TXN_UNDECIDED] = PROTO_KAFKA_COORDINATOR_NOT_AVAILABLE,
                                      [KAFKA_TXN_NOT_ADDED] = PROTO_KAFKA_INVALID_TXN_STATE,
                                      [KAFKA_TXN_FENCED] = PROTO_KAFKA_INVALID_PRODUCER_EPOCH,
@@ -249,8 +253,8 @@ static void on_txn_verdict(struct kafka_txn_check *check, enum kafka_txn_verdict
     change_start(change);
 }
 
-static void on_producer_verdicts(struct kafka_request *request,
-                                 const enum kafka_verdict *verdicts) {
+static void on_producer_access_checked(struct kafka_request *request,
+                                       const enum kafka_verdict *verdicts) {
     const struct proto_kafka_txn_offset_commit_request *body = request->body;
     struct change *change = request->state;
     const struct broker_principal *principal = &request->conn->principal;
@@ -272,7 +276,7 @@ static void on_producer_verdicts(struct kafka_request *request,
                                  .adds = adds,
                                  .role = rt_bytes_of(principal->role ? principal->role : ""),
                                  .is_limited = !broker_principal_is_superuser(principal),
-                                 .done = on_txn_verdict};
+                                 .done = on_txn_checked};
     kafka_txn_check_start(request->server->service, &change->txn);
 }
 
@@ -293,16 +297,16 @@ void kafka_txn_offset_commit_handle(struct kafka_request *request) {
         topic->partitions_count = given->partitions_count;
         topic->partitions = PROTO_KAFKA_NEW(&request->arena, txn_offset_commit_response_partition,
                                             given->partitions_count);
-        topic_add(change, given->name);
+        change_add_topic(change, given->name);
         for (size_t j = 0; j < given->partitions_count; j++) {
             topic->partitions[j].partition_index = given->partitions[j].partition_index;
-            item_add(change, COMMIT_ITEM(given->partitions[j], topic->partitions[j]));
+            change_add_partition(change, COMMIT_ITEM(given->partitions[j], topic->partitions[j]));
         }
     }
     struct broker_access *accesses = rt_arena_zero(&request->arena, 2, sizeof(*accesses));
     accesses[0] = kafka_txn_access(request->conn, body->transactional_id, BROKER_OP_WRITE);
     accesses[1] = kafka_group_access(request->conn, body->group_id, BROKER_OP_READ);
-    kafka_request_check_access(request, accesses, 2, on_producer_verdicts);
+    kafka_request_check_access(request, accesses, 2, on_producer_access_checked);
 }
 
 // DELETIONS
@@ -336,7 +340,7 @@ static void offsets_delete(struct kafka_group_call *call) {
         else if (coord_group_offset(group, &offset, &stored))
             coord_changes_remove_offset(changes, &stored, COORD_REMOVAL_TRAVELS);
     }
-    changes_store_and_end(changes, call);
+    changes_store_and_end_call(changes, call);
 }
 
 static void deletion_fail(struct kafka_request *request, size_t index, int16_t error) {
@@ -374,12 +378,12 @@ void kafka_offset_delete_handle(struct kafka_request *request) {
         topic->partitions_count = given->partitions_count;
         topic->partitions = PROTO_KAFKA_NEW(&request->arena, offset_delete_response_partition,
                                             given->partitions_count);
-        topic_add(change, given->name);
+        change_add_topic(change, given->name);
         for (size_t j = 0; j < given->partitions_count; j++) {
             int32_t partition = topic->partitions[j].partition_index =
                 given->partitions[j].partition_index;
-            item_add(change, (struct item){.partition = partition,
-                                           .error = &topic->partitions[j].error_code});
+            change_add_partition(change, (struct item){.partition = partition,
+                                                       .error = &topic->partitions[j].error_code});
         }
     }
     change_start(change);

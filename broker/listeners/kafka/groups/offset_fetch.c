@@ -36,8 +36,8 @@ static struct proto_kafka_offset_fetch_response_group *answer_of(struct kafka_re
     return &response->groups[index];
 }
 
-static struct proto_kafka_offset_fetch_response_partition no_offset(int32_t partition,
-                                                                    int16_t error) {
+static struct proto_kafka_offset_fetch_response_partition partition_without_offset(
+    int32_t partition, int16_t error) {
     return (struct proto_kafka_offset_fetch_response_partition){.partition_index = partition,
                                                                 .committed_offset = -1,
                                                                 .committed_leader_epoch = -1,
@@ -61,7 +61,8 @@ static void named_partitions_list(struct kafka_request *request, size_t index, i
         topic->partitions = PROTO_KAFKA_NEW(&request->arena, offset_fetch_response_partition,
                                             topic->partitions_count);
         for (size_t j = 0; j < topic->partitions_count; j++)
-            topic->partitions[j] = no_offset(asked->topics[i].partition_indexes[j], error);
+            topic->partitions[j] =
+                partition_without_offset(asked->topics[i].partition_indexes[j], error);
     }
 }
 
@@ -110,13 +111,14 @@ static void committed_partitions_list(const struct kafka_group_call *call) {
             topic->name = rt_arena_copy(arena, places.items[i].topic);
             topic->partitions = &partitions[i];
         }
-        topic->partitions[topic->partitions_count++] = no_offset(places.items[i].partition, 0);
+        topic->partitions[topic->partitions_count++] =
+            partition_without_offset(places.items[i].partition, 0);
     }
 }
 
-static struct origins topic_fill(const struct kafka_group_call *call,
-                                 const struct proto_kafka_offset_fetch_response_topic *topic,
-                                 struct places unstable) {
+static struct origins topic_offsets_fill(
+    const struct kafka_group_call *call,
+    const struct proto_kafka_offset_fetch_response_topic *topic, struct places unstable) {
     struct rt_arena *arena = &call->request->arena;
     struct origins origins = {
         .ids = rt_arena_zero(arena, topic->partitions_count + 1, sizeof(*origins.ids))};
@@ -145,7 +147,8 @@ static struct origins topic_fill(const struct kafka_group_call *call,
     return origins;
 }
 
-static void on_confirmed(struct broker_machine_write *write, const struct broker_refusal *refusal) {
+static void on_leadership_confirmed(struct broker_machine_write *write,
+                                    const struct broker_refusal *refusal) {
     struct kafka_group_call *call = rt_container_of(write, struct kafka_group_call, write);
     struct kafka_request *request = call->request;
     const struct proto_kafka_offset_fetch_request *body = request->body;
@@ -166,7 +169,7 @@ static void on_confirmed(struct broker_machine_write *write, const struct broker
     struct origins *origins =
         rt_arena_zero(&request->arena, answer->topics_count + 1, sizeof(*origins));
     for (size_t i = 0; i < answer->topics_count; i++)
-        origins[i] = topic_fill(call, &answer->topics[i], unstable);
+        origins[i] = topic_offsets_fill(call, &answer->topics[i], unstable);
     fetch->origins[call->index] = origins;
     kafka_group_call_fail(call, kafka_request_grow_memory(request, 0));
 }
@@ -181,7 +184,7 @@ static void offset_fetch_serve(struct kafka_group_call *call) {
     int16_t error = group->kind && group->kind->has_offsets
                         ? kafka_kind_calls(group->kind)->check_member(group, &claim)
                         : 0;
-    call->write.done = on_confirmed;
+    call->write.done = on_leadership_confirmed;
     if (!error)
         error = kafka_append_error(coord_changes_store(
             coord_changes_begin(group, COORD_CHANGES_OVERLAPPING), &call->write));
@@ -201,9 +204,9 @@ static void fetch_fail(struct kafka_request *request, size_t index, int16_t erro
         named_partitions_list(request, index, answer->error_code);
 }
 
-static void topic_filter(struct proto_kafka_offset_fetch_response_topic *topic,
-                         const struct origins *origins, const struct kafka_topic_check *check,
-                         bool was_named) {
+static void topic_drop_denied_and_stale(struct proto_kafka_offset_fetch_response_topic *topic,
+                                        const struct origins *origins,
+                                        const struct kafka_topic_check *check, bool was_named) {
     bool is_denied = check->error == PROTO_KAFKA_TOPIC_AUTHORIZATION_FAILED;
     size_t kept = 0;
     for (size_t i = 0; i < topic->partitions_count; i++) {
@@ -213,13 +216,13 @@ static void topic_filter(struct proto_kafka_offset_fetch_response_topic *topic,
             topic->partitions[kept++] = partition;
         else if (was_named)
             topic->partitions[kept++] =
-                no_offset(partition.partition_index, is_denied ? check->error : 0);
+                partition_without_offset(partition.partition_index, is_denied ? check->error : 0);
     }
     topic->partitions_count = kept;
 }
 
-static void group_filter(struct kafka_request *request, size_t index,
-                         const struct kafka_topic_check *checks) {
+static void group_drop_denied_and_stale(struct kafka_request *request, size_t index,
+                                        const struct kafka_topic_check *checks) {
     const struct fetch *fetch = request->state;
     struct proto_kafka_offset_fetch_response_group *answer = answer_of(request, index);
     bool was_named = fetch->groups[index].topics != NULL;
@@ -227,7 +230,8 @@ static void group_filter(struct kafka_request *request, size_t index,
     for (size_t i = 0; i < answer->topics_count; i++) {
         if (checks[i].error == PROTO_KAFKA_COORDINATOR_LOAD_IN_PROGRESS)
             return fetch_fail(request, index, checks[i].error);
-        topic_filter(&answer->topics[i], &fetch->origins[index][i], &checks[i], was_named);
+        topic_drop_denied_and_stale(&answer->topics[i], &fetch->origins[index][i], &checks[i],
+                                    was_named);
         if (was_named || answer->topics[i].partitions_count)
             answer->topics[kept++] = answer->topics[i];
     }
@@ -252,7 +256,7 @@ static void offsets_read(struct kafka_request *request);
 
 // Asks the coordinator again, since a topic's owner no longer has an awaited offset that was just
 // committed.
-static void on_awaited_offsets(struct kafka_request *request, bool has_asked) {
+static void on_awaited_offsets_filled(struct kafka_request *request, bool has_asked) {
     const struct proto_kafka_offset_fetch_response *response = request->response;
     struct fetch *fetch = request->state;
     for (size_t i = 0; i < response->groups_count; i++) {
@@ -265,7 +269,7 @@ static void on_awaited_offsets(struct kafka_request *request, bool has_asked) {
 
 // Gives partitions that lack an offset in the second read the result of the first. Only named
 // partitions can lack one, and both reads have them in the same order.
-static void readings_merge(struct kafka_request *request, size_t index) {
+static void first_read_offsets_merge(struct kafka_request *request, size_t index) {
     const struct fetch *fetch = request->state;
     const struct proto_kafka_offset_fetch_response_group *first = &fetch->first[index];
     const struct proto_kafka_offset_fetch_response_group *answer = answer_of(request, index);
@@ -287,11 +291,12 @@ static void on_topics_checked(struct kafka_request *request) {
     const struct kafka_topic_check *checks = fetch->checks;
     for (size_t i = 0; i < response->groups_count; i++) {
         size_t count = topics_to_check(&response->groups[i]);
-        if (count) group_filter(request, i, checks);
-        if (fetch->first) readings_merge(request, i);
+        if (count) group_drop_denied_and_stale(request, i, checks);
+        if (fetch->first) first_read_offsets_merge(request, i);
         checks += count;
     }
-    fetch->first ? response_send(request) : kafka_awaited_offsets_fill(request, on_awaited_offsets);
+    fetch->first ? response_send(request)
+                 : kafka_awaited_offsets_fill(request, on_awaited_offsets_filled);
 }
 
 static void fetch_finish(struct kafka_request *request) {

@@ -101,14 +101,14 @@ struct kafka_pending_check {
     UT_hash_handle hh;
 };
 
-static void check_free(struct kafka_coordinator *own, struct kafka_pending_check *self) {
+static void txn_check_free(struct kafka_coordinator *own, struct kafka_pending_check *self) {
     assert(own->pending_checks);
     HASH_DEL(own->pending_checks, self);
     rt_buf_fini(&self->key);
     rt_free(self);
 }
 
-static void on_verdict(struct kafka_txn_check *check, enum kafka_txn_verdict verdict) {
+static void on_txn_checked(struct kafka_txn_check *check, enum kafka_txn_verdict verdict) {
     struct kafka_pending_check *self = rt_container_of(check, struct kafka_pending_check, check);
     struct coord_group *group = coord_group_open(
         self->coordinator, rt_bytes_skip(rt_buf_bytes(&self->key), sizeof(self->txn)));
@@ -117,10 +117,10 @@ static void on_verdict(struct kafka_txn_check *check, enum kafka_txn_verdict ver
     if (!may_commit)
         RT_IGNORE(
             pending_offsets_end(group, self->txn, false, NULL));  // the next review repeats it
-    check_free(self->coordinator->own, self);
+    txn_check_free(self->coordinator->own, self);
 }
 
-static void check_start(struct coord_group *group, const struct coord_offset *offset) {
+static void txn_check_start(struct coord_group *group, const struct coord_offset *offset) {
     struct coord_machine *coordinator = group->coordinator;
     struct kafka_coordinator *own = coordinator->own;
     struct kafka_pending_check *self = NULL;
@@ -135,7 +135,7 @@ static void check_start(struct coord_group *group, const struct coord_offset *of
                                                    .producer_id = offset->producer_id,
                                                    .epoch = offset->producer_epoch,
                                                    .group = group->name,
-                                                   .done = on_verdict},
+                                                   .done = on_txn_checked},
                                          .coordinator = coordinator,
                                          .txn = offset->txn,
                                          .key = key};
@@ -143,7 +143,7 @@ static void check_start(struct coord_group *group, const struct coord_offset *of
     kafka_txn_check_start(group->groups->service, &self->check);
 }
 
-void kafka_pending_review(struct coord_group *group) {
+void kafka_pending_check_old_txns(struct coord_group *group) {
     uint64_t now_ms = coord_wall_ms(group->groups);
     if (kafka_server_of(group)->is_stopping) return;
     for (struct coord_stored *each = group->records[COORD_SECTION_PENDING]; each;
@@ -151,7 +151,7 @@ void kafka_pending_review(struct coord_group *group) {
         const struct coord_offset offset = coord_stored_offset(each, COORD_SECTION_PENDING);
         bool is_recent =
             offset.committed_ms <= now_ms && now_ms - offset.committed_ms < COORD_REVIEW_MS;
-        if (!is_recent) check_start(group, &offset);
+        if (!is_recent) txn_check_start(group, &offset);
     }
 }
 
@@ -160,6 +160,6 @@ void kafka_pending_checks_abandon(struct coord_machine *coordinator) {
     struct kafka_pending_check *self, *next;
     HASH_ITER (hh, own->pending_checks, self, next) {
         kafka_txn_check_abandon(&self->check);
-        check_free(own, self);
+        txn_check_free(own, self);
     }
 }

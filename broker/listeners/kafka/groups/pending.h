@@ -8,7 +8,7 @@
 #include "broker/service/groups/coordinator.h"
 
 void kafka_pending_handler_add(struct kafka_server *server);
-void kafka_pending_review(struct coord_group *group);
+void kafka_pending_check_old_txns(struct coord_group *group);
 void kafka_pending_checks_abandon(struct coord_machine *coordinator);
 
 #endif

@@ -42,7 +42,7 @@ struct coordinator_search {
     struct coord_lookup *asked;
 };
 
-static void on_searched(struct kafka_lookup *lookup) {
+static void on_coordinator_topics_found(struct kafka_lookup *lookup) {
     struct coord_lookup *asked = rt_container_of(lookup, struct coordinator_search, lookup)->asked;
     for (size_t i = 0; i < asked->count; i++) {
         const struct kafka_topic *topic = &lookup->topics[i];
@@ -69,7 +69,7 @@ void kafka_group_lookup_start(struct coord_groups *groups, struct coord_lookup *
                                                      .keys = keys,
                                                      .count = lookup->count,
                                                      .arena = lookup->arena,
-                                                     .done = on_searched},
+                                                     .done = on_coordinator_topics_found},
                                           .asked = lookup};
     kafka_lookup_start(groups->context, &search->lookup);
 }
@@ -91,7 +91,7 @@ static bool check_needs_lookup(const struct kafka_topic_check *check) {
     return !check->error && !check->needs_only_permission;
 }
 
-static void on_topics(struct kafka_lookup *lookup) {
+static void on_topics_found(struct kafka_lookup *lookup) {
     const struct checking *self = rt_container_of(lookup, struct checking, lookup);
     const struct kafka_topic *topic = lookup->topics;
     for (size_t i = 0; i < self->count; i++) {
@@ -108,7 +108,8 @@ static void on_topics(struct kafka_lookup *lookup) {
     self->done(self->request);
 }
 
-static void on_verdicts(struct kafka_request *request, const enum kafka_verdict *verdicts) {
+static void on_topic_access_checked(struct kafka_request *request,
+                                    const enum kafka_verdict *verdicts) {
     struct checking *self = request->state;
     struct kafka_topic_key *keys = rt_arena_zero(&request->arena, self->count + 1, sizeof(*keys));
     size_t count = 0;
@@ -127,7 +128,7 @@ static void on_verdicts(struct kafka_request *request, const enum kafka_verdict 
                                          .count = count,
                                          .sees_internal = true,
                                          .arena = &request->arena,
-                                         .done = on_topics};
+                                         .done = on_topics_found};
     kafka_lookup_start(request->server, &self->lookup);
 }
 
@@ -146,7 +147,7 @@ static void names_resolve(struct kafka_request *request) {
             broker_consumed_topic_access(name, check->group, check->operation);
         self->accesses[self->legal++].is_quiet = check->is_quiet;
     }
-    kafka_request_check_access(request, self->accesses, self->legal, on_verdicts);
+    kafka_request_check_access(request, self->accesses, self->legal, on_topic_access_checked);
 }
 
 void kafka_topics_check(struct kafka_request *request, struct kafka_topic_check *checks,

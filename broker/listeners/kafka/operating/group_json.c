@@ -19,7 +19,7 @@ static json_t *text_json(struct rt_bytes text) {
         RT_BYTES(text.data, text.size < TEXT_BYTES_MAX ? text.size : TEXT_BYTES_MAX));
 }
 
-static void item_add(struct view *view, json_t *list, json_t *item) {
+static void json_item_append(struct view *view, json_t *list, json_t *item) {
     json_array_append_new(list, item);
     view->room--;
 }
@@ -28,21 +28,23 @@ static void item_add(struct view *view, json_t *list, json_t *item) {
 static json_t *member_add(struct view *view, struct rt_bytes id, struct rt_bytes client,
                           struct rt_bytes host) {
     json_t *assignment = json_array();
-    item_add(view, view->members,
-             json_pack("{s:o, s:o, s:o, s:o}", "memberId", text_json(id), "clientId",
-                       text_json(client), "host", text_json(host), "assignment", assignment));
+    json_item_append(view, view->members,
+                     json_pack("{s:o, s:o, s:o, s:o}", "memberId", text_json(id), "clientId",
+                               text_json(client), "host", text_json(host), "assignment",
+                               assignment));
     return assignment;
 }
 
 static void partitions_add(struct view *view, json_t *assignment, struct rt_bytes topic,
                            const int32_t *partitions, size_t count) {
     for (size_t i = 0; i < count && view->room; i++)
-        item_add(view, assignment,
-                 json_pack("{s:o, s:i}", "topic", text_json(topic), "partition", partitions[i]));
+        json_item_append(
+            view, assignment,
+            json_pack("{s:o, s:i}", "topic", text_json(topic), "partition", partitions[i]));
 }
 
 static void classic_assignment_add(struct view *view, json_t *assignment, struct rt_bytes bytes) {
-    struct kafka_classic_assignment has = kafka_classic_assignment_over(bytes);
+    struct kafka_classic_assignment has = kafka_classic_assignment_reader(bytes);
     while (view->room && kafka_classic_assignment_next(&has))
         partitions_add(view, assignment, has.topic, &has.partition, 1);
 }
@@ -60,7 +62,7 @@ static void classic_members_add(struct view *view, const struct kafka_classic *c
     }
 }
 
-static void roster_add(struct view *view, const struct kafka_roster *roster) {
+static void roster_members_and_topics_add(struct view *view, const struct kafka_roster *roster) {
     struct rt_arena arena = {0};
     struct proto_kafka_consumer_group_describe_response_group group = {0};
     struct kafka_name_set topics = {0}, used = kafka_roster_used_topics(roster, &arena);
@@ -78,7 +80,7 @@ static void roster_add(struct view *view, const struct kafka_roster *roster) {
         }
     }
     for (size_t i = 0; i < used.items_count && view->room; i++)
-        item_add(view, view->shared_topics, text_json(used.items[i]));
+        json_item_append(view, view->shared_topics, text_json(used.items[i]));
     rt_arena_fini(&arena);
 }
 
@@ -86,10 +88,11 @@ static void offsets_add(struct view *view, const struct coord_group *group) {
     const struct coord_stored *stored = group->records[COORD_SECTION_OFFSETS];
     for (; stored && view->room; stored = stored->hh.next) {
         const struct coord_offset offset = coord_stored_offset(stored, COORD_SECTION_OFFSETS);
-        item_add(view, view->offsets,
-                 json_pack("{s:o, s:i, s:I, s:I}", "topic", text_json(offset.topic), "partition",
-                           offset.partition, "offset", (json_int_t)offset.offset, "commitTimestamp",
-                           (json_int_t)offset.committed_ms));
+        json_item_append(view, view->offsets,
+                         json_pack("{s:o, s:i, s:I, s:I}", "topic", text_json(offset.topic),
+                                   "partition", offset.partition, "offset",
+                                   (json_int_t)offset.offset, "commitTimestamp",
+                                   (json_int_t)offset.committed_ms));
     }
 }
 
@@ -102,7 +105,8 @@ json_t *kafka_group_json(struct coord_group *group, size_t *room) {
     if (classic)
         classic_members_add(&view, classic, summary.protocol_type);
     else if (group->kind)
-        roster_add(&view, &((const struct kafka_group_state *)group->state)->roster);
+        roster_members_and_topics_add(&view,
+                                      &((const struct kafka_group_state *)group->state)->roster);
     *room = view.room;
     return json_pack("{s:o, s:s, s:s, s:o, s:o, s:o}", "name", text_json(group->name), "type",
                      group->kind ? group->kind->name : kafka_classic_kind.name, "state",

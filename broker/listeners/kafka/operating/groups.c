@@ -53,14 +53,14 @@ static void list_answer(struct kafka_job *job) {
     kafka_job_answer(job);
 }
 
-static void brokers_query_groups(struct kafka_job *job) {
+static void groups_list_on_all_brokers(struct kafka_job *job) {
     static const struct kafka_round round = {&proto_kafka_list_groups_api, 5, list_request_build,
                                              list_response_read};
-    kafka_job_ask(job, &round, job->broker_count, list_answer);
+    kafka_job_send_requests(job, &round, job->broker_count, list_answer);
 }
 
 void kafka_job_list_groups(struct kafka_job *job) {
-    kafka_job_list_brokers(job, brokers_query_groups);
+    kafka_job_list_brokers(job, groups_list_on_all_brokers);
 }
 
 // FINDING A GROUP. `kept` has the coordinator's answer, and the rows by partition and topic.
@@ -148,7 +148,7 @@ static void offsets_fetch(struct kafka_job *job) {
                                                fetch_request_build, fetch_response_read},
                                     shares = {&proto_kafka_describe_share_group_offsets_api, 1,
                                               shares_request_build, shares_response_read};
-    kafka_job_ask(job, kafka_job_is_share_group(job) ? &shares : &commits, 1, job->found);
+    kafka_job_send_requests(job, kafka_job_is_share_group(job) ? &shares : &commits, 1, job->found);
 }
 
 static int16_t group_response_read(struct kafka_job *job, size_t index, void *response) {
@@ -156,20 +156,20 @@ static int16_t group_response_read(struct kafka_job *job, size_t index, void *re
     return json_object_update(job->kept, response) ? PROTO_KAFKA_UNKNOWN_SERVER_ERROR : 0;
 }
 
-static void coordinator_ask(struct kafka_job *job, kafka_job_step *then) {
+static void coordinator_query_group(struct kafka_job *job, kafka_job_step *then) {
     static const struct kafka_round round = {.take = group_response_read};
     if (!job->group) return kafka_job_refuse(job, BROKER_MANAGE_MALFORMED, "group is missing");
     if (strlen(job->group) > COORD_GROUP_NAME_MAX)
         return kafka_job_fail(job, PROTO_KAFKA_INVALID_GROUP_ID);
-    kafka_job_ask(job, &round, 1, then);
+    kafka_job_send_requests(job, &round, 1, then);
 }
 
 void kafka_job_find_group(struct kafka_job *job, kafka_job_step *then) {
     job->found = then;
-    coordinator_ask(job, offsets_fetch);
+    coordinator_query_group(job, offsets_fetch);
 }
 
-static void missing_rows_add(struct kafka_job *job) {
+static void offsetless_partition_rows_add(struct kafka_job *job) {
     json_t *all = job->rows;
     job->rows = json_incref(json_object_get(job->kept, "known"));
     for (size_t i = 0; i < json_array_size(all); i++) {
@@ -178,11 +178,11 @@ static void missing_rows_add(struct kafka_job *job) {
             row_add(job, kafka_row_topic(row), kafka_row_number(row, "partition"), -1);
     }
     json_decref(all);
-    kafka_rows_locate(job, job->found);
+    kafka_rows_find_owners(job, job->found);
 }
 
-void kafka_job_locate_group(struct kafka_job *job, kafka_job_step *then) {
-    if (kafka_job_is_share_group(job)) return kafka_rows_locate(job, then);
+void kafka_job_locate_group_partitions(struct kafka_job *job, kafka_job_step *then) {
+    if (kafka_job_is_share_group(job)) return kafka_rows_find_owners(job, then);
     json_t *known = job->rows, *topics = json_object();
     json_object_set_new(job->kept, "known", known);
     job->rows = json_array();
@@ -195,7 +195,7 @@ void kafka_job_locate_group(struct kafka_job *job, kafka_job_step *then) {
     }
     json_decref(topics);
     job->found = then;
-    kafka_rows_locate(job, missing_rows_add);
+    kafka_rows_find_owners(job, offsetless_partition_rows_add);
 }
 
 // DESCRIBING
@@ -218,14 +218,14 @@ static void description_answer(struct kafka_job *job) {
 }
 
 static void lags_query(struct kafka_job *job) {
-    kafka_rows_ask_lags(job, description_answer);
+    kafka_rows_query_lags(job, description_answer);
 }
 
 // Sets each lag to the distance from the end. For a large distance it asks the partition's owner,
 // which alone knows whether the offsets have jumped.
 static void lags_set(struct kafka_job *job) {
     bool may_have_jumped = false;
-    kafka_rows_filter(job);
+    kafka_rows_drop_denied_and_unknown(job);
     for (size_t i = 0; i < json_array_size(job->rows) && !kafka_job_is_share_group(job); i++) {
         json_t *row = json_array_get(job->rows, i);
         int64_t offset = kafka_row_number(row, "offset"), end = kafka_row_number(row, "endOffset");
@@ -233,13 +233,13 @@ static void lags_set(struct kafka_job *job) {
         kafka_row_set(row, "lag", end > offset ? end - offset : 0);
         may_have_jumped |= end - offset >= BROKER_OFFSET_JUMP_MIN;
     }
-    if (may_have_jumped) return kafka_rows_locate(job, lags_query);
+    if (may_have_jumped) return kafka_rows_find_owners(job, lags_query);
     description_answer(job);
 }
 
 static void end_offsets_query(struct kafka_job *job) {
     job->tolerates_errors = true;
-    kafka_rows_ask_offsets(job, "endOffset", KAFKA_AT_END, lags_set);
+    kafka_rows_query_offsets(job, "endOffset", KAFKA_AT_END, lags_set);
 }
 
 static void json_member_copy(json_t *to, const json_t *from, const char *name) {
@@ -278,7 +278,7 @@ static void group_describe(struct kafka_job *job) {
         member_describe(job, json_array_get(members, i));
     for (size_t i = 0; shown[i]; i++) json_member_copy(job->answer, group, shown[i]);
     json_member_copy(job->answer, job->kept, "complete");
-    kafka_job_locate_group(job, end_offsets_query);
+    kafka_job_locate_group_partitions(job, end_offsets_query);
 }
 
 void kafka_job_describe_group(struct kafka_job *job) {
@@ -307,9 +307,9 @@ static int16_t deletion_response_read(struct kafka_job *job, size_t index, void 
 static void group_delete(struct kafka_job *job) {
     static const struct kafka_round round = {&proto_kafka_delete_groups_api, 2,
                                              deletion_request_build, deletion_response_read};
-    kafka_job_ask(job, &round, 1, kafka_job_answer_empty);
+    kafka_job_send_requests(job, &round, 1, kafka_job_answer_empty);
 }
 
 void kafka_job_delete_group(struct kafka_job *job) {
-    coordinator_ask(job, group_delete);
+    coordinator_query_group(job, group_delete);
 }

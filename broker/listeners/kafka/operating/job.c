@@ -35,7 +35,7 @@ struct meaning {
     const char *text;
 };
 
-static struct meaning error_meaning_of(int16_t error) {
+static struct meaning kafka_error_to_admin_error(int16_t error) {
     static const char has_members[] = "The group has members. Stop its consumers first";
     static const struct meaning meanings[] = {
         {PROTO_KAFKA_GROUP_AUTHORIZATION_FAILED, BROKER_MANAGE_FORBIDDEN,
@@ -73,11 +73,11 @@ static struct meaning error_meaning_of(int16_t error) {
 }
 
 static bool is_temporary(int16_t error) {
-    return error && error_meaning_of(error).refusal == BROKER_MANAGE_UNAVAILABLE;
+    return error && kafka_error_to_admin_error(error).refusal == BROKER_MANAGE_UNAVAILABLE;
 }
 
 void kafka_job_fail(struct kafka_job *job, int16_t error) {
-    const struct meaning meaning = error_meaning_of(error);
+    const struct meaning meaning = kafka_error_to_admin_error(error);
     const char *text = error == PROTO_KAFKA_BROKER_NOT_AVAILABLE ? job->why : meaning.text;
     kafka_job_refuse(job, meaning.refusal,
                      rt_arena_print(&job->arena, "%s (%s)%s", text ? text : meaning.text,
@@ -140,8 +140,8 @@ static int16_t response_read(struct kafka_job *job, size_t index, struct rt_byte
     return error;
 }
 
-static bool on_answered(struct broker_fan_out *fan_out, size_t index,
-                        const struct broker_refusal *refusal, struct rt_bytes answer) {
+static bool on_broker_answered(struct broker_fan_out *fan_out, size_t index,
+                               const struct broker_refusal *refusal, struct rt_bytes answer) {
     struct kafka_job *job = rt_container_of(fan_out, struct kafka_job, fan_out);
     int16_t *error = &job->errors[index];
     if (!refusal) {
@@ -179,8 +179,8 @@ static void fan_out_start(struct broker_steps *steps) {
     if (!broker_fan_out_start(job->server->service, &job->fan_out)) on_fan_out_done(&job->fan_out);
 }
 
-void kafka_job_ask(struct kafka_job *job, const struct kafka_round *round, size_t count,
-                   kafka_job_step *then) {
+void kafka_job_send_requests(struct kafka_job *job, const struct kafka_round *round, size_t count,
+                             kafka_job_step *then) {
     job->round = round;
     job->then = then;
     job->end_ns = rt_loop_now(job->server->loop) + ROUND_MS * RT_NS_PER_MS;
@@ -189,15 +189,15 @@ void kafka_job_ask(struct kafka_job *job, const struct kafka_round *round, size_
     job->fan_out = (struct broker_fan_out){.count = count,
                                            .concurrency = REQUESTS_MAX,
                                            .prepare = call_prepare,
-                                           .answered = on_answered,
+                                           .answered = on_broker_answered,
                                            .done = on_fan_out_done};
     fan_out_start(&job->steps);
 }
 
 // THE BROKERS
 
-static void on_brokers(struct broker_remote_brokers *query,
-                       const struct broker_remote_broker *brokers, size_t count) {
+static void on_brokers_listed(struct broker_remote_brokers *query,
+                              const struct broker_remote_broker *brokers, size_t count) {
     struct kafka_job *job = rt_container_of(query, struct kafka_job, broker_query);
     job->broker_count = count;
     job->brokers = rt_arena_zero(&job->arena, count, sizeof(const char *));
@@ -206,7 +206,7 @@ static void on_brokers(struct broker_remote_brokers *query,
     broker_steps_arrive(&job->steps);
 }
 
-static void brokers_check(struct broker_steps *steps, rt_err err) {
+static void broker_list_check(struct broker_steps *steps, rt_err err) {
     struct kafka_job *job = rt_container_of(steps, struct kafka_job, steps);
     if (err || !job->broker_count)
         return kafka_job_refuse(job, BROKER_MANAGE_UNAVAILABLE, "The brokers are not known now");
@@ -215,9 +215,9 @@ static void brokers_check(struct broker_steps *steps, rt_err err) {
 
 void kafka_job_list_brokers(struct kafka_job *job, kafka_job_step *then) {
     job->then = then;
-    broker_steps_await(&job->steps, brokers_check);
+    broker_steps_await(&job->steps, broker_list_check);
     job->broker_query =
-        (struct broker_remote_brokers){.listener = KAFKA_LISTENER, .done = on_brokers};
+        (struct broker_remote_brokers){.listener = KAFKA_LISTENER, .done = on_brokers_listed};
     broker_remote_brokers_list(job->server->service, &job->broker_query);
 }
 
@@ -241,7 +241,7 @@ void kafka_job_start(struct kafka_server *server, struct broker_operator_call *c
     job->topic = kafka_job_argument(job, "topic");
     broker_steps_open(&job->steps, server->service, &job->arena, job_release);
     broker_steps_serve(&job->steps, call);
-    if (!kafka_requester_write(job->space, call->principal, &asker))
+    if (!kafka_requester_encode(job->space, call->principal, &asker))
         return kafka_job_refuse(job, BROKER_MANAGE_FORBIDDEN, "The role is not UTF-8");
     job->asker = rt_arena_copy(&job->arena, rt_buf_bytes(&asker));
     rt_buf_fini(&asker);

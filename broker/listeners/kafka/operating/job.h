@@ -72,8 +72,8 @@ void kafka_job_start(struct kafka_server *server, struct broker_operator_call *c
 const char *kafka_job_argument(const struct kafka_job *job, const char *name);
 
 // `then` may run before these return.
-void kafka_job_ask(struct kafka_job *job, const struct kafka_round *round, size_t count,
-                   kafka_job_step *then);
+void kafka_job_send_requests(struct kafka_job *job, const struct kafka_round *round, size_t count,
+                             kafka_job_step *then);
 void kafka_job_list_brokers(struct kafka_job *job, kafka_job_step *then);
 
 // Each of these ends and frees the job.

@@ -20,8 +20,8 @@ struct listing {
     size_t room;
 };
 
-static bool is_wanted(const struct listing *self, struct coord_group *group) {
-    if (!coord_group_exists(group) || coord_group_is_former(group)) return false;
+static bool group_matches_search(const struct listing *self, struct coord_group *group) {
+    if (!coord_group_exists(group) || coord_group_is_of_deleted_namespace(group)) return false;
     if (self->is_exact) return rt_bytes_equal(group->name, rt_bytes_of(self->search));
     return memmem(group->name.data, group->name.size, self->search, strlen(self->search)) != NULL;
 }
@@ -34,7 +34,7 @@ static void groups_list(struct broker_machine_call *visit, struct broker_machine
     (void)machine;
     struct coord_group *group = space ? space->groups : NULL;
     for (; group && self->room; group = group->hh.next) {
-        if (!is_wanted(self, group)) continue;
+        if (!group_matches_search(self, group)) continue;
         self->room--;
         json_array_append_new(self->items, kafka_group_json(group, &self->room));
     }
@@ -46,7 +46,7 @@ static void transactions_list(struct broker_machine_call *visit, struct broker_m
     struct listing *self = rt_container_of(visit, struct listing, visit);
     const struct kafka_txn_ids *ids = state;
     const struct kafka_txn_space *space = kafka_txn_space_find(ids, rt_bytes_of(self->space));
-    uint64_t end_ms = broker_space_end_ms(ids->server->service, self->space);
+    uint64_t end_ms = broker_space_deleted_ms(ids->server->service, self->space);
     (void)machine;
     rt_list_each (node, &ids->open) {
         const struct kafka_txn_id *id = rt_container_of(node, struct kafka_txn_id, link);
@@ -62,8 +62,9 @@ static void transactions_list(struct broker_machine_call *visit, struct broker_m
     broker_machine_answer(visit, NULL);
 }
 
-static void on_visited(struct broker_machine_call *visit, const struct broker_refusal *refusal,
-                       const struct broker_location *owner) {
+static void on_coordinator_visited(struct broker_machine_call *visit,
+                                   const struct broker_refusal *refusal,
+                                   const struct broker_location *owner) {
     struct listing *self = rt_container_of(visit, struct listing, visit);
     struct broker_operator_call *call = self->call;
     if (call && refusal && !owner)
@@ -89,7 +90,7 @@ static void listing_start(struct broker_operator_call *call, struct listing give
         group ? group : json_string_value(json_object_get(call->arguments, "search"));
     struct listing *self = RT_NEW(struct listing);
     *self = (struct listing){
-        .visit = {.names_partition = true, .run = given.visit.run, .done = on_visited},
+        .visit = {.names_partition = true, .run = given.visit.run, .done = on_coordinator_visited},
         .machines = given.machines,
         .call = call,
         .space = rt_strdup(call->space),
@@ -103,13 +104,14 @@ static void listing_start(struct broker_operator_call *call, struct listing give
     broker_machine_call_start(self->machines, &self->visit);
 }
 
-void kafka_listing_of_groups(struct kafka_server *server, struct broker_operator_call *call) {
+void kafka_listing_start_groups(struct kafka_server *server, struct broker_operator_call *call) {
     listing_start(call, (struct listing){.visit.run = groups_list,
                                          .machines = kafka_group_machines(server),
                                          .member = "groups"});
 }
 
-void kafka_listing_of_transactions(struct kafka_server *server, struct broker_operator_call *call) {
+void kafka_listing_start_transactions(struct kafka_server *server,
+                                      struct broker_operator_call *call) {
     if (!server->transaction_machines)
         return call->done(call, BROKER_MANAGE_UNSUPPORTED, "Transactions are off", NULL);
     listing_start(call, (struct listing){.visit.run = transactions_list,

@@ -8,9 +8,10 @@
 #include "broker/listeners/kafka/core/server.h"
 #include "broker/service/operator_call.h"
 
-void kafka_listing_of_groups(struct kafka_server *server, struct broker_operator_call *call);
+void kafka_listing_start_groups(struct kafka_server *server, struct broker_operator_call *call);
 // Lists the transactional ids that have an open transaction, each with that transaction's id in
 // Pulsar's form.
-void kafka_listing_of_transactions(struct kafka_server *server, struct broker_operator_call *call);
+void kafka_listing_start_transactions(struct kafka_server *server,
+                                      struct broker_operator_call *call);
 
 #endif

@@ -24,9 +24,9 @@ static const struct {
 static void operation_dispatch(struct broker_operator_door *door,
                                struct broker_operator_call *call) {
     struct kafka_server *server = rt_container_of(door, struct operating, door)->server;
-    if (strcmp(call->operation, "GET/groups") == 0) return kafka_listing_of_groups(server, call);
+    if (strcmp(call->operation, "GET/groups") == 0) return kafka_listing_start_groups(server, call);
     if (strcmp(call->operation, "GET/transactions") == 0)
-        return kafka_listing_of_transactions(server, call);
+        return kafka_listing_start_transactions(server, call);
     for (size_t i = 0; i < sizeof(jobs) / sizeof(jobs[0]); i++) {
         if (strcmp(jobs[i].name, call->operation) == 0)
             return kafka_job_start(server, call, jobs[i].first);
@@ -35,7 +35,7 @@ static void operation_dispatch(struct broker_operator_door *door,
 }
 
 static void module_open(struct kafka_server *server) {
-    kafka_queries_serve(server);
+    kafka_query_handlers_register(server);
     if (server->service != server->listener->service) return;
     struct operating *self = server->states[KAFKA_OPERATING] = RT_NEW(struct operating);
     *self = (struct operating){.door = {.listener = "kafka", .run = operation_dispatch},

@@ -13,7 +13,7 @@ void kafka_job_delete_group(struct kafka_job *job);
 void kafka_job_find_group(struct kafka_job *job, kafka_job_step *then);
 // Adds rows for the remaining partitions of the group's topics, except for a share group. Then
 // locates all rows (partitions.h).
-void kafka_job_locate_group(struct kafka_job *job, kafka_job_step *then);
+void kafka_job_locate_group_partitions(struct kafka_job *job, kafka_job_step *then);
 // These getters describe the group found by kafka_job_find_group().
 json_t *kafka_job_group(const struct kafka_job *job);  // as in group_json.h; NULL: it is absent
 bool kafka_job_is_share_group(const struct kafka_job *job);

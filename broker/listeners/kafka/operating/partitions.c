@@ -36,7 +36,7 @@ static void row_add_with_owner(struct kafka_job *job, json_t *row, const struct 
     json_array_append_new(job->rows, row);
 }
 
-static void on_topics(struct kafka_lookup *lookup) {
+static void on_topics_found(struct kafka_lookup *lookup) {
     struct kafka_job *job = rt_container_of(lookup, struct kafka_job, lookup);
     json_t *given = job->rows;
     struct rt_buf owners = {0};
@@ -64,7 +64,7 @@ static void on_topics(struct kafka_lookup *lookup) {
     job->located(job);
 }
 
-void kafka_rows_locate(struct kafka_job *job, kafka_job_step *then) {
+void kafka_rows_find_owners(struct kafka_job *job, kafka_job_step *then) {
     size_t count = json_array_size(job->rows);
     struct kafka_topic_key *keys = rt_arena_zero(&job->arena, count + 1, sizeof(*keys));
     for (size_t i = 0; i < count; i++) {
@@ -79,7 +79,7 @@ void kafka_rows_locate(struct kafka_job *job, kafka_job_step *then) {
                                         .sees_internal = true,
                                         .is_fresh = count == 1,  // It may just have grown.
                                         .arena = &job->arena,
-                                        .done = on_topics};
+                                        .done = on_topics_found};
     kafka_lookup_start(job->server, &job->lookup);
 }
 
@@ -112,20 +112,20 @@ static int16_t offset_response_read(struct kafka_job *job, size_t index, void *r
     return found->error_code;
 }
 
-void kafka_rows_ask_offsets(struct kafka_job *job, const char *member, int64_t timestamp,
-                            kafka_job_step *then) {
+void kafka_rows_query_offsets(struct kafka_job *job, const char *member, int64_t timestamp,
+                              kafka_job_step *then) {
     static const struct kafka_round round = {&proto_kafka_list_offsets_api, 7, offset_request_build,
                                              offset_response_read};
     job->member = member;
     job->timestamp = timestamp;
-    kafka_job_ask(job, &round, json_array_size(job->rows), then);
+    kafka_job_send_requests(job, &round, json_array_size(job->rows), then);
 }
 
-void kafka_rows_ask_lags(struct kafka_job *job, kafka_job_step *then) {
-    kafka_rows_ask_offsets(job, "lag", KAFKA_LAG_FROM, then);
+void kafka_rows_query_lags(struct kafka_job *job, kafka_job_step *then) {
+    kafka_rows_query_offsets(job, "lag", KAFKA_LAG_FROM, then);
 }
 
-void kafka_rows_filter(struct kafka_job *job) {
+void kafka_rows_drop_denied_and_unknown(struct kafka_job *job) {
     json_t *kept = json_array();
     for (size_t i = 0; i < json_array_size(job->rows); i++) {
         json_t *row = json_array_get(job->rows, i);

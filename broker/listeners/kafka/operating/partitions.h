@@ -17,15 +17,15 @@ void kafka_row_set(json_t *row, const char *member, int64_t number);
 // Looks up the topic of each row, and expands a row with KAFKA_ALL_PARTITIONS to one row per
 // partition. A missing topic keeps its row, since only a Kafka request may tell the user that it is
 // missing.
-void kafka_rows_locate(struct kafka_job *job, kafka_job_step *then);
+void kafka_rows_find_owners(struct kafka_job *job, kafka_job_step *then);
 // Sets the JSON `member` of each located row to the offset for `timestamp`, if there is one.
-void kafka_rows_ask_offsets(struct kafka_job *job, const char *member, int64_t timestamp,
-                            kafka_job_step *then);
+void kafka_rows_query_offsets(struct kafka_job *job, const char *member, int64_t timestamp,
+                              kafka_job_step *then);
 // Sets `lag` of each located row to the number of records from its `offset` on, if the partition's
 // owner answers. The job tolerates errors.
-void kafka_rows_ask_lags(struct kafka_job *job, kafka_job_step *then);
+void kafka_rows_query_lags(struct kafka_job *job, kafka_job_step *then);
 // Call this after a round that tolerates errors. Removes the rows that are forbidden or do not
 // exist, and sets `error` of those that have failed otherwise. The rows are then no longer located.
-void kafka_rows_filter(struct kafka_job *job);
+void kafka_rows_drop_denied_and_unknown(struct kafka_job *job);
 
 #endif

@@ -23,8 +23,8 @@ static const struct broker_refusal invalid = {BROKER_REASON_NOT_ALLOWED,
 
 // KAFKA'S REQUESTS
 
-bool kafka_requester_write(const char *space, const struct broker_principal *principal,
-                           struct rt_buf *out) {
+bool kafka_requester_encode(const char *space, const struct broker_principal *principal,
+                            struct rt_buf *out) {
     char host[RT_IP_TEXT_SIZE] = "";
     if (broker_host_is_known(&principal->lists.host)) rt_ip_print(&principal->lists.host, host);
     json_t *asker = json_pack("[s, s?, s?, s?, s?, s]", space, principal->role, principal->proxy,
@@ -36,7 +36,7 @@ bool kafka_requester_write(const char *space, const struct broker_principal *pri
     return true;
 }
 
-static bool is_for_stand_ins(struct rt_bytes frame) {
+static bool api_is_allowed_for_admin_jobs(struct rt_bytes frame) {
     static const struct proto_kafka_api *const apis[] = {
         &proto_kafka_list_offsets_api,
         &proto_kafka_describe_configs_api,
@@ -79,12 +79,12 @@ static void request_serve(struct broker_remote_request *request) {
         .done = on_response,
         .context = request};
     if (!call.space || !kafka_namespace_is_legal(rt_bytes_of(call.space)) ||
-        !is_for_stand_ins(call.frame))
+        !api_is_allowed_for_admin_jobs(call.frame))
         broker_remote_answer(request, &invalid, RT_BYTES(NULL, 0));
     else if (server->is_stopping)
         broker_remote_answer(request, &unanswered, RT_BYTES(NULL, 0));
     else
-        kafka_stand_in_run(server, &call);
+        kafka_stand_in_run_request(server, &call);
     json_decref(asker);
 }
 
@@ -99,9 +99,10 @@ static void group_query_serve(struct broker_remote_request *request) {
     const struct coord_group_space *space = coord_machine_namespace(request->state, space_name);
     struct coord_group *group = NULL;
     if (space) HASH_FIND(hh, space->groups, request->key.data, request->key.size, group);
-    json_t *shown = group && coord_group_exists(group) && !coord_group_is_former(group)
-                        ? kafka_group_json(group, &room)
-                        : NULL;
+    json_t *shown =
+        group && coord_group_exists(group) && !coord_group_is_of_deleted_namespace(group)
+            ? kafka_group_json(group, &room)
+            : NULL;
     broker_partition_name(broker_machines_topic(kafka_group_machines(request->context)),
                           broker_machine_partition(request->machine), &text);
     json_t *answer = json_pack("{s:o, s:o*, s:b}", "coordinator", rt_json_text(rt_buf_bytes(&text)),
@@ -113,7 +114,7 @@ static void group_query_serve(struct broker_remote_request *request) {
     rt_buf_fini(&text);
 }
 
-void kafka_queries_serve(struct kafka_server *server) {
+void kafka_query_handlers_register(struct kafka_server *server) {
     const struct broker_remote_handler handlers[] = {
         {KAFKA_ASK_OWNER, .run = request_serve, .context = server},
         {KAFKA_ASK_BROKER, .run = request_serve, .context = server, .is_of_broker = true},

@@ -5,8 +5,8 @@
 #include "broker/listeners/kafka/core/conn.h"
 
 // These handlers run one of Kafka's requests with a user's rights. The payload is a line from
-// kafka_requester_write(), then the frame with its length prefix. The reply is a frame without that
-// prefix.
+// kafka_requester_encode(), then the frame with its length prefix. The reply is a frame without
+// that prefix.
 #define KAFKA_ASK_OWNER "kafka.ask-owner"
 #define KAFKA_ASK_BROKER "kafka.ask-broker"
 // This handler takes a group's key and checks no permission. It replies with a JSON object:
@@ -15,8 +15,8 @@
 #define KAFKA_ASK_GROUP "kafka.ask-group"
 
 // Returns false if a role is not UTF-8.
-bool kafka_requester_write(const char *space, const struct broker_principal *principal,
-                           struct rt_buf *out);
-void kafka_queries_serve(struct kafka_server *server);
+bool kafka_requester_encode(const char *space, const struct broker_principal *principal,
+                            struct rt_buf *out);
+void kafka_query_handlers_register(struct kafka_server *server);
 
 #endif

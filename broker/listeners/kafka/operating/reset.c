@@ -110,7 +110,7 @@ static int64_t new_offset_of(const struct reset *reset, const json_t *row) {
     return wanted < start ? start : wanted;
 }
 
-static void offsets_choose(struct kafka_job *job) {
+static void new_offsets_choose_and_commit(struct kafka_job *job) {
     static const struct kafka_round commit = {&proto_kafka_offset_commit_api, 8,
                                               commit_request_build, commit_response_read},
                                     alteration = {&proto_kafka_alter_share_group_offsets_api, 0,
@@ -132,25 +132,26 @@ static void offsets_choose(struct kafka_job *job) {
     json_object_set_new(job->answer, "dryRun", json_boolean(reset->is_dry_run));
     json_object_set(job->answer, "partitions", job->rows);
     if (reset->is_dry_run) return kafka_job_answer(job);
-    kafka_job_ask(job, kafka_job_is_share_group(job) ? &alteration : &commit, 1, kafka_job_answer);
+    kafka_job_send_requests(job, kafka_job_is_share_group(job) ? &alteration : &commit, 1,
+                            kafka_job_answer);
 }
 
 // The end is read first, so that a record which arrives meanwhile is not skipped.
 static void time_offsets_query(struct kafka_job *job) {
     const struct reset *reset = job->state;
-    if (reset->target != TO_TIME) return offsets_choose(job);
-    kafka_rows_ask_offsets(job, "newOffset", reset->value, offsets_choose);
+    if (reset->target != TO_TIME) return new_offsets_choose_and_commit(job);
+    kafka_rows_query_offsets(job, "newOffset", reset->value, new_offsets_choose_and_commit);
 }
 
 static void end_offsets_query(struct kafka_job *job) {
-    kafka_rows_ask_offsets(job, "endOffset", KAFKA_AT_END, time_offsets_query);
+    kafka_rows_query_offsets(job, "endOffset", KAFKA_AT_END, time_offsets_query);
 }
 
 static void start_offsets_query(struct kafka_job *job) {
-    kafka_rows_ask_offsets(job, "startOffset", KAFKA_AT_START, end_offsets_query);
+    kafka_rows_query_offsets(job, "startOffset", KAFKA_AT_START, end_offsets_query);
 }
 
-static void group_check(struct kafka_job *job) {
+static void group_check_empty_and_locate(struct kafka_job *job) {
     const struct reset *reset = job->state;
     const json_t *group = kafka_job_group(job);
     if (group && strcmp(rt_json_text_of(group, "state"), "Empty") != 0)
@@ -161,8 +162,8 @@ static void group_check(struct kafka_job *job) {
     }
     // A shift needs a committed offset, so it applies only to the partitions that have one.
     if (json_array_size(job->rows) && !job->topic && reset->target != BY_SHIFT)
-        return kafka_job_locate_group(job, start_offsets_query);
-    if (json_array_size(job->rows)) return kafka_rows_locate(job, start_offsets_query);
+        return kafka_job_locate_group_partitions(job, start_offsets_query);
+    if (json_array_size(job->rows)) return kafka_rows_find_owners(job, start_offsets_query);
     if (!group) return kafka_job_fail(job, PROTO_KAFKA_GROUP_ID_NOT_FOUND);
     kafka_job_refuse(job, BROKER_MANAGE_INVALID, "The group has no offsets. Name a topic");
 }
@@ -192,7 +193,7 @@ static const char *partitions_read(struct kafka_job *job, json_t *chosen) {
     return NULL;
 }
 
-static const char *target_read(struct kafka_job *job, struct reset *reset) {
+static const char *reset_target_parse(struct kafka_job *job, struct reset *reset) {
     static const char *const names[TARGETS] = {"earliest", "latest", "offset", "time", "shift"};
     const char *to = kafka_job_argument(job, "to"), *value = kafka_job_argument(job, "value");
     const char *dry = kafka_job_argument(job, "dry-run");
@@ -212,8 +213,8 @@ void kafka_job_reset_offsets(struct kafka_job *job) {
     struct reset *reset = job->state = rt_arena_zero(&job->arena, 1, sizeof(*reset));
     reset->chosen = json_array();
     json_object_set_new(job->kept, "chosen", reset->chosen);
-    const char *fault = target_read(job, reset);
+    const char *fault = reset_target_parse(job, reset);
     if (!fault) fault = partitions_read(job, reset->chosen);
     if (fault) return kafka_job_refuse(job, BROKER_MANAGE_MALFORMED, fault);
-    kafka_job_find_group(job, group_check);
+    kafka_job_find_group(job, group_check_empty_and_locate);
 }

@@ -14,17 +14,17 @@ static void offsets_answer(struct kafka_job *job) {
 }
 
 static void end_offsets_query(struct kafka_job *job) {
-    kafka_rows_ask_offsets(job, "endOffset", KAFKA_AT_END, offsets_answer);
+    kafka_rows_query_offsets(job, "endOffset", KAFKA_AT_END, offsets_answer);
 }
 
 static void start_offsets_query(struct kafka_job *job) {
-    kafka_rows_ask_offsets(job, "startOffset", KAFKA_AT_START, end_offsets_query);
+    kafka_rows_query_offsets(job, "startOffset", KAFKA_AT_START, end_offsets_query);
 }
 
 void kafka_job_show_offsets(struct kafka_job *job) {
     if (!job->topic) return kafka_job_refuse(job, BROKER_MANAGE_MALFORMED, "topic is missing");
     json_array_append_new(job->rows, kafka_row_new(rt_bytes_of(job->topic), KAFKA_ALL_PARTITIONS));
-    kafka_rows_locate(job, start_offsets_query);
+    kafka_rows_find_owners(job, start_offsets_query);
 }
 
 // CONFIGS
@@ -65,5 +65,5 @@ void kafka_job_show_configs(struct kafka_job *job) {
     static const struct kafka_round round = {&proto_kafka_describe_configs_api, 4,
                                              configs_request_build, configs_response_read};
     if (!job->topic) return kafka_job_refuse(job, BROKER_MANAGE_MALFORMED, "topic is missing");
-    kafka_job_ask(job, &round, 1, kafka_job_answer);
+    kafka_job_send_requests(job, &round, 1, kafka_job_answer);
 }

@@ -23,22 +23,22 @@ static void batch_validate(struct kafka_batch_check *check, struct broker_form_s
 
 // Decompressed records may take half of a request's memory, since the codec also needs a window or
 // an output buffer.
-static size_t plain_max_of(const struct kafka_batch_check *check) {
+static size_t decompressed_bytes_max(const struct kafka_batch_check *check) {
     size_t half = kafka_request_bytes_max(check->request->server->loop) / 2;
     return half < BROKER_FORM_PLAIN_MAX ? half : BROKER_FORM_PLAIN_MAX;
 }
 
-static bool needs_higher_limit(const struct kafka_batch_check *check) {
+static bool needs_higher_decompress_limit(const struct kafka_batch_check *check) {
     return check->verdict.error == BROKER_BATCH_TOO_LARGE &&
            check->sent.size <= check->rules.size_max &&
-           check->rules.plain_max < plain_max_of(check);
+           check->rules.plain_max < decompressed_bytes_max(check);
 }
 
 // ON A THREAD
 
-static void plain_limit_raise(struct kafka_batch_check *check);
+static void decompress_limit_raise(struct kafka_batch_check *check);
 
-static void check_on_worker(struct rt_work *work) {
+static void batch_check_run_on_worker(struct rt_work *work) {
     struct kafka_batch_check *check = rt_container_of(work, struct kafka_batch_check, work);
     batch_validate(check, check->own_scratch);
 }
@@ -47,10 +47,10 @@ static void on_check_done(struct rt_work *work);
 
 // Runs the first queued check on the loop's own extra thread, since in a standalone the shared
 // workers also do the disk I/O.
-static void first_check_submit(struct kafka_server *server) {
+static void oldest_check_submit_to_worker(struct kafka_server *server) {
     struct kafka_batch_check *first =
         rt_container_of(server->batch_checks.next, struct kafka_batch_check, link);
-    rt_work_submit_detached(&first->work, server->loop, check_on_worker, on_check_done,
+    rt_work_submit_detached(&first->work, server->loop, batch_check_run_on_worker, on_check_done,
                             "kafka.batch_check");
 }
 
@@ -58,24 +58,26 @@ static void on_check_done(struct rt_work *work) {
     struct kafka_batch_check *check = rt_container_of(work, struct kafka_batch_check, work);
     struct kafka_server *server = check->request->server;
     rt_list_remove(&check->link);
-    if (!rt_list_is_empty(&server->batch_checks)) first_check_submit(server);
-    if (needs_higher_limit(check)) return plain_limit_raise(check);
+    if (!rt_list_is_empty(&server->batch_checks)) oldest_check_submit_to_worker(server);
+    if (needs_higher_decompress_limit(check)) return decompress_limit_raise(check);
     check->request->state = check->request_state;
     kafka_request_yield(check->request, check->done);
 }
 
-static void work_submit(struct kafka_request *request) {
+static void check_enqueue_for_worker(struct kafka_request *request) {
     struct kafka_batch_check *check = request->state;
     rt_list_push_back(&request->server->batch_checks, &check->link);
-    if (request->server->batch_checks.next == &check->link) first_check_submit(request->server);
+    if (request->server->batch_checks.next == &check->link)
+        oldest_check_submit_to_worker(request->server);
 }
 
-static void plain_limit_raise(struct kafka_batch_check *check) {
+static void decompress_limit_raise(struct kafka_batch_check *check) {
     size_t limit = check->rules.plain_max * LIMIT_FACTOR;
-    check->rules.plain_max = limit < plain_max_of(check) ? limit : plain_max_of(check);
+    check->rules.plain_max =
+        limit < decompressed_bytes_max(check) ? limit : decompressed_bytes_max(check);
     broker_form_scratch_fini(check->own_scratch);
-    if (kafka_request_reserve(check->request, 2 * check->rules.plain_max, work_submit))
-        work_submit(check->request);
+    if (kafka_request_reserve(check->request, 2 * check->rules.plain_max, check_enqueue_for_worker))
+        check_enqueue_for_worker(check->request);
 }
 
 // ON THE LOOP
@@ -87,15 +89,15 @@ bool kafka_batch_check_start(struct kafka_batch_check *check) {
     check->is_recompressed = false;
     check->rules.plain_max = check->codec >= 0 ? LOOP_RECOMPRESSED_BYTES_MAX : loop_max;
     batch_validate(check, scratch);
-    if (check->codec >= 0 && needs_higher_limit(check) && !needs_other_codec(check)) {
+    if (check->codec >= 0 && needs_higher_decompress_limit(check) && !needs_other_codec(check)) {
         check->rules.plain_max = loop_max;
         batch_validate(check, scratch);
     }
-    if (!needs_higher_limit(check)) return true;
+    if (!needs_higher_decompress_limit(check)) return true;
     check->own_scratch = RT_NEW(struct broker_form_scratch);
     check->request_state = request->state;
     request->state = check;
-    plain_limit_raise(check);
+    decompress_limit_raise(check);
     return false;
 }
 

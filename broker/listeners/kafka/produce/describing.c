@@ -49,7 +49,7 @@ static bool producers_list(struct description *self) {
 }
 
 // A partition that has no log yet has no producers.
-static void on_loaded(struct service_topic_load *load, rt_err err) {
+static void on_partition_loaded(struct service_topic_load *load, rt_err err) {
     struct description *self = rt_container_of(load, struct description, load);
     bool is_known = err ? err == RT_ENOTFOUND : producers_list(self);
     if (!is_known) self->answer->error_code = PROTO_KAFKA_NOT_LEADER_OR_FOLLOWER;
@@ -60,17 +60,17 @@ static void on_loaded(struct service_topic_load *load, rt_err err) {
 
 static void partition_load(struct rt_task *task) {
     struct description *self = rt_container_of(task, struct description, task);
-    self->load = (struct service_topic_load){.done = on_loaded};
+    self->load = (struct service_topic_load){.done = on_partition_loaded};
     service_topic_load(self->service, &self->name, &self->load);
 }
 
 // ON THE CONNECTION'S LOOP
 
 // Returns false if the partition's result is known without a visit.
-static bool visit_start(struct description *self) {
+static bool partition_visit_start(struct description *self) {
     struct kafka_request *request = self->targets.request;
-    int16_t error = kafka_targets_partition(&self->targets, self->topic,
-                                            self->answer->partition_index, &self->name);
+    int16_t error = kafka_targets_resolve_partition(&self->targets, self->topic,
+                                                    self->answer->partition_index, &self->name);
     if (!error && (self->gives_up || request->conn->is_closed || request->server->is_stopping))
         error = PROTO_KAFKA_NOT_LEADER_OR_FOLLOWER;
     if (error != KAFKA_TARGET_IS_INTERNAL) self->answer->error_code = error;
@@ -88,26 +88,26 @@ static void partitions_visit(struct rt_task *task) {
     for (; self->topic < response->topics_count; self->topic++, self->partition = 0) {
         while (self->partition < response->topics[self->topic].partitions_count) {
             self->answer = &response->topics[self->topic].partitions[self->partition++];
-            if (visit_start(self)) return;
+            if (partition_visit_start(self)) return;
         }
     }
     kafka_request_answer(self->targets.request);
 }
 
-static void on_targets(struct kafka_targets *targets) {
+static void on_target_topics_found(struct kafka_targets *targets) {
     partitions_visit(&rt_container_of(targets, struct description, targets)->task);
 }
 
-static void topic_prepare(struct kafka_targets *targets, size_t index,
-                          const struct proto_kafka_topic_indexes *asked,
-                          struct proto_kafka_describe_producers_response_topic *answer) {
+static void response_topic_prepare(struct kafka_targets *targets, size_t index,
+                                   const struct proto_kafka_topic_indexes *asked,
+                                   struct proto_kafka_describe_producers_response_topic *answer) {
     struct rt_arena *arena = &targets->request->arena;
     size_t count = answer->partitions_count = asked->partition_indexes_count;
     targets->keys[index].name = answer->name = asked->name;
     answer->partitions = PROTO_KAFKA_NEW(arena, describe_producers_response_partition, count);
     for (size_t i = 0; i < count; i++) {
         answer->partitions[i].partition_index = asked->partition_indexes[i];
-        kafka_targets_expect(targets, index, asked->partition_indexes[i]);
+        kafka_targets_expect_partition(targets, index, asked->partition_indexes[i]);
     }
 }
 
@@ -121,8 +121,8 @@ void kafka_describe_producers_handle(struct kafka_request *request) {
     response->topics_count = count;
     response->topics = PROTO_KAFKA_NEW(arena, describe_producers_response_topic, count);
     for (size_t i = 0; i < count; i++)
-        topic_prepare(&self->targets, i, &body->topics[i], &response->topics[i]);
+        response_topic_prepare(&self->targets, i, &body->topics[i], &response->topics[i]);
     struct broker_access access = broker_topic_access(NULL, BROKER_OP_READ);
     access.action = BROKER_LOOKUP;
-    kafka_targets_find(&self->targets, access, on_targets);
+    kafka_targets_find(&self->targets, access, on_target_topics_found);
 }

@@ -46,7 +46,7 @@ static struct production *production_of(const struct kafka_request *request) {
     return rt_container_of(request->state, struct production, targets);
 }
 
-static bool adds_partitions(const struct production *self) {
+static bool request_adds_txn_partitions(const struct production *self) {
     return self->request->header.api_version >= FIRST_ADDING_VERSION &&
            self->body->transactional_id.data;
 }
@@ -84,7 +84,7 @@ static int16_t first_error(const struct proto_kafka_produce_response *response) 
 }
 
 // With acks=0 only a closed connection makes the client look for the partition's leader again.
-static void production_end(struct production *self) {
+static void produce_request_end(struct production *self) {
     struct kafka_request *request = self->request;
     uint64_t now_ns = rt_loop_now(request->server->loop);
     if (self->throttled_until_ns > now_ns) {
@@ -107,7 +107,7 @@ static void on_packet_returned(struct rt_task *task) {
     struct production *self = shipment->production;
     if (shipment->packet.throttled_until_ns > self->throttled_until_ns)
         self->throttled_until_ns = shipment->packet.throttled_until_ns;
-    if (!--self->shipments_away) production_end(self);
+    if (!--self->shipments_away) produce_request_end(self);
 }
 
 static void packet_post(struct shipment *shipment, struct rt_loop *loop,
@@ -118,7 +118,7 @@ static void packet_post(struct shipment *shipment, struct rt_loop *loop,
 }
 
 // This and the next function run on the loop of the partitions.
-static void on_written(struct kafka_packet *packet) {
+static void on_packet_written(struct kafka_packet *packet) {
     struct shipment *shipment = rt_container_of(packet, struct shipment, packet);
     packet_post(shipment, shipment->production->request->server->loop, on_packet_returned);
 }
@@ -134,16 +134,16 @@ static struct kafka_packet *packet_ensure(struct production *self, unsigned loop
     struct shipment *shipment = self->shipments[loop] = rt_arena_alloc(arena, sizeof(*shipment));
     *shipment = (struct shipment){
         .packet = {.transactional_id = rt_arena_copy(arena, self->body->transactional_id),
-                   .adds_partitions = adds_partitions(self),
+                   .adds_partitions = request_adds_txn_partitions(self),
                    .role_lists = *lists,  // a new login waits until this request has ended
-                   .done = on_written},
+                   .done = on_packet_written},
         .production = self};
     rt_list_init(&shipment->packet.batches);
     self->shipments_away++;
     return &shipment->packet;
 }
 
-static void targets_find(struct kafka_request *request);
+static void target_topics_find(struct kafka_request *request);
 
 static void packets_send(struct production *self) {
     const struct kafka_server *server = self->request->server;
@@ -152,8 +152,8 @@ static void packets_send(struct production *self) {
     rt_list_remove(&self->link);
     if (!rt_list_is_empty(requests))
         kafka_request_yield(rt_container_of(requests->next, struct production, link)->request,
-                            targets_find);
-    if (!self->shipments_away) return production_end(self);
+                            target_topics_find);
+    if (!self->shipments_away) return produce_request_end(self);
     kafka_request_release_frame(self->request);
     for (unsigned i = 0; i < server->service->count; i++) {
         if (self->shipments[i])
@@ -215,7 +215,8 @@ static struct kafka_outcome check_outcome(struct production *self, struct kafka_
     return (struct kafka_outcome){0};
 }
 
-static struct broker_sequenced sequenced_of(const struct proto_kafka_batch *head, bool is_sequel) {
+static struct broker_sequenced sequence_info_of(const struct proto_kafka_batch *head,
+                                                bool is_sequel) {
     return (struct broker_sequenced){
         .producer_id = head->producer_id,
         .epoch = head->producer_epoch,
@@ -228,7 +229,7 @@ static struct rt_bytes next_batch(const struct production *self) {
     return self->body->topic_data[self->topic].partition_data[self->partition].records.bytes;
 }
 
-static void records_hold(struct production *self, struct kafka_batch *batch) {
+static void batch_hold_record_bytes(struct production *self, struct kafka_batch *batch) {
     const struct kafka_request *request = self->request;
     if (!self->check.is_recompressed) {
         batch->frame = rt_slice_hold(request->frame);
@@ -259,7 +260,7 @@ static void batch_route(struct production *self, int16_t error) {
         has_route ? kafka_route_get(self->routes, topic, batch->answer->index) : NULL;
     if (!outcome.error && !route) outcome = kafka_outcome_of_reason(BROKER_REASON_NOT_READY);
     batch->sequenced =
-        sequenced_of(&batch->head, route && kafka_route_track_sequence(route, &batch->head));
+        sequence_info_of(&batch->head, route && kafka_route_track_sequence(route, &batch->head));
     kafka_outcome_answer(outcome, batch->answer);
     if (!outcome.error) {
         unsigned loop;
@@ -267,7 +268,7 @@ static void batch_route(struct production *self, int16_t error) {
         batch->packet = packet_ensure(self, loop);
         batch->packet->count++;
         if (self->body->acks < 0) batch->acks_min = (size_t)topic->configs.replicas_in_sync;
-        records_hold(self, batch);
+        batch_hold_record_bytes(self, batch);
         rt_list_push_back(&batch->packet->batches, &batch->link);
     }
     kafka_batch_check_end(&self->check);
@@ -275,7 +276,7 @@ static void batch_route(struct production *self, int16_t error) {
 
 static void batches_route(struct kafka_request *request);
 
-static void on_checked(struct kafka_request *request) {
+static void on_batch_checked(struct kafka_request *request) {
     batch_route(production_of(request), 0);
     batches_route(request);
 }
@@ -284,7 +285,7 @@ static void on_checked(struct kafka_request *request) {
 static bool next_batch_check(struct production *self) {
     const struct kafka_topic *topic = &self->targets.lookup.topics[self->topic];
     int32_t index = self->body->topic_data[self->topic].partition_data[self->partition].index;
-    int16_t error = kafka_targets_partition(&self->targets, self->topic, index, NULL);
+    int16_t error = kafka_targets_resolve_partition(&self->targets, self->topic, index, NULL);
     self->check.sent = next_batch(self);
     self->check.codec = topic->compression;
     self->check.growth_max = GROWTH_MAX - self->growth;
@@ -321,7 +322,7 @@ static void batches_route(struct kafka_request *request) {
 
 // Charges the routing time to the account itself: after a lookup the request runs outside its
 // connection's turn, so nothing else counts that time.
-static void batches_begin(struct kafka_request *request) {
+static void batches_route_as_account_work(struct kafka_request *request) {
     struct rt_account *account = broker_principal_account(&request->conn->principal);
     struct rt_loop *loop = request->server->loop;
     if (!rt_account_work_begin(account, loop)) return kafka_request_yield(request, batches_route);
@@ -331,24 +332,26 @@ static void batches_begin(struct kafka_request *request) {
 
 // THE REQUEST
 
-static void on_id_verdict(struct kafka_request *request, const enum kafka_verdict *verdict) {
+static void on_txn_id_access_checked(struct kafka_request *request,
+                                     const enum kafka_verdict *verdict) {
     struct production *self = production_of(request);
     self->is_id_undecided = *verdict == KAFKA_UNDECIDED;
     for (size_t i = 0; *verdict == KAFKA_DENIED && i < self->targets.count; i++)
         self->targets.errors[i] = PROTO_KAFKA_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
-    batches_begin(request);
+    batches_route_as_account_work(request);
 }
 
 // The topics may be of another namespace than the transactional id.
-static void on_targets(struct kafka_targets *targets) {
+static void on_target_topics_found(struct kafka_targets *targets) {
     struct production *self = rt_container_of(targets, struct production, targets);
     const struct rt_bytes id = self->body->transactional_id;
-    if (!id.data) return batches_begin(self->request);
-    kafka_request_check_one(
-        self->request, kafka_txn_access(self->request->conn, id, BROKER_OP_WRITE), on_id_verdict);
+    if (!id.data) return batches_route_as_account_work(self->request);
+    kafka_request_check_one(self->request,
+                            kafka_txn_access(self->request->conn, id, BROKER_OP_WRITE),
+                            on_txn_id_access_checked);
 }
 
-static void targets_find(struct kafka_request *request) {
+static void target_topics_find(struct kafka_request *request) {
     struct production *self = production_of(request);
     size_t count = self->body->topic_data_count;
     kafka_targets_init(&self->targets, self->request, count);
@@ -356,10 +359,10 @@ static void targets_find(struct kafka_request *request) {
         const struct proto_kafka_produce_request_topic *topic = &self->body->topic_data[i];
         self->targets.keys[i].name = topic->name;
         for (size_t k = 0; k < topic->partition_data_count; k++)
-            kafka_targets_expect(&self->targets, i, topic->partition_data[k].index);
+            kafka_targets_expect_partition(&self->targets, i, topic->partition_data[k].index);
     }
-    kafka_targets_find_at_once(&self->targets, broker_topic_access(NULL, BROKER_OP_WRITE),
-                               on_targets);
+    kafka_targets_find_cached_first(&self->targets, broker_topic_access(NULL, BROKER_OP_WRITE),
+                                    on_target_topics_found);
 }
 
 static enum proto_kafka_error request_error(const struct production *self) {
@@ -374,16 +377,16 @@ void kafka_produce_handle(struct kafka_request *request) {
     self->body = request->body;
     self->response = request->response;
     self->check.request = request;
-    self->check.done = on_checked;
+    self->check.done = on_batch_checked;
     uint64_t wait_ns = kafka_quota_charge(request, KAFKA_QUOTA_PRODUCE, request->frame.size);
     if (wait_ns) self->throttled_until_ns = rt_loop_now(request->server->loop) + wait_ns;
     enum proto_kafka_error error = request_error(self);
     response_prepare(self, error);
-    if (error) return production_end(self);
+    if (error) return produce_request_end(self);
     self->shipments =
         rt_arena_zero(&request->arena, request->server->service->count, sizeof(*self->shipments));
     self->routes = kafka_routes_of(request->conn);
     request->state = &self->targets;
     rt_list_push_back(&self->routes->requests, &self->link);
-    if (self->routes->requests.next == &self->link) targets_find(request);
+    if (self->routes->requests.next == &self->link) target_topics_find(request);
 }

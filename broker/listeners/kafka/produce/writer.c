@@ -49,7 +49,7 @@ static struct rt_bytes name_of(const struct kafka_writer *self) {
 
 // ANSWERS
 
-static void packet_count_down(struct kafka_packet *packet) {
+static void packet_count_batch_done(struct kafka_packet *packet) {
     assert(packet->count);
     if (!--packet->count) packet->done(packet);
 }
@@ -57,7 +57,7 @@ static void packet_count_down(struct kafka_packet *packet) {
 static void batch_end(struct kafka_batch *batch, struct kafka_outcome outcome) {
     rt_slice_drop(&batch->frame);
     kafka_outcome_answer(outcome, batch->answer);
-    packet_count_down(batch->packet);
+    packet_count_batch_done(batch->packet);
 }
 
 static void queue_fail(struct kafka_writer *self, enum broker_reason reason) {
@@ -95,7 +95,7 @@ static void on_throttled(void *context, uint64_t wait_ns) {
 
 // ATTACHING AND LEAVING
 
-static void sender_hold(struct kafka_sender *sender, struct broker_role_lists lists) {
+static void sender_principal_ref(struct kafka_sender *sender, struct broker_role_lists lists) {
     if (sender->attached++) return;
     sender->principal = RT_NEW(struct broker_principal);
     broker_principal_init(sender->principal, sender->server->service, NULL);
@@ -103,7 +103,7 @@ static void sender_hold(struct kafka_sender *sender, struct broker_role_lists li
     broker_principal_set_role_lists(sender->principal, lists);
 }
 
-static void sender_drop(struct kafka_sender *sender) {
+static void sender_principal_unref(struct kafka_sender *sender) {
     if (--sender->attached) return;
     broker_principal_fini(sender->principal);
     rt_free(sender->principal);
@@ -122,20 +122,20 @@ static void writer_detach(struct kafka_writer *self, enum broker_reason reason) 
     queue_fail(self, reason);
 }
 
-static void first_pause_end(struct rt_timer *timer) {
+static void on_initial_throttle_end(struct rt_timer *timer) {
     struct kafka_writer *self = rt_container_of(timer, struct kafka_writer, first_pause);
     self->state = WRITER_READY;
     queue_advance(self);
 }
 
-static void on_ready(void *context) {
+static void on_producer_ready(void *context) {
     struct kafka_writer *self = context;
     if (self->throttled_until_ns) return rt_timer_at(&self->first_pause, self->throttled_until_ns);
-    first_pause_end(&self->first_pause);
+    on_initial_throttle_end(&self->first_pause);
 }
 
 // Keeps the text of a NOT_ALLOWED refusal, since clients show it.
-static void on_refused(void *context, const struct broker_refusal *refusal) {
+static void on_producer_refused(void *context, const struct broker_refusal *refusal) {
     struct kafka_writer *self = context;
     while (refusal->reason == BROKER_REASON_NOT_ALLOWED && !rt_list_is_empty(&self->queue)) {
         struct kafka_batch *batch = batch_of(rt_list_pop_front(&self->queue));
@@ -148,31 +148,31 @@ static void on_refused(void *context, const struct broker_refusal *refusal) {
     writer_detach(self, refusal->reason);
 }
 
-static void on_closed(void *context, const struct service_closure *closure) {
+static void on_producer_closed(void *context, const struct service_closure *closure) {
     bool has_moved = closure->cause == SERVICE_CLOSED_MIGRATED;
     writer_detach(context, has_moved ? BROKER_REASON_TERMINATED : BROKER_REASON_NOT_READY);
 }
 
-static void on_released(void *context) {
+static void on_producer_released(void *context) {
     struct kafka_writer *self = context;
     self->state = WRITER_DETACHED;
     self->producer = NULL;
-    sender_drop(self->sender);
+    sender_principal_unref(self->sender);
     if (self->is_retired) return rt_post(self->conn->server->loop, &self->retirement);
     queue_advance(self);
 }
 
 static void writer_attach(struct kafka_writer *self) {
-    static const struct service_producer_events events = {.ready = on_ready,
-                                                          .refused = on_refused,
-                                                          .closed = on_closed,
+    static const struct service_producer_events events = {.ready = on_producer_ready,
+                                                          .refused = on_producer_refused,
+                                                          .closed = on_producer_closed,
                                                           .published = on_published,
                                                           .throttled = on_throttled,
-                                                          .released = on_released};
+                                                          .released = on_producer_released};
     struct kafka_sender *sender = self->sender;
     struct broker_service *service = sender->server->service;
     if (broker_service_is_stopping(service)) return queue_fail(self, BROKER_REASON_NOT_READY);
-    sender_hold(sender, batch_of(self->queue.next)->packet->role_lists);
+    sender_principal_ref(sender, batch_of(self->queue.next)->packet->role_lists);
     const struct service_producer_options options = {.attachment = {.principal = sender->principal,
                                                                     .is_permitted = true,
                                                                     .topic = name_of(self),
@@ -187,7 +187,7 @@ static void writer_attach(struct kafka_writer *self) {
                                                      .completes_partitions = self->is_partition};
     self->state = WRITER_ATTACHING;
     self->throttled_until_ns = 0;
-    rt_timer_init(&self->first_pause, service->loop, first_pause_end, "kafka.first_pause");
+    rt_timer_init(&self->first_pause, service->loop, on_initial_throttle_end, "kafka.first_pause");
     self->producer = service_producer_attach(service, &options);
 }
 
@@ -296,7 +296,7 @@ void kafka_packet_write(struct kafka_packet *packet) {
         rt_list_push_back(&writer->queue, node);
         queue_advance(writer);
     }
-    packet_count_down(packet);
+    packet_count_batch_done(packet);
 }
 
 // BEGINNING AND END
@@ -311,16 +311,16 @@ struct kafka_writer *kafka_writer_new(struct kafka_sender *sender, const struct 
     return self;
 }
 
-static void retirement_end(struct rt_task *task) {
+static void retired_writer_free(struct rt_task *task) {
     struct kafka_writer *self = rt_container_of(task, struct kafka_writer, retirement);
     kafka_conn_unref(self->conn);
     rt_free(self);
 }
 
-static void retirement_begin(struct rt_task *task) {
+static void writer_retire_on_own_loop(struct rt_task *task) {
     struct kafka_writer *self = rt_container_of(task, struct kafka_writer, retirement);
     self->is_retired = true;
-    rt_task_init(task, retirement_end, "kafka.writer_retired");
+    rt_task_init(task, retired_writer_free, "kafka.writer_retired");
     writer_detach(self, BROKER_REASON_NOT_READY);
     if (self->state == WRITER_DETACHED) rt_post(self->conn->server->loop, task);
 }
@@ -328,6 +328,6 @@ static void retirement_begin(struct rt_task *task) {
 void kafka_writer_retire(struct kafka_writer *writer, struct kafka_conn *conn) {
     writer->conn = conn;
     kafka_conn_ref(conn);
-    rt_task_init(&writer->retirement, retirement_begin, "kafka.writer_retires");
+    rt_task_init(&writer->retirement, writer_retire_on_own_loop, "kafka.writer_retires");
     rt_post(writer->sender->server->loop, &writer->retirement);
 }

@@ -76,7 +76,7 @@ static void buckets_free(struct limits *self, uint64_t due_ns) {
     }
 }
 
-static void on_sweep(struct rt_timer *timer) {
+static void on_bucket_sweep_timer(struct rt_timer *timer) {
     struct limits *self = rt_container_of(timer, struct limits, sweep);
     buckets_free(self, rt_loop_now(self->server->loop) - RT_NS_PER_S);
     if (self->buckets) rt_timer_after(timer, SWEEP_MS * RT_NS_PER_MS);
@@ -91,12 +91,12 @@ struct report {
     struct rt_buf usages;
 };
 
-static void report_forward(struct report *report) {
+static void usage_report_post_to_next_loop(struct report *report) {
     report->at = (report->at + 1) % report->home->service->count;
     rt_post(report->home->all[report->at].loop, &report->task);
 }
 
-static void on_report_arrived(struct rt_task *task) {
+static void on_usage_report_arrived(struct rt_task *task) {
     struct report *report = rt_container_of(task, struct report, task);
     struct kafka_server *server = &report->home->all[report->at];
     struct limits *self = server->states[KAFKA_QUOTAS];
@@ -111,10 +111,10 @@ static void on_report_arrived(struct rt_task *task) {
         if (!bucket->unreported.limit) bucket->unreported.limit = usages[i].limit;
         bucket_charge(bucket, usages[i].limit, rt_loop_now(server->loop), usages[i].bytes);
     }
-    report_forward(report);
+    usage_report_post_to_next_loop(report);
 }
 
-static void unreported_drain(struct limits *self, struct rt_buf *usages) {
+static void unreported_usage_drain(struct limits *self, struct rt_buf *usages) {
     for (struct bucket *bucket; (bucket = self->unreported);) {
         self->unreported = bucket->next_unreported;
         if (usages) rt_buf_append(usages, RT_BYTES(&bucket->unreported, sizeof(struct usage)));
@@ -122,15 +122,15 @@ static void unreported_drain(struct limits *self, struct rt_buf *usages) {
     }
 }
 
-static void on_report(struct rt_timer *timer) {
+static void on_usage_report_timer(struct rt_timer *timer) {
     struct limits *self = rt_container_of(timer, struct limits, report);
     struct report *report = RT_NEW(struct report);
     report->home = self->server;
     report->at = self->server->service->index;
-    unreported_drain(self, &report->usages);
-    rt_task_init(&report->task, on_report_arrived, "kafka.quotas");
+    unreported_usage_drain(self, &report->usages);
+    rt_task_init(&report->task, on_usage_report_arrived, "kafka.quotas");
     broker_service_ref(self->server->service);
-    report_forward(report);
+    usage_report_post_to_next_loop(report);
 }
 
 // CLIENTS
@@ -229,8 +229,8 @@ void kafka_quota_limits_open(struct kafka_server *server) {
     struct limits *self = server->states[KAFKA_QUOTAS] = RT_NEW(struct limits);
     self->server = server;
     self->generation = broker_tables_generation(broker_service_tables(server->service));
-    rt_timer_init(&self->report, server->loop, on_report, "kafka.quota_report");
-    rt_timer_init(&self->sweep, server->loop, on_sweep, "kafka.quota_sweep");
+    rt_timer_init(&self->report, server->loop, on_usage_report_timer, "kafka.quota_report");
+    rt_timer_init(&self->sweep, server->loop, on_bucket_sweep_timer, "kafka.quota_sweep");
 }
 
 void kafka_quota_limits_forget(struct kafka_conn *conn) {
@@ -243,7 +243,7 @@ void kafka_quota_limits_close(struct kafka_server *server) {
     self->is_closed = true;
     rt_timer_cancel(&self->report);
     rt_timer_cancel(&self->sweep);
-    unreported_drain(self, NULL);
+    unreported_usage_drain(self, NULL);
 }
 
 void kafka_quota_limits_destroy(struct kafka_server *server) {

@@ -14,8 +14,8 @@ enum { ENTRIES_MAX = 1000, NAME_BYTES_MAX = 500, DESCRIPTION_BYTES = 512 };
 
 static const char unknown_now[] = "The quotas cannot be read now";
 
-static void cluster_check(struct kafka_request *request, enum broker_operation operation,
-                          kafka_verdicts_fn *done) {
+static void cluster_access_check(struct kafka_request *request, enum broker_operation operation,
+                                 kafka_verdicts_fn *done) {
     struct broker_access access = kafka_cluster_access(request->conn, operation);
     access.action = BROKER_MANAGE;
     kafka_request_check_one(request, access, done);
@@ -110,7 +110,8 @@ static int16_t entries_describe(struct kafka_request *request) {
     return PROTO_KAFKA_REQUEST_TIMED_OUT;
 }
 
-static void on_may_describe(struct kafka_request *request, const enum kafka_verdict *verdicts) {
+static void on_describe_access_checked(struct kafka_request *request,
+                                       const enum kafka_verdict *verdicts) {
     struct proto_kafka_describe_client_quotas_response *response = request->response;
     response->error_code = kafka_cluster_verdict_error(verdicts[0]);
     if (!response->error_code) response->error_code = filter_check(request->body);
@@ -119,7 +120,7 @@ static void on_may_describe(struct kafka_request *request, const enum kafka_verd
 }
 
 static void describe_handle(struct kafka_request *request) {
-    cluster_check(request, BROKER_OP_DESCRIBE_CONFIGS, on_may_describe);
+    cluster_access_check(request, BROKER_OP_DESCRIBE_CONFIGS, on_describe_access_checked);
 }
 
 // ALTERING. These functions return why an entry is invalid, or NULL.
@@ -142,8 +143,8 @@ static const char *entity_read(const struct proto_kafka_alter_client_quotas_requ
 }
 
 // Removing an unsupported quota succeeds, since tools remove every quota that they do not want.
-static const char *ops_read(const struct proto_kafka_alter_client_quotas_request_entry *entry,
-                            json_t *set) {
+static const char *quota_changes_read(
+    const struct proto_kafka_alter_client_quotas_request_entry *entry, json_t *set) {
     static const char *const keys[] = {"producer_byte_rate", "consumer_byte_rate",
                                        "request_percentage", "controller_mutation_rate"};
     enum { KEYS = sizeof(keys) / sizeof(keys[0]) };
@@ -163,13 +164,13 @@ static const char *ops_read(const struct proto_kafka_alter_client_quotas_request
     return NULL;
 }
 
-static const char *edit_add(const struct proto_kafka_alter_client_quotas_request_entry *entry,
-                            json_t *edits) {
+static const char *quota_edit_add(const struct proto_kafka_alter_client_quotas_request_entry *entry,
+                                  json_t *edits) {
     struct kafka_quota_entity entity = {0};
     struct rt_buf key = {0};
     json_t *set = json_object();
     const char *fault = entity_read(entry, &entity);
-    if (!fault) fault = ops_read(entry, set);
+    if (!fault) fault = quota_changes_read(entry, set);
     if (!fault) {
         kafka_quota_key_write(&entity, &key);
         json_array_append_new(
@@ -194,7 +195,7 @@ static void change_audit(struct kafka_request *request, const json_t *edit, int1
     rt_buf_fini(&detail);
 }
 
-static void on_altered(struct broker_manage_request *manage) {
+static void on_quotas_altered(struct broker_manage_request *manage) {
     const struct altering *self = rt_container_of(manage, struct altering, manage);
     struct proto_kafka_alter_client_quotas_response *response = self->request->response;
     json_t *edits = self->request->state;
@@ -232,11 +233,12 @@ static void edits_start(struct kafka_request *request, json_t *edits) {
                                          .value = json_deep_copy(edits),
                                          .is_dry_run = body->validate_only,
                                          .is_permitted = true,
-                                         .done = on_altered}};
+                                         .done = on_quotas_altered}};
     broker_manage_start(&self->manage, &request->conn->principal);
 }
 
-static void on_may_alter(struct kafka_request *request, const enum kafka_verdict *verdicts) {
+static void on_alter_access_checked(struct kafka_request *request,
+                                    const enum kafka_verdict *verdicts) {
     const struct proto_kafka_alter_client_quotas_request *body = request->body;
     struct proto_kafka_alter_client_quotas_response *response = request->response;
     json_t *edits = json_array();
@@ -249,8 +251,9 @@ static void on_may_alter(struct kafka_request *request, const enum kafka_verdict
         entry->entity_count = body->entries[i].entity_count;
         entry->error_code = kafka_cluster_verdict_error(verdicts[0]);
         if (entry->error_code) continue;
-        const char *fault = body->entries_count > ENTRIES_MAX ? "A request may have 1000 entities"
-                                                              : edit_add(&body->entries[i], edits);
+        const char *fault = body->entries_count > ENTRIES_MAX
+                                ? "A request may have 1000 entities"
+                                : quota_edit_add(&body->entries[i], edits);
         if (!fault) continue;
         entry->error_code = PROTO_KAFKA_INVALID_REQUEST;
         entry->error_message = rt_bytes_of(fault);
@@ -261,7 +264,7 @@ static void on_may_alter(struct kafka_request *request, const enum kafka_verdict
 }
 
 static void alter_handle(struct kafka_request *request) {
-    cluster_check(request, BROKER_OP_ALTER_CONFIGS, on_may_alter);
+    cluster_access_check(request, BROKER_OP_ALTER_CONFIGS, on_alter_access_checked);
 }
 
 static const struct kafka_handler handlers[] = {

@@ -47,13 +47,15 @@ json_t *kafka_acl_edit(const char *verb, struct rt_bytes principal,
 
 // GRANTS
 
-static const char *member_text(const json_t *grant, const char *key) {
+static const char *json_string_field(const json_t *grant, const char *key) {
     return json_string_value(json_object_get(grant, key));
 }
 
 bool kafka_acl_of_grant(const json_t *grant, struct rt_arena *arena, struct kafka_acl *acl) {
-    const char *role = member_text(grant, "role"), *action = member_text(grant, "action");
-    const char *topic = member_text(grant, "topic"), *group = member_text(grant, "subscription");
+    const char *role = json_string_field(grant, "role"),
+               *action = json_string_field(grant, "action");
+    const char *topic = json_string_field(grant, "topic"),
+               *group = json_string_field(grant, "subscription");
     bool produces = action && strcmp(action, "produce") == 0;
     bool consumes = action && strcmp(action, "consume") == 0;
     struct broker_name name = {.local = rt_bytes_of(group ? group : "*")};

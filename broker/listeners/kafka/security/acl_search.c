@@ -104,24 +104,26 @@ static void grants_search(struct kafka_request *request) {
     kafka_request_yield(request, grants_search);
 }
 
-static void on_grants(struct kafka_request *request, const struct kafka_security_result *result) {
+static void on_grants_listed(struct kafka_request *request,
+                             const struct kafka_security_result *result) {
     struct kafka_acl_search *self = request->state;
     if (result->error) return self->done(request, result);
     self->grants = json_incref(result->value);
     grants_search(request);
 }
 
-static void on_rules_current(struct kafka_request *request,
-                             const struct kafka_security_result *result) {
+static void on_rules_refreshed(struct kafka_request *request,
+                               const struct kafka_security_result *result) {
     const struct kafka_acl_search *self = request->state;
     if (result->error) return self->done(request, result);
-    kafka_security_manage(request, BROKER_MANAGE_LIST_GRANTS, NULL, on_grants);
+    kafka_security_manage_start(request, BROKER_MANAGE_LIST_GRANTS, NULL, on_grants_listed);
 }
 
 // First makes an empty edit of the rules, which brings this broker up to date with edits made at
 // other brokers.
 void kafka_acl_search_start(struct kafka_request *request) {
-    kafka_security_manage(request, BROKER_MANAGE_EDIT_RULES, json_array(), on_rules_current);
+    kafka_security_manage_start(request, BROKER_MANAGE_EDIT_RULES, json_array(),
+                                on_rules_refreshed);
 }
 
 void kafka_acl_search_fini(struct kafka_acl_search *search) {

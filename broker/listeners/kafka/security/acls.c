@@ -12,34 +12,37 @@ struct acl_call {
     kafka_security_done_fn *answer;  // ends the request
 };
 
-static void call_refuse(struct kafka_request *request, int16_t error, const char *message) {
+static void acl_request_refuse(struct kafka_request *request, int16_t error, const char *message) {
     const struct acl_call *self = request->state;
     self->answer(request,
                  &(struct kafka_security_result){.error = error, .message = rt_bytes_of(message)});
 }
 
-static void on_verdict(struct kafka_request *request, const enum kafka_verdict *verdict) {
+static void on_cluster_access_checked(struct kafka_request *request,
+                                      const enum kafka_verdict *verdict) {
     const struct acl_call *self = request->state;
     if (*verdict == KAFKA_DENIED)
-        return call_refuse(request, PROTO_KAFKA_CLUSTER_AUTHORIZATION_FAILED,
-                           "The role has no ACL for this, and is no administrator of the tenant");
+        return acl_request_refuse(
+            request, PROTO_KAFKA_CLUSTER_AUTHORIZATION_FAILED,
+            "The role has no ACL for this, and is no administrator of the tenant");
     if (*verdict == KAFKA_UNDECIDED)
-        return call_refuse(request, PROTO_KAFKA_REQUEST_TIMED_OUT, broker_no_metadata);
+        return acl_request_refuse(request, PROTO_KAFKA_REQUEST_TIMED_OUT, broker_no_metadata);
     self->permitted(request);
 }
 
 // These calls need BROKER_MANAGE, which no grant gives.
-static void call_start(struct kafka_request *request, enum broker_operation operation,
-                       kafka_step_fn *permitted, kafka_security_done_fn *answer) {
+static void acl_request_start(struct kafka_request *request, enum broker_operation operation,
+                              kafka_step_fn *permitted, kafka_security_done_fn *answer) {
     struct acl_call *self = request->state = rt_arena_alloc(&request->arena, sizeof(*self));
     struct broker_access access = kafka_cluster_access(request->conn, operation);
     access.action = BROKER_MANAGE;
     *self = (struct acl_call){.permitted = permitted, .answer = answer};
     if (!broker_service_authorizes(request->server->service))
-        return call_refuse(request, PROTO_KAFKA_SECURITY_DISABLED,
-                           "Authorization is off: it needs authenticationEnabled=true, and no "
-                           "authorizationEnabled=false");
-    kafka_request_check_one(request, access, on_verdict);
+        return acl_request_refuse(
+            request, PROTO_KAFKA_SECURITY_DISABLED,
+            "Authorization is off: it needs authenticationEnabled=true, and no "
+            "authorizationEnabled=false");
+    kafka_request_check_one(request, access, on_cluster_access_checked);
 }
 
 static void search_start(struct kafka_request *request,
@@ -115,7 +118,7 @@ static void description_start(struct kafka_request *request) {
 }
 
 void kafka_describe_acls_handle(struct kafka_request *request) {
-    call_start(request, BROKER_OP_DESCRIBE, description_start, description_answer);
+    acl_request_start(request, BROKER_OP_DESCRIBE, description_start, description_answer);
 }
 
 // CREATING. As in Kafka, each ACL has a result of its own.
@@ -142,7 +145,8 @@ static void creation_answer(struct kafka_request *request,
     kafka_request_answer(request);
 }
 
-static void on_added(struct kafka_request *request, const struct kafka_security_result *result) {
+static void on_acls_added(struct kafka_request *request,
+                          const struct kafka_security_result *result) {
     const struct proto_kafka_create_acls_response *response = request->response;
     for (size_t i = 0, edit = 0; i < response->results_count; i++) {
         struct proto_kafka_create_acls_response_result *own = &response->results[i];
@@ -167,7 +171,8 @@ static void on_added(struct kafka_request *request, const struct kafka_security_
 static void creation_start(struct kafka_request *request) {
     const struct proto_kafka_create_acls_response *response = request->response;
     if (response->results_count > BROKER_EDITS_MAX)
-        return call_refuse(request, PROTO_KAFKA_INVALID_REQUEST, "The request has too many ACLs");
+        return acl_request_refuse(request, PROTO_KAFKA_INVALID_REQUEST,
+                                  "The request has too many ACLs");
     json_t *edits = json_array();
     for (size_t i = 0; i < response->results_count; i++) {
         const struct kafka_acl acl = acl_to_create(request, i);
@@ -180,7 +185,7 @@ static void creation_start(struct kafka_request *request) {
         response->results[i].error_code = PROTO_KAFKA_INVALID_REQUEST;
         response->results[i].error_message = rt_arena_copy(&request->arena, rt_bytes_of(why.text));
     }
-    kafka_security_manage(request, BROKER_MANAGE_EDIT_RULES, edits, on_added);
+    kafka_security_manage_start(request, BROKER_MANAGE_EDIT_RULES, edits, on_acls_added);
 }
 
 void kafka_create_acls_handle(struct kafka_request *request) {
@@ -189,7 +194,7 @@ void kafka_create_acls_handle(struct kafka_request *request) {
     response->results_count = body->creations_count;
     response->results =
         PROTO_KAFKA_NEW(&request->arena, create_acls_response_result, body->creations_count);
-    call_start(request, BROKER_OP_ALTER, creation_start, creation_answer);
+    acl_request_start(request, BROKER_OP_ALTER, creation_start, creation_answer);
 }
 
 // DELETING. Grants are deleted before rules, so that a failure in between cannot lift a Deny while
@@ -225,11 +230,12 @@ static void deletion_answer(struct kafka_request *request,
     kafka_request_answer(request);
 }
 
-static void on_removed(struct kafka_request *request, const struct kafka_security_result *result) {
+static void on_acls_removed(struct kafka_request *request,
+                            const struct kafka_security_result *result) {
     const char *reason;
     for (size_t i = 0; i < json_array_size(result->value); i++) {
         if (broker_edit_error(json_array_get(result->value, i), &reason))
-            return call_refuse(request, PROTO_KAFKA_POLICY_VIOLATION, reason);
+            return acl_request_refuse(request, PROTO_KAFKA_POLICY_VIOLATION, reason);
     }
     deletion_answer(request, result);
 }
@@ -245,7 +251,7 @@ static void rules_remove(struct kafka_request *request,
         if (search->matches[i].is_rule && !kafka_acl_to_rule(acl, &rule, NULL))
             json_array_append_new(edits, kafka_acl_edit("remove", acl->principal, &rule));
     }
-    kafka_security_manage(request, BROKER_MANAGE_EDIT_RULES, edits, on_removed);
+    kafka_security_manage_start(request, BROKER_MANAGE_EDIT_RULES, edits, on_acls_removed);
 }
 
 static void grants_revoke(struct kafka_request *request,
@@ -254,8 +260,8 @@ static void grants_revoke(struct kafka_request *request,
     if (result->error) return deletion_answer(request, result);
     if (search->count > BROKER_EDITS_MAX) {
         search->count = 0;
-        return call_refuse(request, PROTO_KAFKA_POLICY_VIOLATION,
-                           "The filters match more than 10000 ACLs: narrow them");
+        return acl_request_refuse(request, PROTO_KAFKA_POLICY_VIOLATION,
+                                  "The filters match more than 10000 ACLs: narrow them");
     }
     json_t *grants = json_array();
     for (size_t i = 0; i < search->count; i++) {
@@ -263,7 +269,7 @@ static void grants_revoke(struct kafka_request *request,
             json_array_append_new(grants, json_deep_copy(search->matches[i].grant));
     }
     if (json_array_size(grants))
-        return kafka_security_manage(request, BROKER_MANAGE_REVOKE, grants, rules_remove);
+        return kafka_security_manage_start(request, BROKER_MANAGE_REVOKE, grants, rules_remove);
     json_decref(grants);
     rules_remove(request, result);
 }
@@ -271,8 +277,8 @@ static void grants_revoke(struct kafka_request *request,
 static void deletion_start(struct kafka_request *request) {
     const struct proto_kafka_delete_acls_request *body = request->body;
     if (body->filters_count > KAFKA_SECURITY_ITEMS_MAX)
-        return call_refuse(request, PROTO_KAFKA_INVALID_REQUEST,
-                           "The request has too many filters");
+        return acl_request_refuse(request, PROTO_KAFKA_INVALID_REQUEST,
+                                  "The request has too many filters");
     search_start(request, body->filters, body->filters_count, grants_revoke);
 }
 
@@ -282,5 +288,5 @@ void kafka_delete_acls_handle(struct kafka_request *request) {
     response->filter_results_count = body->filters_count;
     response->filter_results =
         PROTO_KAFKA_NEW(&request->arena, delete_acls_response_result, body->filters_count);
-    call_start(request, BROKER_OP_ALTER, deletion_start, deletion_answer);
+    acl_request_start(request, BROKER_OP_ALTER, deletion_start, deletion_answer);
 }

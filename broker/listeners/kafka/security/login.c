@@ -111,7 +111,7 @@ static void login_accept(struct login *login, struct rt_bytes message) {
     uint64_t lifetime_ms = login_lifetime_ms(conn);
     conn->login_end_ns =
         lifetime_ms ? rt_loop_now(conn->server->loop) + lifetime_ms * RT_NS_PER_MS : 0;
-    kafka_conn_logged_in(conn);
+    kafka_conn_mark_logged_in(conn);
     login_reply(login, message, lifetime_ms);
     login_free(login);
 }
@@ -130,7 +130,7 @@ static bool namespace_select(struct login *login) {
 }
 
 // Takes "user", "tenant/namespace" or "tenant/namespace/user" apart.
-static void name_split(struct login *login, struct rt_bytes name) {
+static void login_name_split(struct login *login, struct rt_bytes name) {
     struct rt_bytes rest = name;
     struct rt_bytes tenant = proto_text_take(&rest, '/');
     struct rt_bytes space = proto_text_take(&rest, '/');
@@ -166,20 +166,21 @@ static void principal_log_in(struct login *login, struct broker_login *given) {
     if (login->request) login->request->hurry = on_secret_check_aborted;
 }
 
-static bool secret_read(struct login *login, struct rt_bytes message, struct broker_login *given) {
+static bool sasl_credentials_parse(struct login *login, struct rt_bytes message,
+                                   struct broker_login *given) {
     if (login->mechanism == OAUTHBEARER) {
         login->space = broker_sasl_bearer_value(message, "namespace=");
         return broker_sasl_bearer_read(message, &login->arena, given);
     }
     if (!broker_sasl_plain_read(message, given) || !given->user.size) return false;
-    name_split(login, given->user);
+    login_name_split(login, given->user);
     given->user = login->user;
     return given->password.size > 0;
 }
 
 static void secret_check(struct login *login, struct rt_bytes message) {
     struct broker_login given = {0};
-    if (!secret_read(login, message, &given))
+    if (!sasl_credentials_parse(login, message, &given))
         return login_refuse(login, "the message of SASL is malformed");
     if (namespace_select(login)) principal_log_in(login, &given);
 }
@@ -190,7 +191,7 @@ static void scram_begin(struct login *login, struct rt_bytes message) {
     login->scram.kind = &broker_scram_kinds[login->mechanism];
     if (!broker_scram_read_first(&login->scram, message))
         return login_refuse(login, "the first message of SCRAM is malformed");
-    name_split(login, login->scram.user);
+    login_name_split(login, login->scram.user);
     if (!namespace_select(login)) return;
     const struct rt_bytes challenge = broker_scram_challenge_user(
         &login->scram, login->conn->server->service->auth, login->user, &login->password_id);

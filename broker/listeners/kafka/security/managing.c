@@ -17,7 +17,7 @@ static int16_t error_of(enum broker_manage_error error) {
                                            : PROTO_KAFKA_INVALID_REQUEST;
 }
 
-static void on_managed(struct broker_manage_request *manage) {
+static void on_manage_request_done(struct broker_manage_request *manage) {
     const struct managing *managing = rt_container_of(manage, struct managing, manage);
     struct kafka_security_result result = {.error = error_of(manage->result.error)};
     if (result.error)
@@ -28,8 +28,8 @@ static void on_managed(struct broker_manage_request *manage) {
     broker_manage_fini(manage);
 }
 
-void kafka_security_manage(struct kafka_request *request, enum broker_manage_action action,
-                           json_t *value, kafka_security_done_fn *done) {
+void kafka_security_manage_start(struct kafka_request *request, enum broker_manage_action action,
+                                 json_t *value, kafka_security_done_fn *done) {
     struct managing *managing = rt_arena_alloc(&request->arena, sizeof(*managing));
     struct rt_bytes space = rt_bytes_of(request->conn->space);
     const char *tenant = rt_arena_text(&request->arena, proto_text_take(&space, '/'));
@@ -39,7 +39,7 @@ void kafka_security_manage(struct kafka_request *request, enum broker_manage_act
                                              .tenant = tenant,
                                              .space = (const char *)space.data,
                                              .value = value,
-                                             .done = on_managed}};
+                                             .done = on_manage_request_done}};
     managing->manage.is_vouched = action == BROKER_MANAGE_EDIT_RULES ||
                                   action == BROKER_MANAGE_LIST_GRANTS ||
                                   action == BROKER_MANAGE_REVOKE;

@@ -19,8 +19,8 @@ typedef void kafka_security_done_fn(struct kafka_request *request,
 
 // Runs the action in the connection's namespace. Takes over the reference to `value`. For actions
 // on rules and grants, the caller checks the permission first.
-void kafka_security_manage(struct kafka_request *request, enum broker_manage_action action,
-                           json_t *value, kafka_security_done_fn *done);
+void kafka_security_manage_start(struct kafka_request *request, enum broker_manage_action action,
+                                 json_t *value, kafka_security_done_fn *done);
 // Whether this can be the name of a role or of a group.
 bool kafka_security_name_is_valid(struct rt_bytes name);
 

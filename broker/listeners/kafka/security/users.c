@@ -190,7 +190,7 @@ static void users_store(struct kafka_request *request) {
     }
     json_decref(request->state);
     request->state = NULL;
-    kafka_security_manage(request, BROKER_MANAGE_EDIT_USERS, edits, on_users_stored);
+    kafka_security_manage_start(request, BROKER_MANAGE_EDIT_USERS, edits, on_users_stored);
 }
 
 void kafka_alter_users_handle(struct kafka_request *request) {

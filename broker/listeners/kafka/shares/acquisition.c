@@ -16,7 +16,7 @@ int16_t kafka_share_error(const struct broker_refusal *refusal) {
                                                        : PROTO_KAFKA_POLICY_VIOLATION;
 }
 
-static void wait_shorten(struct kafka_share_exchange *self, int64_t wait_ms) {
+static void fetch_wait_shorten(struct kafka_share_exchange *self, int64_t wait_ms) {
     uint64_t end_ns = rt_loop_now(self->timer.loop) + (uint64_t)wait_ms * RT_NS_PER_MS;
     if (self->end_ns && self->end_ns <= end_ns) return;
     self->end_ns = end_ns;
@@ -27,7 +27,7 @@ static void partition_refuse(struct kafka_share_part *part, const struct broker_
     part->out.error_code = kafka_share_error(refusal);
     part->out.error_message =
         rt_arena_copy(&part->exchange->request->arena, rt_bytes_of(refusal->why));
-    wait_shorten(part->exchange, ERROR_WAIT_MS);
+    fetch_wait_shorten(part->exchange, ERROR_WAIT_MS);
 }
 
 static void partition_fill(struct kafka_share_part *part,
@@ -69,8 +69,9 @@ static void acquisition_continue(struct kafka_share_exchange *self) {
     self->acquired(self);
 }
 
-static void on_acquired(struct broker_lease_call *call, const struct broker_refusal *refusal,
-                        const struct broker_lease_result *result) {
+static void on_records_acquired(struct broker_lease_call *call,
+                                const struct broker_refusal *refusal,
+                                const struct broker_lease_result *result) {
     struct kafka_share_part *part = rt_container_of(call, struct kafka_share_part, call);
     struct kafka_share_exchange *self = part->exchange;
     self->is_taking = false;
@@ -83,8 +84,8 @@ static void on_acquired(struct broker_lease_call *call, const struct broker_refu
     acquisition_continue(self);
 }
 
-static void on_ready(struct broker_lease_call *call, const struct broker_refusal *refusal,
-                     const struct broker_lease_result *result) {
+static void on_partition_ready(struct broker_lease_call *call, const struct broker_refusal *refusal,
+                               const struct broker_lease_result *result) {
     struct kafka_share_part *part = rt_container_of(call, struct kafka_share_part, call);
     if (!result) return partition_refuse(part, refusal);
     rt_list_push_back(&part->exchange->ready, &part->link);
@@ -94,7 +95,7 @@ static void on_ready(struct broker_lease_call *call, const struct broker_refusal
 static void lease_call_start(struct kafka_share_part *part, enum broker_lease_act act) {
     struct broker_lease_order order = part->exchange->order;
     order.act = act;
-    part->call.done = act == BROKER_LEASE_TAKE ? on_acquired : on_ready;
+    part->call.done = act == BROKER_LEASE_TAKE ? on_records_acquired : on_partition_ready;
     broker_lease_call_start(part->exchange->request->server->service, &part->name, &order,
                             &part->call);
 }
@@ -105,7 +106,7 @@ static void wait_end(struct kafka_request *request) {
     acquisition_continue(self);
 }
 
-static void on_timer(struct rt_timer *timer) {
+static void on_fetch_wait_expired(struct rt_timer *timer) {
     wait_end(rt_container_of(timer, struct kafka_share_exchange, timer)->request);
 }
 
@@ -121,16 +122,17 @@ void kafka_share_acquire(struct kafka_share_exchange *exchange,
     request->hurry = wait_end;
     kafka_request_charge_memory(request);
     rt_list_init(&exchange->ready);
-    rt_timer_init(&exchange->timer, loop, on_timer, "kafka.share_fetch");
-    wait_shorten(exchange, WAIT_MAX_MS);
-    wait_shorten(exchange, exchange->body.max_wait_ms > WAIT_MIN_MS ? exchange->body.max_wait_ms
-                                                                    : WAIT_MIN_MS);
+    rt_timer_init(&exchange->timer, loop, on_fetch_wait_expired, "kafka.share_fetch");
+    fetch_wait_shorten(exchange, WAIT_MAX_MS);
+    fetch_wait_shorten(exchange, exchange->body.max_wait_ms > WAIT_MIN_MS
+                                     ? exchange->body.max_wait_ms
+                                     : WAIT_MIN_MS);
     size_t first = rt_random_below(rt_loop_random(loop), count);
     for (size_t i = 0; i < count; i++) {
         struct kafka_share_part *part = &exchange->parts[(first + i) % count];
         if (!part->is_fetched) continue;
         if (part->out.error_code)
-            wait_shorten(exchange, ERROR_WAIT_MS);
+            fetch_wait_shorten(exchange, ERROR_WAIT_MS);
         else if (!i && exchange->step.epoch != KAFKA_SHARE_EPOCH_OPENS)
             rt_list_push_back(&exchange->ready, &part->link);
         else

@@ -25,8 +25,8 @@ struct serving {
     struct broker_remote_request *request;
 };
 
-static void on_served(struct broker_lease_call *call, const struct broker_refusal *refusal,
-                      const struct broker_lease_result *result) {
+static void on_lease_call_done(struct broker_lease_call *call, const struct broker_refusal *refusal,
+                               const struct broker_lease_result *result) {
     struct serving *self = rt_container_of(call, struct serving, call);
     if (refusal)
         kafka_query_refuse(self->request, refusal->reason, refusal->why);
@@ -49,13 +49,13 @@ static void lease_request_serve(struct broker_remote_request *request) {
             .start.value = query->offset};
         if (query->deletes) order.act = BROKER_LEASE_DELETE;
         struct serving *self = RT_NEW(struct serving);
-        *self = (struct serving){.call.done = on_served, .request = request};
+        *self = (struct serving){.call.done = on_lease_call_done, .request = request};
         broker_lease_call_start(request->service, request->topic, &order, &self->call);
     }
     rt_arena_fini(&arena);
 }
 
-void kafka_fanouts_serve(struct kafka_server *server) {
+void kafka_fanout_handler_register(struct kafka_server *server) {
     broker_remote_handler_add(server->service, &(struct broker_remote_handler){
                                                    .name = HANDLER, .run = lease_request_serve});
 }
@@ -83,8 +83,8 @@ static bool call_prepare(struct broker_fan_out *fan_out, size_t index,
     return true;
 }
 
-static bool on_answered(struct broker_fan_out *fan_out, size_t index,
-                        const struct broker_refusal *refusal, struct rt_bytes bytes) {
+static bool on_partition_answered(struct broker_fan_out *fan_out, size_t index,
+                                  const struct broker_refusal *refusal, struct rt_bytes bytes) {
     struct kafka_fanout *self = rt_container_of(fan_out, struct kafka_fanout, fan_out);
     struct kafka_fanout_stop *stop = self->targets[index].stop;
     const struct stop_answer *answer =
@@ -105,8 +105,8 @@ static void on_all_answered(struct broker_fan_out *fan_out) {
     self->done(self);
 }
 
-static void topic_prepare(struct kafka_fanout *self, struct kafka_fanout_topic *topic,
-                          const struct kafka_topic *found) {
+static void topic_partitions_prepare(struct kafka_fanout *self, struct kafka_fanout_topic *topic,
+                                     const struct kafka_topic *found) {
     if (!topic->error && found->presence == KAFKA_TOPIC_UNDECIDED) self->is_undecided = true;
     if (!topic->error && found->presence != KAFKA_TOPIC_EXISTS)
         topic->error = PROTO_KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
@@ -128,14 +128,14 @@ static void on_topics_found(struct kafka_lookup *lookup) {
     struct kafka_fanout *self = rt_container_of(lookup, struct kafka_fanout, lookup);
     size_t stop_count = 0;
     for (size_t i = 0; i < self->topic_count; i++) {
-        topic_prepare(self, &self->topics[i], &lookup->topics[i]);
+        topic_partitions_prepare(self, &self->topics[i], &lookup->topics[i]);
         stop_count += self->topics[i].stop_count;
     }
     self->targets = rt_arena_zero(self->arena, stop_count, sizeof(*self->targets));
     self->fan_out = (struct broker_fan_out){.concurrency = CONCURRENCY,
                                             .retry_ms = KAFKA_REQUEST_TIMEOUT_MS,
                                             .prepare = call_prepare,
-                                            .answered = on_answered,
+                                            .answered = on_partition_answered,
                                             .done = on_all_answered};
     for (size_t t = 0; t < self->topic_count; t++) {
         for (size_t i = 0; i < self->topics[t].stop_count; i++) {

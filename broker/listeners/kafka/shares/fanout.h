@@ -50,6 +50,6 @@ void kafka_fanout_abandon(struct kafka_fanout *fanout);
 // Returns the first error of the topic or of its partitions.
 int16_t kafka_fanout_topic_error(const struct kafka_fanout_topic *topic);
 
-void kafka_fanouts_serve(struct kafka_server *server);  // on every loop
+void kafka_fanout_handler_register(struct kafka_server *server);  // on every loop
 
 #endif

@@ -75,11 +75,11 @@ static void response_send(struct kafka_request *request,
     kafka_request_answer(request);
 }
 
-static void exchange_refuse(struct kafka_request *request, int16_t error) {
+static void share_request_refuse(struct kafka_request *request, int16_t error) {
     response_send(request, &(struct proto_kafka_share_fetch_response){.error_code = error});
 }
 
-static void exchange_answer(struct kafka_share_exchange *self) {
+static void share_request_answer(struct kafka_share_exchange *self) {
     struct proto_kafka_share_fetch_response response = {.acquisition_lock_timeout_ms =
                                                             (int32_t)self->order.terms.duration_ms};
     if (self->step.epoch == KAFKA_SHARE_EPOCH_CLOSES)
@@ -95,10 +95,10 @@ static void exchange_answer(struct kafka_share_exchange *self) {
 
 // ACKNOWLEDGEMENTS
 
-static void acks_count_down(struct kafka_share_exchange *self) {
+static void pending_acks_count_down(struct kafka_share_exchange *self) {
     if (--self->settling) return;
-    if (wants_records(self)) return kafka_share_acquire(self, exchange_answer);
-    exchange_answer(self);
+    if (wants_records(self)) return kafka_share_acquire(self, share_request_answer);
+    share_request_answer(self);
 }
 
 static void on_acks_applied(struct broker_lease_call *call, const struct broker_refusal *refusal,
@@ -109,7 +109,7 @@ static void on_acks_applied(struct broker_lease_call *call, const struct broker_
         part->out.acknowledge_error_message =
             rt_arena_copy(&part->exchange->request->arena, rt_bytes_of(refusal->why));
     }
-    acks_count_down(part->exchange);
+    pending_acks_count_down(part->exchange);
 }
 
 static int16_t partition_acknowledge(struct kafka_share_part *part) {
@@ -158,7 +158,7 @@ static void on_topics_checked(struct kafka_request *request, const enum kafka_ve
         if (has_acks(part))
             part->out.acknowledge_error_code = error ? error : partition_acknowledge(part);
     }
-    acks_count_down(self);
+    pending_acks_count_down(self);
 }
 
 static struct broker_lease_start lease_start_of(const struct kafka_server *server,
@@ -170,7 +170,8 @@ static struct broker_lease_start lease_start_of(const struct kafka_server *serve
     return (struct broker_lease_start){.is_time = true, .value = now_ms - setting};
 }
 
-static void on_terms_found(struct kafka_request *request, const struct kafka_share_terms *terms) {
+static void on_group_terms_found(struct kafka_request *request,
+                                 const struct kafka_share_terms *terms) {
     struct kafka_share_exchange *self = request->state;
     const struct proto_kafka_share_fetch_request *body = &self->body;
     int32_t bytes_max = (int32_t)(kafka_request_bytes_max(request->server->loop) / 4);
@@ -207,7 +208,7 @@ static void on_topics_found(struct kafka_lookup *lookup) {
                                          .group = self->body.group_id,
                                          .topics = {names, lookup->count},
                                          .is_fresh = self->step.epoch == KAFKA_SHARE_EPOCH_OPENS,
-                                         .done = on_terms_found};
+                                         .done = on_group_terms_found};
     kafka_share_terms_find(&self->query);
 }
 
@@ -259,7 +260,7 @@ static void partitions_build(struct kafka_share_exchange *self) {
 
 static void on_session_updated(struct kafka_request *request) {
     struct kafka_share_exchange *self = request->state;
-    if (self->step.error) return exchange_refuse(request, self->step.error);
+    if (self->step.error) return share_request_refuse(request, self->step.error);
     partitions_build(self);
     topics_look_up(self);
 }
@@ -269,9 +270,9 @@ static void on_group_checked(struct kafka_request *request, const enum kafka_ver
     struct kafka_share_exchange *self = request->state;
     const struct proto_kafka_share_fetch_request *body = &self->body;
     if (verdicts[0] == KAFKA_DENIED)
-        return exchange_refuse(request, PROTO_KAFKA_GROUP_AUTHORIZATION_FAILED);
+        return share_request_refuse(request, PROTO_KAFKA_GROUP_AUTHORIZATION_FAILED);
     if (verdicts[0] == KAFKA_UNDECIDED)
-        return exchange_refuse(request, PROTO_KAFKA_SHARE_SESSION_NOT_FOUND);
+        return share_request_refuse(request, PROTO_KAFKA_SHARE_SESSION_NOT_FOUND);
     self->step = (struct kafka_share_step){
         .request = request,
         .subscription = kafka_share_subscription(body->group_id, &request->arena),
@@ -312,28 +313,28 @@ static bool partitions_read(struct kafka_share_exchange *self) {
            (body->share_session_epoch == KAFKA_SHARE_EPOCH_OPENS ? 0 : acked.items_count);
 }
 
-static void exchange_start(struct kafka_request *request,
-                           const struct proto_kafka_share_fetch_request *body) {
+static void share_request_start(struct kafka_request *request,
+                                const struct proto_kafka_share_fetch_request *body) {
     struct kafka_share_exchange *self = request->state =
         rt_arena_zero(&request->arena, 1, sizeof(*self));
     self->request = request;
     self->body = *body;
     if (!body->group_id.size || !kafka_group_name_is_valid(body->group_id) ||
         !body->member_id.size || body->member_id.size > MEMBER_ID_MAX || !partitions_read(self))
-        return exchange_refuse(request, PROTO_KAFKA_INVALID_REQUEST);
+        return share_request_refuse(request, PROTO_KAFKA_INVALID_REQUEST);
     kafka_request_check_one(request,
                             kafka_group_access(request->conn, body->group_id, BROKER_OP_READ),
                             on_group_checked);
 }
 
 void kafka_share_fetch_handle(struct kafka_request *request) {
-    exchange_start(request, request->body);
+    share_request_start(request, request->body);
 }
 
 void kafka_share_acknowledge_handle(struct kafka_request *request) {
     const struct proto_kafka_share_acknowledge_request *body = request->body;
     if (body->share_session_epoch == KAFKA_SHARE_EPOCH_OPENS)
-        return exchange_refuse(request, PROTO_KAFKA_INVALID_SHARE_SESSION_EPOCH);
+        return share_request_refuse(request, PROTO_KAFKA_INVALID_SHARE_SESSION_EPOCH);
     const struct proto_kafka_share_fetch_request fetch = {.group_id = body->group_id,
                                                           .member_id = body->member_id,
                                                           .share_session_epoch =
@@ -341,5 +342,5 @@ void kafka_share_acknowledge_handle(struct kafka_request *request) {
                                                           .is_renew_ack = body->is_renew_ack,
                                                           .topics = body->topics,
                                                           .topics_count = body->topics_count};
-    exchange_start(request, &fetch);
+    share_request_start(request, &fetch);
 }

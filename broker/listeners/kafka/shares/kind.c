@@ -40,7 +40,8 @@ static bool has_failed(const struct kafka_fanout_topic *topic) {
            kafka_fanout_topic_error(topic);
 }
 
-static void on_recorded(struct broker_machine_write *write, const struct broker_refusal *refusal) {
+static void on_topic_records_stored(struct broker_machine_write *write,
+                                    const struct broker_refusal *refusal) {
     struct kafka_share_change *self = rt_container_of(write, struct kafka_share_change, write);
     if (!refusal && self->fanout.act == BROKER_LEASE_RESET)
         return kafka_fanout_start(&self->fanout);
@@ -49,7 +50,7 @@ static void on_recorded(struct broker_machine_write *write, const struct broker_
 
 // Also writes the epoch record, so that a group without topics still exists. An existing topic
 // record is not rewritten, since its timestamp gives the age of the group.
-static void topics_record(struct kafka_share_change *self, bool are_used) {
+static void topic_records_store(struct kafka_share_change *self, bool are_used) {
     const struct kafka_fanout *fanout = &self->fanout;
     struct broker_record *records =
         rt_arena_zero(fanout->arena, fanout->topic_count + 1, sizeof(*records));
@@ -67,7 +68,7 @@ static void topics_record(struct kafka_share_change *self, bool are_used) {
     }
     if (are_used && !coord_group_has_memory(self->call->group, size))
         return change_end(self, PROTO_KAFKA_POLICY_VIOLATION);
-    self->write.done = on_recorded;
+    self->write.done = on_topic_records_stored;
     rt_err err = coord_group_append(self->call->group, records, count, &self->write);
     if (err) change_end(self, kafka_append_error(err));
 }
@@ -76,7 +77,7 @@ static void on_fanout_done(struct kafka_fanout *fanout) {
     struct kafka_share_change *self = rt_container_of(fanout, struct kafka_share_change, fanout);
     if (fanout->is_undecided) return change_end(self, PROTO_KAFKA_COORDINATOR_NOT_AVAILABLE);
     if (fanout->act == BROKER_LEASE_RESET) return change_end(self, 0);
-    if (!self->deletes_group) return topics_record(self, false);
+    if (!self->deletes_group) return topic_records_store(self, false);
     for (size_t i = 0; i < fanout->topic_count; i++) {
         if (has_failed(&fanout->topics[i]))
             return change_end(self, PROTO_KAFKA_COORDINATOR_NOT_AVAILABLE);
@@ -106,7 +107,7 @@ static void change_start(struct kafka_group_call *call, enum broker_lease_act ac
                                          .topic_count = count,
                                          .done = on_fanout_done};
     coord_group_hold(group);
-    if (act == BROKER_LEASE_RESET) return topics_record(self, true);
+    if (act == BROKER_LEASE_RESET) return topic_records_store(self, true);
     kafka_fanout_start(&self->fanout);
 }
 
@@ -114,7 +115,8 @@ void kafka_share_group_change(struct kafka_group_call *call, enum broker_lease_a
                               struct kafka_fanout_topic *topics, size_t count) {
     int16_t error =
         call->group->kind == &kafka_share_group_kind ? 0 : PROTO_KAFKA_GROUP_ID_NOT_FOUND;
-    if (act == BROKER_LEASE_RESET) error = kafka_group_claim(call->group, &kafka_share_group_kind);
+    if (act == BROKER_LEASE_RESET)
+        error = kafka_group_claim_for_kind(call->group, &kafka_share_group_kind);
     if (error) return kafka_group_call_fail(call, error);
     change_start(call, act, topics, count, false);
 }
@@ -138,14 +140,14 @@ static void topics_list(const struct coord_group *group, struct rt_buf *names,
     rt_buf_append(names, RT_BYTES(used.items, used.items_count * sizeof(*used.items)));
 }
 
-static void deletion_prepare(struct coord_group *group, struct kafka_group_call *call) {
+static void group_deletion_start(struct coord_group *group, struct kafka_group_call *call) {
     size_t count;
     struct kafka_fanout_topic *topics =
         kafka_share_group_topics(group, &count, &call->request->arena);
     change_start(call, BROKER_LEASE_DELETE, topics, count, true);
 }
 
-static const struct kafka_kind_calls calls = {.prepare_deletion = deletion_prepare};
+static const struct kafka_kind_calls calls = {.prepare_deletion = group_deletion_start};
 
 const struct coord_group_kind kafka_share_group_kind = {.type = KAFKA_GROUP_SHARE,
                                                         .name = "share",

@@ -16,8 +16,8 @@ static void heartbeat_handle(struct kafka_request *request) {
 static void module_open(struct kafka_server *server) {
     kafka_group_kind_register(server, &kafka_share_group_kind);
     kafka_share_sessions_open(server);
-    kafka_share_terms_serve(server);
-    kafka_fanouts_serve(server);
+    kafka_share_terms_handler_register(server);
+    kafka_fanout_handler_register(server);
 }
 
 static const struct kafka_handler handlers[] = {

@@ -112,13 +112,13 @@ static void description_add(struct errand *self) {
     rt_defer(request->server->loop, &self->next_group);
 }
 
-static void on_described(struct kafka_fanout *fanout) {
+static void on_offsets_described(struct kafka_fanout *fanout) {
     struct errand *self = rt_container_of(fanout, struct errand, fanout);
     if (fanout->is_undecided) self->error = PROTO_KAFKA_COORDINATOR_NOT_AVAILABLE;
     description_add(self);
 }
 
-static void description_fan_out(struct kafka_request *request) {
+static void offsets_describe_fan_out(struct kafka_request *request) {
     struct errand *self = request->state;
     if (self->error) return description_add(self);
     self->fanout = (struct kafka_fanout){.server = request->server,
@@ -128,14 +128,14 @@ static void description_fan_out(struct kafka_request *request) {
                                          .act = self->act,
                                          .topics = self->topics,
                                          .topic_count = self->topic_count,
-                                         .done = on_described};
+                                         .done = on_offsets_described};
     kafka_fanout_start(&self->fanout);
 }
 
-static void description_check(struct kafka_request *request) {
+static void described_topics_check_access(struct kafka_request *request) {
     topics_check(request->state,
                  asked_group(request)->topics ? KAFKA_TOPICS_DESCRIBED : KAFKA_TOPICS_FILTERED,
-                 description_fan_out);
+                 offsets_describe_fan_out);
 }
 
 static void group_topics_list(struct kafka_group_call *call) {
@@ -150,7 +150,7 @@ static void description_continue(struct rt_task *task) {
     static const struct kafka_group_api api = {.operation = BROKER_OP_DESCRIBE,
                                                .run = group_topics_list,
                                                .fail = operation_fail,
-                                               .finish = description_check};
+                                               .finish = described_topics_check_access};
     struct errand *self = rt_container_of(task, struct errand, next_group);
     const struct proto_kafka_describe_share_group_offsets_request_group *asked =
         asked_group(self->request);
@@ -178,8 +178,8 @@ void kafka_share_offsets_describe_handle(struct kafka_request *request) {
 
 // ALTERING AND DELETING
 
-static void alteration_report(const struct errand *self,
-                              struct proto_kafka_alter_share_group_offsets_response *response) {
+static void alter_response_fill(const struct errand *self,
+                                struct proto_kafka_alter_share_group_offsets_response *response) {
     struct rt_arena *arena = &self->request->arena;
     response->error_code = self->error;
     response->responses = rt_arena_zero(arena, self->topic_count, sizeof(*response->responses));
@@ -198,8 +198,8 @@ static void alteration_report(const struct errand *self,
     }
 }
 
-static void deletion_report(const struct errand *self,
-                            struct proto_kafka_delete_share_group_offsets_response *response) {
+static void delete_response_fill(const struct errand *self,
+                                 struct proto_kafka_delete_share_group_offsets_response *response) {
     response->error_code = self->error;
     response->responses =
         rt_arena_zero(&self->request->arena, self->topic_count, sizeof(*response->responses));
@@ -216,9 +216,9 @@ static void change_answer(struct kafka_request *request) {
     if (self->error != PROTO_KAFKA_GROUP_AUTHORIZATION_FAILED)
         kafka_change_audit(request, "group", self->group, NULL, self->error);
     if (self->act == BROKER_LEASE_RESET)
-        alteration_report(self, request->response);
+        alter_response_fill(self, request->response);
     else
-        deletion_report(self, request->response);
+        delete_response_fill(self, request->response);
     kafka_request_answer(request);
 }
 

@@ -36,8 +36,8 @@ static uint64_t unique_number_next(const struct kafka_server *server) {
     return ++sessions->numbers * server->service->count + server->service->index;
 }
 
-static struct kafka_server *session_server_of(const struct kafka_server *server,
-                                              struct rt_bytes key) {
+static struct kafka_server *session_home_server_of(const struct kafka_server *server,
+                                                   struct rt_bytes key) {
     return &server->all[rt_hash(key.data, key.size) % server->service->count];
 }
 
@@ -113,7 +113,7 @@ static int16_t request_apply(struct kafka_server *home, struct kafka_share_step 
 
 // CLAIMS
 
-static void claim_free(struct claim *claim) {
+static void session_claim_free(struct claim *claim) {
     rt_list_remove(&claim->link);
     rt_buf_fini(&claim->key);
     rt_buf_fini(&claim->subscription);
@@ -122,36 +122,37 @@ static void claim_free(struct claim *claim) {
 
 // Releases the consumer's leases, unless the broker is stopping: that is no failure of the
 // consumer, and must not count as a delivery.
-static void on_claim_returned(struct rt_task *task) {
+static void on_session_close_returned(struct rt_task *task) {
     struct claim *claim = rt_container_of(task, struct claim, travel);
     struct broker_service *service = claim->server->service;
     if (claim->holder && !claim->server->is_stopping)
         broker_leases_release(service, rt_buf_bytes(&claim->subscription), claim->holder);
-    claim_free(claim);
+    session_claim_free(claim);
     broker_service_unref(service);
 }
 
-static void on_claim_arrived(struct rt_task *task) {
+static void on_session_close_arrived(struct rt_task *task) {
     struct claim *claim = rt_container_of(task, struct claim, travel);
     struct rt_bytes key = rt_buf_bytes(&claim->key);
-    struct sessions *sessions = session_server_of(claim->server, key)->states[KAFKA_SHARES];
+    struct sessions *sessions = session_home_server_of(claim->server, key)->states[KAFKA_SHARES];
     struct session *session = session_find(sessions, key);
     if (session && session->conn_number == claim->conn_number) {
         claim->holder = session->holder;
         session_free(sessions, session);
     }
-    rt_task_init(task, on_claim_returned, "kafka.share_session_ended");
+    rt_task_init(task, on_session_close_returned, "kafka.share_session_ended");
     rt_post(claim->server->loop, task);
 }
 
 // Called for a step that opens or closes a session. Returns false if the connection has too many
 // sessions.
-static bool claims_update(struct kafka_share_conn *conn, const struct kafka_share_step *step) {
+static bool conn_session_claims_update(struct kafka_share_conn *conn,
+                                       const struct kafka_share_step *step) {
     size_t others = 0;
     rt_list_each_safe (node, &conn->claims) {
         struct claim *claim = rt_container_of(node, struct claim, link);
         if (rt_bytes_equal(rt_buf_bytes(&claim->key), step->key))
-            claim_free(claim);
+            session_claim_free(claim);
         else
             others++;
     }
@@ -168,16 +169,16 @@ static bool claims_update(struct kafka_share_conn *conn, const struct kafka_shar
 
 // STEPS
 
-static void on_update_returned(struct rt_task *task) {
+static void on_session_update_returned(struct rt_task *task) {
     struct kafka_share_step *step = rt_container_of(task, struct kafka_share_step, travel);
     rt_account_drop(step->account);
     step->done(step->request);
 }
 
-static void on_update_arrived(struct rt_task *task) {
+static void on_session_update_arrived(struct rt_task *task) {
     struct kafka_share_step *step = rt_container_of(task, struct kafka_share_step, travel);
-    step->error = request_apply(session_server_of(step->request->server, step->key), step);
-    rt_task_init(task, on_update_returned, "kafka.share_stepped");
+    step->error = request_apply(session_home_server_of(step->request->server, step->key), step);
+    rt_task_init(task, on_session_update_returned, "kafka.share_stepped");
     rt_post(step->request->server->loop, task);
 }
 
@@ -192,13 +193,13 @@ void kafka_share_session_update(struct kafka_share_step *step) {
     rt_buf_fini(&key);
     step->conn_number = conn->number;
     bool is_end = step->epoch == KAFKA_SHARE_EPOCH_OPENS || step->epoch == KAFKA_SHARE_EPOCH_CLOSES;
-    if (is_end && !claims_update(conn, step)) {
+    if (is_end && !conn_session_claims_update(conn, step)) {
         step->error = PROTO_KAFKA_SHARE_SESSION_LIMIT_REACHED;
         return step->done(request);
     }
     step->account = rt_account_hold(broker_principal_account(&request->conn->principal));
-    rt_task_init(&step->travel, on_update_arrived, "kafka.share_step");
-    rt_post(session_server_of(request->server, step->key)->loop, &step->travel);
+    rt_task_init(&step->travel, on_session_update_arrived, "kafka.share_step");
+    rt_post(session_home_server_of(request->server, step->key)->loop, &step->travel);
 }
 
 // THE MODULE
@@ -222,8 +223,9 @@ void kafka_share_sessions_forget_conn(struct kafka_conn *conn) {
     for (struct rt_list *node; (node = rt_list_pop_front(&self->claims));) {
         struct claim *claim = rt_container_of(node, struct claim, link);
         broker_service_ref(conn->server->service);
-        rt_task_init(&claim->travel, on_claim_arrived, "kafka.share_session_end");
-        rt_post(session_server_of(conn->server, rt_buf_bytes(&claim->key))->loop, &claim->travel);
+        rt_task_init(&claim->travel, on_session_close_arrived, "kafka.share_session_end");
+        rt_post(session_home_server_of(conn->server, rt_buf_bytes(&claim->key))->loop,
+                &claim->travel);
     }
     rt_arena_fini(&self->terms_arena);
     rt_charge_end(&self->terms_charge);

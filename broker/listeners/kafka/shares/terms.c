@@ -41,7 +41,7 @@ static void terms_query_serve(struct broker_remote_request *request) {
     rt_arena_fini(&arena);
 }
 
-void kafka_share_terms_serve(struct kafka_server *server) {
+void kafka_share_terms_handler_register(struct kafka_server *server) {
     const struct broker_remote_handler handler = {
         .name = HANDLER, .machines = kafka_group_machines(server), .run = terms_query_serve};
     broker_remote_handler_add(server->service, &handler);
@@ -61,8 +61,8 @@ static void terms_cache(struct kafka_share_conn *conn, struct rt_bytes group,
 }
 
 // While the coordinator is unreachable, the cached terms stay in force.
-static void on_answered(struct kafka_query *answered, const struct broker_refusal *refusal,
-                        const void *answer) {
+static void on_terms_query_answered(struct kafka_query *answered,
+                                    const struct broker_refusal *refusal, const void *answer) {
     struct kafka_share_terms_query *query =
         rt_container_of(answered, struct kafka_share_terms_query, query);
     struct kafka_share_conn *conn = kafka_share_conn_of(query->request->conn);
@@ -96,6 +96,6 @@ void kafka_share_terms_find(struct kafka_share_terms_query *query) {
                              .answer_table = &kafka_share_terms_table,
                              .arena = &request->arena,
                              .call.retry_ms = conn->terms ? 0 : TIMEOUT_MS,
-                             .done = on_answered};
+                             .done = on_terms_query_answered};
     kafka_query_send(&query->query, NULL, NULL);
 }

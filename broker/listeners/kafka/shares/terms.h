@@ -35,6 +35,6 @@ struct kafka_share_terms_query {
 };
 void kafka_share_terms_find(struct kafka_share_terms_query *query);
 
-void kafka_share_terms_serve(struct kafka_server *server);  // on every loop
+void kafka_share_terms_handler_register(struct kafka_server *server);  // on every loop
 
 #endif

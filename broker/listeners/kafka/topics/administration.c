@@ -23,31 +23,31 @@ struct administration {
 
 // ALL THREE
 
-static size_t index_of(const struct kafka_subject *subject) {
+static size_t current_topic_index(const struct kafka_subject *subject) {
     return rt_container_of(subject, const struct administration, subject)->sequence.at;
 }
 
-static void on_ended(struct kafka_subject *subject, int16_t error, const char *message) {
+static void on_topic_done(struct kafka_subject *subject, int16_t error, const char *message) {
     struct administration *self = rt_container_of(subject, struct administration, subject);
     *self->items[self->sequence.at].error = error;
     *self->items[self->sequence.at].message = kafka_message_copy(subject->request, message);
     kafka_sequence_next(&self->sequence);
 }
 
-static void item_find(struct kafka_request *request, size_t at) {
+static void requested_topic_find(struct kafka_request *request, size_t at) {
     struct administration *self = request->state;
     if (*self->items[at].error) return kafka_sequence_next(&self->sequence);
     kafka_subject_find(&self->subject, self->items[at].name, self->found);
 }
 
 // Returns NULL after ending the request.
-static struct administration *administration_new(struct kafka_request *request, size_t count,
-                                                 enum broker_operation operation,
-                                                 kafka_subject_fn *found) {
-    if (!kafka_sequence_admit(request, count)) return NULL;
+static struct administration *admin_request_new(struct kafka_request *request, size_t count,
+                                                enum broker_operation operation,
+                                                kafka_subject_fn *found) {
+    if (!kafka_sequence_check_length(request, count)) return NULL;
     struct administration *self = request->state = rt_arena_zero(&request->arena, 1, sizeof(*self));
     self->subject = (struct kafka_subject){.request = request,
-                                           .ended = on_ended,
+                                           .ended = on_topic_done,
                                            .access = broker_topic_access(NULL, operation),
                                            .audits = true};
     self->items = rt_arena_zero(&request->arena, count + 1, sizeof(*self->items));
@@ -55,7 +55,7 @@ static struct administration *administration_new(struct kafka_request *request, 
     return self;
 }
 
-static void administration_start(struct administration *self, size_t count) {
+static void admin_request_start(struct administration *self, size_t count) {
     struct kafka_request *request = self->subject.request;
     struct rt_bytes *names = rt_arena_zero(&request->arena, count + 1, sizeof(*names));
     for (size_t i = 0; i < count; i++) names[i] = self->items[i].name;
@@ -65,7 +65,7 @@ static void administration_start(struct administration *self, size_t count) {
         *self->items[i].error = PROTO_KAFKA_INVALID_REQUEST;
         *self->items[i].message = RT_BYTES_LITERAL("The request names the topic twice");
     }
-    kafka_sequence_start(&self->sequence, request, count, item_find);
+    kafka_sequence_start(&self->sequence, request, count, requested_topic_find);
 }
 
 // Ends the work on the topic with an error, and returns false. A failed check does the same.
@@ -109,7 +109,7 @@ static bool replicas_check(struct kafka_subject *subject,
         is_assigned[index] = true;
     }
     return replica_count_of(requested) == USE_DEFAULT ||
-           kafka_factor_check(subject, replica_count_of(requested));
+           kafka_replication_factor_check(subject, replica_count_of(requested));
 }
 
 static bool configs_apply(struct kafka_subject *subject,
@@ -123,19 +123,20 @@ static bool configs_apply(struct kafka_subject *subject,
     json_decref(subject->properties);
     subject->properties = kafka_new_topic_properties(subject->request->server);
     if (replica_count_of(requested) != USE_DEFAULT)
-        kafka_factor_put(subject->properties, replica_count_of(requested));
+        kafka_replication_factor_put(subject->properties, replica_count_of(requested));
     const json_t *space = kafka_subject_space_properties(subject);
     if (!kafka_configs_patch(space, NULL, changes, requested->configs_count, subject->properties,
                              &why) &&
         !kafka_tier_configs_check(&subject->defaults, space, NULL, subject->properties, &why))
-        return kafka_subject_size_check(subject, subject->properties, NULL);
+        return kafka_subject_check_message_bytes(subject, subject->properties, NULL);
     return refuse(subject, PROTO_KAFKA_INVALID_CONFIG, why.text);
 }
 
-static void on_created(struct kafka_subject *subject) {
+static void on_topic_created(struct kafka_subject *subject) {
     struct kafka_request *request = subject->request;
     struct proto_kafka_create_topics_response *response = request->response;
-    struct proto_kafka_create_topics_response_topic *result = &response->topics[index_of(subject)];
+    struct proto_kafka_create_topics_response_topic *result =
+        &response->topics[current_topic_index(subject)];
     const struct kafka_config *configs = kafka_subject_configs(subject);
     result->topic_id = subject->topic.id;
     if (!subject->is_also_permitted) {
@@ -159,7 +160,7 @@ static void topic_create(struct kafka_subject *subject) {
     struct kafka_request *request = subject->request;
     const struct proto_kafka_create_topics_request *body = request->body;
     const struct proto_kafka_create_topics_request_topic *requested =
-        &body->topics[index_of(subject)];
+        &body->topics[current_topic_index(subject)];
     int64_t count = requested->assignments_count ? (int64_t)requested->assignments_count
                                                  : requested->num_partitions;
     if (count == USE_DEFAULT) count = kafka_default_partitions(request->server, &subject->defaults);
@@ -174,18 +175,18 @@ static void topic_create(struct kafka_subject *subject) {
     const struct broker_topic_record record = {.partitions = (uint32_t)count,
                                                .properties = subject->properties};
     kafka_topic_describe(&subject->topic, &record, kafka_subject_space_properties(subject));
-    if (body->validate_only) return on_created(subject);
+    if (body->validate_only) return on_topic_created(subject);
     const struct broker_manage_request creation = {.action = BROKER_MANAGE_CREATE_PARTITIONED,
                                                    .partitions = count,
                                                    .value = json_deep_copy(subject->properties)};
-    kafka_subject_manage(subject, &creation, on_created);
+    kafka_subject_manage(subject, &creation, on_topic_created);
 }
 
 void kafka_create_topics_handle(struct kafka_request *request) {
     const struct proto_kafka_create_topics_request *body = request->body;
     struct proto_kafka_create_topics_response *response = request->response;
     struct administration *self =
-        administration_new(request, body->topics_count, BROKER_OP_CREATE, topic_create);
+        admin_request_new(request, body->topics_count, BROKER_OP_CREATE, topic_create);
     if (!self) return;
     self->subject.access.query.or_cluster = BROKER_OP_CREATE;
     self->subject.also = broker_topic_access(NULL, BROKER_OP_DESCRIBE_CONFIGS);
@@ -198,7 +199,7 @@ void kafka_create_topics_handle(struct kafka_request *request) {
         result->name = body->topics[i].name;
         self->items[i] = (struct item){result->name, &result->error_message, &result->error_code};
     }
-    administration_start(self, body->topics_count);
+    admin_request_start(self, body->topics_count);
 }
 
 // CREATE PARTITIONS
@@ -206,7 +207,7 @@ void kafka_create_topics_handle(struct kafka_request *request) {
 static void partitions_add(struct kafka_subject *subject) {
     const struct proto_kafka_create_partitions_request *body = subject->request->body;
     const struct proto_kafka_create_partitions_request_topic *requested =
-        &body->topics[index_of(subject)];
+        &body->topics[current_topic_index(subject)];
     const struct broker_manage_request growth = {.action = BROKER_MANAGE_GROW,
                                                  .partitions = requested->count};
     if (!kafka_subject_require_topic(subject) || !partition_count_check(subject, requested->count))
@@ -232,7 +233,7 @@ void kafka_create_partitions_handle(struct kafka_request *request) {
     const struct proto_kafka_create_partitions_request *body = request->body;
     struct proto_kafka_create_partitions_response *response = request->response;
     struct administration *self =
-        administration_new(request, body->topics_count, BROKER_OP_ALTER, partitions_add);
+        admin_request_new(request, body->topics_count, BROKER_OP_ALTER, partitions_add);
     if (!self) return;
     response->results =
         PROTO_KAFKA_NEW(&request->arena, create_partitions_response_result, body->topics_count);
@@ -242,7 +243,7 @@ void kafka_create_partitions_handle(struct kafka_request *request) {
         result->name = body->topics[i].name;
         self->items[i] = (struct item){result->name, &result->error_message, &result->error_code};
     }
-    administration_start(self, body->topics_count);
+    admin_request_start(self, body->topics_count);
 }
 
 // DELETE TOPICS. As in Kafka, connected clients do not prevent a deletion. It runs for an absent
@@ -253,7 +254,7 @@ static void topic_delete(struct kafka_subject *subject) {
     static const struct broker_manage_request deletion = {
         .action = BROKER_MANAGE_DELETE, .is_global = true, .is_forced = true};
     struct proto_kafka_delete_topics_response *response = subject->request->response;
-    struct proto_kafka_uuid *id = &response->responses[index_of(subject)].topic_id;
+    struct proto_kafka_uuid *id = &response->responses[current_topic_index(subject)].topic_id;
     if (!kafka_topic_id_is_zero(id) && memcmp(id, &subject->topic.id, sizeof(*id)) != 0)
         return kafka_subject_end(subject, PROTO_KAFKA_UNKNOWN_TOPIC_ID, NULL);
     if (!subject->is_also_permitted) {
@@ -266,7 +267,7 @@ static void topic_delete(struct kafka_subject *subject) {
     kafka_subject_manage(subject, &deletion, kafka_subject_succeed);
 }
 
-static void on_ids_found(struct kafka_view *view) {
+static void on_topics_found_by_id(struct kafka_view *view) {
     struct administration *self = view->request->state;
     struct proto_kafka_delete_topics_response *response = view->request->response;
     for (size_t i = 0, found = 0; i < response->responses_count; i++) {
@@ -281,7 +282,7 @@ static void on_ids_found(struct kafka_view *view) {
         }
         self->items[i] = (struct item){result->name, &result->error_message, &result->error_code};
     }
-    administration_start(self, response->responses_count);
+    admin_request_start(self, response->responses_count);
 }
 
 void kafka_delete_topics_handle(struct kafka_request *request) {
@@ -289,7 +290,7 @@ void kafka_delete_topics_handle(struct kafka_request *request) {
     struct proto_kafka_delete_topics_response *response = request->response;
     size_t count = body->topics_count + body->topic_names_count;  // a version has only one of them
     struct administration *self =
-        administration_new(request, count, BROKER_OP_DESCRIBE, topic_delete);
+        admin_request_new(request, count, BROKER_OP_DESCRIBE, topic_delete);
     if (!self) return;
     self->subject.also = broker_topic_access(NULL, BROKER_OP_DELETE);
     self->subject.access.query.or_cluster = BROKER_OP_DELETE;
@@ -310,5 +311,5 @@ void kafka_delete_topics_handle(struct kafka_request *request) {
             keys[self->view.lookup.count++].id = result->topic_id;
         }
     }
-    kafka_view_find(&self->view, on_ids_found);
+    kafka_view_find(&self->view, on_topics_found_by_id);
 }

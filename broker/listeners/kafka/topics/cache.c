@@ -40,7 +40,7 @@ void kafka_topic_name_hash(struct rt_bytes full, uint8_t hash[KAFKA_ID_NAME_SIZE
     memcpy(hash, digest, KAFKA_ID_NAME_SIZE);
 }
 
-static void id_derive(struct kafka_topic *topic, const struct broker_topic_record *record) {
+static void topic_id_derive(struct kafka_topic *topic, const struct broker_topic_record *record) {
     broker_topic_record_id(record, topic->id.bytes);
     kafka_topic_name_hash(topic->name.full, topic->id.bytes);
 }
@@ -69,7 +69,7 @@ void kafka_topic_describe(struct kafka_topic *topic, const struct broker_topic_r
     topic->partitions = record->partitions ? record->partitions : 1;
     topic->configs = broker_log_configs_read(broker_log_layered_property, &layers);
     topic->compression = compression_read(&layers);
-    id_derive(topic, record);
+    topic_id_derive(topic, record);
 }
 
 // ITEMS
@@ -105,8 +105,8 @@ void kafka_cache_add(struct kafka_cached_topic *item) {
 // HITS
 
 // An item cached with outdated namespace defaults is a miss. The lookup that follows replaces it.
-static const struct kafka_topic *cached_find(struct kafka_directory *directory,
-                                             struct rt_bytes full) {
+static const struct kafka_topic *cached_topic_find(struct kafka_directory *directory,
+                                                   struct rt_bytes full) {
     struct broker_cached_topic *cached = broker_topic_cache_find(&directory->cache, full);
     if (!cached) return NULL;
     struct kafka_cached_topic *item = rt_container_of(cached, struct kafka_cached_topic, cached);
@@ -141,7 +141,7 @@ const struct kafka_topic *kafka_directory_peek(struct kafka_server *server, cons
     struct kafka_directory *directory = kafka_directory_of(server);
     if (!name.size || name.size > BROKER_NAME_MAX || broker_kafka_name_is_escaped(name))
         return NULL;
-    return cached_find(directory, full_name_of(directory, space, name));
+    return cached_topic_find(directory, full_name_of(directory, space, name));
 }
 
 const struct kafka_topic *kafka_directory_peek_id(struct kafka_server *server, const char *space,
@@ -152,7 +152,7 @@ const struct kafka_topic *kafka_directory_peek_id(struct kafka_server *server, c
     if (!item) return NULL;
     const struct broker_name *name = &item->topic.name;
     bool is_in_space = rt_bytes_equal(name->full, full_name_of(directory, space, name->local));
-    return is_in_space ? cached_find(directory, name->full) : NULL;
+    return is_in_space ? cached_topic_find(directory, name->full) : NULL;
 }
 
 // THE MODULE

@@ -20,7 +20,7 @@ struct listing {
     size_t group_count;
 };
 
-static void next_type_list(struct kafka_request *request);
+static void next_resource_type_list(struct kafka_request *request);
 
 static void resource_add(struct listing *self, enum kafka_config_resource type,
                          struct rt_bytes name) {
@@ -41,7 +41,7 @@ static void listing_end(struct kafka_request *request, int16_t error) {
     kafka_request_answer(request);
 }
 
-static void on_topics(struct kafka_view *view) {
+static void on_topics_listed(struct kafka_view *view) {
     if (view->lookup.is_list_undecided)
         return listing_end(view->request, PROTO_KAFKA_REQUEST_TIMED_OUT);
     for (size_t i = 0; i < view->lookup.count; i++) {
@@ -49,18 +49,19 @@ static void on_topics(struct kafka_view *view) {
             resource_add(view->request->state, KAFKA_RESOURCE_TOPIC,
                          kafka_topic_name(&view->lookup.topics[i], &view->request->arena));
     }
-    next_type_list(view->request);
+    next_resource_type_list(view->request);
 }
 
-static void on_nodes(struct kafka_request *request, const struct kafka_nodes *nodes) {
+static void on_brokers_listed(struct kafka_request *request, const struct kafka_nodes *nodes) {
     if (!nodes->count) return listing_end(request, PROTO_KAFKA_REQUEST_TIMED_OUT);
     for (size_t i = 0; i < nodes->count; i++)
         resource_add(request->state, KAFKA_RESOURCE_BROKER,
                      rt_bytes_of(rt_arena_print(&request->arena, "%d", nodes->items[i].id)));
-    next_type_list(request);
+    next_resource_type_list(request);
 }
 
-static void on_group_verdicts(struct kafka_request *request, const enum kafka_verdict *verdicts) {
+static void on_group_access_checked(struct kafka_request *request,
+                                    const enum kafka_verdict *verdicts) {
     struct listing *self = request->state;
     for (size_t i = 0; i < self->group_count; i++) {
         if (verdicts[i] == KAFKA_UNDECIDED)
@@ -68,10 +69,11 @@ static void on_group_verdicts(struct kafka_request *request, const enum kafka_ve
         if (verdicts[i] == KAFKA_PERMITTED)
             resource_add(self, KAFKA_RESOURCE_GROUP, self->groups[i].query.name);
     }
-    next_type_list(request);
+    next_resource_type_list(request);
 }
 
-static void on_groups(struct kafka_request *request, int16_t error, const struct rt_buf *list) {
+static void on_groups_listed(struct kafka_request *request, int16_t error,
+                             const struct rt_buf *list) {
     struct listing *self = request->state;
     const struct rt_bytes *names = (const void *)list->data;
     if (error) return listing_end(request, error);
@@ -82,27 +84,31 @@ static void on_groups(struct kafka_request *request, int16_t error, const struct
         self->groups[i].query.or_cluster = BROKER_OP_DESCRIBE_CONFIGS;
         self->groups[i].is_quiet = true;
     }
-    kafka_request_check_access(request, self->groups, self->group_count, on_group_verdicts);
+    kafka_request_check_access(request, self->groups, self->group_count, on_group_access_checked);
 }
 
-static bool type_pop(struct listing *self, unsigned type) {
+static bool wanted_resource_type_take(struct listing *self, unsigned type) {
     bool is_wanted = self->types & type;
     self->types &= ~type;
     return is_wanted;
 }
 
 // Lists the topics first, since kafka_view_find() may end the request by itself.
-static void next_type_list(struct kafka_request *request) {
+static void next_resource_type_list(struct kafka_request *request) {
     struct listing *self = request->state;
     const struct kafka_config_kind *groups = kafka_directory_of(request->server)->group_configs;
-    if (type_pop(self, KAFKA_RESOURCE_TOPIC)) return kafka_view_find(&self->view, on_topics);
-    if (type_pop(self, KAFKA_RESOURCE_BROKER)) return kafka_request_find_nodes(request, on_nodes);
-    if (type_pop(self, KAFKA_RESOURCE_GROUP) && groups) return groups->list(request, on_groups);
+    if (wanted_resource_type_take(self, KAFKA_RESOURCE_TOPIC))
+        return kafka_view_find(&self->view, on_topics_listed);
+    if (wanted_resource_type_take(self, KAFKA_RESOURCE_BROKER))
+        return kafka_request_find_nodes(request, on_brokers_listed);
+    if (wanted_resource_type_take(self, KAFKA_RESOURCE_GROUP) && groups)
+        return groups->list(request, on_groups_listed);
     listing_end(request, PROTO_KAFKA_NONE);
 }
 
 // Version 0 asks only for client metrics.
-static void on_verdict(struct kafka_request *request, const enum kafka_verdict *verdict) {
+static void on_cluster_access_checked(struct kafka_request *request,
+                                      const enum kafka_verdict *verdict) {
     const struct proto_kafka_list_config_resources_request *body = request->body;
     struct listing *self = request->state = rt_arena_zero(&request->arena, 1, sizeof(*self));
     if (*verdict != KAFKA_PERMITTED)
@@ -116,10 +122,11 @@ static void on_verdict(struct kafka_request *request, const enum kafka_verdict *
     }
     self->view = (struct kafka_view){
         .request = request, .lookup.lists = true, .or_cluster = BROKER_OP_DESCRIBE_CONFIGS};
-    next_type_list(request);
+    next_resource_type_list(request);
 }
 
 void kafka_list_config_resources_handle(struct kafka_request *request) {
-    kafka_request_check_one(
-        request, kafka_cluster_access(request->conn, BROKER_OP_DESCRIBE_CONFIGS), on_verdict);
+    kafka_request_check_one(request,
+                            kafka_cluster_access(request->conn, BROKER_OP_DESCRIBE_CONFIGS),
+                            on_cluster_access_checked);
 }

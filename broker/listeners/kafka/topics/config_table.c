@@ -148,8 +148,8 @@ static const char *ratio_text(double ratio, struct rt_arena *arena) {
 
 // Returns the value in normalized form, as Kafka shows it. An invalid one, from Pulsar's admin API,
 // stays as it is.
-static const char *shown_value(const struct config_row *row, struct rt_bytes text,
-                               struct rt_arena *arena) {
+static const char *value_normalize(const struct config_row *row, struct rt_bytes text,
+                                   struct rt_arena *arena) {
     int64_t number = 0;
     double ratio = 0;
     bool is_integer = row->type == KAFKA_CONFIG_INT || row->type == KAFKA_CONFIG_LONG;
@@ -180,7 +180,7 @@ struct kafka_config *kafka_topic_configs(const struct kafka_config_layers *layer
             configs[i].source = text.data ? KAFKA_CONFIG_OF_ALL_BROKERS : KAFKA_CONFIG_DEFAULT;
             configs[i].source_name = row->broker_name;
         }
-        configs[i].value = rt_bytes_of(text.data ? shown_value(row, text, arena)
+        configs[i].value = rt_bytes_of(text.data ? value_normalize(row, text, arena)
                                                  : default_value(row, layers, arena));
     }
     return configs;
@@ -262,7 +262,7 @@ struct patched {
     json_t *patch;
 };
 
-static struct rt_bytes patched_property(const void *source, const char *key) {
+static struct rt_bytes property_value_after_patch(const void *source, const char *key) {
     const struct patched *patched = source;
     const struct broker_log_patched own = {patched->properties, patched->patch};
     return broker_log_layered_property(
@@ -291,7 +291,7 @@ static rt_err value_set(const struct config_row *row, struct rt_bytes value, jso
 
 static rt_err list_change(const struct patched *patched, const struct config_row *row,
                           const struct kafka_config_change *change, struct rt_why *why) {
-    struct rt_bytes present = patched_property(patched, row->key), none = {0};
+    struct rt_bytes present = property_value_after_patch(patched, row->key), none = {0};
     struct rt_buf list = {0};
     bool subtracts = change->operation == KAFKA_CONFIG_SUBTRACT;
     if (change->value.size > KAFKA_CONFIG_VALUE_MAX) return value_check(row, change->value, why);
@@ -334,7 +334,8 @@ rt_err kafka_configs_patch(const json_t *space_properties, const json_t *propert
         rt_err err = change_apply(&patched, &changes[i], why);
         if (err) return err;
     }
-    const struct broker_log_configs configs = broker_log_configs_read(patched_property, &patched);
+    const struct broker_log_configs configs =
+        broker_log_configs_read(property_value_after_patch, &patched);
     if (configs.compaction_lag_min_ms <= configs.compaction_lag_max_ms) return RT_OK;
     return rt_why_set(why, RT_EINVAL, "min.compaction.lag.ms is above max.compaction.lag.ms");
 }

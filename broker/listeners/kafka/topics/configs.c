@@ -67,7 +67,8 @@ static void config_describe(struct kafka_request *request, const struct kafka_co
         item->config_source};
 }
 
-static void on_described(struct kafka_config_call *call, int16_t error, const char *message) {
+static void on_resource_described(struct kafka_config_call *call, int16_t error,
+                                  const char *message) {
     struct kafka_request *request = call->request;
     struct configs_request *self = request->state;
     const struct proto_kafka_describe_configs_request *body = request->body;
@@ -97,12 +98,12 @@ static void resource_describe(struct kafka_request *request, size_t at) {
     if (kind) kind->describe(&self->call);
 }
 
-static void describing_start(struct kafka_request *request) {
+static void configs_describe_start(struct kafka_request *request) {
     const struct proto_kafka_describe_configs_request *body = request->body;
     struct proto_kafka_describe_configs_response *response = request->response;
     struct configs_request *self = configs_request_new(request);
     self->call.operation = BROKER_OP_DESCRIBE_CONFIGS;
-    self->call.done = on_described;
+    self->call.done = on_resource_described;
     response->results_count = body->resources_count;
     response->results =
         PROTO_KAFKA_NEW(&request->arena, describe_configs_response_result, body->resources_count);
@@ -112,9 +113,10 @@ static void describing_start(struct kafka_request *request) {
 void kafka_describe_configs_handle(struct kafka_request *request) {
     enum { RESOURCE_BYTES = 8192 };  // of all configs of a topic, in the arena and encoded
     const struct proto_kafka_describe_configs_request *body = request->body;
-    if (kafka_sequence_admit(request, body->resources_count) &&
-        kafka_request_reserve(request, body->resources_count * RESOURCE_BYTES, describing_start))
-        describing_start(request);
+    if (kafka_sequence_check_length(request, body->resources_count) &&
+        kafka_request_reserve(request, body->resources_count * RESOURCE_BYTES,
+                              configs_describe_start))
+        configs_describe_start(request);
 }
 
 // ALTERING
@@ -134,7 +136,8 @@ static void change_audit(struct kafka_config_call *call, int8_t type, int16_t er
     call->was_tried = false;
 }
 
-static void on_altered(struct kafka_config_call *call, int16_t error, const char *message) {
+static void on_resource_altered(struct kafka_config_call *call, int16_t error,
+                                const char *message) {
     struct configs_request *self = call->request->state;
     size_t at = self->sequence.at;
     if (call->was_tried) change_audit(call, self->resources[at].resource_type, error);
@@ -176,14 +179,14 @@ static void resource_alter(struct kafka_request *request, size_t at) {
     const char *fault = self->duplicates[at]
                             ? "The request names the resource twice"
                             : changes_read(&self->call, resource->configs, resource->configs_count);
-    if (fault) return on_altered(&self->call, PROTO_KAFKA_INVALID_REQUEST, fault);
+    if (fault) return on_resource_altered(&self->call, PROTO_KAFKA_INVALID_REQUEST, fault);
     const struct kafka_config_kind *kind =
         call_prepare(self, resource->resource_type, resource->resource_name);
     if (kind) kind->alter(&self->call);
 }
 
 // Returns the results, which are filled in from the next turn on.
-static struct proto_kafka_alter_configs_response_resource *altering_start(
+static struct proto_kafka_alter_configs_response_resource *configs_alter_start(
     struct kafka_request *request, const struct proto_kafka_incremental_alter_configs_request *body,
     bool replaces) {
     struct configs_request *self = configs_request_new(request);
@@ -198,7 +201,7 @@ static struct proto_kafka_alter_configs_response_resource *altering_start(
     self->call.operation = BROKER_OP_ALTER_CONFIGS;
     self->call.replaces = replaces;
     self->call.only_validates = body->validate_only;
-    self->call.done = on_altered;
+    self->call.done = on_resource_altered;
     self->resources = body->resources;
     self->duplicates = kafka_duplicates(keys, count, request);
     self->results = PROTO_KAFKA_NEW(&request->arena, alter_configs_response_resource, count);
@@ -209,14 +212,14 @@ static struct proto_kafka_alter_configs_response_resource *altering_start(
 void kafka_incremental_alter_configs_handle(struct kafka_request *request) {
     const struct proto_kafka_incremental_alter_configs_request *body = request->body;
     struct proto_kafka_incremental_alter_configs_response *response = request->response;
-    if (!kafka_sequence_admit(request, body->resources_count)) return;
+    if (!kafka_sequence_check_length(request, body->resources_count)) return;
     response->responses_count = body->resources_count;
-    response->responses = altering_start(request, body, false);
+    response->responses = configs_alter_start(request, body, false);
 }
 
-static void resource_convert(const struct proto_kafka_alter_configs_request_resource *from,
-                             struct proto_kafka_incremental_alter_configs_request_resource *to,
-                             struct rt_arena *arena) {
+static void resource_to_incremental(
+    const struct proto_kafka_alter_configs_request_resource *from,
+    struct proto_kafka_incremental_alter_configs_request_resource *to, struct rt_arena *arena) {
     to->resource_type = from->resource_type;
     to->resource_name = from->resource_name;
     to->configs_count = from->configs_count;
@@ -233,14 +236,14 @@ void kafka_alter_configs_handle(struct kafka_request *request) {
     const struct proto_kafka_alter_configs_request *body = request->body;
     struct proto_kafka_alter_configs_response *response = request->response;
     size_t count = body->resources_count;
-    if (!kafka_sequence_admit(request, count)) return;
+    if (!kafka_sequence_check_length(request, count)) return;
     const struct proto_kafka_incremental_alter_configs_request incremental = {
         .resources =
             PROTO_KAFKA_NEW(&request->arena, incremental_alter_configs_request_resource, count),
         .resources_count = count,
         .validate_only = body->validate_only};
     for (size_t i = 0; i < count; i++)
-        resource_convert(&body->resources[i], &incremental.resources[i], &request->arena);
+        resource_to_incremental(&body->resources[i], &incremental.resources[i], &request->arena);
     response->responses_count = count;
-    response->responses = altering_start(request, &incremental, true);
+    response->responses = configs_alter_start(request, &incremental, true);
 }

@@ -43,7 +43,7 @@ static void search_advance(struct kafka_search *search);
 
 // Whether uncached topics can be read. While the metadata service is away, cached topics are
 // answered without waiting for the others.
-static bool can_read(const struct kafka_search *search) {
+static bool can_read_uncached_topics(const struct kafka_search *search) {
     return !kafka_directory_of(search->server)->cache.is_closed &&
            !broker_service_lacks_metadata(search->server->service);
 }
@@ -64,7 +64,7 @@ void kafka_lookup_abandon(struct kafka_lookup *lookup) {
     rt_free(search);
 }
 
-static void missing_remove(struct kafka_lookup *lookup) {
+static void missing_topics_remove(struct kafka_lookup *lookup) {
     size_t kept = 0;
     for (size_t i = 0; i < lookup->count; i++) {
         enum kafka_presence presence = lookup->topics[i].presence;
@@ -75,8 +75,8 @@ static void missing_remove(struct kafka_lookup *lookup) {
 }
 
 // Returns false if the name is illegal.
-static bool name_set(const struct kafka_lookup *lookup, struct kafka_topic *result,
-                     struct rt_bytes given) {
+static bool result_name_resolve(const struct kafka_lookup *lookup, struct kafka_topic *result,
+                                struct rt_bytes given) {
     if (kafka_topic_name_resolve(lookup->space, given, lookup->arena, &result->name) &&
         result->name.full.size <= FULL_NAME_MAX)
         return true;
@@ -89,16 +89,16 @@ static void search_finish(struct kafka_search *search) {
     struct broker_service *service = search->server->service;
     for (size_t i = search->next; i < lookup->count; i++) {
         if (search->keys[i].name.data)
-            (void)name_set(lookup, &lookup->topics[i], search->keys[i].name);
+            (void)result_name_resolve(lookup, &lookup->topics[i], search->keys[i].name);
     }
-    if (lookup->lists) missing_remove(lookup);
+    if (lookup->lists) missing_topics_remove(lookup);
     broker_service_ref(service);
     kafka_lookup_abandon(lookup);
     lookup->done(lookup);
     broker_service_unref(service);
 }
 
-static void on_deadline(struct broker_deadline *deadline, rt_err err) {
+static void on_lookup_deadline(struct broker_deadline *deadline, rt_err err) {
     (void)err;  // the remaining topics stay undecided
     search_finish(rt_container_of(deadline, struct kafka_search, deadline));
 }
@@ -115,7 +115,8 @@ static void names_hash(struct kafka_search *search, const struct rt_bytes *local
     search->names = rt_arena_zero(lookup->arena, count + 1, sizeof(*search->names));
     for (size_t i = 0; i < count; i++) {
         const struct rt_bytes local = broker_kafka_name_of(locals[i], lookup->arena);
-        if (!kafka_topic_name_is_legal(local) || !name_set(lookup, &topic, local)) continue;
+        if (!kafka_topic_name_is_legal(local) || !result_name_resolve(lookup, &topic, local))
+            continue;
         struct hashed_name *name = &search->names[search->name_count++];
         name->local = kafka_topic_name(&topic, lookup->arena);
         kafka_topic_name_hash(topic.name.full, name->hash);
@@ -143,8 +144,8 @@ static void keys_build(struct kafka_search *search, const struct rt_bytes *local
     lookup->is_list_undecided = false;
 }
 
-static void on_listed(struct broker_wholes_query *query, rt_err err, const struct rt_bytes *locals,
-                      size_t count) {
+static void on_topics_listed(struct broker_wholes_query *query, rt_err err,
+                             const struct rt_bytes *locals, size_t count) {
     struct kafka_search *search = rt_container_of(query, struct kafka_search, listing);
     search->is_listed = true;
     if (!err && search->lookup->sees_internal)
@@ -154,10 +155,10 @@ static void on_listed(struct broker_wholes_query *query, rt_err err, const struc
 }
 
 // Returns whether the search has to wait for the list.
-static bool list_await(struct kafka_search *search) {
+static bool topic_list_await(struct kafka_search *search) {
     if (search->listing.search) return true;
-    if (search->is_listed || !can_read(search)) return false;
-    search->listing.done = on_listed;
+    if (search->is_listed || !can_read_uncached_topics(search)) return false;
+    search->listing.done = on_topics_listed;
     broker_survey_topic_names(search->server->service, search->lookup->space, &search->listing);
     return true;
 }
@@ -174,8 +175,8 @@ static void result_copy(struct kafka_topic *result, const struct kafka_topic *to
     result->name = name;
 }
 
-static void on_read(struct broker_record_watch *watch, rt_err err,
-                    const struct broker_topic_record *record) {
+static void on_topic_record_read(struct broker_record_watch *watch, rt_err err,
+                                 const struct broker_topic_record *record) {
     struct kafka_cached_topic *item =
         rt_container_of(watch, struct kafka_cached_topic, cached.watch);
     struct kafka_search *search = item->search;
@@ -203,12 +204,12 @@ static void on_read(struct broker_record_watch *watch, rt_err err,
     search_advance(search);
 }
 
-static void read_start(struct kafka_search *search, struct kafka_topic *result) {
+static void topic_record_read_start(struct kafka_search *search, struct kafka_topic *result) {
     struct kafka_cached_topic *item =
         kafka_cached_topic_new(kafka_directory_of(search->server), result->name.full);
     item->search = search;
     item->result = result;
-    item->cached.watch.read = on_read;
+    item->cached.watch.read = on_topic_record_read;
     rt_list_push_back(&search->reads, &item->cached.link);
     search->read_count++;
     broker_record_watch_start(&item->cached.watch, search->server->service, &item->topic.name);
@@ -218,13 +219,13 @@ static void name_find(struct kafka_search *search, struct rt_bytes given) {
     struct kafka_lookup *lookup = search->lookup;
     const struct kafka_topic_key *key = &search->keys[search->next];
     struct kafka_topic *result = &lookup->topics[search->next];
-    if (!name_set(lookup, result, given)) return;
+    if (!result_name_resolve(lookup, result, given)) return;
     const struct kafka_topic *cached =
         lookup->is_fresh ? NULL : kafka_directory_peek(search->server, lookup->space, given);
     if (cached && cached->partitions >= key->partitions_min &&
         (kafka_topic_id_is_zero(&key->id) || has_id(cached, key)))
         return result_copy(result, cached);
-    if (can_read(search)) read_start(search, result);
+    if (can_read_uncached_topics(search)) topic_record_read_start(search, result);
 }
 
 // Returns false if the key has to wait for the list.
@@ -237,7 +238,7 @@ static bool next_key_find(struct kafka_search *search) {
         name_find(search, cached ? kafka_topic_name(cached, search->lookup->arena) : key->name);
         return true;
     }
-    if (list_await(search)) return false;
+    if (topic_list_await(search)) return false;
     if (!search->names) return true;
     const struct hashed_name *name =
         bsearch(&key->id, search->names, search->name_count, sizeof(*name), hash_compare);
@@ -250,15 +251,15 @@ static bool next_key_find(struct kafka_search *search) {
 
 // ALL KEYS
 
-static void on_counted(struct kafka_count_wait *wait) {
+static void on_internal_partitions_counted(struct kafka_count_wait *wait) {
     search_advance(rt_container_of(wait, struct kafka_search, counting));
 }
 
 static void search_advance(struct kafka_search *search) {
-    if (can_read(search) &&
+    if (can_read_uncached_topics(search) &&
         kafka_partition_count_await(&search->counting, search->server, search->lookup))
         return;
-    if (search->lookup->lists && list_await(search)) return;
+    if (search->lookup->lists && topic_list_await(search)) return;
     for (unsigned taken = 0; search->next < search->lookup->count; search->next++) {
         if (taken++ == KEYS_PER_TURN) return rt_timer_after(&search->next_turn, 0);
         if (search->read_count == READS_MAX || !next_key_find(search)) return;
@@ -276,13 +277,13 @@ void kafka_lookup_start(struct kafka_server *server, struct kafka_lookup *lookup
     search->lookup = lookup;
     search->server = server;
     search->keys = lookup->keys;
-    search->counting.done = on_counted;
+    search->counting.done = on_internal_partitions_counted;
     rt_list_init(&search->reads);
     if (lookup->lists) lookup->count = 0;
     lookup->is_list_undecided = lookup->lists;
     lookup->topics = rt_arena_zero(lookup->arena, lookup->count + 1, sizeof(*lookup->topics));
     broker_service_ref(server->service);
-    broker_deadline_start(&search->deadline, server->service, LIMIT_MS, on_deadline);
+    broker_deadline_start(&search->deadline, server->service, LIMIT_MS, on_lookup_deadline);
     rt_timer_init(&search->next_turn, server->loop, on_next_turn, "kafka.lookup");
     rt_timer_after(&search->next_turn, 0);
 }

@@ -11,9 +11,8 @@ static int16_t leaderless_error(const struct kafka_request *request) {
                                             : PROTO_KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE;
 }
 
-static struct proto_kafka_elect_leaders_response_topic *result_add(struct kafka_request *request,
-                                                                   struct rt_bytes name,
-                                                                   size_t room) {
+static struct proto_kafka_elect_leaders_response_topic *topic_result_add(
+    struct kafka_request *request, struct rt_bytes name, size_t room) {
     struct proto_kafka_elect_leaders_response *response = request->response;
     struct proto_kafka_elect_leaders_response_topic *result =
         &response->replica_election_results[response->replica_election_results_count++];
@@ -23,8 +22,8 @@ static struct proto_kafka_elect_leaders_response_topic *result_add(struct kafka_
     return result;
 }
 
-static void outcome_add(struct proto_kafka_elect_leaders_response_topic *result, int32_t partition,
-                        int16_t error) {
+static void partition_result_add(struct proto_kafka_elect_leaders_response_topic *result,
+                                 int32_t partition, int16_t error) {
     result->partition_result[result->partition_result_count++] =
         (struct proto_kafka_elect_leaders_response_partition){partition, .error_code = error};
 }
@@ -40,15 +39,15 @@ static void named_topic_add(struct kafka_request *request, size_t at,
     const struct proto_kafka_elect_leaders_request *body = request->body;
     const struct proto_kafka_topic_partitions *asked = &body->topic_partitions[at];
     struct proto_kafka_elect_leaders_response_topic *result =
-        result_add(request, asked->topic, asked->partitions_count);
+        topic_result_add(request, asked->topic, asked->partitions_count);
     for (size_t i = 0; i < asked->partitions_count; i++) {
         const int32_t index = asked->partitions[i];
         if (!topic || (index && (uint32_t)index >= topic->partitions))
-            outcome_add(result, index, error);
+            partition_result_add(result, index, error);
         else if (has_leader(topic->locations[index]))
-            outcome_add(result, index, PROTO_KAFKA_ELECTION_NOT_NEEDED);
+            partition_result_add(result, index, PROTO_KAFKA_ELECTION_NOT_NEEDED);
         else
-            outcome_add(result, index, leaderless_error(request));
+            partition_result_add(result, index, leaderless_error(request));
     }
 }
 
@@ -59,13 +58,13 @@ static void listed_topic_add(struct kafka_request *request, const struct kafka_t
     for (uint32_t i = 0; i < topic->partitions; i++) {
         if (has_leader(locations[i])) continue;
         if (!result)
-            result = result_add(request, kafka_topic_name(topic, &request->arena),
-                                topic->partitions - i);
-        outcome_add(result, (int32_t)i, leaderless_error(request));
+            result = topic_result_add(request, kafka_topic_name(topic, &request->arena),
+                                      topic->partitions - i);
+        partition_result_add(result, (int32_t)i, leaderless_error(request));
     }
 }
 
-static void on_owners(struct broker_owners_query *query) {
+static void on_partition_owners_found(struct broker_owners_query *query) {
     struct kafka_view *view = rt_container_of(query, struct kafka_view, owners);
     struct kafka_request *request = view->request;
     struct proto_kafka_elect_leaders_response *response = request->response;
@@ -87,13 +86,13 @@ static void on_owners(struct broker_owners_query *query) {
     kafka_request_answer(request);
 }
 
-static void on_found(struct kafka_view *view) {
+static void on_topics_found(struct kafka_view *view) {
     if (view->lookup.is_list_undecided)
         return kafka_request_disconnect(view->request, "the topics cannot be listed now");
-    kafka_view_find_owners(view, on_owners);
+    kafka_view_find_owners(view, on_partition_owners_found);
 }
 
-static void all_refuse(struct kafka_request *request, int16_t error) {
+static void all_partitions_refuse(struct kafka_request *request, int16_t error) {
     const struct proto_kafka_elect_leaders_request *body = request->body;
     struct proto_kafka_elect_leaders_response *response = request->response;
     response->error_code = error;
@@ -104,13 +103,14 @@ static void all_refuse(struct kafka_request *request, int16_t error) {
     kafka_request_answer(request);
 }
 
-static void on_verdict(struct kafka_request *request, const enum kafka_verdict *verdict) {
+static void on_cluster_access_checked(struct kafka_request *request,
+                                      const enum kafka_verdict *verdict) {
     const struct proto_kafka_elect_leaders_request *body = request->body;
     const size_t count = body->topic_partitions_count;
     if (*verdict != KAFKA_PERMITTED)
-        return all_refuse(request, kafka_cluster_verdict_error(*verdict));
+        return all_partitions_refuse(request, kafka_cluster_verdict_error(*verdict));
     if (body->election_type != PREFERRED && body->election_type != UNCLEAN)
-        return all_refuse(request, PROTO_KAFKA_INVALID_REQUEST);
+        return all_partitions_refuse(request, PROTO_KAFKA_INVALID_REQUEST);
     struct kafka_topic_key *keys = rt_arena_zero(&request->arena, count + 1, sizeof(*keys));
     struct kafka_view *view = request->state = rt_arena_alloc(&request->arena, sizeof(*view));
     for (size_t i = 0; i < count; i++) keys[i].name = body->topic_partitions[i].topic;
@@ -118,10 +118,10 @@ static void on_verdict(struct kafka_request *request, const enum kafka_verdict *
         .request = request,
         .lookup = {.keys = keys, .count = count, .lists = !body->topic_partitions},
         .or_cluster = BROKER_OP_ALTER};
-    kafka_view_find(view, on_found);
+    kafka_view_find(view, on_topics_found);
 }
 
 void kafka_elect_leaders_handle(struct kafka_request *request) {
     kafka_request_check_one(request, kafka_cluster_access(request->conn, BROKER_OP_ALTER),
-                            on_verdict);
+                            on_cluster_access_checked);
 }

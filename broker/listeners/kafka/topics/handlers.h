@@ -73,7 +73,7 @@ struct kafka_sequence {
     struct rt_task task;
 };
 // Returns false after ending a request that has too many items.
-bool kafka_sequence_admit(struct kafka_request *request, size_t count);
+bool kafka_sequence_check_length(struct kafka_request *request, size_t count);
 void kafka_sequence_start(struct kafka_sequence *sequence, struct kafka_request *request,
                           size_t count, void (*each)(struct kafka_request *request, size_t at));
 void kafka_sequence_next(struct kafka_sequence *sequence);

@@ -40,8 +40,9 @@ struct kafka_count_call {
     struct kafka_count_wait *wait;  // NULL: it was abandoned
 };
 
-static void on_counted(struct broker_machine_call *call, const struct broker_refusal *refusal,
-                       const struct broker_location *owner) {
+static void on_partition_count_known(struct broker_machine_call *call,
+                                     const struct broker_refusal *refusal,
+                                     const struct broker_location *owner) {
     struct kafka_count_call *self = rt_container_of(call, struct kafka_count_call, call);
     struct kafka_count_wait *wait = self->wait;
     (void)refusal;  // the machines have the number now, or the topic stays undecided
@@ -52,7 +53,7 @@ static void on_counted(struct broker_machine_call *call, const struct broker_ref
     wait->done(wait);
 }
 
-static bool may_find_internal(const struct kafka_lookup *lookup) {
+static bool lookup_may_find_internal_topic(const struct kafka_lookup *lookup) {
     for (size_t i = 0; !lookup->lists && i < lookup->count; i++) {
         const struct rt_bytes name = lookup->keys[i].name;
         if (!name.data || (name.size >= KAFKA_OFFSETS_TOPIC.size &&
@@ -67,11 +68,14 @@ bool kafka_partition_count_await(struct kafka_count_wait *wait, const struct kaf
                                  const struct kafka_lookup *lookup) {
     if (wait->has_begun) return wait->call != NULL;
     wait->has_begun = true;
-    if (!lookup->sees_internal || partition_count(server) || !may_find_internal(lookup))
+    if (!lookup->sees_internal || partition_count(server) ||
+        !lookup_may_find_internal_topic(lookup))
         return false;
     wait->call = RT_NEW(struct kafka_count_call);
-    *wait->call = (struct kafka_count_call){
-        {.names_partition = true, .place = BROKER_MACHINE_ELSEWHERE, .done = on_counted}, wait};
+    *wait->call = (struct kafka_count_call){{.names_partition = true,
+                                             .place = BROKER_MACHINE_ELSEWHERE,
+                                             .done = on_partition_count_known},
+                                            wait};
     broker_machine_call_start(server->offsets_topic.machines, &wait->call->call);
     return true;
 }

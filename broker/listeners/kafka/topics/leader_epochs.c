@@ -15,7 +15,7 @@ enum {
 };
 #define RECOVERY_ORIGIN_S INT64_C(1767225600)  // 2026-01-01
 
-static int32_t recovery_epochs(int64_t recovered_ms) {
+static int32_t epoch_base_after_recovery(int64_t recovered_ms) {
     const int64_t epochs = (recovered_ms / 1000 - RECOVERY_ORIGIN_S) * EPOCHS_PER_S;
     if (epochs < 0) return 0;
     return epochs < RECOVERY_EPOCHS_MAX ? (int32_t)epochs : RECOVERY_EPOCHS_MAX;
@@ -27,7 +27,7 @@ int32_t kafka_leader_epoch_at(int64_t owner_epoch, int64_t recovered_ms) {
     if (owner_epoch <= 0) return -1;
     for (; owner_epoch >> EXACT_BITS; owner_epoch >>= 1) exponent++;
     return EPOCH_FIRST + (exponent << (EXACT_BITS - 1)) + (int32_t)owner_epoch +
-           recovery_epochs(recovered_ms);
+           epoch_base_after_recovery(recovered_ms);
 }
 
 int32_t kafka_leader_epoch(const struct kafka_server *server, int64_t owner_epoch) {
@@ -48,7 +48,7 @@ struct conn_streaks {
     struct streak asking, ahead;
 };
 
-static struct conn_streaks *streaks_of(struct kafka_conn *conn) {
+static struct conn_streaks *event_streaks_of(struct kafka_conn *conn) {
     if (!conn->states[KAFKA_TOPICS])
         conn->states[KAFKA_TOPICS] = rt_arena_zero(&conn->arena, 1, sizeof(struct conn_streaks));
     return conn->states[KAFKA_TOPICS];
@@ -56,7 +56,7 @@ static struct conn_streaks *streaks_of(struct kafka_conn *conn) {
 
 // Records an event, and returns how many seconds the unbroken series of events has lasted. An
 // outage of the metadata service restarts the series, since the broker itself may be outdated then.
-static uint64_t streak_extend(struct streak *streak, const struct kafka_server *server) {
+static uint64_t event_streak_extend(struct streak *streak, const struct kafka_server *server) {
     uint64_t now_ns = rt_loop_now(server->loop);
     if (!streak->last_ns || now_ns - streak->last_ns > STREAK_GAP_S * RT_NS_PER_S ||
         broker_service_lacks_metadata(server->service))
@@ -66,8 +66,8 @@ static uint64_t streak_extend(struct streak *streak, const struct kafka_server *
 }
 
 bool kafka_leader_epochs_are_withheld(struct kafka_conn *conn) {
-    struct streak *asking = &streaks_of(conn)->asking;
-    if (streak_extend(asking, conn->server) < ASKING_MAX_S) return false;
+    struct streak *asking = &event_streaks_of(conn)->asking;
+    if (event_streak_extend(asking, conn->server) < ASKING_MAX_S) return false;
     *asking = (struct streak){0};
     return true;
 }
@@ -81,22 +81,22 @@ struct kafka_epoch_claim {
 
 // A client whose epoch stays higher than ours gets NOT_LEADER_OR_FOLLOWER: Java's consumer asks for
 // Metadata after that error, but not after UNKNOWN_LEADER_EPOCH.
-static int16_t mismatch_error(struct kafka_conn *conn, int32_t claimed, int32_t own) {
+static int16_t epoch_mismatch_error(struct kafka_conn *conn, int32_t claimed, int32_t own) {
     if (claimed < own) return PROTO_KAFKA_FENCED_LEADER_EPOCH;
-    return streak_extend(&streaks_of(conn)->ahead, conn->server) < AHEAD_MAX_S
+    return event_streak_extend(&event_streaks_of(conn)->ahead, conn->server) < AHEAD_MAX_S
                ? PROTO_KAFKA_UNKNOWN_LEADER_EPOCH
                : PROTO_KAFKA_NOT_LEADER_OR_FOLLOWER;
 }
 
 // Skips a partition for which this broker has no epoch: later the broker either refuses the request
 // for it, or becomes its newest owner.
-static void on_own_epochs(struct broker_epochs_query *query) {
+static void on_own_epochs_found(struct broker_epochs_query *query) {
     struct kafka_epoch_check *check = rt_container_of(query, struct kafka_epoch_check, query);
     for (size_t i = 0; i < query->count; i++) {
         const struct kafka_epoch_claim *claim = &check->claims[i];
         int32_t own = kafka_leader_epoch(check->request->server, query->epochs[i]);
         if (own >= 0 && own != claim->epoch)
-            *claim->error = mismatch_error(check->request->conn, claim->epoch, own);
+            *claim->error = epoch_mismatch_error(check->request->conn, claim->epoch, own);
     }
     check->done(check);
 }
@@ -106,7 +106,7 @@ void kafka_epoch_check_init(struct kafka_epoch_check *check, struct kafka_reques
     struct rt_arena *arena = &request->arena;
     *check = (struct kafka_epoch_check){
         .query = {.epochs = rt_arena_zero(arena, count_max + 1, sizeof(*check->query.epochs)),
-                  .done = on_own_epochs},
+                  .done = on_own_epochs_found},
         .request = request,
         .names = rt_arena_zero(arena, count_max + 1, sizeof(*check->names)),
         .claims = rt_arena_zero(arena, count_max + 1, sizeof(*check->claims))};

@@ -13,7 +13,7 @@ struct log_dirs_call {
 };
 
 // A partition whose size is not known has moved to another broker, or cannot be loaded.
-static void on_sizes(struct broker_sizes_query *query, const int64_t *sizes) {
+static void on_partition_sizes_found(struct broker_sizes_query *query, const int64_t *sizes) {
     struct log_dirs_call *call = rt_container_of(query, struct log_dirs_call, sizes);
     for (size_t i = 0; i < call->dir.topics_count; i++) {
         struct proto_kafka_describe_log_dirs_response_topic *topic = &call->dir.topics[i];
@@ -56,7 +56,7 @@ static void topic_add(struct log_dirs_call *call, size_t at,
     call->dir.topics_count += result->partitions_count > 0;
 }
 
-static void on_owners(struct broker_owners_query *query) {
+static void on_partition_owners_found(struct broker_owners_query *query) {
     struct log_dirs_call *call = rt_container_of(query, struct log_dirs_call, view.owners);
     struct kafka_request *request = call->view.request;
     call->dir.topics =
@@ -67,17 +67,18 @@ static void on_owners(struct broker_owners_query *query) {
     call->sizes =
         (struct broker_sizes_query){.names = (const void *)call->names.data,
                                     .count = call->names.size / sizeof(struct broker_name),
-                                    .done = on_sizes};
+                                    .done = on_partition_sizes_found};
     broker_survey_sizes(request->server->service, &call->sizes);
 }
 
-static void on_found(struct kafka_view *view) {
+static void on_topics_found(struct kafka_view *view) {
     if (view->lookup.is_list_undecided)
         return kafka_request_disconnect(view->request, "the topics cannot be listed now");
-    kafka_view_find_owners(view, on_owners);
+    kafka_view_find_owners(view, on_partition_owners_found);
 }
 
-static void on_verdict(struct kafka_request *request, const enum kafka_verdict *verdict) {
+static void on_describe_access_checked(struct kafka_request *request,
+                                       const enum kafka_verdict *verdict) {
     const struct proto_kafka_describe_log_dirs_request *body = request->body;
     struct proto_kafka_describe_log_dirs_response *response = request->response;
     if (*verdict == KAFKA_UNDECIDED)
@@ -97,18 +98,18 @@ static void on_verdict(struct kafka_request *request, const enum kafka_verdict *
     call->view.or_cluster = BROKER_OP_DESCRIBE;
     call->view.lookup =
         (struct kafka_lookup){.keys = keys, .count = body->topics_count, .lists = !body->topics};
-    kafka_view_find(&call->view, on_found);
+    kafka_view_find(&call->view, on_topics_found);
 }
 
 void kafka_describe_log_dirs_handle(struct kafka_request *request) {
     kafka_request_check_one(request, kafka_cluster_access(request->conn, BROKER_OP_DESCRIBE),
-                            on_verdict);
+                            on_describe_access_checked);
 }
 
 // ALTERING. Each partition is in the only directory already.
 
-static void moves_answer(struct kafka_request *request, const struct kafka_view *view,
-                         int16_t denial) {
+static void alter_log_dirs_answer(struct kafka_request *request, const struct kafka_view *view,
+                                  int16_t denial) {
     const struct proto_kafka_alter_replica_log_dirs_request *body = request->body;
     struct proto_kafka_alter_replica_log_dirs_response *response = request->response;
     response->results =
@@ -139,16 +140,17 @@ static void moves_answer(struct kafka_request *request, const struct kafka_view 
     kafka_request_answer(request);
 }
 
-static void on_move_topics_found(struct kafka_view *view) {
-    moves_answer(view->request, view, PROTO_KAFKA_NONE);
+static void on_alter_topics_found(struct kafka_view *view) {
+    alter_log_dirs_answer(view->request, view, PROTO_KAFKA_NONE);
 }
 
-static void on_altering_verdict(struct kafka_request *request, const enum kafka_verdict *verdict) {
+static void on_alter_access_checked(struct kafka_request *request,
+                                    const enum kafka_verdict *verdict) {
     const struct proto_kafka_alter_replica_log_dirs_request *body = request->body;
     struct kafka_view *view = request->state = rt_arena_zero(&request->arena, 1, sizeof(*view));
     size_t count = 0;
     for (size_t d = 0; d < body->dirs_count; d++) count += body->dirs[d].topics_count;
-    if (!kafka_sequence_admit(request, count)) return;
+    if (!kafka_sequence_check_length(request, count)) return;
     struct kafka_topic_key *keys = rt_arena_zero(&request->arena, count + 1, sizeof(*keys));
     *view =
         (struct kafka_view){.request = request, .lookup.keys = keys, .or_cluster = BROKER_OP_ALTER};
@@ -156,11 +158,11 @@ static void on_altering_verdict(struct kafka_request *request, const enum kafka_
         for (size_t t = 0; t < body->dirs[d].topics_count; t++)
             keys[view->lookup.count++].name = body->dirs[d].topics[t].name;
     }
-    if (*verdict == KAFKA_PERMITTED) return kafka_view_find(view, on_move_topics_found);
-    moves_answer(request, view, kafka_cluster_verdict_error(*verdict));
+    if (*verdict == KAFKA_PERMITTED) return kafka_view_find(view, on_alter_topics_found);
+    alter_log_dirs_answer(request, view, kafka_cluster_verdict_error(*verdict));
 }
 
 void kafka_alter_replica_log_dirs_handle(struct kafka_request *request) {
     kafka_request_check_one(request, kafka_cluster_access(request->conn, BROKER_OP_ALTER),
-                            on_altering_verdict);
+                            on_alter_access_checked);
 }

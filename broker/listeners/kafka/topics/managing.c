@@ -68,7 +68,7 @@ struct rt_bytes kafka_message_copy(struct kafka_request *request, const char *me
 
 // SEQUENCES
 
-bool kafka_sequence_admit(struct kafka_request *request, size_t count) {
+bool kafka_sequence_check_length(struct kafka_request *request, size_t count) {
     if (count <= KAFKA_SEQUENCE_MAX) return true;
     kafka_request_disconnect(request, "an administrative request names too many resources");
     return false;

@@ -71,7 +71,7 @@ static void response_send(struct kafka_request *request) {
     kafka_request_answer(request);
 }
 
-static void on_owners(struct broker_owners_query *query) {
+static void on_partition_owners_found(struct broker_owners_query *query) {
     struct metadata_call *call = rt_container_of(query, struct metadata_call, view.owners);
     struct kafka_request *request = call->view.request;
     const struct proto_kafka_metadata_request *body = request->body;
@@ -103,7 +103,7 @@ static void on_owners(struct broker_owners_query *query) {
 }
 
 // Any broker serves the requests for the controller.
-static void on_nodes(struct kafka_request *request, const struct kafka_nodes *nodes) {
+static void on_brokers_listed(struct kafka_request *request, const struct kafka_nodes *nodes) {
     struct metadata_call *call = request->state;
     struct proto_kafka_metadata_response *response = request->response;
     if (!nodes->count) return kafka_request_disconnect(request, "the brokers are not known now");
@@ -118,12 +118,13 @@ static void on_nodes(struct kafka_request *request, const struct kafka_nodes *no
         response->brokers[i].host = nodes->items[i].host;
         response->brokers[i].port = nodes->items[i].port;
     }
-    kafka_view_find_owners(&call->view, on_owners);
+    kafka_view_find_owners(&call->view, on_partition_owners_found);
 }
 
 // AUTHORIZED OPERATIONS
 
-static void on_verdicts(struct kafka_request *request, const enum kafka_verdict *verdicts) {
+static void on_operations_checked(struct kafka_request *request,
+                                  const enum kafka_verdict *verdicts) {
     struct metadata_call *call = request->state;
     const struct proto_kafka_metadata_request *body = request->body;
     struct proto_kafka_metadata_response *response = request->response;
@@ -131,10 +132,10 @@ static void on_verdicts(struct kafka_request *request, const enum kafka_verdict 
     if (body->include_cluster_authorized_operations)
         response->cluster_authorized_operations =
             kafka_authorized_operations(BROKER_ON_CLUSTER, verdicts, 0);
-    kafka_request_find_nodes(request, on_nodes);
+    kafka_request_find_nodes(request, on_brokers_listed);
 }
 
-static void operations_check(struct kafka_view *view) {
+static void authorized_operations_check(struct kafka_view *view) {
     struct kafka_request *request = view->request;
     const struct proto_kafka_metadata_request *body = request->body;
     size_t topics = body->include_topic_authorized_operations ? view->lookup.count : 0;
@@ -147,7 +148,7 @@ static void operations_check(struct kafka_view *view) {
             accesses[count++] =
                 broker_topic_access(&view->lookup.topics[i].name, BROKER_OP_DESCRIBE);
     }
-    kafka_request_check_operations(request, accesses, count, on_verdicts);
+    kafka_request_check_operations(request, accesses, count, on_operations_checked);
 }
 
 // CREATION ON FIRST USE. As with Pulsar's clients, a grant to use the topic is enough.
@@ -170,7 +171,7 @@ static void on_created_topic_found(struct kafka_lookup *lookup) {
                                                       : PROTO_KAFKA_LEADER_NOT_AVAILABLE);
 }
 
-static void on_created(struct broker_manage_request *creation) {
+static void on_topic_created(struct broker_manage_request *creation) {
     struct metadata_call *call = rt_container_of(creation, struct metadata_call, creation);
     const struct kafka_lookup *lookup = &call->view.lookup;
     int16_t error = kafka_error_of_manage(creation->result.error);
@@ -188,7 +189,8 @@ static void on_created(struct broker_manage_request *creation) {
     kafka_lookup_start(call->view.request->server, &call->created);
 }
 
-static void on_creation_verdict(struct kafka_request *request, const enum kafka_verdict *verdict) {
+static void on_create_access_checked(struct kafka_request *request,
+                                     const enum kafka_verdict *verdict) {
     struct metadata_call *call = request->state;
     int16_t error = kafka_verdict_error(*verdict, PROTO_KAFKA_TOPIC_AUTHORIZATION_FAILED,
                                         PROTO_KAFKA_LEADER_NOT_AVAILABLE);
@@ -202,11 +204,11 @@ static void on_creation_verdict(struct kafka_request *request, const enum kafka_
         .partitions = kafka_default_partitions(request->server, &call->defaults),
         .value = kafka_new_topic_properties(request->server),
         .is_permitted = true,
-        .done = on_created};
+        .done = on_topic_created};
     broker_manage_start(&call->creation, &request->conn->principal);
 }
 
-static void on_defaults(struct broker_defaults_query *defaults, rt_err err) {
+static void on_namespace_defaults_read(struct broker_defaults_query *defaults, rt_err err) {
     struct metadata_call *call = rt_container_of(defaults, struct metadata_call, defaults);
     if (err && err != RT_ENOTFOUND) return creation_end(call, PROTO_KAFKA_LEADER_NOT_AVAILABLE);
     if (err || !defaults->creates_topics)
@@ -215,13 +217,13 @@ static void on_defaults(struct broker_defaults_query *defaults, rt_err err) {
         broker_topic_access(&call->view.lookup.topics[call->at].name, BROKER_OP_CREATE);
     access.action = BROKER_LOOKUP;
     access.query.or_cluster = BROKER_OP_CREATE;
-    kafka_request_check_one(call->view.request, access, on_creation_verdict);
+    kafka_request_check_one(call->view.request, access, on_create_access_checked);
 }
 
 static void next_topic_create(struct metadata_call *call) {
     struct kafka_view *view = &call->view;
     struct kafka_server *server = view->request->server;
-    call->defaults.done = on_defaults;
+    call->defaults.done = on_namespace_defaults_read;
     for (; call->at < view->lookup.count; call->at++) {
         if (view->errors[call->at] != PROTO_KAFKA_UNKNOWN_TOPIC_OR_PARTITION) continue;
         if (call->creations < CREATIONS_MAX && !server->is_stopping)
@@ -229,17 +231,17 @@ static void next_topic_create(struct metadata_call *call) {
                                           &call->defaults);
         view->errors[call->at] = PROTO_KAFKA_LEADER_NOT_AVAILABLE;
     }
-    operations_check(view);
+    authorized_operations_check(view);
 }
 
 // STARTING
 
-static void on_found(struct kafka_view *view) {
+static void on_topics_found(struct kafka_view *view) {
     const struct proto_kafka_metadata_request *body = view->request->body;
     if (view->lookup.is_list_undecided)
         return kafka_request_disconnect(view->request, "the topics cannot be listed now");
     if (body->allow_auto_topic_creation) return next_topic_create(view->request->state);
-    operations_check(view);
+    authorized_operations_check(view);
 }
 
 // A topic that is named twice is answered once. Java's client sends an empty name with an id.
@@ -271,5 +273,5 @@ void kafka_metadata_handle(struct kafka_request *request) {
     call->view.request = request;
     call->view.lookup.lists = request->header.api_version ? !body->topics : !body->topics_count;
     if (!call->view.lookup.lists) keys_build(request, &call->view.lookup);
-    kafka_view_find(&call->view, on_found);
+    kafka_view_find(&call->view, on_topics_found);
 }

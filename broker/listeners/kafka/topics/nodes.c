@@ -9,8 +9,8 @@ struct nodes_call {
     kafka_nodes_fn *done;
 };
 
-static void on_members(struct broker_members_query *query,
-                       const struct broker_cluster_member *members, size_t count) {
+static void on_cluster_members_listed(struct broker_members_query *query,
+                                      const struct broker_cluster_member *members, size_t count) {
     struct nodes_call *call = rt_container_of(query, struct nodes_call, query);
     struct kafka_request *request = call->request;
     struct kafka_node *items = rt_arena_zero(&request->arena, count + 1, sizeof(*items));
@@ -30,7 +30,7 @@ static void on_members(struct broker_members_query *query,
 void kafka_request_find_nodes(struct kafka_request *request, kafka_nodes_fn *done) {
     struct nodes_call *call = rt_arena_alloc(&request->arena, sizeof(*call));
     *call = (struct nodes_call){
-        .query = {KAFKA_LISTENER, on_members}, .request = request, .done = done};
+        .query = {KAFKA_LISTENER, on_cluster_members_listed}, .request = request, .done = done};
     broker_survey_members(request->server->service, &call->query);
 }
 

@@ -34,7 +34,7 @@ static bool partition_describe(
     return leader != NULL;
 }
 
-static void on_owners(struct broker_owners_query *query) {
+static void on_partition_owners_found(struct broker_owners_query *query) {
     struct page_call *call = rt_container_of(query, struct page_call, view.owners);
     struct kafka_request *request = call->view.request;
     struct proto_kafka_describe_topic_partitions_response *response = request->response;
@@ -56,14 +56,15 @@ static void on_owners(struct broker_owners_query *query) {
     kafka_request_answer(request);
 }
 
-static void on_nodes(struct kafka_request *request, const struct kafka_nodes *nodes) {
+static void on_brokers_listed(struct kafka_request *request, const struct kafka_nodes *nodes) {
     struct page_call *call = request->state;
     if (!nodes->count) return kafka_request_disconnect(request, "the brokers are not known now");
     call->nodes = nodes;
-    kafka_view_find_owners(&call->view, on_owners);
+    kafka_view_find_owners(&call->view, on_partition_owners_found);
 }
 
-static void on_operations(struct kafka_request *request, const enum kafka_verdict *verdicts) {
+static void on_topic_operations_checked(struct kafka_request *request,
+                                        const enum kafka_verdict *verdicts) {
     const struct page_call *call = request->state;
     struct proto_kafka_describe_topic_partitions_response *response = request->response;
     for (size_t i = 0, found = 0; i < response->topics_count; i++) {
@@ -71,7 +72,7 @@ static void on_operations(struct kafka_request *request, const enum kafka_verdic
             response->topics[i].topic_authorized_operations =
                 kafka_authorized_operations(BROKER_ON_TOPIC, verdicts, found++);
     }
-    kafka_request_find_nodes(request, on_nodes);
+    kafka_request_find_nodes(request, on_brokers_listed);
 }
 
 // CUTTING THE PAGE
@@ -112,7 +113,7 @@ static bool is_before_cursor(const struct kafka_request *request, struct rt_byte
     return body->cursor && rt_bytes_compare(name, body->cursor->topic_name) < 0;
 }
 
-static void on_found(struct kafka_view *view) {
+static void on_topics_found(struct kafka_view *view) {
     struct kafka_request *request = view->request;
     const struct proto_kafka_describe_topic_partitions_request *body = request->body;
     struct proto_kafka_describe_topic_partitions_response *response = request->response;
@@ -137,7 +138,7 @@ static void on_found(struct kafka_view *view) {
         if (!view->errors[i])
             accesses[count++] = broker_topic_access(&lookup->topics[i].name, BROKER_OP_DESCRIBE);
     }
-    kafka_request_check_operations(request, accesses, count, on_operations);
+    kafka_request_check_operations(request, accesses, count, on_topic_operations_checked);
 }
 
 // STARTING
@@ -168,7 +169,7 @@ void kafka_describe_topic_partitions_handle(struct kafka_request *request) {
         (body->cursor->partition_index >= 0 &&
          (lookup->lists ||
           (lookup->count && rt_bytes_equal(lookup->keys->name, body->cursor->topic_name)))))
-        return kafka_view_find(&call->view, on_found);
+        return kafka_view_find(&call->view, on_topics_found);
     response->topics_count = body->topics_count;
     response->topics = PROTO_KAFKA_NEW(&request->arena, describe_topic_partitions_response_topic,
                                        body->topics_count);

@@ -97,7 +97,8 @@ static void quorum_find(struct kafka_request *request) {
     rt_list_push_back(&quorum->waiters, &waiter->link);
 }
 
-static void on_verdict(struct kafka_request *request, const enum kafka_verdict *verdict) {
+static void on_cluster_access_checked(struct kafka_request *request,
+                                      const enum kafka_verdict *verdict) {
     const struct proto_kafka_describe_quorum_request *body = request->body;
     struct proto_kafka_describe_quorum_response *response = request->response;
     response->error_code = kafka_cluster_verdict_error(*verdict);
@@ -112,5 +113,5 @@ static void on_verdict(struct kafka_request *request, const enum kafka_verdict *
 
 void kafka_describe_quorum_handle(struct kafka_request *request) {
     kafka_request_check_one(request, kafka_cluster_access(request->conn, BROKER_OP_DESCRIBE),
-                            on_verdict);
+                            on_cluster_access_checked);
 }

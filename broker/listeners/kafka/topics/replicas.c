@@ -26,7 +26,7 @@ size_t kafka_replicas_in_sync(const struct kafka_request *request, size_t count)
     return bookies < count ? bookies : count;
 }
 
-bool kafka_factor_check(struct kafka_subject *subject, int64_t factor) {
+bool kafka_replication_factor_check(struct kafka_subject *subject, int64_t factor) {
     if (factor >= 1 && factor <= BROKER_LOG_REPLICAS_MAX) return true;
     kafka_subject_end(subject, PROTO_KAFKA_INVALID_REPLICATION_FACTOR,
                       rt_arena_print(&subject->request->arena,
@@ -35,7 +35,7 @@ bool kafka_factor_check(struct kafka_subject *subject, int64_t factor) {
     return false;
 }
 
-void kafka_factor_put(json_t *properties, int64_t factor) {
+void kafka_replication_factor_put(json_t *properties, int64_t factor) {
     json_object_set_new(properties, BROKER_LOG_REPLICAS, json_sprintf("%" PRId64, factor));
 }
 
@@ -55,7 +55,7 @@ static const struct proto_kafka_alter_partition_reassignments_request_topic *req
     return &body->topics[self->sequence.at];
 }
 
-static void on_ended(struct kafka_subject *subject, int16_t error, const char *message) {
+static void on_topic_done(struct kafka_subject *subject, int16_t error, const char *message) {
     struct kafka_request *request = subject->request;
     struct reassignment *self = request->state;
     const struct proto_kafka_alter_partition_reassignments_request_topic *requested =
@@ -77,7 +77,7 @@ static void on_ended(struct kafka_subject *subject, int16_t error, const char *m
     kafka_sequence_next(&self->sequence);
 }
 
-static bool covers_topic(const struct kafka_subject *subject) {
+static bool reassigns_whole_topic_evenly(const struct kafka_subject *subject) {
     const struct proto_kafka_alter_partition_reassignments_request_topic *requested =
         request_of(subject->request);
     size_t count = requested->partitions_count;
@@ -100,7 +100,7 @@ static void replica_count_change(struct kafka_subject *subject) {
     if (!kafka_subject_require_topic(subject)) return;
     if (requested->partitions_count && !requested->partitions[0].replicas)
         return kafka_subject_end(subject, PROTO_KAFKA_NO_REASSIGNMENT_IN_PROGRESS, NULL);
-    if (!covers_topic(subject))
+    if (!reassigns_whole_topic_evenly(subject))
         return kafka_subject_end(
             subject, PROTO_KAFKA_INVALID_REPLICA_ASSIGNMENT,
             "Only the replication factor of a whole topic can be changed: name "
@@ -109,10 +109,10 @@ static void replica_count_change(struct kafka_subject *subject) {
     if (!body->allow_replication_factor_change && factor != subject->topic.configs.replicas)
         return kafka_subject_end(subject, PROTO_KAFKA_INVALID_REPLICATION_FACTOR,
                                  "The request does not allow a change of the replication factor");
-    if (!kafka_factor_check(subject, factor)) return;
+    if (!kafka_replication_factor_check(subject, factor)) return;
     const struct broker_manage_request storing = {.action = BROKER_MANAGE_SET_PROPERTIES,
                                                   .value = json_object()};
-    kafka_factor_put(storing.value, factor);
+    kafka_replication_factor_put(storing.value, factor);
     kafka_subject_manage(subject, &storing, kafka_subject_succeed);
 }
 
@@ -123,15 +123,16 @@ static void topic_reassign(struct kafka_request *request, size_t at) {
 }
 
 // A topic of another namespace needs the right there, too.
-static void on_altering_verdict(struct kafka_request *request, const enum kafka_verdict *verdict) {
+static void on_alter_access_checked(struct kafka_request *request,
+                                    const enum kafka_verdict *verdict) {
     const struct proto_kafka_alter_partition_reassignments_request *body = request->body;
     struct proto_kafka_alter_partition_reassignments_response *response = request->response;
     response->error_code = kafka_cluster_verdict_error(*verdict);
     if (response->error_code) return kafka_request_answer(request);
-    if (!kafka_sequence_admit(request, body->topics_count)) return;
+    if (!kafka_sequence_check_length(request, body->topics_count)) return;
     struct reassignment *self = request->state = rt_arena_zero(&request->arena, 1, sizeof(*self));
     self->subject = (struct kafka_subject){.request = request,
-                                           .ended = on_ended,
+                                           .ended = on_topic_done,
                                            .access = broker_topic_access(NULL, BROKER_OP_ALTER),
                                            .audits = true};
     self->subject.access.query.or_cluster = BROKER_OP_ALTER;
@@ -144,12 +145,13 @@ static void on_altering_verdict(struct kafka_request *request, const enum kafka_
 
 void kafka_alter_reassignments_handle(struct kafka_request *request) {
     kafka_request_check_one(request, kafka_cluster_access(request->conn, BROKER_OP_ALTER),
-                            on_altering_verdict);
+                            on_alter_access_checked);
 }
 
 // Lists no reassignment: a new factor applies only to new ledgers, so no partition is ever being
 // copied.
-static void on_listing_verdict(struct kafka_request *request, const enum kafka_verdict *verdict) {
+static void on_list_access_checked(struct kafka_request *request,
+                                   const enum kafka_verdict *verdict) {
     struct proto_kafka_list_partition_reassignments_response *response = request->response;
     response->error_code = kafka_cluster_verdict_error(*verdict);
     kafka_request_answer(request);
@@ -157,5 +159,5 @@ static void on_listing_verdict(struct kafka_request *request, const enum kafka_v
 
 void kafka_list_reassignments_handle(struct kafka_request *request) {
     kafka_request_check_one(request, kafka_cluster_access(request->conn, BROKER_OP_DESCRIBE),
-                            on_listing_verdict);
+                            on_list_access_checked);
 }

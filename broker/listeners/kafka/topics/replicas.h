@@ -15,7 +15,7 @@ int32_t *kafka_replicas_list(const struct kafka_nodes *nodes, const struct kafka
 // bookie, and at least the leader.
 size_t kafka_replicas_in_sync(const struct kafka_request *request, size_t count);
 // Checks a replication factor. If it is refused, ends the work on the topic and returns false.
-bool kafka_factor_check(struct kafka_subject *subject, int64_t factor);
-void kafka_factor_put(json_t *properties, int64_t factor);
+bool kafka_replication_factor_check(struct kafka_subject *subject, int64_t factor);
+void kafka_replication_factor_put(json_t *properties, int64_t factor);
 
 #endif

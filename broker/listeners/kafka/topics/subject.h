@@ -50,8 +50,8 @@ const json_t *kafka_subject_space_properties(const struct kafka_subject *subject
 struct kafka_config *kafka_subject_configs(const struct kafka_subject *subject);
 // Returns false after ending the work, if `patch` changes max.message.bytes to more than the broker
 // can store. `present` may be NULL.
-bool kafka_subject_size_check(struct kafka_subject *subject, const json_t *patch,
-                              const json_t *present);
+bool kafka_subject_check_message_bytes(struct kafka_subject *subject, const json_t *patch,
+                                       const json_t *present);
 void kafka_subject_end(struct kafka_subject *subject, int16_t error, const char *message);
 void kafka_subject_deny(struct kafka_subject *subject);
 void kafka_subject_succeed(struct kafka_subject *subject);

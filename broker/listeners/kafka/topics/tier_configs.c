@@ -18,8 +18,8 @@ static rt_err local_retention_check(const struct broker_log_configs *configs, co
                       unit, unit, whole);
 }
 
-static rt_err tiering_on_check(const struct broker_defaults_query *defaults,
-                               const struct broker_log_configs *configs, struct rt_why *why) {
+static rt_err enabled_tiering_check(const struct broker_defaults_query *defaults,
+                                    const struct broker_log_configs *configs, struct rt_why *why) {
     struct broker_retention whole = broker_log_retention_default(defaults->retention, configs);
     if (configs->retention_ms != BROKER_LOG_UNSET) whole.ms = configs->retention_ms;
     if (configs->retention_bytes != BROKER_LOG_UNSET) whole.bytes = configs->retention_bytes;
@@ -48,7 +48,7 @@ rt_err kafka_tier_configs_check(const struct broker_defaults_query *defaults,
             why, RT_EINVAL,
             "remote.storage.enable=true needs a store: set managedLedgerOffloadDriver "
             "in broker.conf, or in the offload policy of the namespace");
-    if (after.enables_store) return tiering_on_check(defaults, &after, why);
+    if (after.enables_store) return enabled_tiering_check(defaults, &after, why);
     if (!before.enables_store || !after.deletes_on_disable) return RT_OK;
     return rt_why_set(why, RT_EINVAL,
                       "remote.log.delete.on.disable=true is not supported: set it to false, and "

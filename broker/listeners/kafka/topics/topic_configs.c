@@ -25,7 +25,7 @@ static struct topic_call *call_of(struct kafka_subject *subject) {
     return rt_container_of(subject, struct topic_call, subject);
 }
 
-static void on_ended(struct kafka_subject *subject, int16_t error, const char *message) {
+static void on_topic_done(struct kafka_subject *subject, int16_t error, const char *message) {
     struct kafka_config_call *call = call_of(subject)->call;
     call->done(call, error, message);
 }
@@ -40,7 +40,7 @@ static json_t *policy_limit(const json_t *policy, const char *key, int64_t unit)
 
 static void policies_read(struct kafka_subject *subject, bool is_global);
 
-static void on_policies(struct kafka_subject *subject) {
+static void on_policies_read(struct kafka_subject *subject) {
     struct topic_call *self = call_of(subject);
     const json_t *policy = json_object_get(subject->managing.result.value, "retentionPolicies");
     const json_t *offload = json_object_get(subject->managing.result.value, "offloadPolicies");
@@ -62,7 +62,7 @@ static void on_policies(struct kafka_subject *subject) {
 static void policies_read(struct kafka_subject *subject, bool is_global) {
     const struct broker_manage_request reading = {
         .action = BROKER_MANAGE_READ_POLICIES, .is_global = is_global, .is_permitted = true};
-    kafka_subject_manage(subject, &reading, on_policies);
+    kafka_subject_manage(subject, &reading, on_policies_read);
 }
 
 static void stream_limits_read(struct topic_call *self) {
@@ -74,20 +74,21 @@ static void stream_limits_read(struct topic_call *self) {
     json_object_set_new(properties, RETENTION_BYTES, json_sprintf("%" PRId64, limits.bytes));
 }
 
-static void on_found(struct kafka_subject *subject) {
+static void on_topic_found(struct kafka_subject *subject) {
     if (!kafka_subject_require_topic(subject)) return;
     stream_limits_read(call_of(subject));
     policies_read(subject, false);
 }
 
-static void call_start(struct kafka_config_call *call, void (*then)(struct topic_call *self)) {
+static void config_call_start(struct kafka_config_call *call,
+                              void (*then)(struct topic_call *self)) {
     struct topic_call *self = rt_arena_zero(&call->request->arena, 1, sizeof(*self));
     self->call = call;
     self->then = then;
     self->subject = (struct kafka_subject){.request = call->request,
-                                           .ended = on_ended,
+                                           .ended = on_topic_done,
                                            .access = broker_topic_access(NULL, call->operation)};
-    kafka_subject_find(&self->subject, call->name, on_found);
+    kafka_subject_find(&self->subject, call->name, on_topic_found);
 }
 
 // DESCRIBING
@@ -99,13 +100,13 @@ static void configs_describe(struct topic_call *self) {
 }
 
 static void topic_describe(struct kafka_config_call *call) {
-    call_start(call, configs_describe);
+    config_call_start(call, configs_describe);
 }
 
 // ALTERING
 
-static bool contradicts_override(const struct topic_call *self, const json_t *patch,
-                                 const char *key) {
+static bool patch_contradicts_override(const struct topic_call *self, const json_t *patch,
+                                       const char *key) {
     const json_t *value = json_object_get(patch, key);
     return self->override && json_is_string(value) &&
            !json_equal(value, json_object_get(self->subject.properties, key));
@@ -113,10 +114,10 @@ static bool contradicts_override(const struct topic_call *self, const json_t *pa
 
 static void patch_store(struct topic_call *self, json_t *patch) {
     struct kafka_subject *subject = &self->subject;
-    if (contradicts_override(self, patch, RETENTION_MS) ||
-        contradicts_override(self, patch, RETENTION_BYTES))
+    if (patch_contradicts_override(self, patch, RETENTION_MS) ||
+        patch_contradicts_override(self, patch, RETENTION_BYTES))
         return kafka_subject_end(subject, PROTO_KAFKA_POLICY_VIOLATION, self->override);
-    if (!kafka_subject_size_check(subject, patch, subject->properties)) return;
+    if (!kafka_subject_check_message_bytes(subject, patch, subject->properties)) return;
     if (self->call->only_validates) return kafka_subject_succeed(subject);
     const struct broker_manage_request storing = {.action = BROKER_MANAGE_SET_PROPERTIES,
                                                   .value = json_deep_copy(patch)};
@@ -141,7 +142,7 @@ static void configs_alter(struct topic_call *self) {
 }
 
 static void topic_alter(struct kafka_config_call *call) {
-    call_start(call, configs_alter);
+    config_call_start(call, configs_alter);
 }
 
 const struct kafka_config_kind kafka_topic_config_kind = {.describe = topic_describe,

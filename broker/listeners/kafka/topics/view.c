@@ -25,7 +25,8 @@ static void view_end(struct kafka_request *request) {
     view->found(view);
 }
 
-static void on_verdicts(struct kafka_request *request, const enum kafka_verdict *verdicts) {
+static void on_topic_access_checked(struct kafka_request *request,
+                                    const enum kafka_verdict *verdicts) {
     struct kafka_view *view = request->state;
     struct kafka_lookup *lookup = &view->lookup;
     size_t partitions = 0;
@@ -45,7 +46,7 @@ static void on_verdicts(struct kafka_request *request, const enum kafka_verdict 
     if (kafka_request_reserve(request, bytes, view_end)) view_end(request);
 }
 
-static void on_topics(struct kafka_lookup *lookup) {
+static void on_topics_found(struct kafka_lookup *lookup) {
     struct kafka_view *view = rt_container_of(lookup, struct kafka_view, lookup);
     struct broker_access *accesses =
         rt_arena_zero(lookup->arena, lookup->count + 1, sizeof(*accesses));
@@ -57,7 +58,7 @@ static void on_topics(struct kafka_lookup *lookup) {
         accesses[count].query.or_cluster = view->or_cluster;
         accesses[count++].is_quiet = lookup->lists;
     }
-    kafka_request_check_access(view->request, accesses, count, on_verdicts);
+    kafka_request_check_access(view->request, accesses, count, on_topic_access_checked);
 }
 
 static void lookup_start(struct kafka_request *request) {
@@ -69,7 +70,7 @@ void kafka_view_find(struct kafka_view *view, void (*found)(struct kafka_view *v
     view->found = found;
     view->lookup.space = view->request->conn->space;
     view->lookup.arena = &view->request->arena;
-    view->lookup.done = on_topics;
+    view->lookup.done = on_topics_found;
     view->lookup.sees_internal = true;
     if (!view->lookup.lists || kafka_request_reserve(view->request, KAFKA_LIST_BYTES, lookup_start))
         lookup_start(view->request);

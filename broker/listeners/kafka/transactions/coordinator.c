@@ -23,7 +23,8 @@ static enum kafka_txn_verdict verdict_of(int16_t error) {
     }
 }
 
-static void on_checked(void *request, int16_t error, const struct kafka_txn_record *record) {
+static void on_member_job_done(void *request, int16_t error,
+                               const struct kafka_txn_record *record) {
     kafka_txn_check_answer(request, verdict_of(error), record->txn);
 }
 
@@ -40,30 +41,31 @@ static void member_job_start(struct broker_remote_request *request, enum kafka_t
                                       .role = check.role.size ? rt_arena_text(&arena, check.role)
                                                               : NULL,
                                       .is_limited = check.is_limited,
-                                      .done = on_checked,
+                                      .done = on_member_job_done,
                                       .context = request};
     kafka_txn_job_start(request->state, request->key, &job);
     rt_arena_fini(&arena);
 }
 
-static void on_check_request(struct broker_remote_request *request) {
+static void on_member_check_request(struct broker_remote_request *request) {
     member_job_start(request, KAFKA_VERB_CHECK);
 }
 
-static void on_add_request(struct broker_remote_request *request) {
+static void on_member_add_request(struct broker_remote_request *request) {
     member_job_start(request, KAFKA_VERB_ADD);
 }
 
 // OUTCOMES from Pulsar's coordinators
 
-static void on_finished(void *request, int16_t error, const struct kafka_txn_record *record) {
+static void on_outcome_job_done(void *request, int16_t error,
+                                const struct kafka_txn_record *record) {
     static const struct broker_refusal failure = {
         BROKER_REASON_NOT_READY, "The outcome was not stored, or has not reached a group"};
     (void)record;
     broker_remote_answer(request, error ? &failure : NULL, RT_BYTES(NULL, 0));
 }
 
-static void on_outcome_request(struct broker_remote_request *request) {
+static void on_txn_outcome_request(struct broker_remote_request *request) {
     struct service_txn_order order;
     struct rt_arena arena = {0};
     bool is_valid = service_txn_order_decode(request->bytes, &arena, &order);
@@ -71,7 +73,7 @@ static void on_outcome_request(struct broker_remote_request *request) {
     if (!is_valid) return broker_remote_answer(request, &invalid_call, RT_BYTES(NULL, 0));
     const struct kafka_txn_job job = {
         .input = {.verb = KAFKA_VERB_OUTCOME, .txn = order.txn, .commits = order.commits},
-        .done = on_finished,
+        .done = on_outcome_job_done,
         .context = request};
     kafka_txn_job_start(request->state, request->key, &job);
 }
@@ -95,8 +97,8 @@ static void unused_ids_expire(struct kafka_txn_ids *ids) {
 
 // Expires the ids that date from before the namespace's deletion. An id with an open transaction
 // expires only after the transaction has timed out.
-static void former_ids_expire(struct kafka_txn_ids *ids, struct kafka_txn_space *space) {
-    uint64_t end_ms = broker_space_end_ms(ids->server->service, space->name);
+static void deleted_namespace_ids_expire(struct kafka_txn_ids *ids, struct kafka_txn_space *space) {
+    uint64_t end_ms = broker_space_deleted_ms(ids->server->service, space->name);
     unsigned count = 0;
     if (end_ms <= space->outlived_ms) return;
     for (struct kafka_txn_id *id = space->ids; id && count < SWEEP_EXPIRIES_MAX; id = id->hh.next) {
@@ -124,13 +126,13 @@ static enum broker_name_state id_state_of(void *context, const char *space, stru
     return BROKER_NAME_LIVES;
 }
 
-static void sweep_fire(struct rt_timer *timer) {
+static void on_sweep_timer(struct rt_timer *timer) {
     struct kafka_txn_ids *ids = rt_container_of(timer, struct kafka_txn_ids, sweep);
     rt_list_each (node, &ids->open)
         kafka_txn_jobs_resume(ids, rt_container_of(node, struct kafka_txn_id, link));
     unused_ids_expire(ids);
     for (struct kafka_txn_space *space = ids->spaces; space; space = space->hh.next)
-        former_ids_expire(ids, space);
+        deleted_namespace_ids_expire(ids, space);
     broker_owner_sweep_continue(&ids->owners, ids->server->service);
     rt_timer_at_tick(timer, SWEEP_MS * RT_NS_PER_MS);
 }
@@ -144,7 +146,7 @@ static void *machine_open(struct broker_machine *machine, void *server) {
     rt_list_init(&ids->open);
     rt_list_init(&ids->idle);
     rt_list_init(&ids->works);
-    rt_timer_init(&ids->sweep, ids->server->loop, sweep_fire, "kafka.transactions");
+    rt_timer_init(&ids->sweep, ids->server->loop, on_sweep_timer, "kafka.transactions");
     return ids;
 }
 
@@ -182,11 +184,11 @@ void kafka_txn_coordinators_open(struct kafka_server *server) {
         .close = machine_close};
     struct broker_machines *machines = broker_machines_open(server->service, &self->kind, server);
     const struct broker_remote_handler checks = {
-        .name = KAFKA_TXN_CHECK_HANDLER, .machines = machines, .run = on_check_request};
+        .name = KAFKA_TXN_CHECK_HANDLER, .machines = machines, .run = on_member_check_request};
     const struct broker_remote_handler adds = {
-        .name = KAFKA_TXN_ADD_HANDLER, .machines = machines, .run = on_add_request};
+        .name = KAFKA_TXN_ADD_HANDLER, .machines = machines, .run = on_member_add_request};
     const struct broker_remote_handler outcomes = {
-        .name = KAFKA_TXN_TOPIC, .machines = machines, .run = on_outcome_request};
+        .name = KAFKA_TXN_TOPIC, .machines = machines, .run = on_txn_outcome_request};
     server->transaction_machines = machines;
     broker_remote_handler_add(server->service, &checks);
     broker_remote_handler_add(server->service, &adds);

@@ -11,9 +11,10 @@ uint64_t kafka_txn_now_ms(const struct kafka_txn_ids *ids) {
     return rt_machine_wall_ns(rt_loop_machine(ids->server->loop)) / RT_NS_PER_MS;
 }
 
-uint64_t kafka_txn_stamp_ms(const struct kafka_txn_ids *ids, const struct kafka_txn_id *id) {
+uint64_t kafka_txn_change_timestamp_ms(const struct kafka_txn_ids *ids,
+                                       const struct kafka_txn_id *id) {
     const uint64_t now_ms = kafka_txn_now_ms(ids);
-    const uint64_t end_ms = broker_space_end_ms(ids->server->service, id->space->name);
+    const uint64_t end_ms = broker_space_deleted_ms(ids->server->service, id->space->name);
     return now_ms > end_ms ? now_ms : end_ms + 1;
 }
 
@@ -39,7 +40,8 @@ static struct rt_bytes namespace_of(struct rt_bytes key) {
 
 // THE TABLES
 
-static void namespace_recharge(struct kafka_txn_space *space, size_t former, size_t now) {
+static void namespace_memory_charge_update(struct kafka_txn_space *space, size_t former,
+                                           size_t now) {
     rt_charge_set(&space->charge, space->budget, space->charge.bytes - former + now);
 }
 
@@ -79,7 +81,7 @@ struct kafka_txn_id *kafka_txn_id_ensure(struct kafka_txn_ids *ids, struct rt_by
     memcpy(id->key, key.data, key.size);
     rt_list_init(&id->link);
     id->space = namespace_ensure(ids, namespace_of(key));
-    namespace_recharge(id->space, 0, sizeof(*id) + key.size);
+    namespace_memory_charge_update(id->space, 0, sizeof(*id) + key.size);
     HASH_ADD_KEYPTR(hh, id->space->ids, id->key, key.size, id);
     return id;
 }
@@ -87,7 +89,7 @@ struct kafka_txn_id *kafka_txn_id_ensure(struct kafka_txn_ids *ids, struct rt_by
 void kafka_txn_id_free_if_unused(struct kafka_txn_ids *ids, struct kafka_txn_id *id) {
     struct kafka_txn_space *space = id->space;
     if (id->state.exists || id->work) return;
-    namespace_recharge(space, sizeof(*id) + id->hh.keylen, 0);
+    namespace_memory_charge_update(space, sizeof(*id) + id->hh.keylen, 0);
     HASH_DEL(space->ids, id);
     rt_free(id);
     if (space->ids) return;
@@ -100,7 +102,7 @@ void kafka_txn_id_free_if_unused(struct kafka_txn_ids *ids, struct kafka_txn_id 
 // RECORDS
 
 static void state_clear(struct kafka_txn_id *id) {
-    namespace_recharge(id->space, members_bytes(&id->members), 0);
+    namespace_memory_charge_update(id->space, members_bytes(&id->members), 0);
     rt_arena_fini(&id->members);
     id->members = (struct rt_arena){0};
     id->state = (struct kafka_txn_state){0};
@@ -121,7 +123,7 @@ rt_err kafka_txn_ids_apply(struct kafka_txn_ids *ids, struct rt_bytes key, struc
     state_clear(id);
     id->state = state;
     id->members = members;
-    namespace_recharge(id->space, 0, members_bytes(&members));
+    namespace_memory_charge_update(id->space, 0, members_bytes(&members));
     if (state.exists)
         rt_list_push_back(kafka_txn_lacks_outcome(&state.record) ? &ids->open : &ids->idle,
                           &id->link);

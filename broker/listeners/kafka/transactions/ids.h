@@ -73,6 +73,7 @@ void kafka_txn_ids_clear(struct kafka_txn_ids *ids);  // their work has ended
 uint64_t kafka_txn_now_ms(const struct kafka_txn_ids *ids);
 // Returns the timestamp for a record of this id. It is later than the namespace's last known
 // deletion, even if the clocks of the brokers differ.
-uint64_t kafka_txn_stamp_ms(const struct kafka_txn_ids *ids, const struct kafka_txn_id *id);
+uint64_t kafka_txn_change_timestamp_ms(const struct kafka_txn_ids *ids,
+                                       const struct kafka_txn_id *id);
 
 #endif

@@ -87,7 +87,8 @@ static void change_end(struct kafka_txn_work *work, int16_t error) {
     rt_timer_after(&work->step, 0);
 }
 
-static void on_stored(struct broker_machine_write *write, const struct broker_refusal *refusal) {
+static void on_change_stored(struct broker_machine_write *write,
+                             const struct broker_refusal *refusal) {
     struct kafka_txn_work *work = rt_container_of(write, struct kafka_txn_work, write);
     if (!refusal) work->last_stored = work->appends;
     change_end(work, kafka_coordinator_error(refusal, NULL));
@@ -98,11 +99,11 @@ static void on_stored(struct broker_machine_write *write, const struct broker_re
 static void change_store(struct kafka_txn_work *work) {
     enum kafka_txn_effect effect = work->decision.effect;
     struct rt_buf value = {0};
-    work->decision.next.changed_ms = kafka_txn_stamp_ms(work->ids, work->id);
+    work->decision.next.changed_ms = kafka_txn_change_timestamp_ms(work->ids, work->id);
     if (effect != KAFKA_EFFECT_DELETE) kafka_txn_record_encode(&work->decision.next, &value);
     const struct broker_record record = {kafka_txn_id_key(work->id), rt_buf_bytes(&value)};
     work->appends++;
-    work->write.done = on_stored;
+    work->write.done = on_change_stored;
     rt_err err = broker_machine_append(work->ids->machine, record.key, &record,
                                        effect == KAFKA_EFFECT_ANSWER ? 0 : 1, &work->write);
     rt_buf_fini(&value);
@@ -119,7 +120,8 @@ static void change_refuse(struct kafka_txn_work *work, const char *why) {
     change_end(work, PROTO_KAFKA_POLICY_VIOLATION);
 }
 
-static void on_joined(struct service_txn_call *call, const struct broker_refusal *refusal) {
+static void on_members_added_to_txn(struct service_txn_call *call,
+                                    const struct broker_refusal *refusal) {
     struct kafka_txn_work *work = rt_container_of(call, struct kafka_txn_work, joining);
     if (refusal && refusal->reason == BROKER_REASON_NOT_ALLOWED)
         return change_refuse(work, refusal->why);
@@ -128,8 +130,8 @@ static void on_joined(struct service_txn_call *call, const struct broker_refusal
     change_store(work);
 }
 
-static bool adds_partitions_for(const struct kafka_txn_input *input,
-                                struct kafka_txn_producer producer) {
+static bool input_adds_partitions_for(const struct kafka_txn_input *input,
+                                      struct kafka_txn_producer producer) {
     return input->verb == KAFKA_VERB_ADD && input->producer.id == producer.id &&
            input->producer.epoch == producer.epoch &&
            !kafka_txn_member_is_group(input->members.items[0], NULL);
@@ -144,7 +146,7 @@ static struct kafka_txn_members waiting_partitions(struct kafka_txn_work *work) 
     rt_list_each (node, &work->queue) {
         const struct kafka_txn_input *input =
             &rt_container_of(node, struct queued, link)->job.input;
-        if (input != own && adds_partitions_for(input, own->producer) &&
+        if (input != own && input_adds_partitions_for(input, own->producer) &&
             !kafka_txn_members_include(next, input->members))
             rt_buf_append(&names, RT_BYTES(input->members.items,
                                            input->members.count * sizeof(struct rt_bytes)));
@@ -159,7 +161,7 @@ static struct kafka_txn_members waiting_partitions(struct kafka_txn_work *work) 
     return all;
 }
 
-static void members_join(struct kafka_txn_work *work) {
+static void members_add_to_txn(struct kafka_txn_work *work) {
     const struct kafka_txn_job *job = &work->current->job;
     const struct kafka_txn_record *record = &work->id->state.record;
     bool is_group = kafka_txn_member_is_group(job->input.members.items[0], NULL);
@@ -179,9 +181,9 @@ static void members_join(struct kafka_txn_work *work) {
             record->timeout_ms > TIMEOUT_MIN_MS ? (uint64_t)record->timeout_ms : TIMEOUT_MIN_MS;
         order.participant = service_txn_machine_participant(
             KAFKA_TXN_TOPIC, partition, kafka_txn_id_key(work->id), &work->arena);
-        work->decision.next.began_ms = kafka_txn_stamp_ms(work->ids, work->id);
+        work->decision.next.began_ms = kafka_txn_change_timestamp_ms(work->ids, work->id);
     }
-    work->joining.done = on_joined;
+    work->joining.done = on_members_added_to_txn;
     service_txn_call_start(work->ids->server->service, &work->joining, &order);
 }
 
@@ -230,7 +232,7 @@ static void change_start(struct kafka_txn_work *work, struct queued *queued,
         !namespace_has_capacity(work->id->space, is_new))
         return change_refuse(
             work, "The namespace has too many transactional ids, or its tenant has no memory left");
-    if (decision->effect == KAFKA_EFFECT_JOIN) return members_join(work);
+    if (decision->effect == KAFKA_EFFECT_JOIN) return members_add_to_txn(work);
     if (decision->effect == KAFKA_EFFECT_FINISH) return groups_notify(work);
     change_store(work);
 }
@@ -241,7 +243,7 @@ static bool is_overdue(const struct kafka_txn_ids *ids, const struct kafka_txn_r
     return kafka_txn_now_ms(ids) > record->began_ms + (uint64_t)record->timeout_ms + OVERDUE_MS;
 }
 
-static bool has_to_end(const struct kafka_txn_ids *ids, const struct kafka_txn_state *state) {
+static bool txn_must_end(const struct kafka_txn_ids *ids, const struct kafka_txn_state *state) {
     if (state->record.status != KAFKA_STATUS_OPEN)
         return state->record.status == KAFKA_STATUS_ABORTING;
     return state->is_committing || is_overdue(ids, &state->record);
@@ -249,7 +251,7 @@ static bool has_to_end(const struct kafka_txn_ids *ids, const struct kafka_txn_s
 
 // Assumes an outcome that never arrived: Pulsar's coordinator has lost its log, or has notified a
 // broker without state machines.
-static void outcome_assume(struct kafka_txn_work *work, bool commits) {
+static void txn_outcome_assume(struct kafka_txn_work *work, bool commits) {
     const struct broker_txn_id txn = work->id->state.record.txn;
     const struct kafka_txn_job job = {
         .input = {.verb = KAFKA_VERB_OUTCOME, .txn = txn, .commits = commits}};
@@ -261,7 +263,8 @@ static void outcome_assume(struct kafka_txn_work *work, bool commits) {
     job_enqueue(work, &job);
 }
 
-static void on_ended(struct service_txn_call *call, const struct broker_refusal *refusal) {
+static void on_txn_end_answered(struct service_txn_call *call,
+                                const struct broker_refusal *refusal) {
     struct kafka_txn_work *work = rt_container_of(call, struct kafka_txn_work, ending);
     struct kafka_txn_state *state = &work->id->state;
     bool is_over = !refusal || refusal->reason == BROKER_REASON_NO_TXN;
@@ -271,10 +274,10 @@ static void on_ended(struct service_txn_call *call, const struct broker_refusal 
     if (state->is_settled) return;
     work->next_ending_ns = now_ns(work) + rt_backoff_max_ns(RT_RETRY_SHORT, 1);
     if (!refusal || (is_over && is_overdue(work->ids, &state->record)))
-        outcome_assume(work, !refusal && work->ending_commits);
+        txn_outcome_assume(work, !refusal && work->ending_commits);
 }
 
-static void ending_start(struct kafka_txn_work *work) {
+static void txn_end_start(struct kafka_txn_work *work) {
     const struct kafka_txn_state *state = &work->id->state;
     const struct service_txn_order order = {
         .step = SERVICE_STEP_END,
@@ -283,7 +286,7 @@ static void ending_start(struct kafka_txn_work *work) {
     if (work->is_ending || now_ns(work) < work->next_ending_ns) return;
     work->is_ending = true;
     work->ending_commits = order.commits;
-    work->ending.done = on_ended;
+    work->ending.done = on_txn_end_answered;
     service_txn_call_start(work->ids->server->service, &work->ending, &order);
 }
 
@@ -324,14 +327,14 @@ static void work_free(struct kafka_txn_work *work) {
     rt_free(work);
 }
 
-static void jobs_advance_fire(struct rt_timer *timer) {
+static void on_jobs_advance_timer(struct rt_timer *timer) {
     struct kafka_txn_work *work = rt_container_of(timer, struct kafka_txn_work, step);
     if (work->current) return;
     rt_list_each_safe (node, &work->queue) {
         if (job_try_start(work, rt_container_of(node, struct queued, link))) return;
     }
-    if (!rt_list_is_empty(&work->queue) || has_to_end(work->ids, &work->id->state)) {
-        ending_start(work);
+    if (!rt_list_is_empty(&work->queue) || txn_must_end(work->ids, &work->id->state)) {
+        txn_end_start(work);
         rt_timer_after(timer, rt_backoff_max_ns(RT_RETRY_SHORT, 1));
     } else if (!work->is_ending) {
         work_free(work);
@@ -345,7 +348,7 @@ static struct kafka_txn_work *work_ensure(struct kafka_txn_ids *ids, struct kafk
     work->id = id;
     rt_list_init(&work->queue);
     rt_list_push_back(&ids->works, &work->link);
-    rt_timer_init(&work->step, ids->server->loop, jobs_advance_fire, "kafka.transaction");
+    rt_timer_init(&work->step, ids->server->loop, on_jobs_advance_timer, "kafka.transaction");
     return work;
 }
 
@@ -357,7 +360,7 @@ void kafka_txn_job_start(struct kafka_txn_ids *ids, struct rt_bytes key,
 }
 
 void kafka_txn_jobs_resume(struct kafka_txn_ids *ids, struct kafka_txn_id *id) {
-    if (has_to_end(ids, &id->state)) rt_timer_after(&work_ensure(ids, id)->step, 0);
+    if (txn_must_end(ids, &id->state)) rt_timer_after(&work_ensure(ids, id)->step, 0);
 }
 
 void kafka_txn_jobs_drop(struct kafka_txn_ids *ids) {

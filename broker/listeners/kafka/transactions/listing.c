@@ -21,8 +21,9 @@ static unsigned state_of(const struct kafka_txn_id *id) {
     return id->state.is_committing ? PREPARE_COMMIT : (unsigned)id->state.record.status;
 }
 
-static uint64_t end_ms_of(const struct kafka_txn_ids *ids, const struct kafka_txn_space *space) {
-    return broker_space_end_ms(ids->server->service, space->name);
+static uint64_t namespace_deleted_ms(const struct kafka_txn_ids *ids,
+                                     const struct kafka_txn_space *space) {
+    return broker_space_deleted_ms(ids->server->service, space->name);
 }
 
 // DESCRIBING, one id after the other
@@ -67,7 +68,8 @@ static void id_describe(struct broker_machine_call *call, struct broker_machine 
     struct proto_kafka_describe_transactions_response_state *item = self->item;
     const struct kafka_txn_id *id = kafka_txn_id_find(ids, call->key);
     (void)machine;
-    if (id && id->state.exists && !kafka_txn_id_is_former(id, end_ms_of(ids, id->space))) {
+    if (id && id->state.exists &&
+        !kafka_txn_id_is_former(id, namespace_deleted_ms(ids, id->space))) {
         const struct kafka_txn_record *record = &id->state.record;
         item->transaction_state = rt_bytes_of(state_names[state_of(id)]);
         item->transaction_timeout_ms = record->timeout_ms;
@@ -88,7 +90,8 @@ static int16_t item_error(const struct describing *self) {
     return kafka_request_grow_memory(self->request, 0);
 }
 
-static void on_topic_verdicts(struct kafka_request *request, const enum kafka_verdict *verdict) {
+static void on_topic_access_checked(struct kafka_request *request,
+                                    const enum kafka_verdict *verdict) {
     const struct proto_kafka_describe_transactions_response *response = request->response;
     for (size_t i = 0; i < response->transaction_states_count; i++) {
         struct proto_kafka_describe_transactions_response_state *item =
@@ -121,7 +124,7 @@ static void topics_filter(struct kafka_request *request) {
             accesses[at].is_quiet = true;
         }
     }
-    kafka_request_check_access(request, accesses, count, on_topic_verdicts);
+    kafka_request_check_access(request, accesses, count, on_topic_access_checked);
 }
 
 static void describing_continue(struct describing *self) {
@@ -133,16 +136,16 @@ static void describing_continue(struct describing *self) {
     broker_machine_call_start(request->server->transaction_machines, &self->call);
 }
 
-static void on_described(struct broker_machine_call *call, const struct broker_refusal *refusal,
-                         const struct broker_location *owner) {
+static void on_txn_described(struct broker_machine_call *call, const struct broker_refusal *refusal,
+                             const struct broker_location *owner) {
     struct describing *self = rt_container_of(call, struct describing, call);
     if (refusal) self->item->error_code = kafka_coordinator_error(refusal, owner);
     self->item++;
     describing_continue(self);
 }
 
-static void on_describing_verdict(struct kafka_request *request,
-                                  const enum kafka_verdict *verdict) {
+static void on_describe_access_checked(struct kafka_request *request,
+                                       const enum kafka_verdict *verdict) {
     struct describing *self = request->state;
     for (size_t i = 0; self->item + i < self->end; i++)
         self->item[i].error_code =
@@ -167,8 +170,8 @@ void kafka_describe_transactions_handle(struct kafka_request *request) {
     *self = (struct describing){.request = request,
                                 .item = items,
                                 .end = items + count,
-                                .call = {.run = id_describe, .done = on_described}};
-    kafka_request_check_access(request, accesses, count, on_describing_verdict);
+                                .call = {.run = id_describe, .done = on_txn_described}};
+    kafka_request_check_access(request, accesses, count, on_describe_access_checked);
 }
 
 // LISTING
@@ -199,7 +202,7 @@ static void ids_list(struct kafka_request *request, void *ids) {
         kafka_txn_space_find(ids, rt_bytes_of(request->conn->space));
     uint64_t now_ms = kafka_txn_now_ms(ids);
     if (!space || kafka_request_grow_memory(request, space->charge.bytes)) return;
-    uint64_t end_ms = end_ms_of(ids, space);
+    uint64_t end_ms = namespace_deleted_ms(ids, space);
     for (const struct kafka_txn_id *id = space->ids; id; id = id->hh.next) {
         if (!is_listed(request, id, now_ms) || kafka_txn_id_is_former(id, end_ms)) continue;
         const struct proto_kafka_list_transactions_response_state item = {
@@ -218,7 +221,8 @@ static void listing_answer(struct kafka_request *request, bool is_complete, size
     kafka_request_answer(request);
 }
 
-static void on_listing_verdicts(struct kafka_request *request, const enum kafka_verdict *verdicts) {
+static void on_list_access_checked(struct kafka_request *request,
+                                   const enum kafka_verdict *verdicts) {
     const struct proto_kafka_list_transactions_response *response = request->response;
     size_t kept = 0;
     for (size_t i = 0; i < response->transaction_states_count; i++) {
@@ -229,7 +233,7 @@ static void on_listing_verdicts(struct kafka_request *request, const enum kafka_
     listing_answer(request, true, kept);
 }
 
-static void on_listed(struct kafka_request *request, int16_t error) {
+static void on_transactions_listed(struct kafka_request *request, int16_t error) {
     struct proto_kafka_list_transactions_response *response = request->response;
     struct listing *self = request->state;
     size_t count = self->items.size / sizeof(*response->transaction_states);
@@ -245,7 +249,7 @@ static void on_listed(struct kafka_request *request, int16_t error) {
             request->conn, response->transaction_states[i].transactional_id, BROKER_OP_DESCRIBE);
         accesses[i].is_quiet = true;
     }
-    kafka_request_check_access(request, accesses, count, on_listing_verdicts);
+    kafka_request_check_access(request, accesses, count, on_list_access_checked);
 }
 
 static void state_filters_read(struct kafka_request *request, struct listing *self) {
@@ -272,5 +276,6 @@ void kafka_list_transactions_handle(struct kafka_request *request) {
     for (size_t i = 0; i < count; i++) self->producer_ids[i] = body->producer_id_filters[i];
     qsort(self->producer_ids, count, sizeof(int64_t), rt_order_u64);
     state_filters_read(request, self);
-    kafka_machines_visit(request, request->server->transaction_machines, ids_list, on_listed);
+    kafka_machines_visit(request, request->server->transaction_machines, ids_list,
+                         on_transactions_listed);
 }

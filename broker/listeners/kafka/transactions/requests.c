@@ -38,7 +38,7 @@ struct exchange {
 
 // THE WAY OF A REQUEST
 
-static void exchange_end(struct exchange *self, int16_t error) {
+static void txn_request_answer(struct exchange *self, int16_t error) {
     if (error == PROTO_KAFKA_PRODUCER_FENCED &&
         self->request->header.api_version < self->kind->fenced_since)
         error = PROTO_KAFKA_INVALID_PRODUCER_EPOCH;
@@ -53,16 +53,17 @@ static void on_job_done(void *context, int16_t error, const struct kafka_txn_rec
     broker_machine_answer(&self->call, NULL);
 }
 
-static void on_coordinator(struct broker_machine_call *call, struct broker_machine *machine,
-                           void *ids) {
+static void job_start_on_coordinator(struct broker_machine_call *call,
+                                     struct broker_machine *machine, void *ids) {
     (void)machine;
     kafka_txn_job_start(ids, call->key, &rt_container_of(call, struct exchange, call)->job);
 }
 
-static void on_returned(struct broker_machine_call *call, const struct broker_refusal *refusal,
-                        const struct broker_location *owner) {
+static void on_coordinator_call_done(struct broker_machine_call *call,
+                                     const struct broker_refusal *refusal,
+                                     const struct broker_location *owner) {
     struct exchange *self = rt_container_of(call, struct exchange, call);
-    exchange_end(self, refusal ? kafka_coordinator_error(refusal, owner) : self->error);
+    txn_request_answer(self, refusal ? kafka_coordinator_error(refusal, owner) : self->error);
 }
 
 static void job_submit(struct exchange *self) {
@@ -73,19 +74,20 @@ static void job_submit(struct exchange *self) {
     self->job.context = self;
     self->call = (struct broker_machine_call){
         .key = kafka_txn_key(request->conn->space, self->name, &request->arena),
-        .run = on_coordinator,
-        .done = on_returned};
+        .run = job_start_on_coordinator,
+        .done = on_coordinator_call_done};
     broker_machine_call_start(request->server->transaction_machines, &self->call);
 }
 
-static void on_id_verdict(struct kafka_request *request, const enum kafka_verdict *verdict) {
+static void on_txn_id_access_checked(struct kafka_request *request,
+                                     const enum kafka_verdict *verdict) {
     struct exchange *self = request->state;
     int16_t error = kafka_txn_access_error(
         *verdict, self->name.data ? PROTO_KAFKA_TRANSACTIONAL_ID_AUTHORIZATION_FAILED
                                   : PROTO_KAFKA_CLUSTER_AUTHORIZATION_FAILED);
-    if (error) return exchange_end(self, error);
+    if (error) return txn_request_answer(self, error);
     if (self->name.data && !kafka_txn_name_is_valid(self->name))
-        return exchange_end(self, PROTO_KAFKA_INVALID_REQUEST);
+        return txn_request_answer(self, PROTO_KAFKA_INVALID_REQUEST);
     self->kind->permitted(self);
 }
 
@@ -99,37 +101,37 @@ static struct broker_access producer_access(const struct kafka_conn *conn, struc
     return access;
 }
 
-static void exchange_start(struct kafka_request *request, const struct exchange_kind *kind,
-                           struct rt_bytes name, const struct kafka_txn_input *input) {
+static void txn_request_start(struct kafka_request *request, const struct exchange_kind *kind,
+                              struct rt_bytes name, const struct kafka_txn_input *input) {
     struct exchange *self = request->state = rt_arena_alloc(&request->arena, sizeof(*self));
     *self = (struct exchange){.request = request,
                               .kind = kind,
                               .name = name,
                               .access = producer_access(request->conn, name),
                               .job.input = *input};
-    kafka_request_check_access(request, &self->access, 1, on_id_verdict);
+    kafka_request_check_access(request, &self->access, 1, on_txn_id_access_checked);
 }
 
 // INIT PRODUCER ID
 
-static void init_respond(struct exchange *self, int16_t error) {
+static void init_response_fill(struct exchange *self, int16_t error) {
     struct proto_kafka_init_producer_id_response *response = self->request->response;
     response->error_code = error;
     response->producer_id = error ? -1 : self->producer.id;
     response->producer_epoch = error ? -1 : self->producer.epoch;
 }
 
-static void on_unused_id(struct broker_unique_id *taken, int64_t id) {
+static void on_producer_id_allocated(struct broker_unique_id *taken, int64_t id) {
     struct exchange *self = rt_container_of(taken, struct exchange, unused_id);
     self->producer.id = self->job.input.unused_id = id;
-    if (id < 0) return exchange_end(self, PROTO_KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
-    if (!self->name.data) return exchange_end(self, 0);
+    if (id < 0) return txn_request_answer(self, PROTO_KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
+    if (!self->name.data) return txn_request_answer(self, 0);
     job_submit(self);
 }
 
 static void producer_id_allocate(struct exchange *self) {
     struct kafka_transactions *module = self->request->server->states[KAFKA_TRANSACTIONS];
-    self->unused_id.done = on_unused_id;
+    self->unused_id.done = on_producer_id_allocated;
     broker_unique_id_allocate(module->producer_ids, &self->unused_id);
 }
 
@@ -147,17 +149,18 @@ static int16_t init_check(const struct exchange *self) {
 
 static void on_init_permitted(struct exchange *self) {
     int16_t error = init_check(self);
-    if (error) return exchange_end(self, error);
+    if (error) return txn_request_answer(self, error);
     producer_id_allocate(self);
 }
 
 void kafka_init_producer_id_handle(struct kafka_request *request) {
-    static const struct exchange_kind kind = {on_init_permitted, init_respond, INIT_FENCED_SINCE};
+    static const struct exchange_kind kind = {on_init_permitted, init_response_fill,
+                                              INIT_FENCED_SINCE};
     const struct proto_kafka_init_producer_id_request *body = request->body;
     const struct kafka_txn_input input = {.verb = KAFKA_VERB_INIT,
                                           .producer = {body->producer_id, body->producer_epoch},
                                           .timeout_ms = body->transaction_timeout_ms};
-    exchange_start(request, &kind, body->transactional_id, &input);
+    txn_request_start(request, &kind, body->transactional_id, &input);
 }
 
 // ADD PARTITIONS TO TXN. If one partition cannot be added, none is.
@@ -173,7 +176,7 @@ static int16_t partition_error(const struct exchange *self, size_t index, int32_
     return exists ? 0 : PROTO_KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
 }
 
-static void partitions_respond(struct exchange *self, int16_t error) {
+static void add_partitions_response_fill(struct exchange *self, int16_t error) {
     const struct proto_kafka_add_partitions_to_txn_request *body = self->request->body;
     struct proto_kafka_add_partitions_to_txn_response *response = self->request->response;
     struct rt_arena *arena = &self->request->arena;
@@ -195,7 +198,7 @@ static void partitions_respond(struct exchange *self, int16_t error) {
     }
 }
 
-static void on_topics(struct kafka_lookup *lookup) {
+static void on_topics_found(struct kafka_lookup *lookup) {
     struct exchange *self = rt_container_of(lookup, struct exchange, lookup);
     const struct proto_kafka_add_partitions_to_txn_request *body = self->request->body;
     struct kafka_txn_members *members = &self->job.input.members;
@@ -203,8 +206,9 @@ static void on_topics(struct kafka_lookup *lookup) {
         for (size_t k = 0; k < body->topics[i].partitions_count; k++) {
             int32_t partition = body->topics[i].partitions[k];
             int16_t error = partition_error(self, i, partition);
-            if (error == PROTO_KAFKA_COORDINATOR_LOAD_IN_PROGRESS) return exchange_end(self, error);
-            if (error) return exchange_end(self, PROTO_KAFKA_OPERATION_NOT_ATTEMPTED);
+            if (error == PROTO_KAFKA_COORDINATOR_LOAD_IN_PROGRESS)
+                return txn_request_answer(self, error);
+            if (error) return txn_request_answer(self, PROTO_KAFKA_OPERATION_NOT_ATTEMPTED);
             members->items[members->count++] =
                 kafka_topic_partition_name(&lookup->topics[i], (uint32_t)partition, lookup->arena)
                     .full;
@@ -214,7 +218,8 @@ static void on_topics(struct kafka_lookup *lookup) {
     job_submit(self);
 }
 
-static void on_topic_verdicts(struct kafka_request *request, const enum kafka_verdict *verdicts) {
+static void on_topic_access_checked(struct kafka_request *request,
+                                    const enum kafka_verdict *verdicts) {
     const struct proto_kafka_add_partitions_to_txn_request *body = request->body;
     struct exchange *self = request->state;
     struct kafka_topic_key *keys =
@@ -231,19 +236,19 @@ static void on_topic_verdicts(struct kafka_request *request, const enum kafka_ve
                                          .keys = keys,
                                          .count = body->topics_count,
                                          .arena = &request->arena,
-                                         .done = on_topics};
+                                         .done = on_topics_found};
     kafka_lookup_start(request->server, &self->lookup);
 }
 
-static void on_partitions_permitted(struct exchange *self) {
+static void on_add_partitions_permitted(struct exchange *self) {
     struct kafka_request *request = self->request;
     const struct proto_kafka_add_partitions_to_txn_request *body = request->body;
     struct rt_arena *arena = &request->arena;
     size_t count = 0;
     for (size_t i = 0; i < body->topics_count; i++) count += body->topics[i].partitions_count;
-    if (!count) return exchange_end(self, 0);
+    if (!count) return txn_request_answer(self, 0);
     if (count > KAFKA_TXN_MEMBERS_MAX || body->topics_count > KAFKA_TXN_MEMBERS_MAX)
-        return exchange_end(self, PROTO_KAFKA_POLICY_VIOLATION);
+        return txn_request_answer(self, PROTO_KAFKA_POLICY_VIOLATION);
     self->job.input.members.items = rt_arena_zero(arena, count, sizeof(struct rt_bytes));
     struct broker_access *accesses = rt_arena_zero(arena, body->topics_count, sizeof(*accesses));
     struct broker_name *names = rt_arena_zero(arena, body->topics_count, sizeof(*names));
@@ -252,54 +257,56 @@ static void on_partitions_permitted(struct exchange *self) {
         if (kafka_topic_name_resolve(request->conn->space, body->topics[i].name, arena, &names[i]))
             accesses[i] = broker_topic_access(&names[i], BROKER_OP_WRITE);
     }
-    kafka_request_check_access(request, accesses, body->topics_count, on_topic_verdicts);
+    kafka_request_check_access(request, accesses, body->topics_count, on_topic_access_checked);
 }
 
 void kafka_add_partitions_to_txn_handle(struct kafka_request *request) {
-    static const struct exchange_kind kind = {on_partitions_permitted, partitions_respond,
-                                              FENCED_SINCE};
+    static const struct exchange_kind kind = {on_add_partitions_permitted,
+                                              add_partitions_response_fill, FENCED_SINCE};
     const struct proto_kafka_add_partitions_to_txn_request *body = request->body;
     const struct kafka_txn_input input = {.verb = KAFKA_VERB_ADD,
                                           .producer = {body->producer_id, body->producer_epoch}};
-    exchange_start(request, &kind, body->transactional_id, &input);
+    txn_request_start(request, &kind, body->transactional_id, &input);
 }
 
 // ADD OFFSETS TO TXN
 
-static void offsets_respond(struct exchange *self, int16_t error) {
+static void add_offsets_response_fill(struct exchange *self, int16_t error) {
     struct proto_kafka_add_offsets_to_txn_response *response = self->request->response;
     response->error_code = error;
 }
 
-static void on_group_verdict(struct kafka_request *request, const enum kafka_verdict *verdict) {
+static void on_group_access_checked(struct kafka_request *request,
+                                    const enum kafka_verdict *verdict) {
     int16_t error = kafka_txn_access_error(*verdict, PROTO_KAFKA_GROUP_AUTHORIZATION_FAILED);
-    if (error) return exchange_end(request->state, error);
+    if (error) return txn_request_answer(request->state, error);
     job_submit(request->state);
 }
 
 // Refuses an invalid group name, since such a group could never confirm the end of the transaction.
-static void on_offsets_permitted(struct exchange *self) {
+static void on_add_offsets_permitted(struct exchange *self) {
     struct kafka_request *request = self->request;
     const struct proto_kafka_add_offsets_to_txn_request *body = request->body;
     if (!kafka_group_name_is_valid(body->group_id))
-        return exchange_end(self, PROTO_KAFKA_INVALID_GROUP_ID);
+        return txn_request_answer(self, PROTO_KAFKA_INVALID_GROUP_ID);
     self->group = kafka_txn_group_member(body->group_id, &request->arena);
     self->job.input.members = (struct kafka_txn_members){&self->group, 1};
     self->access = kafka_group_access(request->conn, body->group_id, BROKER_OP_READ);
-    kafka_request_check_access(request, &self->access, 1, on_group_verdict);
+    kafka_request_check_access(request, &self->access, 1, on_group_access_checked);
 }
 
 void kafka_add_offsets_to_txn_handle(struct kafka_request *request) {
-    static const struct exchange_kind kind = {on_offsets_permitted, offsets_respond, FENCED_SINCE};
+    static const struct exchange_kind kind = {on_add_offsets_permitted, add_offsets_response_fill,
+                                              FENCED_SINCE};
     const struct proto_kafka_add_offsets_to_txn_request *body = request->body;
     const struct kafka_txn_input input = {.verb = KAFKA_VERB_ADD,
                                           .producer = {body->producer_id, body->producer_epoch}};
-    exchange_start(request, &kind, body->transactional_id, &input);
+    txn_request_start(request, &kind, body->transactional_id, &input);
 }
 
 // END TXN
 
-static void end_respond(struct exchange *self, int16_t error) {
+static void end_txn_response_fill(struct exchange *self, int16_t error) {
     struct proto_kafka_end_txn_response *response = self->request->response;
     response->error_code = error;
     if (error) return;
@@ -307,7 +314,7 @@ static void end_respond(struct exchange *self, int16_t error) {
     response->producer_epoch = self->producer.epoch;
 }
 
-static void on_end_permitted(struct exchange *self) {
+static void on_end_txn_permitted(struct exchange *self) {
     const struct kafka_txn_input *input = &self->job.input;
     if (input->renews && kafka_txn_epoch_is_last(input->producer.epoch))
         return producer_id_allocate(self);
@@ -315,12 +322,13 @@ static void on_end_permitted(struct exchange *self) {
 }
 
 void kafka_end_txn_handle(struct kafka_request *request) {
-    static const struct exchange_kind kind = {on_end_permitted, end_respond, FENCED_SINCE};
+    static const struct exchange_kind kind = {on_end_txn_permitted, end_txn_response_fill,
+                                              FENCED_SINCE};
     const struct proto_kafka_end_txn_request *body = request->body;
     const struct kafka_txn_input input = {.verb = KAFKA_VERB_END,
                                           .producer = {body->producer_id, body->producer_epoch},
                                           .commits = body->committed,
                                           .renews =
                                               request->header.api_version >= END_RENEWS_SINCE};
-    exchange_start(request, &kind, body->transactional_id, &input);
+    txn_request_start(request, &kind, body->transactional_id, &input);
 }

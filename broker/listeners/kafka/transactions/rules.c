@@ -8,13 +8,13 @@ enum { EPOCH_END = INT16_MAX };
 static const struct kafka_txn_producer no_producer = {-1, -1};
 static const struct kafka_txn_decision waits = {.effect = KAFKA_EFFECT_WAIT};
 
-static struct kafka_txn_decision answer_decision(int16_t error) {
+static struct kafka_txn_decision decision_to_answer(int16_t error) {
     return (struct kafka_txn_decision){.effect = KAFKA_EFFECT_ANSWER, .error = error};
 }
 
-static struct kafka_txn_decision change_decision(enum kafka_txn_effect effect,
-                                                 const struct kafka_txn_state *state,
-                                                 enum kafka_txn_status status) {
+static struct kafka_txn_decision decision_to_change_status(enum kafka_txn_effect effect,
+                                                           const struct kafka_txn_state *state,
+                                                           enum kafka_txn_status status) {
     struct kafka_txn_decision decision = {.effect = effect, .next = state->record};
     decision.next.status = status;
     return decision;
@@ -73,12 +73,12 @@ static struct kafka_txn_decision init_decide(const struct kafka_txn_state *state
     const struct kafka_txn_record *record = &state->record;
     bool goes_on = input->producer.id >= 0;
     if (state->exists && goes_on && !is_same_producer(input->producer, record->producer))
-        return answer_decision(
+        return decision_to_answer(
             is_same_producer(input->producer, record->former) ? 0 : PROTO_KAFKA_PRODUCER_FENCED);
     if (is_ending(state)) return waits;
     if (record->status == KAFKA_STATUS_OPEN) {
         struct kafka_txn_decision abort =
-            change_decision(KAFKA_EFFECT_STORE, state, KAFKA_STATUS_ABORTING);
+            decision_to_change_status(KAFKA_EFFECT_STORE, state, KAFKA_STATUS_ABORTING);
         if (!goes_on) producer_fence(&abort.next, no_producer);
         return abort;
     }
@@ -93,13 +93,15 @@ static struct kafka_txn_decision add_decide(const struct kafka_txn_state *state,
                                             const struct kafka_txn_input *input,
                                             struct rt_arena *arena) {
     int16_t error = producer_check(state, input->producer);
-    if (error) return answer_decision(error);
+    if (error) return decision_to_answer(error);
     if (is_ending(state)) return waits;
-    if (kafka_txn_members_include(state->record.members, input->members)) return answer_decision(0);
-    struct kafka_txn_decision join = change_decision(KAFKA_EFFECT_JOIN, state, KAFKA_STATUS_OPEN);
+    if (kafka_txn_members_include(state->record.members, input->members))
+        return decision_to_answer(0);
+    struct kafka_txn_decision join =
+        decision_to_change_status(KAFKA_EFFECT_JOIN, state, KAFKA_STATUS_OPEN);
     join.next.former = no_producer;  // the outcome of this transaction is not its own
     bool fits = kafka_txn_members_unite(&join.next.members, input->members, arena);
-    return fits ? join : answer_decision(PROTO_KAFKA_POLICY_VIOLATION);
+    return fits ? join : decision_to_answer(PROTO_KAFKA_POLICY_VIOLATION);
 }
 
 // Decides a repeat of the EndTxn that gave the producer its present epoch. With version 1 a
@@ -108,26 +110,26 @@ static struct kafka_txn_decision repeated_end_decide(const struct kafka_txn_stat
                                                      const struct kafka_txn_input *input) {
     enum kafka_txn_status status = state->record.status;
     if (status == KAFKA_STATUS_OPEN || (!input->renews && status != KAFKA_STATUS_COMMITTED))
-        return answer_decision(PROTO_KAFKA_PRODUCER_FENCED);
+        return decision_to_answer(PROTO_KAFKA_PRODUCER_FENCED);
     if (is_ending(state)) return waits;
-    if (input->commits == (status == KAFKA_STATUS_COMMITTED)) return answer_decision(0);
-    return answer_decision(input->commits ? PROTO_KAFKA_PRODUCER_FENCED
-                                          : PROTO_KAFKA_INVALID_TXN_STATE);
+    if (input->commits == (status == KAFKA_STATUS_COMMITTED)) return decision_to_answer(0);
+    return decision_to_answer(input->commits ? PROTO_KAFKA_PRODUCER_FENCED
+                                             : PROTO_KAFKA_INVALID_TXN_STATE);
 }
 
 // Decides an EndTxn while no transaction is open. A version 2 client may abort then, since it
 // cannot know whether a batch has opened one. It may also repeat a commit, whose epoch was not
 // bumped because the coordinator moved before the outcome.
-static struct kafka_txn_decision idle_end_decide(const struct kafka_txn_state *state,
-                                                 const struct kafka_txn_input *input) {
+static struct kafka_txn_decision end_without_open_txn_decide(const struct kafka_txn_state *state,
+                                                             const struct kafka_txn_input *input) {
     const struct kafka_txn_record *record = &state->record;
     enum kafka_txn_status wanted = input->commits ? KAFKA_STATUS_COMMITTED : KAFKA_STATUS_ABORTED;
     if (!input->renews)
-        return answer_decision(record->status == wanted ? 0 : PROTO_KAFKA_INVALID_TXN_STATE);
+        return decision_to_answer(record->status == wanted ? 0 : PROTO_KAFKA_INVALID_TXN_STATE);
     bool has_committed = record->status == KAFKA_STATUS_COMMITTED && record->former.id < 0;
-    if (input->commits != has_committed) return answer_decision(PROTO_KAFKA_INVALID_TXN_STATE);
-    struct kafka_txn_decision renewal =
-        change_decision(KAFKA_EFFECT_RENEW, state, input->commits ? wanted : KAFKA_STATUS_EMPTY);
+    if (input->commits != has_committed) return decision_to_answer(PROTO_KAFKA_INVALID_TXN_STATE);
+    struct kafka_txn_decision renewal = decision_to_change_status(
+        KAFKA_EFFECT_RENEW, state, input->commits ? wanted : KAFKA_STATUS_EMPTY);
     producer_renew(&renewal.next, successor_of(record->producer, input->unused_id));
     return renewal;
 }
@@ -140,12 +142,13 @@ static struct kafka_txn_decision end_decide(const struct kafka_txn_state *state,
         is_same_producer(input->producer, state->record.former))
         return repeated_end_decide(state, input);
     int16_t error = producer_check(state, input->producer);
-    if (error) return answer_decision(error);
+    if (error) return decision_to_answer(error);
     if (is_ending(state)) return waits;
-    if (state->record.status != KAFKA_STATUS_OPEN) return idle_end_decide(state, input);
+    if (state->record.status != KAFKA_STATUS_OPEN) return end_without_open_txn_decide(state, input);
     struct kafka_txn_decision end =
-        input->commits ? change_decision(KAFKA_EFFECT_COMMIT, state, KAFKA_STATUS_OPEN)
-                       : change_decision(KAFKA_EFFECT_STORE, state, KAFKA_STATUS_ABORTING);
+        input->commits
+            ? decision_to_change_status(KAFKA_EFFECT_COMMIT, state, KAFKA_STATUS_OPEN)
+            : decision_to_change_status(KAFKA_EFFECT_STORE, state, KAFKA_STATUS_ABORTING);
     if (input->renews) producer_renew(&end.next, successor_of(input->producer, input->unused_id));
     return end;
 }
@@ -158,7 +161,7 @@ static struct kafka_txn_decision check_decide(const struct kafka_txn_state *stat
     int16_t error = producer_check(state, input->producer);
     if (!error && !kafka_txn_members_include(state->record.members, input->members))
         error = PROTO_KAFKA_INVALID_TXN_STATE;
-    return answer_decision(error);
+    return decision_to_answer(error);
 }
 
 // Fences the producer after an abort that it did not ask for. Otherwise it would send the rest of
@@ -167,8 +170,8 @@ static struct kafka_txn_decision outcome_decide(const struct kafka_txn_state *st
                                                 const struct kafka_txn_input *input) {
     const struct kafka_txn_record *record = &state->record;
     bool is_current = record->txn.most == input->txn.most && record->txn.least == input->txn.least;
-    if (!is_current || !kafka_txn_lacks_outcome(record)) return answer_decision(0);
-    struct kafka_txn_decision finish = change_decision(
+    if (!is_current || !kafka_txn_lacks_outcome(record)) return decision_to_answer(0);
+    struct kafka_txn_decision finish = decision_to_change_status(
         KAFKA_EFFECT_FINISH, state, input->commits ? KAFKA_STATUS_COMMITTED : KAFKA_STATUS_ABORTED);
     finish.next.members = (struct kafka_txn_members){0};
     if (!input->commits && record->status == KAFKA_STATUS_OPEN)
@@ -184,7 +187,7 @@ static struct kafka_txn_decision expiry_decide(const struct kafka_txn_state *sta
     bool is_unused = state->exists && !kafka_txn_lacks_outcome(&state->record) &&
                      state->record.changed_ms <= input->unchanged_since_ms;
     return is_unused ? (struct kafka_txn_decision){.effect = KAFKA_EFFECT_DELETE}
-                     : answer_decision(0);
+                     : decision_to_answer(0);
 }
 
 struct kafka_txn_decision kafka_txn_decide(const struct kafka_txn_state *state,

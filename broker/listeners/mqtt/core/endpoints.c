@@ -45,7 +45,7 @@ rt_err mqtt_endpoints_parse(const struct mqtt_settings *settings, struct rt_aren
     return RT_OK;
 }
 
-size_t mqtt_endpoints_first_of_space(const struct mqtt_endpoints *endpoints, size_t index) {
+size_t mqtt_endpoints_first_of_namespace(const struct mqtt_endpoints *endpoints, size_t index) {
     size_t first = 0;
     while (strcmp(endpoints->items[first].space, endpoints->items[index].space) != 0) first++;
     return first;

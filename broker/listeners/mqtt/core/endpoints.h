@@ -15,6 +15,6 @@ struct mqtt_endpoints {
 rt_err mqtt_endpoints_parse(const struct mqtt_settings *settings, struct rt_arena *arena,
                             struct mqtt_endpoints *endpoints, struct rt_why *why);
 // The index of the first endpoint that has the same namespace.
-size_t mqtt_endpoints_first_of_space(const struct mqtt_endpoints *endpoints, size_t index);
+size_t mqtt_endpoints_first_of_namespace(const struct mqtt_endpoints *endpoints, size_t index);
 
 #endif

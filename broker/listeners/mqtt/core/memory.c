@@ -13,12 +13,14 @@ size_t mqtt_buffer_size(const struct rt_loop *loop, size_t standard) {
     return (size_t)(standard * budget / STANDARD_BUDGET_BYTES);
 }
 
-void mqtt_usage_open_flight(struct mqtt_usage *usage, struct rt_loop *loop, struct rt_bytes space) {
+void mqtt_usage_open_flight_budget(struct mqtt_usage *usage, struct rt_loop *loop,
+                                   struct rt_bytes space) {
     struct rt_account *account = broker_space_account(loop, space);
     *usage = (struct mqtt_usage){.account = account, .budget = rt_flight_budget(loop, account)};
 }
 
-void mqtt_usage_open_state(struct mqtt_usage *usage, struct rt_loop *loop, struct rt_bytes space) {
+void mqtt_usage_open_state_budget(struct mqtt_usage *usage, struct rt_loop *loop,
+                                  struct rt_bytes space) {
     struct rt_account *account = broker_space_account(loop, space);
     *usage = (struct mqtt_usage){.account = account, .budget = rt_state_budget(loop, account)};
 }
@@ -29,12 +31,12 @@ void mqtt_usage_close(struct mqtt_usage *usage) {
     *usage = (struct mqtt_usage){0};
 }
 
-size_t mqtt_reserve_bytes(const struct mqtt_usage *usage, size_t parts) {
+size_t mqtt_assured_budget_fraction(const struct mqtt_usage *usage, size_t parts) {
     return rt_budget_assured(usage->budget) / parts;
 }
 
 bool mqtt_usage_admits(const struct mqtt_usage *usage, size_t more, size_t parts) {
-    if (usage->bytes + more <= mqtt_reserve_bytes(usage, parts) ||
+    if (usage->bytes + more <= mqtt_assured_budget_fraction(usage, parts) ||
         rt_budget_admits(usage->budget, more))
         return true;
     rt_budget_count_refusal(usage->budget);

@@ -23,8 +23,10 @@ struct mqtt_usage {
 };
 
 // `space` is "tenant/namespace".
-void mqtt_usage_open_flight(struct mqtt_usage *usage, struct rt_loop *loop, struct rt_bytes space);
-void mqtt_usage_open_state(struct mqtt_usage *usage, struct rt_loop *loop, struct rt_bytes space);
+void mqtt_usage_open_flight_budget(struct mqtt_usage *usage, struct rt_loop *loop,
+                                   struct rt_bytes space);
+void mqtt_usage_open_state_budget(struct mqtt_usage *usage, struct rt_loop *loop,
+                                  struct rt_bytes space);
 void mqtt_usage_close(struct mqtt_usage *usage);
 
 // These never fail, even beyond the budget.
@@ -56,7 +58,7 @@ static inline void mqtt_storage_hold(const struct mqtt_usage *usage, uint64_t *h
 // (runtime/budget_reserve.h). So it keeps working when other uses have filled the tenant's share.
 // `parts` is the number of shards or loops that divide this reserve.
 
-size_t mqtt_reserve_bytes(const struct mqtt_usage *usage, size_t parts);
+size_t mqtt_assured_budget_fraction(const struct mqtt_usage *usage, size_t parts);
 
 // Whether the usage may grow by `more`. A refusal is counted.
 bool mqtt_usage_admits(const struct mqtt_usage *usage, size_t more, size_t parts);

@@ -81,7 +81,7 @@ uint32_t mqtt_message_remaining_s(const struct mqtt_message *message, uint64_t n
 
 // ENCODING
 
-static bool is_role_extended(const struct mqtt_message *message) {
+static bool role_field_has_extension(const struct mqtt_message *message) {
     return message->retain && message->origin.size;
 }
 
@@ -91,7 +91,7 @@ static unsigned flags_of(const struct mqtt_message *message) {
     if (message->retain) flags |= RETAIN;
     if (message->expires) flags |= EXPIRES;
     if (message->properties.size) flags |= HAS_PROPERTIES;
-    if (is_role_extended(message)) return flags | HAS_PUBLISHER;
+    if (role_field_has_extension(message)) return flags | HAS_PUBLISHER;
     if (message->client.size || message->role.size) flags |= HAS_PUBLISHER;
     if (message->origin.size || message->will_since_ms) flags |= HAS_EXTENSION;
     return flags;
@@ -122,21 +122,21 @@ static void extension_write(struct rt_writer *w, const struct mqtt_message *mess
 }
 
 static size_t role_size(const struct mqtt_message *message) {
-    if (!is_role_extended(message)) return message->role.size;
+    if (!role_field_has_extension(message)) return message->role.size;
     const size_t size = extension_size(message);
     return 1 + proto_mqtt_varint_size(size) + size + message->role.size;
 }
 
 static void role_write(struct rt_writer *w, const struct mqtt_message *message) {
     rt_write_varint(w, role_size(message));
-    if (is_role_extended(message)) {
+    if (role_field_has_extension(message)) {
         rt_write_u8(w, 0);
         extension_write(w, message);
     }
     rt_write_bytes(w, message->role);
 }
 
-static void role_split(struct mqtt_message *message) {
+static void role_field_split_extension(struct mqtt_message *message) {
     struct rt_reader r = rt_reader_over(message->role);
     if (rt_read_u8(&r)) return;
     struct mqtt_message split = *message;
@@ -187,7 +187,7 @@ void mqtt_message_read(struct rt_reader *r, struct mqtt_message *message) {
         message->role = broker_sized_read(r);
     }
     if (flags & HAS_EXTENSION) extension_read(broker_sized_read(r), message);
-    if (message->retain && !message->origin.size) role_split(message);
+    if (message->retain && !message->origin.size) role_field_split_extension(message);
     message->payload = broker_sized_read(r);
     if (flags & OTHER_LAYOUT || message->qos > PROTO_MQTT_QOS_MAX || expiry_s > UINT32_MAX ||
         message->topic.size > PROTO_MQTT_STRING_MAX)

@@ -74,7 +74,7 @@ void mqtt_barriers_fini(struct mqtt_feed *feed) {
 
 // ROUNDS
 
-static bool round_is_over(const struct mqtt_feed_topic *topic) {
+static bool barrier_round_is_over(const struct mqtt_feed_topic *topic) {
     if (topic->is_read && topic->partitions.state == MQTT_TOPIC_UNKNOWN) return false;
     for (const struct mqtt_tap *tap = topic->taps; tap; tap = tap->hh.next) {
         if (!tap->is_dormant && tap->round < topic->round) return false;
@@ -82,25 +82,25 @@ static bool round_is_over(const struct mqtt_feed_topic *topic) {
     return true;
 }
 
-static void round_begin(struct mqtt_feed_topic *topic) {
+static void barrier_round_begin(struct mqtt_feed_topic *topic) {
     topic->is_round_open = true;
     topic->round++;
     topic->round_version = topic->feed->dependents_version;
     rt_list_splice(&topic->in_round, &topic->before_round);
-    if (topic->is_read && mqtt_partitions_may_be_more(&topic->partitions))
+    if (topic->is_read && mqtt_partitions_may_have_grown(&topic->partitions))
         mqtt_partitions_refresh(&topic->partitions);
     for (struct mqtt_tap *tap = topic->taps; tap; tap = tap->hh.next) mqtt_tap_step_later(tap);
 }
 
-void mqtt_topic_advance_rounds(struct mqtt_feed_topic *topic) {
-    while (!topic->is_round_open || round_is_over(topic)) {
+void mqtt_topic_advance_barrier_rounds(struct mqtt_feed_topic *topic) {
+    while (!topic->is_round_open || barrier_round_is_over(topic)) {
         topic->is_round_open = false;
         for (struct rt_list *node; (node = rt_list_pop_front(&topic->in_round));) {
             struct mqtt_barrier *barrier = rt_container_of(node, struct goal, link)->barrier;
             if (--barrier->open_count == 0) barrier_enqueue(barrier);
         }
         if (rt_list_is_empty(&topic->before_round)) return;
-        round_begin(topic);
+        barrier_round_begin(topic);
     }
 }
 
@@ -128,7 +128,7 @@ static struct mqtt_barrier *barrier_new(struct mqtt_feed *feed, struct mqtt_feed
 }
 
 // Does nothing if the barrier waits for the topic already.
-static void goal_add(struct mqtt_barrier *barrier, struct mqtt_feed_topic *topic) {
+static void barrier_await_topic(struct mqtt_barrier *barrier, struct mqtt_feed_topic *topic) {
     struct rt_list *goals = &topic->before_round;
     if (!rt_list_is_empty(goals) &&
         rt_container_of(goals->prev, struct goal, link)->barrier == barrier)
@@ -146,12 +146,13 @@ static void barrier_begin(struct mqtt_barrier *barrier, const struct rt_bytes *f
                           size_t count) {
     const struct mqtt_feed *feed = barrier->feed;
     for (struct mqtt_feed_topic *topic = feed->topics; topic; topic = topic->hh.next) {
-        if (feed->watch.rules && can_match(topic, filters, count)) goal_add(barrier, topic);
+        if (feed->watch.rules && can_match(topic, filters, count))
+            barrier_await_topic(barrier, topic);
     }
     barrier_enqueue(barrier);
 }
 
-void mqtt_barriers_begin_early(struct mqtt_feed *feed) {
+void mqtt_barriers_begin_deferred(struct mqtt_feed *feed) {
     for (struct rt_list *node; (node = rt_list_pop_front(&feed->early));)
         barrier_begin(rt_container_of(node, struct mqtt_barrier, link), NULL, 0);
 }
@@ -190,8 +191,8 @@ static bool position_next(struct rt_reader *r, uint64_t *source, struct mqtt_pos
 }
 
 // Finds the next position that the feed has not reached. `tap` is NULL for an unknown partition.
-static bool unreached_next(const struct mqtt_feed *feed, struct rt_reader *r,
-                           struct mqtt_tap **tap) {
+static bool unreached_position_next(const struct mqtt_feed *feed, struct rt_reader *r,
+                                    struct mqtt_tap **tap) {
     struct mqtt_position position;
     for (uint64_t source; position_next(r, &source, &position);) {
         HASH_FIND(sourced, feed->by_source, &source, sizeof(source), *tap);
@@ -203,7 +204,7 @@ static bool unreached_next(const struct mqtt_feed *feed, struct rt_reader *r,
 bool mqtt_feed_has_reached(const struct mqtt_feed *feed, struct rt_bytes positions) {
     struct rt_reader r = rt_reader_over(positions);
     struct mqtt_tap *tap;
-    return !unreached_next(feed, &r, &tap);
+    return !unreached_position_next(feed, &r, &tap);
 }
 
 // Waits by a barrier: it covers every message that the other shard was offered, and completes even
@@ -212,9 +213,9 @@ void mqtt_feed_await_positions(struct mqtt_feed *feed, struct rt_bytes positions
                                struct mqtt_feed_wait *wait, mqtt_feed_wait_fn *done) {
     struct mqtt_barrier *barrier = barrier_new(feed, wait, done);
     struct rt_reader r = rt_reader_over(positions);
-    for (struct mqtt_tap *tap; feed->watch.rules && unreached_next(feed, &r, &tap);) {
+    for (struct mqtt_tap *tap; feed->watch.rules && unreached_position_next(feed, &r, &tap);) {
         if (!tap) return barrier_begin(barrier, NULL, 0);
-        goal_add(barrier, tap->topic);
+        barrier_await_topic(barrier, tap->topic);
     }
     barrier_enqueue(barrier);
 }

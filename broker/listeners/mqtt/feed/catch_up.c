@@ -24,8 +24,8 @@ static uint32_t shard_of(const struct catch_up_call *call) {
     return (uint32_t)(call - call->catch_up->calls);
 }
 
-static void on_answered(struct broker_remote_call *remote, const struct broker_refusal *refusal,
-                        struct rt_bytes answer) {
+static void on_shard_answered(struct broker_remote_call *remote,
+                              const struct broker_refusal *refusal, struct rt_bytes answer) {
     struct catch_up_call *call = rt_container_of(remote, struct catch_up_call, remote);
     struct mqtt_catch_up *self = call->catch_up;
     (void)answer;
@@ -42,10 +42,10 @@ static void on_answered(struct broker_remote_call *remote, const struct broker_r
     self->done(self);
 }
 
-static void call_send(struct rt_timer *timer) {
+static void shard_call_send(struct rt_timer *timer) {
     struct catch_up_call *call = rt_container_of(timer, struct catch_up_call, pause);
     call->remote = (struct broker_remote_call){.bytes = rt_buf_bytes(&call->catch_up->bytes),
-                                               .done = on_answered};
+                                               .done = on_shard_answered};
     mqtt_shard_call(call->catch_up->shards, shard_of(call), MQTT_PART_FEED, &call->remote);
 }
 
@@ -75,8 +75,8 @@ void mqtt_catch_up_start(struct mqtt_catch_up *catch_up, struct mqtt_shards *sha
     for (uint32_t i = 0; i < catch_up->shard_count; i++) {
         struct catch_up_call *call = &catch_up->calls[i];
         call->catch_up = catch_up;
-        rt_timer_init(&call->pause, shards->service->loop, call_send, "mqtt.catch_up");
-        call_send(&call->pause);
+        rt_timer_init(&call->pause, shards->service->loop, shard_call_send, "mqtt.catch_up");
+        shard_call_send(&call->pause);
     }
 }
 
@@ -110,12 +110,12 @@ struct answering {
     unsigned pause_count;
 };
 
-static void refuse(struct broker_remote_request *request, const char *why) {
+static void request_refuse_not_ready(struct broker_remote_request *request, const char *why) {
     broker_remote_answer(request, &(struct broker_refusal){BROKER_REASON_NOT_READY, why},
                          RT_BYTES(NULL, 0));
 }
 
-static void answering_free(struct answering *self) {
+static void served_request_free(struct answering *self) {
     rt_list_remove(&self->link);
     mqtt_feed_wait_abandon(&self->barrier);
     rt_timer_cancel(&self->deadline);
@@ -125,64 +125,66 @@ static void answering_free(struct answering *self) {
 }
 
 // Replies only after a write to the log, so that a former owner of the shard cannot reply.
-static void request_confirm(struct mqtt_shard *shard, struct broker_remote_request *request) {
+static void request_answer_after_write(struct mqtt_shard *shard,
+                                       struct broker_remote_request *request) {
     mqtt_shard_open_batch(shard);
     mqtt_shard_answer(shard, request, RT_BYTES(NULL, 0));
 }
 
-static bool has_passed(const struct mqtt_tap *tap, struct mqtt_position end) {
+static bool tap_has_reached_end(const struct mqtt_tap *tap, struct mqtt_position end) {
     return !tap || tap->is_dormant || mqtt_position_compare(end, tap->goal.reached_end) <= 0;
 }
 
 // Finds the partitions in which an open transaction hides entries. Topics that only Pulsar's
 // clients write to are skipped, so that their transactions hold up no device.
-static void hidden_ends_find(struct answering *self) {
+static void txn_hidden_ends_find(struct answering *self) {
     const struct mqtt_tap *tap = self->feed->by_source;
     self->hidden = rt_alloc_zero(HASH_CNT(sourced, tap) + 1, sizeof(*self->hidden));
     for (; tap; tap = tap->sourced.next) {
         bool has_devices = tap->topic->is_written || !tap->topic->is_read;
-        if (has_devices && tap->goal.stored_round && !has_passed(tap, tap->goal.stored_end))
+        if (has_devices && tap->goal.stored_round &&
+            !tap_has_reached_end(tap, tap->goal.stored_end))
             self->hidden[self->hidden_count++] =
                 (struct hidden_end){tap->source, tap->goal.stored_end};
     }
 }
 
-static void on_barrier(struct mqtt_feed_wait *wait) {
+static void on_barrier_reached(struct mqtt_feed_wait *wait) {
     struct answering *self = rt_container_of(wait, struct answering, barrier);
-    if (!self->hidden) hidden_ends_find(self);
+    if (!self->hidden) txn_hidden_ends_find(self);
     for (; self->hidden_count; self->hidden_count--) {
         const struct hidden_end *last = &self->hidden[self->hidden_count - 1];
         struct mqtt_tap *tap = NULL;
         HASH_FIND(sourced, self->feed->by_source, &last->source, sizeof(last->source), tap);
-        if (!has_passed(tap, last->end))
+        if (!tap_has_reached_end(tap, last->end))
             return rt_timer_backoff(&self->pause, RT_RETRY_FAST, ++self->pause_count);
     }
-    request_confirm(self->feed->shard, self->request);
-    answering_free(self);
+    request_answer_after_write(self->feed->shard, self->request);
+    served_request_free(self);
 }
 
 static void barrier_begin(struct rt_timer *pause) {
     struct answering *self = rt_container_of(pause, struct answering, pause);
-    mqtt_feed_barrier(self->feed, NULL, 0, &self->barrier, on_barrier);
+    mqtt_feed_barrier(self->feed, NULL, 0, &self->barrier, on_barrier_reached);
 }
 
 static void on_deadline(struct rt_timer *timer) {
     struct answering *self = rt_container_of(timer, struct answering, deadline);
-    refuse(self->request, "The shard waits for its feed");
-    answering_free(self);
+    request_refuse_not_ready(self->request, "The shard waits for its feed");
+    served_request_free(self);
 }
 
 void mqtt_catch_up_serve(struct mqtt_feeds *feeds, struct rt_bytes space, struct rt_reader *r,
                          struct broker_remote_request *request) {
     struct mqtt_feed *feed = NULL;
     HASH_FIND(hh, feeds->by_space, space.data, space.size, feed);
-    if (!feed) return request_confirm(feeds->shard, request);
+    if (!feed) return request_answer_after_write(feeds->shard, request);
     if (!feed->watch.rules || mqtt_rules_digest(feed->watch.rules) != rt_read_be32(r))
-        return refuse(request, "The shard has other rules");
+        return request_refuse_not_ready(request, "The shard has other rules");
     while (rt_reader_left(r)) {
         const struct rt_bytes name = broker_sized_read(r);
         int32_t partition = mqtt_partition_read(r);
-        if (!rt_reader_failed(r)) mqtt_feed_remind(feed, name, partition, true);
+        if (!rt_reader_failed(r)) mqtt_feed_handle_reminder(feed, name, partition, true);
     }
     struct answering *self = RT_NEW(struct answering);
     self->feed = feed;
@@ -196,5 +198,5 @@ void mqtt_catch_up_serve(struct mqtt_feeds *feeds, struct rt_bytes space, struct
 
 void mqtt_catch_up_answers_fini(struct mqtt_feeds *feeds) {
     rt_list_each_safe (node, &feeds->catch_ups)
-        answering_free(rt_container_of(node, struct answering, link));
+        served_request_free(rt_container_of(node, struct answering, link));
 }

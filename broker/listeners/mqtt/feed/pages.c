@@ -68,7 +68,8 @@ static void message_add(struct mqtt_page *page, struct mqtt_position position,
 }
 
 // Sets the version of the last item.
-static void version_add(struct mqtt_page *page, const struct broker_fetched_entry *entry) {
+static void last_item_set_version(struct mqtt_page *page,
+                                  const struct broker_fetched_entry *entry) {
     struct proto_pulsar_entry parts;
     if (proto_pulsar_entry_decode(rt_slice_bytes(entry->bytes), &parts)) return;
     page->items[page->count - 1].version =
@@ -87,7 +88,7 @@ static bool entry_decode(struct mqtt_page *page, struct broker_entry_decoder *de
     if (err == RT_EAGAIN) {
         item_add(page, whole, MQTT_ITEM_CHUNK)->chunk = rt_slice_hold(entry->bytes);
         page->bytes += entry->bytes.size;
-        version_add(page, entry);
+        last_item_set_version(page, entry);
         return true;
     }
     while (!err && (stored = broker_entry_next_message(decoder, &err)) != NULL) {
@@ -102,7 +103,7 @@ static bool entry_decode(struct mqtt_page *page, struct broker_entry_decoder *de
         if (mqtt_message_from_broker(&page->source->conversion, rules, page->source->partition,
                                      stored, &message)) {
             message_add(page, position, &message);
-            if (message.retain) version_add(page, entry);
+            if (message.retain) last_item_set_version(page, entry);
         } else {
             item_add(page, position, MQTT_ITEM_SKIPPED);
         }
@@ -154,7 +155,7 @@ static void page_free(struct mqtt_page *page) {
     rt_free(page);
 }
 
-static void on_fetched(struct broker_fetch *fetch, const struct broker_refusal *refusal) {
+static void on_page_fetched(struct broker_fetch *fetch, const struct broker_refusal *refusal) {
     struct mqtt_page *page = rt_container_of(fetch, struct mqtt_page, fetch);
     page->is_fetched = true;
     if (refusal) {
@@ -184,7 +185,7 @@ static struct mqtt_page *page_fetch(struct mqtt_source *source, struct mqtt_posi
                   .wait_ms = FETCH_WAIT_MS},
         .user = mqtt_broker_user(),
         .place = &source->place,
-        .done = on_fetched};
+        .done = on_page_fetched};
     rt_list_push_back(&source->pages, &page->link);
     broker_fetch_start(source->shards->service, &page->fetch);
     return page;
@@ -265,7 +266,7 @@ void mqtt_page_reader_open(struct mqtt_page_reader *reader, struct mqtt_shards *
         source = RT_NEW(struct mqtt_source);
         source->shards = shards;
         source->key = key;
-        mqtt_usage_open_flight(&source->memory, shards->service->loop, space);
+        mqtt_usage_open_flight_budget(&source->memory, shards->service->loop, space);
         source->partition = rt_bytes_skip(rt_buf_bytes(&key), space.size + 1);
         rt_list_init(&source->readers);
         rt_list_init(&source->pages);

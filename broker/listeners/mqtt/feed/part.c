@@ -50,15 +50,15 @@ static rt_err feeds_apply(void *state, uint8_t type, struct rt_bytes body) {
     return RT_OK;
 }
 
-static bool feeds_write_images(void *state, bool is_first_step) {
+static bool feeds_write_checkpoint_images(void *state, bool is_first_step) {
     const struct mqtt_feeds *feeds = state;
     (void)is_first_step;  // there is only one
     for (const struct mqtt_feed_topic *at = feeds->by_number; at; at = at->numbered.next)
-        mqtt_topic_images_add(at);
+        mqtt_topic_write_checkpoint_images(at);
     return true;
 }
 
-static void positions_record(void *state) {
+static void feeds_record_positions(void *state) {
     mqtt_feeds_record_positions(state);
 }
 
@@ -75,7 +75,7 @@ static void feeds_serve(void *state, struct broker_remote_request *request) {
     if (rt_reader_failed(&r) || !broker_namespace_is_valid(space))
         return broker_remote_answer(request, &invalid, RT_BYTES(NULL, 0));
     if (!name.size) return mqtt_catch_up_serve(feeds, space, &r, request);
-    mqtt_feed_remind(mqtt_feed_ensure(feeds->shard, space), name, partition, is_leaving);
+    mqtt_feed_handle_reminder(mqtt_feed_ensure(feeds->shard, space), name, partition, is_leaving);
     broker_remote_answer(request, NULL, RT_BYTES(NULL, 0));
 }
 
@@ -142,8 +142,8 @@ static void feeds_close(void *state) {
 const struct mqtt_part_kind mqtt_part_feed = {.open = feeds_open,
                                               .apply = feeds_apply,
                                               .start = feeds_start,
-                                              .write_images = feeds_write_images,
-                                              .seal = positions_record,
+                                              .write_images = feeds_write_checkpoint_images,
+                                              .seal = feeds_record_positions,
                                               .stored = on_feeds_stored,
                                               .serve = feeds_serve,
                                               .close = feeds_close};

@@ -6,7 +6,7 @@
 
 enum { ATTEMPT_GAP_MS = 100 };
 
-static void attempt_fail(struct mqtt_partitions *self, const char *why) {
+static void partition_lookup_fail(struct mqtt_partitions *self, const char *why) {
     RT_IGNORE(rt_why_set(&self->failure, RT_EIO, "%s", why));
     if (rt_log_allows(&self->service->log_limit, "mqtt"))
         rt_log_warn("mqtt", "a data topic is not available topic=%.*s why=%s", (int)self->full.size,
@@ -22,12 +22,12 @@ struct mqtt_creation {
 };
 
 static void creation_fail(struct mqtt_partitions *self, const char *why) {
-    attempt_fail(self, why);
+    partition_lookup_fail(self, why);
     self->state = MQTT_TOPIC_MISSING;
     self->changed(self);
 }
 
-static void on_created(struct broker_manage_request *request) {
+static void on_topic_created(struct broker_manage_request *request) {
     struct mqtt_creation *creation = rt_container_of(request, struct mqtt_creation, request);
     struct mqtt_partitions *self = creation->owner;
     enum broker_manage_error error = request->result.error;
@@ -53,7 +53,7 @@ static void topic_create(struct mqtt_partitions *self) {
                                                          .topic = self->name.full,
                                                          .partitions = 1,
                                                          .is_permitted = true,
-                                                         .done = on_created},
+                                                         .done = on_topic_created},
                                              .owner = self};
     if (broker_name_may_get_queue(self->service, &self->name))
         self->creation->request.action = BROKER_MANAGE_CREATE;
@@ -65,14 +65,14 @@ static void topic_create(struct mqtt_partitions *self) {
 
 // READING
 
-static void on_grown(struct broker_partitions_watch *watch) {
+static void on_partitions_added(struct broker_partitions_watch *watch) {
     mqtt_partitions_refresh(rt_container_of(watch, struct mqtt_partitions, watch));
 }
 
-static void on_resolved(struct broker_partitions_query *query, rt_err err) {
+static void on_partitions_resolved(struct broker_partitions_query *query, rt_err err) {
     struct mqtt_partitions *self = rt_container_of(query, struct mqtt_partitions, query);
     if (self->is_outdated) return rt_timer_at(&self->timer, self->next_ns);
-    if (err && err != RT_ENOTFOUND) return attempt_fail(self, query->why);
+    if (err && err != RT_ENOTFOUND) return partition_lookup_fail(self, query->why);
     self->was_missing |= err == RT_ENOTFOUND;
     self->lacks_room = err && self->has_met_limit;
     self->has_met_limit = false;
@@ -86,18 +86,18 @@ static void on_resolved(struct broker_partitions_query *query, rt_err err) {
     // A topic without partitions has no record to watch, so a missing one is looked for regularly.
     if (err) rt_timer_retry(&self->timer, RT_RETRY_NORMAL);
     if (self->count && !self->watch.changed) {
-        self->watch.changed = on_grown;
+        self->watch.changed = on_partitions_added;
         broker_partitions_watch_start(&self->watch, self->service, &self->name);
     }
     self->changed(self);
 }
 
-static void attempt_begin(struct rt_timer *timer) {
+static void partition_lookup_begin(struct rt_timer *timer) {
     struct mqtt_partitions *self = rt_container_of(timer, struct mqtt_partitions, timer);
     if (broker_service_is_stopping(self->service)) return;
     self->is_outdated = false;
     self->next_ns = rt_loop_now(timer->loop) + ATTEMPT_GAP_MS * RT_NS_PER_MS;
-    self->query = (struct broker_partitions_query){.done = on_resolved};
+    self->query = (struct broker_partitions_query){.done = on_partitions_resolved};
     broker_resolve_partitions(self->service, &self->name, &self->query);
 }
 
@@ -108,7 +108,7 @@ void mqtt_partitions_refresh(struct mqtt_partitions *partitions) {
         rt_timer_at(&partitions->timer, partitions->next_ns);
 }
 
-bool mqtt_partitions_may_be_more(const struct mqtt_partitions *partitions) {
+bool mqtt_partitions_may_have_grown(const struct mqtt_partitions *partitions) {
     if (partitions->state != MQTT_TOPIC_FOUND) return partitions->state == MQTT_TOPIC_MISSING;
     return broker_partitions_watch_is_growing(&partitions->watch);
 }
@@ -118,7 +118,7 @@ bool mqtt_partitions_init(struct mqtt_partitions *partitions, struct broker_serv
     const char *why;
     partitions->service = service;
     partitions->changed = changed;
-    rt_timer_init(&partitions->timer, service->loop, attempt_begin, "mqtt.partitions");
+    rt_timer_init(&partitions->timer, service->loop, partition_lookup_begin, "mqtt.partitions");
     bool is_valid = !broker_resolve_name(topic, &partitions->full, &partitions->name, &why) &&
                     rt_bytes_equal(topic, partitions->name.full) &&
                     partitions->name.is_persistent && partitions->name.partition < 0;

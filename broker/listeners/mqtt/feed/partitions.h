@@ -39,7 +39,7 @@ void mqtt_partitions_fini(struct mqtt_partitions *partitions);
 // Rereads the topic's metadata. The state is unknown until that has ended.
 void mqtt_partitions_refresh(struct mqtt_partitions *partitions);
 // Whether producers may already write to partitions that the last attempt did not find.
-bool mqtt_partitions_may_be_more(const struct mqtt_partitions *partitions);
+bool mqtt_partitions_may_have_grown(const struct mqtt_partitions *partitions);
 // Appends the name of a partition, or with -1 that of the topic. A NUL follows the buffer's end.
 void mqtt_partition_name(const struct mqtt_partitions *partitions, int32_t partition,
                          struct rt_buf *name);

@@ -36,20 +36,20 @@ static void tap_write(struct rt_writer *w, const struct mqtt_tap *tap) {
     mqtt_record_end(tap->feed->shard);
 }
 
-void mqtt_topic_record_add(struct mqtt_feed_topic *topic) {
+void mqtt_topic_record_addition(struct mqtt_feed_topic *topic) {
     const struct mqtt_feeds *feeds = topic->feed->feeds;
     if (topic->number) return;
     topic_write(mqtt_record_begin(feeds->shard, MQTT_PART_FEED, MQTT_FEED_RECORD_TOPIC), topic,
                 feeds->last_number + 1);
 }
 
-void mqtt_topic_record_end(struct mqtt_feed_topic *topic) {
+void mqtt_topic_record_removal(struct mqtt_feed_topic *topic) {
     struct mqtt_shard *shard = topic->feed->shard;
     rt_write_varint(mqtt_record_begin(shard, MQTT_PART_FEED, MQTT_FEED_RECORD_END), topic->number);
     mqtt_record_end(shard);
 }
 
-void mqtt_topic_images_add(const struct mqtt_feed_topic *topic) {
+void mqtt_topic_write_checkpoint_images(const struct mqtt_feed_topic *topic) {
     struct mqtt_shard *shard = topic->feed->shard;
     topic_write(mqtt_image_begin(shard, MQTT_PART_FEED, MQTT_FEED_RECORD_TOPIC), topic,
                 topic->number);

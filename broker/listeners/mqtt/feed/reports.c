@@ -8,7 +8,7 @@
 
 enum { REPORT_GAP_MS = 1000, QUIET_FAILURES = 12 };
 
-static void report_soon(struct mqtt_tap *tap) {
+static void report_timer_start_if_idle(struct mqtt_tap *tap) {
     if (!rt_timer_is_armed(&tap->report.timer))
         rt_timer_after(&tap->report.timer, REPORT_GAP_MS * RT_NS_PER_MS);
 }
@@ -22,7 +22,7 @@ void mqtt_tap_schedule_report(struct mqtt_tap *tap) {
 void mqtt_tap_mark_moved(struct mqtt_tap *tap) {
     if (!rt_list_is_linked(&tap->moved_link))
         rt_list_push_back(&tap->feed->feeds->moved, &tap->moved_link);
-    report_soon(tap);
+    report_timer_start_if_idle(tap);
 }
 
 // Logs only after QUIET_FAILURES failures, since a topic that moves fails a few attempts.
@@ -37,8 +37,8 @@ void mqtt_tap_record_failure(struct mqtt_tap *tap, const char *why, unsigned fai
 
 // REMINDERS. Their replies are ignored: the next report shows whether one has had an effect.
 
-static void on_reminded(struct broker_remote_call *call, const struct broker_refusal *refusal,
-                        struct rt_bytes answer) {
+static void on_next_shard_reminded(struct broker_remote_call *call,
+                                   const struct broker_refusal *refusal, struct rt_bytes answer) {
     (void)call;
     (void)refusal;
     (void)answer;
@@ -54,7 +54,7 @@ static void next_shard_remind(struct mqtt_tap *tap) {
     rt_write_signed_varint(&w, tap->partition);
     rt_write_u8(&w, tap->topic->is_leaving);
     tap->report.reminder =
-        (struct broker_remote_call){.bytes = rt_buf_bytes(&bytes), .done = on_reminded};
+        (struct broker_remote_call){.bytes = rt_buf_bytes(&bytes), .done = on_next_shard_reminded};
     mqtt_shard_call(shard->shards, (shard->index + 1) % shard->count, MQTT_PART_FEED,
                     &tap->report.reminder);
     rt_buf_fini(&bytes);
@@ -79,7 +79,7 @@ static void position_record(struct mqtt_tap *tap) {
 // Records the tap's first position in the log. The tap starts to read, and counts as held, only
 // with the next report, which waits for that record. So the shard's next owner knows of the hold,
 // and which messages this owner may have offered.
-static void hold_prepare(struct mqtt_tap *tap, const struct broker_hold_answer *answer) {
+static void first_position_record(struct mqtt_tap *tap, const struct broker_hold_answer *answer) {
     struct mqtt_feed_topic *topic = tap->topic;
     tap->is_held = false;
     tap->report.version = 0;
@@ -88,14 +88,14 @@ static void hold_prepare(struct mqtt_tap *tap, const struct broker_hold_answer *
     if (!tap->has_position) tap->position = tap->floor = mqtt_position_behind(answer->position);
     tap->has_position = true;
     if (topic->number) return position_record(tap);
-    if (topic_lacks_positions(topic)) return report_soon(tap);
-    mqtt_topic_record_add(topic);
+    if (topic_lacks_positions(topic)) return report_timer_start_if_idle(tap);
+    mqtt_topic_record_addition(topic);
     for (struct mqtt_tap *other = topic->taps; other; other = other->hh.next) {
         if (other->has_position) position_record(other);
     }
 }
 
-static void on_hold_found(struct mqtt_tap *tap, const struct broker_hold_answer *answer) {
+static void on_hold_confirmed(struct mqtt_tap *tap, const struct broker_hold_answer *answer) {
     struct mqtt_tap_report *report = &tap->report;
     if (!report->version || tap->is_held == report->is_leaving) mqtt_feed_notify(tap->feed);
     tap->is_held = !report->is_leaving;
@@ -104,10 +104,10 @@ static void on_hold_found(struct mqtt_tap *tap, const struct broker_hold_answer 
     report->starts_at_position = true;
     if (!tap->failures) rt_buf_fini(&tap->failure);
     if (answer->is_next_silent) next_shard_remind(tap);
-    if (answer->is_next_silent || report->is_leaving) report_soon(tap);
+    if (answer->is_next_silent || report->is_leaving) report_timer_start_if_idle(tap);
 }
 
-static void on_hold_failed(struct mqtt_tap *tap) {
+static void on_hold_missing(struct mqtt_tap *tap) {
     struct mqtt_tap_report *report = &tap->report;
     tap->is_held = false;
     report->version = 0;
@@ -121,8 +121,8 @@ static void on_hold_failed(struct mqtt_tap *tap) {
     mqtt_feed_notify(tap->feed);
 }
 
-static void on_answered(struct broker_remote_call *call, const struct broker_refusal *refusal,
-                        struct rt_bytes bytes) {
+static void on_report_answered(struct broker_remote_call *call,
+                               const struct broker_refusal *refusal, struct rt_bytes bytes) {
     struct mqtt_tap *tap = rt_container_of(call, struct mqtt_tap, report.call);
     struct mqtt_tap_report *report = &tap->report;
     struct broker_hold_answer answer;
@@ -133,18 +133,18 @@ static void on_answered(struct broker_remote_call *call, const struct broker_ref
                                        report->failures);
     }
     if (answer.ticket || (answer.exists && (!tap->has_position || !tap->topic->number)))
-        hold_prepare(tap, &answer);
+        first_position_record(tap, &answer);
     else if (answer.exists)
-        on_hold_found(tap, &answer);
+        on_hold_confirmed(tap, &answer);
     else
-        on_hold_failed(tap);
+        on_hold_missing(tap);
     if (report->is_urgent) mqtt_tap_schedule_report(tap);
     mqtt_tap_step_later(tap);
 }
 
 // SENDING
 
-static void on_stored(struct mqtt_waiter *waiter) {
+static void on_position_stored(struct mqtt_waiter *waiter) {
     struct mqtt_tap *tap = rt_container_of(waiter, struct mqtt_tap, report.waiter);
     enum broker_machine_place place =
         tap->report.failures ? BROKER_MACHINE_ANYWHERE : tap->report.call.found;
@@ -152,7 +152,7 @@ static void on_stored(struct mqtt_waiter *waiter) {
                                                    .topic = rt_buf_bytes(&tap->name),
                                                    .bytes = rt_buf_bytes(&tap->report.bytes),
                                                    .place = place,
-                                                   .done = on_answered};
+                                                   .done = on_report_answered};
     broker_remote_call_start(tap->feed->shard->shards->service, &tap->report.call);
     rt_buf_fini(&tap->report.bytes);
 }
@@ -183,7 +183,7 @@ static void report_begin(struct rt_timer *timer) {
     struct mqtt_tap_report *report = &tap->report;
     report->is_urgent = report->is_busy;
     if (report->is_busy || tap->is_dormant) return;
-    if (!tap->feed->watch.rules) return report_soon(tap);
+    if (!tap->feed->watch.rules) return report_timer_start_if_idle(tap);
     report->is_busy = true;
     report->is_leaving = !tap->topic->is_read && !tap->topic->uses;
     report->sent_version = tap->feed->dependents_version;
@@ -191,7 +191,7 @@ static void report_begin(struct rt_timer *timer) {
     report_encode(tap);
     mqtt_feeds_record_positions(tap->feed->feeds);
     mqtt_shard_open_batch(tap->feed->shard);
-    mqtt_shard_wait_stored(tap->feed->shard, &report->waiter, on_stored);
+    mqtt_shard_wait_stored(tap->feed->shard, &report->waiter, on_position_stored);
 }
 
 // The history of a topic that a new rule names is not sent to devices, but all messages of a

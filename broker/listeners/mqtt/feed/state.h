@@ -150,9 +150,9 @@ static inline void mqtt_tap_step_later(struct mqtt_tap *tap) {
 }
 
 // records.c
-void mqtt_topic_record_add(struct mqtt_feed_topic *topic);  // unless the log has the topic
-void mqtt_topic_record_end(struct mqtt_feed_topic *topic);  // frees the topic
-void mqtt_topic_images_add(const struct mqtt_feed_topic *topic);
+void mqtt_topic_record_addition(struct mqtt_feed_topic *topic);  // unless the log has the topic
+void mqtt_topic_record_removal(struct mqtt_feed_topic *topic);   // frees the topic
+void mqtt_topic_write_checkpoint_images(const struct mqtt_feed_topic *topic);
 void mqtt_feeds_record_positions(struct mqtt_feeds *feeds);
 void mqtt_position_read(struct rt_reader *r, struct mqtt_position *position);
 int32_t mqtt_partition_read(struct rt_reader *r);
@@ -173,8 +173,8 @@ void mqtt_feeds_wake_stalled(struct mqtt_feeds *feeds);
 // barrier.c
 void mqtt_barriers_init(struct mqtt_feed *feed);
 void mqtt_barriers_fini(struct mqtt_feed *feed);
-void mqtt_barriers_begin_early(struct mqtt_feed *feed);
-void mqtt_topic_advance_rounds(struct mqtt_feed_topic *topic);
+void mqtt_barriers_begin_deferred(struct mqtt_feed *feed);
+void mqtt_topic_advance_barrier_rounds(struct mqtt_feed_topic *topic);
 
 // topics.c
 // Returns NULL for an invalid name.
@@ -182,8 +182,8 @@ struct mqtt_feed_topic *mqtt_feed_topic_ensure(struct mqtt_feed *feed, struct rt
 void mqtt_feed_topic_free(struct mqtt_feed_topic *topic);
 void mqtt_feed_start(struct mqtt_feed *feed);  // harmless if it has started
 void mqtt_feed_free(struct mqtt_feed *feed);
-void mqtt_feed_remind(struct mqtt_feed *feed, struct rt_bytes name, int32_t partition,
-                      bool is_leaving);
+void mqtt_feed_handle_reminder(struct mqtt_feed *feed, struct rt_bytes name, int32_t partition,
+                               bool is_leaving);
 
 // catch_up.c
 

@@ -31,13 +31,13 @@ static uint64_t now_ns(const struct mqtt_tap *tap) {
 // OFFERING
 
 // Every shard sees each message, so only shard 0 counts the skipped ones.
-static void skipped_count(const struct mqtt_tap *tap) {
+static void skipped_counter_increment(const struct mqtt_tap *tap) {
     const struct mqtt_shard *shard = tap->feed->shard;
     if (shard->index == 0) mqtt_count(shard->shards->server, MQTT_STATISTIC_SKIPPED, 1);
 }
 
-static void message_offer(struct mqtt_tap *tap, const struct mqtt_item *item,
-                          const struct mqtt_message *message) {
+static void message_offer_to_receivers(struct mqtt_tap *tap, const struct mqtt_item *item,
+                                       const struct mqtt_message *message) {
     struct mqtt_feed *feed = tap->feed;
     struct mqtt_offer offer = {.message = message,
                                .space = feed->space,
@@ -56,7 +56,7 @@ static void message_offer(struct mqtt_tap *tap, const struct mqtt_item *item,
 
 // Adds a chunk to its message. After a replay, chunks that were seen before (`is_new` is false) are
 // read again, since their message may not have ended yet.
-static void chunk_join(struct mqtt_tap *tap, const struct mqtt_item *item, bool is_new) {
+static void chunk_add_to_message(struct mqtt_tap *tap, const struct mqtt_item *item, bool is_new) {
     const struct mqtt_shard *shard = tap->feed->shard;
     const struct broker_message_id id = {
         .ledger = item->position.ledger, .entry = item->position.entry, .batch_index = -1};
@@ -72,19 +72,20 @@ static void chunk_join(struct mqtt_tap *tap, const struct mqtt_item *item, bool 
     if (!is_new || (!whole && !err)) return;
     if (whole && mqtt_message_from_broker(&conversion, tap->feed->watch.rules,
                                           rt_buf_bytes(&tap->name), whole, &message))
-        message_offer(tap, item, &message);
+        message_offer_to_receivers(tap, item, &message);
     else
-        skipped_count(tap);
+        skipped_counter_increment(tap);
     mqtt_conversion_fini(&conversion);
 }
 
 static void item_process(struct mqtt_tap *tap, const struct mqtt_item *item) {
     bool is_new = is_after(item->position, tap->position);
     if (is_new) tap->position = item->position;
-    if (item->kind == MQTT_ITEM_MESSAGE && is_new) return message_offer(tap, item, &item->message);
-    if (item->kind == MQTT_ITEM_SKIPPED && is_new) return skipped_count(tap);
+    if (item->kind == MQTT_ITEM_MESSAGE && is_new)
+        return message_offer_to_receivers(tap, item, &item->message);
+    if (item->kind == MQTT_ITEM_SKIPPED && is_new) return skipped_counter_increment(tap);
     if (item->kind == MQTT_ITEM_CHUNK && is_after(item->position, tap->reader.after))
-        chunk_join(tap, item, is_new);
+        chunk_add_to_message(tap, item, is_new);
 }
 
 static bool is_stalled(const struct mqtt_feed *feed) {
@@ -103,7 +104,7 @@ void mqtt_feeds_wake_stalled(struct mqtt_feeds *feeds) {
 
 // Puts the tap into the stalled list. A tap that made no progress goes to the front, so that a busy
 // tap cannot starve it.
-static void stalled_enqueue(struct mqtt_tap *tap, bool has_taken) {
+static void tap_enqueue_as_stalled(struct mqtt_tap *tap, bool has_taken) {
     struct rt_list *stalled = &tap->feed->feeds->stalled;
     rt_list_remove(&tap->stalled_link);
     (has_taken ? rt_list_push_back : rt_list_push_front)(stalled, &tap->stalled_link);
@@ -127,21 +128,21 @@ static bool must_yield(struct mqtt_feed *feed) {
     return rt_account_should_yield(feed->account, feed->shard->loop);
 }
 
-static void on_turn(struct rt_account_wait *turn);
+static void on_account_turn(struct rt_account_wait *turn);
 
-static void turn_await(struct mqtt_tap *tap) {
-    rt_account_await_turn(tap->feed->account, tap->feed->shard->loop, &tap->turn, on_turn);
+static void account_turn_await(struct mqtt_tap *tap) {
+    rt_account_await_turn(tap->feed->account, tap->feed->shard->loop, &tap->turn, on_account_turn);
 }
 
 // Returns whether the page is finished. Otherwise the tap goes on later.
 static bool items_process(struct mqtt_tap *tap, const struct mqtt_page *page) {
     for (size_t taken = 0; tap->next_item < page->count; taken++) {
         if (is_stalled(tap->feed)) {
-            stalled_enqueue(tap, taken > 0);
+            tap_enqueue_as_stalled(tap, taken > 0);
             return false;
         }
         if (taken && (taken == ITEMS_PER_STEP || must_yield(tap->feed))) {
-            turn_await(tap);
+            account_turn_await(tap);
             return false;
         }
         if (item_awaits_memory(tap, &page->items[tap->next_item])) return false;
@@ -159,7 +160,7 @@ static void chunks_drop(struct mqtt_tap *tap) {
 
 // Gives up on an incomplete chunked message only at the partition's end: elsewhere its rest may
 // still follow.
-static void floor_raise(struct mqtt_tap *tap, bool is_at_end) {
+static void resume_position_advance(struct mqtt_tap *tap, bool is_at_end) {
     struct broker_message_id first;
     if (!tap->chunks || !broker_entry_decoder_oldest_chunk(tap->chunks, &first)) {
         tap->floor = mqtt_position_of_whole_entries(tap->reader.after);
@@ -170,7 +171,7 @@ static void floor_raise(struct mqtt_tap *tap, bool is_at_end) {
     tap->floor = floor;
     if (!is_at_end || now_ns(tap) - tap->chunks_since_ns < CHUNKS_TIMEOUT_S * RT_NS_PER_S) return;
     broker_entry_decoder_drop_oldest(tap->chunks);
-    skipped_count(tap);
+    skipped_counter_increment(tap);
 }
 
 // An unreadable partition does not count as lagging, since throttling the devices would not help.
@@ -217,21 +218,22 @@ static void page_fail(struct mqtt_tap *tap, const struct mqtt_page *page) {
 
 // GOALS. A tap's goal is its partition's end, read after the topic's round began.
 
-static void goal_reach(struct mqtt_tap *tap) {
+static void barrier_goal_mark_reached(struct mqtt_tap *tap) {
     tap->goal.is_set = false;
     tap->goal.reached_end = tap->goal.end;
     tap->round = tap->goal.round;
     mqtt_topic_step_later(tap->topic);
 }
 
-static void goal_check(struct mqtt_tap *tap) {
+static void barrier_goal_check(struct mqtt_tap *tap) {
     const struct mqtt_tap_goal *goal = &tap->goal;
     if (goal->is_set &&
         (!is_after(goal->end, tap->position) || !is_after(goal->end, goal->reached_end)))
-        goal_reach(tap);
+        barrier_goal_mark_reached(tap);
 }
 
-static void on_probed(struct broker_fetch *probe, const struct broker_refusal *refusal) {
+static void on_partition_end_probed(struct broker_fetch *probe,
+                                    const struct broker_refusal *refusal) {
     struct mqtt_tap *tap = rt_container_of(probe, struct mqtt_tap, goal.probe);
     tap->goal.is_probing = false;
     if (refusal) return reading_fail(tap, refusal->why);
@@ -250,7 +252,7 @@ static void on_probed(struct broker_fetch *probe, const struct broker_refusal *r
         tap->lacks_inherited = false;
         mqtt_feed_notify(tap->feed);
     }
-    goal_check(tap);
+    barrier_goal_check(tap);
     mqtt_tap_step_later(tap);
 }
 
@@ -267,7 +269,7 @@ static void end_probe_start(struct mqtt_tap *tap) {
                                         .range = {.start = BROKER_FETCH_LATEST, .bytes_max = 1},
                                         .user = mqtt_broker_user(),
                                         .place = mqtt_page_reader_place(&tap->reader),
-                                        .done = on_probed};
+                                        .done = on_partition_end_probed};
     goal->probe.range.reads_uncommitted =
         goal->stored_round < topic->round && !rt_list_is_empty(&tap->feed->feeds->catch_ups);
     broker_fetch_start(tap->feed->shard->shards->service, &goal->probe);
@@ -283,9 +285,10 @@ static void page_finish(struct mqtt_tap *tap, const struct mqtt_page *page) {
     tap->reader.after = page->last;
     tap->next_item = tap->failures = tap->misses = 0;
     if (!tap->report.failures) rt_buf_fini(&tap->failure);
-    floor_raise(tap, page->is_at_end);
+    resume_position_advance(tap, page->is_at_end);
     lag_update(tap, page->is_at_end);
-    if (tap->goal.is_set && page->is_at_end && page->serial >= tap->goal.serial) goal_reach(tap);
+    if (tap->goal.is_set && page->is_at_end && page->serial >= tap->goal.serial)
+        barrier_goal_mark_reached(tap);
     mqtt_page_release(&tap->reader);
     if (is_throttled) rt_timer_retry(&tap->pause, RT_RETRY_FAST);
 }
@@ -302,7 +305,7 @@ static void page_process(struct mqtt_tap *tap, const struct mqtt_page *page) {
     bool is_finished = items_process(tap, page);
     if (is_finished) page_finish(tap, page);
     if (is_after(tap->position, position) || is_after(tap->floor, floor)) mqtt_tap_mark_moved(tap);
-    goal_check(tap);
+    barrier_goal_check(tap);
     if (is_finished && (page_fetch(tap) || tap->round < tap->topic->round))
         mqtt_tap_step_later(tap);
 }
@@ -319,13 +322,13 @@ static void tap_advance(struct rt_flush *flush) {
     }
     end_probe_start(tap);
     if (rt_account_is_waiting(&tap->turn)) return;
-    if (!rt_account_work_begin(feed->account, feed->shard->loop)) return turn_await(tap);
+    if (!rt_account_work_begin(feed->account, feed->shard->loop)) return account_turn_await(tap);
     const struct mqtt_page *page = page_fetch(tap);
     if (page) (page->failure ? page_fail : page_process)(tap, page);
     rt_account_work_end(feed->account, feed->shard->loop);
 }
 
-static void on_turn(struct rt_account_wait *turn) {
+static void on_account_turn(struct rt_account_wait *turn) {
     tap_advance(&rt_container_of(turn, struct mqtt_tap, turn)->step);
 }
 

@@ -7,7 +7,7 @@
 
 // TOPICS
 
-static void taps_report(struct mqtt_feed_topic *topic) {
+static void taps_schedule_reports(struct mqtt_feed_topic *topic) {
     for (struct mqtt_tap *tap = topic->taps; tap; tap = tap->hh.next) {
         if (!tap->is_dormant) mqtt_tap_schedule_report(tap);
     }
@@ -19,11 +19,11 @@ static struct mqtt_tap *tap_wake(struct mqtt_feed_topic *topic, int32_t partitio
     return tap;
 }
 
-static void on_partitions(struct mqtt_partitions *partitions) {
+static void on_partitions_changed(struct mqtt_partitions *partitions) {
     struct mqtt_feed_topic *topic = rt_container_of(partitions, struct mqtt_feed_topic, partitions);
     mqtt_topic_step_later(topic);
     if (!topic->is_read && (!topic->is_swept || partitions->state == MQTT_TOPIC_MISSING)) return;
-    if (partitions->state == MQTT_TOPIC_MISSING) return mqtt_topic_record_add(topic);
+    if (partitions->state == MQTT_TOPIC_MISSING) return mqtt_topic_record_addition(topic);
     if (!partitions->count) tap_wake(topic, -1);
     for (uint32_t i = 0; i < partitions->count; i++) tap_wake(topic, (int32_t)i);
     topic->was_resolved |= topic->is_read;
@@ -33,10 +33,10 @@ static void topic_advance(struct rt_flush *flush) {
     struct mqtt_feed_topic *topic = rt_container_of(flush, struct mqtt_feed_topic, step);
     bool is_leaving = !topic->is_read && !topic->uses;
     if (!topic->feed->watch.rules) return;
-    if (is_leaving != topic->is_leaving) taps_report(topic);
+    if (is_leaving != topic->is_leaving) taps_schedule_reports(topic);
     topic->is_leaving = is_leaving;
     topic->is_swept &= is_leaving;
-    mqtt_topic_advance_rounds(topic);
+    mqtt_topic_advance_barrier_rounds(topic);
     const struct mqtt_tap *awake = topic->taps;
     while (awake && awake->is_dormant) awake = awake->hh.next;
     if (!is_leaving || awake) return;
@@ -45,7 +45,7 @@ static void topic_advance(struct rt_flush *flush) {
     if (!topic->is_swept) mqtt_partitions_refresh(&topic->partitions);
     topic->is_swept = true;
     if (topic->partitions.state == MQTT_TOPIC_UNKNOWN) return;
-    if (topic->number) return mqtt_topic_record_end(topic);
+    if (topic->number) return mqtt_topic_record_removal(topic);
     mqtt_feed_topic_free(topic);
 }
 
@@ -60,7 +60,7 @@ struct mqtt_feed_topic *mqtt_feed_topic_ensure(struct mqtt_feed *feed, struct rt
     if (topic) return topic;
     topic = RT_NEW(struct mqtt_feed_topic);
     if (!mqtt_partitions_init(&topic->partitions, feed->shard->shards->service, name,
-                              on_partitions)) {
+                              on_partitions_changed)) {
         rt_free(topic);
         return NULL;
     }
@@ -85,8 +85,8 @@ void mqtt_feed_topic_free(struct mqtt_feed_topic *topic) {
 
 // Adds a topic that the rules do not name only with `is_leaving`. Without it, this loop's rules are
 // older than the caller's, and would skip the topic's messages.
-void mqtt_feed_remind(struct mqtt_feed *feed, struct rt_bytes name, int32_t partition,
-                      bool is_leaving) {
+void mqtt_feed_handle_reminder(struct mqtt_feed *feed, struct rt_bytes name, int32_t partition,
+                               bool is_leaving) {
     struct mqtt_feed_topic *topic =
         is_leaving ? mqtt_feed_topic_ensure(feed, name) : topic_find(feed, name);
     if (!topic) return;
@@ -131,7 +131,7 @@ static void topic_configure(struct mqtt_feed_topic *topic, const struct mqtt_dat
     mqtt_topic_step_later(topic);
 }
 
-static void on_rules(struct mqtt_rules_watch *watch) {
+static void on_rules_changed(struct mqtt_rules_watch *watch) {
     struct mqtt_feed *feed = rt_container_of(watch, struct mqtt_feed, watch);
     size_t count = 0;
     const struct mqtt_data_topic *listed = mqtt_rules_topics(watch->rules, &count);
@@ -140,7 +140,7 @@ static void on_rules(struct mqtt_rules_watch *watch) {
     }
     for (struct mqtt_feed_topic *topic = feed->topics; topic; topic = topic->hh.next)
         topic_configure(topic, mqtt_rules_find_topic(watch->rules, topic->partitions.name.full));
-    mqtt_barriers_begin_early(feed);
+    mqtt_barriers_begin_deferred(feed);
     mqtt_feed_notify(feed);
 }
 
@@ -149,7 +149,8 @@ static void on_rules(struct mqtt_rules_watch *watch) {
 void mqtt_feed_start(struct mqtt_feed *feed) {
     if (feed->is_started) return;
     feed->is_started = true;
-    mqtt_rules_watch_start(&feed->watch, feed->shard->shards->service, feed->space, on_rules);
+    mqtt_rules_watch_start(&feed->watch, feed->shard->shards->service, feed->space,
+                           on_rules_changed);
 }
 
 struct mqtt_feed *mqtt_feed_ensure(struct mqtt_shard *shard, struct rt_bytes space) {
@@ -212,5 +213,5 @@ void mqtt_feed_set_dependents(struct mqtt_feed *feed, mqtt_dependents_fn *list, 
     feed->dependents_context = context;
     feed->dependents_version++;
     for (struct mqtt_feed_topic *topic = feed->topics; topic; topic = topic->hh.next)
-        taps_report(topic);
+        taps_schedule_reports(topic);
 }

@@ -32,7 +32,7 @@ static uint64_t deadline_after(const struct mqtt_conn *conn, uint64_t limit_ms) 
     return conn->since_ns + limit_ms * RT_NS_PER_MS;
 }
 
-static uint64_t open_deadline(const struct mqtt_conn *conn) {
+static uint64_t keep_alive_deadline(const struct mqtt_conn *conn) {
     if (!conn->keep_alive_s || waits_for_server(conn)) return UINT64_MAX;
     return deadline_after(conn, (uint64_t)conn->keep_alive_s * SILENCE_MS_PER_S);
 }
@@ -44,7 +44,7 @@ static uint64_t deadline_of(const struct mqtt_conn *conn) {
     case MQTT_CONN_NEW:
     case MQTT_CONN_AWAITS_LOGIN:
     case MQTT_CONN_AWAITS_SESSION: break;
-    case MQTT_CONN_OPEN: return open_deadline(conn);
+    case MQTT_CONN_OPEN: return keep_alive_deadline(conn);
     case MQTT_CONN_FINISHING: return deadline_after(conn, FINISH_MS);
     case MQTT_CONN_LINGERING: return deadline_after(conn, LINGER_MS);
     case MQTT_CONN_CLOSING: return deadline_after(conn, CLOSE_MS);
@@ -55,24 +55,24 @@ static uint64_t deadline_of(const struct mqtt_conn *conn) {
 // After the connection has ended, input is read and dropped, since closing with unread input causes
 // a TCP reset. During a login, reading detects a device that has given up, so that its password is
 // not hashed.
-static bool reads_stream(const struct mqtt_conn *conn) {
+static bool should_read_stream(const struct mqtt_conn *conn) {
     if (conn->state > MQTT_CONN_OPEN) return true;
     if (conn->has_backlog) return false;
     return conn->state == MQTT_CONN_AWAITS_LOGIN || mqtt_conn_accepts_packets(conn);
 }
 
-static uint64_t output_check_ns(const struct mqtt_conn *conn) {
+static uint64_t next_output_check_ns(const struct mqtt_conn *conn) {
     const uint64_t gap_ns = MQTT_OUTPUT_CHECK_MS * RT_NS_PER_MS,
                    now_ns = rt_loop_now(conn->front->loop);
     return now_ns + gap_ns - (now_ns - conn->output_ns) % gap_ns;
 }
 
-void mqtt_conn_rearm(struct mqtt_conn *conn) {
+void mqtt_conn_update_timer_and_reading(struct mqtt_conn *conn) {
     uint64_t deadline_ns =
         conn->has_backlog && mqtt_conn_accepts_packets(conn) ? 0 : deadline_of(conn);
-    if (conn->watches_output && output_check_ns(conn) < deadline_ns)
-        deadline_ns = output_check_ns(conn);
-    broker_net_conn_set_reading(&conn->net, reads_stream(conn));
+    if (conn->watches_output && next_output_check_ns(conn) < deadline_ns)
+        deadline_ns = next_output_check_ns(conn);
+    broker_net_conn_set_reading(&conn->net, should_read_stream(conn));
     if (deadline_ns == UINT64_MAX) return rt_timer_cancel(&conn->timer);
     rt_timer_at(&conn->timer, deadline_ns);
 }
@@ -82,7 +82,7 @@ void mqtt_conn_set_state(struct mqtt_conn *conn, enum mqtt_conn_state state) {
     if (state > MQTT_CONN_OPEN) rt_list_remove(&conn->waiting);
     conn->state = (uint8_t)state;
     conn->since_ns = rt_loop_now(conn->front->loop);
-    mqtt_conn_rearm(conn);
+    mqtt_conn_update_timer_and_reading(conn);
 }
 
 static void stream_finish(struct mqtt_conn *conn) {
@@ -93,19 +93,21 @@ static void stream_finish(struct mqtt_conn *conn) {
 static void keep_alive_expire(struct mqtt_conn *conn) {
     if (mqtt_conn_is_parked(conn)) return mqtt_conn_set_state(conn, MQTT_CONN_OPEN);
     mqtt_count(conn->front->server, MQTT_STATISTIC_KEEP_ALIVE_TIMEOUTS, 1);
-    mqtt_conn_end(conn, PROTO_MQTT_KEEP_ALIVE_TIMEOUT, NULL);
+    mqtt_conn_end_with_code(conn, PROTO_MQTT_KEEP_ALIVE_TIMEOUT, NULL);
 }
 
 void mqtt_conn_check_time(struct mqtt_conn *conn) {
-    if (rt_loop_now(conn->front->loop) < deadline_of(conn)) return mqtt_conn_rearm(conn);
+    if (rt_loop_now(conn->front->loop) < deadline_of(conn))
+        return mqtt_conn_update_timer_and_reading(conn);
     switch ((enum mqtt_conn_state)conn->state) {
     case MQTT_CONN_AWAITS_RULES:
     case MQTT_CONN_AWAITS_LOGIN:
     case MQTT_CONN_AWAITS_SESSION:
-        return mqtt_conn_end(conn, PROTO_MQTT_SERVER_UNAVAILABLE,
-                             "the rules of the namespace cannot be read");
+        return mqtt_conn_end_with_code(conn, PROTO_MQTT_SERVER_UNAVAILABLE,
+                                       "the rules of the namespace cannot be read");
     case MQTT_CONN_OPEN: return keep_alive_expire(conn);
-    case MQTT_CONN_FINISHING: return mqtt_conn_end(conn, conn->end_code, conn->end_reason);
+    case MQTT_CONN_FINISHING:
+        return mqtt_conn_end_with_code(conn, conn->end_code, conn->end_reason);
     case MQTT_CONN_LINGERING: return stream_finish(conn);
     case MQTT_CONN_NEW:
     case MQTT_CONN_CLOSING: return rt_conn_close(&conn->net.stream, RT_ETIMEDOUT);
@@ -128,7 +130,8 @@ void mqtt_conn_log(struct mqtt_conn *conn, const char *event, const char *reason
     broker_net_conn_log(&conn->net, event, reason, client_of(conn));
 }
 
-void mqtt_conn_leave(struct mqtt_conn *conn, const struct mqtt_disconnect *disconnect) {
+void mqtt_conn_close_channel_and_stream(struct mqtt_conn *conn,
+                                        const struct mqtt_disconnect *disconnect) {
     if (conn->state > MQTT_CONN_FINISHING) return;
     if (conn->login) broker_login_check_abandon(conn->login);
     if (conn->channel) mqtt_channel_close(conn->channel, disconnect);
@@ -140,8 +143,8 @@ void mqtt_conn_leave(struct mqtt_conn *conn, const struct mqtt_disconnect *disco
     stream_finish(conn);
 }
 
-static void code_send(struct mqtt_conn *conn, enum proto_mqtt_type type, uint8_t code,
-                      const char *reason) {
+static void reason_code_packet_send(struct mqtt_conn *conn, enum proto_mqtt_type type, uint8_t code,
+                                    const char *reason) {
     struct rt_buf properties = {0};
     struct rt_writer w = rt_writer_into(&properties);
     if (reason && proto_mqtt_string_is_valid(rt_bytes_of(reason)))
@@ -152,24 +155,24 @@ static void code_send(struct mqtt_conn *conn, enum proto_mqtt_type type, uint8_t
     rt_buf_fini(&properties);
 }
 
-void mqtt_conn_end(struct mqtt_conn *conn, uint8_t code, const char *reason) {
+void mqtt_conn_end_with_code(struct mqtt_conn *conn, uint8_t code, const char *reason) {
     bool was_accepted = conn->state >= MQTT_CONN_OPEN;
     if (conn->state > MQTT_CONN_FINISHING) return;
     if (reason)
         mqtt_conn_log(conn, was_accepted ? "closed a connection" : "refused a connection", reason);
     if (was_accepted && conn->version == PROTO_MQTT_V5)
-        code_send(conn, PROTO_MQTT_DISCONNECT, code, reason);
+        reason_code_packet_send(conn, PROTO_MQTT_DISCONNECT, code, reason);
     if (!was_accepted && conn->version) {
         assert(proto_mqtt_code_is_failure(code));
         mqtt_count(conn->front->server, MQTT_STATISTIC_REFUSED_CONNECTS, 1);
-        code_send(conn, PROTO_MQTT_CONNACK, code, reason);
+        reason_code_packet_send(conn, PROTO_MQTT_CONNACK, code, reason);
     }
-    mqtt_conn_leave(conn, &(struct mqtt_disconnect){.code = code});
+    mqtt_conn_close_channel_and_stream(conn, &(struct mqtt_disconnect){.code = code});
 }
 
-void mqtt_conn_finish(struct mqtt_conn *conn, uint8_t code, const char *reason) {
+void mqtt_conn_end_after_answers(struct mqtt_conn *conn, uint8_t code, const char *reason) {
     if (conn->state >= MQTT_CONN_FINISHING) return;
-    if (!conn->unanswered) return mqtt_conn_end(conn, code, reason);
+    if (!conn->unanswered) return mqtt_conn_end_with_code(conn, code, reason);
     conn->end_code = code;
     conn->end_reason = reason;
     mqtt_conn_set_state(conn, MQTT_CONN_FINISHING);
@@ -177,5 +180,5 @@ void mqtt_conn_finish(struct mqtt_conn *conn, uint8_t code, const char *reason) 
 
 void mqtt_conn_reject(struct mqtt_conn *conn, uint8_t code, const char *reason) {
     mqtt_count(conn->front->server, MQTT_STATISTIC_INVALID_PACKETS, 1);
-    mqtt_conn_finish(conn, code, reason);
+    mqtt_conn_end_after_answers(conn, code, reason);
 }

@@ -26,7 +26,7 @@ static uint8_t auth_method_of(const struct proto_mqtt_packet *packet) {
     return index;
 }
 
-static struct rt_bytes optional_bytes(const char *text) {
+static struct rt_bytes bytes_or_empty(const char *text) {
     return rt_bytes_of(text ? text : "");
 }
 
@@ -57,7 +57,7 @@ static struct mqtt_connect request_of(struct mqtt_conn *conn,
     return (struct mqtt_connect){
         .device = {.space = rt_bytes_of(broker_net_conn_endpoint(&conn->net)->space),
                    .client = given->client,
-                   .role = optional_bytes(identity->role),
+                   .role = bytes_or_empty(identity->role),
                    .role_list = broker_role_list_bytes(identity->role_list),
                    .password_id = broker_stored_password_id(conn->front->server->auth, identity),
                    .address = rt_bytes_of(rt_conn_peer(&conn->net.stream)),
@@ -80,15 +80,16 @@ static bool grants_admit(const struct mqtt_conn *conn, const struct mqtt_device_
     return !mqtt_check_connect(mqtt_conn_rules(conn), &actor);
 }
 
-static void refuse_by_rules(struct mqtt_conn *conn) {
+static void conn_refuse_by_rules(struct mqtt_conn *conn) {
     if (mqtt_rules_space_exists(mqtt_conn_rules(conn)))
-        mqtt_conn_end(conn, PROTO_MQTT_NOT_AUTHORIZED,
-                      "the role has no permission to connect with this client id or will");
+        mqtt_conn_end_with_code(
+            conn, PROTO_MQTT_NOT_AUTHORIZED,
+            "the role has no permission to connect with this client id or will");
     else
-        mqtt_conn_end(conn,
-                      conn->state < MQTT_CONN_OPEN ? PROTO_MQTT_SERVER_UNAVAILABLE
-                                                   : PROTO_MQTT_ADMINISTRATIVE_ACTION,
-                      "the namespace of this port does not exist");
+        mqtt_conn_end_with_code(conn,
+                                conn->state < MQTT_CONN_OPEN ? PROTO_MQTT_SERVER_UNAVAILABLE
+                                                             : PROTO_MQTT_ADMINISTRATIVE_ACTION,
+                                "the namespace of this port does not exist");
 }
 
 static void session_open(struct mqtt_conn *conn, const struct broker_identity *identity) {
@@ -98,19 +99,19 @@ static void session_open(struct mqtt_conn *conn, const struct broker_identity *i
     conn->has_assigned_id = !request.device.client.size;
     if (conn->has_assigned_id) request.device.client = client_id_assign(conn, assigned);
     request.needs_checks = !grants_admit(conn, &request.device);
-    if (request.needs_checks && !mqtt_conn_has_permissions(conn)) return refuse_by_rules(conn);
+    if (request.needs_checks && !mqtt_conn_has_permissions(conn)) return conn_refuse_by_rules(conn);
     uint8_t refusal =
         request.has_will ? mqtt_publish_refusal(conn, &request.device, &request.will) : 0;
     if (refusal == PROTO_MQTT_NOT_AUTHORIZED && mqtt_conn_has_permissions(conn))
         request.needs_checks = true;
     else if (refusal)
-        return mqtt_conn_end(conn, refusal, "the will could not be published");
+        return mqtt_conn_end_with_code(conn, refusal, "the will could not be published");
     refusal = mqtt_room_enter(conn);
-    if (refusal) return mqtt_conn_end(conn, refusal, "the tenant's memory is used up");
+    if (refusal) return mqtt_conn_end_with_code(conn, refusal, "the tenant's memory is used up");
     broker_net_conn_logged_in(&conn->net);
     conn->channel = mqtt_channel_open(conn->front->links, &request,
                                       &conn->front->rooms[conn->net.endpoint]->channels, conn);
-    if (!conn->channel) return refuse_by_rules(conn);
+    if (!conn->channel) return conn_refuse_by_rules(conn);
     rt_buf_fini(&conn->connect);
     mqtt_conn_set_state(conn, MQTT_CONN_AWAITS_SESSION);
 }
@@ -119,8 +120,8 @@ static void auth_method_put(struct rt_writer *w, const struct mqtt_conn *conn) {
     proto_mqtt_put_bytes(w, PROTO_MQTT_AUTH_METHOD, rt_bytes_of(auth_methods[conn->auth_method]));
 }
 
-static void session_terms_put(struct rt_writer *w, const struct mqtt_conn *conn,
-                              const struct mqtt_connected *connected) {
+static void session_properties_put(struct rt_writer *w, const struct mqtt_conn *conn,
+                                   const struct mqtt_connected *connected) {
     if (conn->has_assigned_id)
         proto_mqtt_put_bytes(w, PROTO_MQTT_ASSIGNED_CLIENT_ID,
                              mqtt_channel_device(conn->channel)->client);
@@ -131,30 +132,31 @@ static void session_terms_put(struct rt_writer *w, const struct mqtt_conn *conn,
     if (conn->auth_method) auth_method_put(w, conn);
 }
 
-static void limits_put(struct rt_writer *w, const struct mqtt_settings *settings) {
+static void limit_properties_put(struct rt_writer *w, const struct mqtt_settings *settings) {
     proto_mqtt_put_number(w, PROTO_MQTT_RECEIVE_MAXIMUM, (uint32_t)settings->receive_max);
     proto_mqtt_put_number(w, PROTO_MQTT_TOPIC_ALIAS_MAXIMUM, (uint32_t)settings->aliases_max);
     proto_mqtt_put_number(w, PROTO_MQTT_MAXIMUM_PACKET_SIZE, (uint32_t)settings->packet_bytes_max);
 }
 
-void mqtt_connect_answered(void *owner, const struct mqtt_connected *connected) {
+void mqtt_connect_on_answered(void *owner, const struct mqtt_connected *connected) {
     struct mqtt_conn *conn = owner;
     uint8_t properties[PROPERTIES_SIZE_MAX];
     struct rt_writer w = rt_writer_over(properties, sizeof(properties));
     if (proto_mqtt_code_is_failure(connected->code)) {
         conn->channel = NULL;
-        return mqtt_conn_end(conn, connected->code, proto_mqtt_code_text(connected->code));
+        return mqtt_conn_end_with_code(conn, connected->code,
+                                       proto_mqtt_code_text(connected->code));
     }
-    session_terms_put(&w, conn, connected);
+    session_properties_put(&w, conn, connected);
     size_t required_size = w.written;
-    limits_put(&w, conn->front->settings);
+    limit_properties_put(&w, conn->front->settings);
     assert(!rt_writer_failed(&w));
     struct proto_mqtt_packet connack = {.type = PROTO_MQTT_CONNACK,
                                         .session_present = connected->session_present,
                                         .properties = RT_BYTES(properties, w.written)};
     if (!mqtt_output_packet(conn, &connack, w.written - required_size))
-        return mqtt_conn_end(conn, PROTO_MQTT_PACKET_TOO_LARGE,
-                             "CONNACK exceeds the client's maximum packet size");
+        return mqtt_conn_end_with_code(conn, PROTO_MQTT_PACKET_TOO_LARGE,
+                                       "CONNACK exceeds the client's maximum packet size");
     mqtt_conn_set_state(conn, MQTT_CONN_OPEN);
 }
 
@@ -162,11 +164,12 @@ void mqtt_connect_answered(void *owner, const struct mqtt_connected *connected) 
 
 // Ends the connection, unless it is not open yet or is renewing its token. A later expiry check
 // catches those two cases.
-void mqtt_connect_expired(struct broker_expiry *expiry) {
+void mqtt_connect_on_credentials_expired(struct broker_expiry *expiry) {
     struct mqtt_conn *conn = rt_container_of(expiry, struct mqtt_conn, expiry);
     if (conn->state == MQTT_CONN_OPEN && !conn->login)
-        mqtt_conn_end(conn, PROTO_MQTT_NOT_AUTHORIZED,
-                      expiry->is_revoked ? broker_expiry_reason(expiry) : "the token has expired");
+        mqtt_conn_end_with_code(conn, PROTO_MQTT_NOT_AUTHORIZED,
+                                expiry->is_revoked ? broker_expiry_reason(expiry)
+                                                   : "the token has expired");
 }
 
 static uint8_t login_refusal(const struct mqtt_conn *conn, rt_err err) {
@@ -181,14 +184,15 @@ static uint8_t login_refusal(const struct mqtt_conn *conn, rt_err err) {
 
 // Accepts a renewal only with the same roles. The session has stored them, so other roles need a
 // new CONNECT.
-static void renewal_accept(struct mqtt_conn *conn, const struct broker_identity *identity) {
+static void reauthentication_accept(struct mqtt_conn *conn,
+                                    const struct broker_identity *identity) {
     const struct mqtt_device_facts *device = mqtt_channel_device(conn->channel);
     uint8_t properties[PROPERTIES_SIZE_MAX];
     struct rt_writer w = rt_writer_over(properties, sizeof(properties));
-    if (!rt_bytes_equal(device->role, optional_bytes(identity->role)) ||
+    if (!rt_bytes_equal(device->role, bytes_or_empty(identity->role)) ||
         !rt_bytes_equal(device->role_list, broker_role_list_bytes(identity->role_list)))
-        return mqtt_conn_end(conn, PROTO_MQTT_NOT_AUTHORIZED,
-                             "the new credentials are for other roles");
+        return mqtt_conn_end_with_code(conn, PROTO_MQTT_NOT_AUTHORIZED,
+                                       "the new credentials are for other roles");
     auth_method_put(&w, conn);
     struct proto_mqtt_packet auth = {.type = PROTO_MQTT_AUTH,
                                      .properties = RT_BYTES(properties, w.written)};
@@ -196,15 +200,15 @@ static void renewal_accept(struct mqtt_conn *conn, const struct broker_identity 
     mqtt_conn_set_state(conn, MQTT_CONN_OPEN);
 }
 
-static void on_login(void *owner, rt_err err, const struct broker_identity *identity,
-                     const char *why) {
+static void on_login_checked(void *owner, rt_err err, const struct broker_identity *identity,
+                             const char *why) {
     struct mqtt_conn *conn = owner;
     conn->login = NULL;
-    if (err) return mqtt_conn_end(conn, login_refusal(conn, err), why);
+    if (err) return mqtt_conn_end_with_code(conn, login_refusal(conn, err), why);
     broker_expiry_set(&conn->expiry, identity->expires_s, true);
     broker_expiry_watch(&conn->expiry, BROKER_EXPIRY_CLIENT, identity->role, identity->password_id);
     if (conn->state == MQTT_CONN_AWAITS_LOGIN) return session_open(conn, identity);
-    if (conn->state == MQTT_CONN_OPEN) renewal_accept(conn, identity);
+    if (conn->state == MQTT_CONN_OPEN) reauthentication_accept(conn, identity);
 }
 
 static void login_start(struct mqtt_conn *conn, const struct proto_mqtt_packet *packet) {
@@ -217,10 +221,11 @@ static void login_start(struct mqtt_conn *conn, const struct proto_mqtt_packet *
         .peer = rt_conn_peer(&conn->net.stream),
         .protocol = "mqtt",
         .certificate = rt_conn_certified_name(&conn->net.stream, name, sizeof(name)) ? name : NULL};
-    conn->login = broker_login_check_start(conn->front->server->logins, &login, conn, on_login);
+    conn->login =
+        broker_login_check_start(conn->front->server->logins, &login, conn, on_login_checked);
 }
 
-void mqtt_connect_renew(struct mqtt_conn *conn, const struct proto_mqtt_packet *auth) {
+void mqtt_connect_reauthenticate(struct mqtt_conn *conn, const struct proto_mqtt_packet *auth) {
     if (!conn->auth_method || auth_method_of(auth) != conn->auth_method)
         return mqtt_conn_reject(conn, PROTO_MQTT_PROTOCOL_ERROR,
                                 "AUTH needs the authentication method of CONNECT");
@@ -232,7 +237,7 @@ void mqtt_connect_renew(struct mqtt_conn *conn, const struct proto_mqtt_packet *
 void mqtt_connect_apply_rules(struct mqtt_conn *conn) {
     if (conn->channel && !grants_admit(conn, mqtt_channel_device(conn->channel)) &&
         !mqtt_conn_leave_check(conn))
-        return refuse_by_rules(conn);
+        return conn_refuse_by_rules(conn);
     if (conn->state != MQTT_CONN_AWAITS_RULES) return;
     if (!conn->front->server->config->authenticates)
         return session_open(conn, &(struct broker_identity){0});
@@ -245,7 +250,7 @@ void mqtt_connect_apply_rules(struct mqtt_conn *conn) {
 
 // Limits the rate of new connections. Each loop has an equal share of it, and allows a burst of one
 // second's worth.
-static bool rate_admits(struct mqtt_front *front) {
+static bool connect_rate_try_admit(struct mqtt_front *front) {
     uint64_t per_s = (uint64_t)front->settings->connections_per_s;
     uint64_t now_ns = rt_loop_now(front->loop);
     if (!per_s) return true;
@@ -255,7 +260,7 @@ static bool rate_admits(struct mqtt_front *front) {
     return true;
 }
 
-static void connect_terms_apply(struct mqtt_conn *conn, const struct proto_mqtt_packet *packet) {
+static void connect_options_apply(struct mqtt_conn *conn, const struct proto_mqtt_packet *packet) {
     const struct mqtt_settings *settings = conn->front->settings;
     uint16_t longest_s = (uint16_t)settings->keep_alive_max_s;
     uint16_t asked_s = packet->connect.keep_alive_s;
@@ -278,19 +283,22 @@ static void connect_terms_apply(struct mqtt_conn *conn, const struct proto_mqtt_
 
 void mqtt_connect_begin(struct mqtt_conn *conn, const struct proto_mqtt_packet *packet,
                         struct rt_bytes encoded) {
-    connect_terms_apply(conn, packet);
+    connect_options_apply(conn, packet);
     if (conn->net.home->is_stopping)
-        return mqtt_conn_end(conn, PROTO_MQTT_SERVER_UNAVAILABLE, NULL);
+        return mqtt_conn_end_with_code(conn, PROTO_MQTT_SERVER_UNAVAILABLE, NULL);
     if (conn->net.admission.refusal)
-        return mqtt_conn_end(conn,
-                             conn->net.admission.is_unavailable ? PROTO_MQTT_SERVER_UNAVAILABLE
-                                                                : PROTO_MQTT_QUOTA_EXCEEDED,
-                             conn->net.admission.refusal);
+        return mqtt_conn_end_with_code(conn,
+                                       conn->net.admission.is_unavailable
+                                           ? PROTO_MQTT_SERVER_UNAVAILABLE
+                                           : PROTO_MQTT_QUOTA_EXCEEDED,
+                                       conn->net.admission.refusal);
     if (conn->auth_method == AUTH_METHODS)
-        return mqtt_conn_end(conn, PROTO_MQTT_BAD_AUTH_METHOD, "the methods are token and basic");
-    if (!rate_admits(conn->front))
-        return mqtt_conn_end(conn, PROTO_MQTT_CONNECTION_RATE_EXCEEDED,
-                             "more clients connect than geminga.mqttMaxConnectsPerSecond allows");
+        return mqtt_conn_end_with_code(conn, PROTO_MQTT_BAD_AUTH_METHOD,
+                                       "the methods are token and basic");
+    if (!connect_rate_try_admit(conn->front))
+        return mqtt_conn_end_with_code(
+            conn, PROTO_MQTT_CONNECTION_RATE_EXCEEDED,
+            "more clients connect than geminga.mqttMaxConnectsPerSecond allows");
     rt_buf_append(&conn->connect, encoded);
     mqtt_conn_set_state(conn, MQTT_CONN_AWAITS_RULES);
     if (mqtt_conn_rules(conn)) mqtt_connect_apply_rules(conn);

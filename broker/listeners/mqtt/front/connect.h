@@ -7,10 +7,10 @@
 
 void mqtt_connect_begin(struct mqtt_conn *conn, const struct proto_mqtt_packet *packet,
                         struct rt_bytes encoded);
-void mqtt_connect_answered(void *owner, const struct mqtt_connected *connected);
+void mqtt_connect_on_answered(void *owner, const struct mqtt_connected *connected);
 // Continues a CONNECT that has waited for the rules, or ends a connection that they do not permit.
 void mqtt_connect_apply_rules(struct mqtt_conn *conn);
-void mqtt_connect_renew(struct mqtt_conn *conn, const struct proto_mqtt_packet *auth);
-void mqtt_connect_expired(struct broker_expiry *expiry);
+void mqtt_connect_reauthenticate(struct mqtt_conn *conn, const struct proto_mqtt_packet *auth);
+void mqtt_connect_on_credentials_expired(struct broker_expiry *expiry);
 
 #endif

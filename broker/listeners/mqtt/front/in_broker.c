@@ -9,7 +9,7 @@ struct mqtt_endpoint_watch {
     struct mqtt_server *server;
 };
 
-static void on_rules(struct mqtt_rules_watch *watch) {
+static void on_rules_changed(struct mqtt_rules_watch *watch) {
     mqtt_front_set_rules(rt_container_of(watch, struct mqtt_endpoint_watch, rules)->server,
                          watch->rules);
 }
@@ -23,7 +23,7 @@ void mqtt_front_open_in_broker(struct mqtt_server *server) {
         struct mqtt_endpoint_watch *watch = &server->endpoint_watches[i];
         watch->server = server;
         mqtt_rules_watch_start(&watch->rules, server->service,
-                               rt_bytes_of(endpoints->items[i].space), on_rules);
+                               rt_bytes_of(endpoints->items[i].space), on_rules_changed);
     }
 }
 

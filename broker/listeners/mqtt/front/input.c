@@ -36,7 +36,7 @@ static handler_fn *const handlers[PROTO_MQTT_TYPE_COUNT] = {
     [PROTO_MQTT_UNSUBSCRIBE] = mqtt_requests_unsubscribe,
     [PROTO_MQTT_PINGREQ] = ping_answer,
     [PROTO_MQTT_DISCONNECT] = mqtt_requests_disconnect,
-    [PROTO_MQTT_AUTH] = mqtt_connect_renew,
+    [PROTO_MQTT_AUTH] = mqtt_connect_reauthenticate,
 };
 
 static void packet_handle(struct mqtt_conn *conn, struct rt_bytes encoded) {
@@ -84,10 +84,11 @@ static size_t packet_measure(struct mqtt_conn *conn, struct rt_bytes bytes) {
 
 // Whether the next packet may be handled now. Acknowledgements and pings never wait for memory,
 // since they free some or need none.
-static bool packet_may_begin(struct mqtt_conn *conn, uint8_t type, size_t handled) {
+static bool packet_may_be_handled_now(struct mqtt_conn *conn, uint8_t type, size_t handled) {
     bool has_filters = type == PROTO_MQTT_SUBSCRIBE || type == PROTO_MQTT_UNSUBSCRIBE;
     if (conn->state != MQTT_CONN_OPEN) return true;
-    if (handled && (has_filters || handled % UNTIMED_PACKETS == 0) && !mqtt_room_has_time(conn))
+    if (handled && (has_filters || handled % UNTIMED_PACKETS == 0) &&
+        !mqtt_room_continue_or_await_turn(conn))
         return false;
     return (type != PROTO_MQTT_PUBLISH && !has_filters) || mqtt_room_admits_request(conn);
 }
@@ -99,7 +100,7 @@ static struct rt_bytes packets_handle(struct mqtt_conn *conn, struct rt_bytes by
         if (size > bytes.size && size >= RESERVED_MIN && conn->state == MQTT_CONN_OPEN)
             (void)mqtt_room_reserve(conn, size);
         if (!size || size > bytes.size ||
-            !packet_may_begin(conn, bytes.data[0] >> TYPE_SHIFT, handled))
+            !packet_may_be_handled_now(conn, bytes.data[0] >> TYPE_SHIFT, handled))
             break;
         mqtt_room_end_reservation(conn);
         packet_handle(conn, RT_BYTES(bytes.data, size));
@@ -112,7 +113,7 @@ static struct rt_bytes packets_handle(struct mqtt_conn *conn, struct rt_bytes by
 
 // INPUT
 
-static void kept_packets_handle(struct mqtt_conn *conn) {
+static void buffered_packets_handle(struct mqtt_conn *conn) {
     struct rt_bytes rest = packets_handle(conn, rt_buf_bytes(&conn->input));
     struct rt_buf kept = {0};
     if (rest.size == conn->input.size) return;
@@ -121,12 +122,13 @@ static void kept_packets_handle(struct mqtt_conn *conn) {
     conn->input = kept;
 }
 
-static void lost_conn_leave(struct mqtt_conn *conn) {
-    mqtt_conn_leave(conn, &(struct mqtt_disconnect){.code = PROTO_MQTT_UNSPECIFIED_ERROR});
+static void lost_conn_close(struct mqtt_conn *conn) {
+    mqtt_conn_close_channel_and_stream(
+        conn, &(struct mqtt_disconnect){.code = PROTO_MQTT_UNSPECIFIED_ERROR});
 }
 
 // Counts the CONNECT twice, since the login check has a copy of its credentials.
-static size_t bytes_before_login(const struct mqtt_conn *conn) {
+static size_t memory_used_before_login(const struct mqtt_conn *conn) {
     return conn->input.capacity + 2 * conn->connect.capacity +
            mqtt_websocket_handshake_bytes(conn->websocket);
 }
@@ -135,22 +137,22 @@ static size_t bytes_before_login(const struct mqtt_conn *conn) {
 // it is.
 static void on_input_handled(struct mqtt_conn *conn) {
     if (rt_conn_awaits_login(&conn->net.stream))
-        rt_conn_login_charge(&conn->net.stream, bytes_before_login(conn));
+        rt_conn_login_charge(&conn->net.stream, memory_used_before_login(conn));
     else
         mqtt_room_charge_input(conn);
-    if (conn->has_left && !conn->has_backlog) lost_conn_leave(conn);
-    if (!mqtt_conn_accepts_packets(conn)) mqtt_conn_rearm(conn);
+    if (conn->has_left && !conn->has_backlog) lost_conn_close(conn);
+    if (!mqtt_conn_accepts_packets(conn)) mqtt_conn_update_timer_and_reading(conn);
 }
 
 void mqtt_input_continue(struct mqtt_conn *conn) {
-    kept_packets_handle(conn);
+    buffered_packets_handle(conn);
     on_input_handled(conn);
 }
 
 void mqtt_input_resume(struct mqtt_conn *conn) {
     conn->since_ns = rt_loop_now(conn->front->loop);
     mqtt_input_continue(conn);
-    mqtt_conn_rearm(conn);
+    mqtt_conn_update_timer_and_reading(conn);
 }
 
 static void websocket_feed(struct mqtt_conn *conn, struct rt_bytes bytes) {
@@ -178,7 +180,7 @@ void mqtt_input_feed(struct mqtt_conn *conn, struct rt_bytes bytes) {
 
 void mqtt_input_end(struct mqtt_conn *conn) {
     rt_list_remove(&conn->waiting);
-    if (conn->state == MQTT_CONN_OPEN) kept_packets_handle(conn);
-    lost_conn_leave(conn);
+    if (conn->state == MQTT_CONN_OPEN) buffered_packets_handle(conn);
+    lost_conn_close(conn);
     mqtt_room_leave(conn);
 }

@@ -81,14 +81,14 @@ static void topic_alias_apply(struct mqtt_conn *conn, struct proto_mqtt_delivery
 
 // Whether to shed output because very many sockets are full at once. For a single full socket, the
 // shard stops sending by itself.
-static bool must_shed(const struct mqtt_conn *conn) {
+static bool must_shed_output(const struct mqtt_conn *conn) {
     const struct rt_budget *budget = mqtt_conn_budget(conn);
     if (!rt_conn_is_full(&conn->net.stream)) return false;
     return rt_budget_is_tight(budget) ||
            rt_budget_used(budget) > (size_t)conn->front->settings->buffer_bytes;
 }
 
-bool mqtt_output_is_older(struct mqtt_conn *conn, uint64_t age_ms) {
+bool mqtt_output_is_older_than(struct mqtt_conn *conn, uint64_t age_ms) {
     const struct rt_conn *stream = &conn->net.stream;
     if (stream->stats.out_bytes >= conn->output_end) {
         conn->output_ns = rt_loop_now(conn->front->loop);
@@ -110,7 +110,7 @@ bool mqtt_output_delivery(struct mqtt_conn *conn, const struct mqtt_delivery *de
     publish.identifier_count = delivery->identifier_count;
     size_t size = proto_mqtt_delivery_size(&publish, conn->version);
     if (size > conn->packet_size_max) return false;
-    if (!delivery->qos && !delivery->retain && must_shed(conn)) {
+    if (!delivery->qos && !delivery->retain && must_shed_output(conn)) {
         mqtt_front_count(front, &front->dropped);
         return false;
     }

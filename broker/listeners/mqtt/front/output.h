@@ -13,6 +13,6 @@ void mqtt_output_ack(struct mqtt_conn *conn, enum proto_mqtt_type type, uint16_t
 // Returns false if the message is too large for the device, or was dropped.
 bool mqtt_output_delivery(struct mqtt_conn *conn, const struct mqtt_delivery *delivery);
 // Whether output that an earlier call saw queued, at least `age_ms` ago, is still unsent.
-bool mqtt_output_is_older(struct mqtt_conn *conn, uint64_t age_ms);
+bool mqtt_output_is_older_than(struct mqtt_conn *conn, uint64_t age_ms);
 
 #endif

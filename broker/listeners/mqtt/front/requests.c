@@ -27,7 +27,7 @@ static bool has_too_many_levels(const struct mqtt_conn *conn, struct rt_bytes te
     return text.size >= most && proto_mqtt_level_count(text) > most;
 }
 
-static uint8_t denial_refusal(const struct mqtt_conn *conn) {
+static uint8_t denial_reason_code(const struct mqtt_conn *conn) {
     if (mqtt_conn_leave_check(conn)) return 0;
     mqtt_count(conn->front->server, MQTT_STATISTIC_DENIED, 1);
     return PROTO_MQTT_NOT_AUTHORIZED;
@@ -42,7 +42,8 @@ static void alias_apply(struct mqtt_conn *conn, uint16_t alias, struct rt_bytes 
         return mqtt_conn_reject(conn, PROTO_MQTT_QUOTA_EXCEEDED,
                                 "the names of aliases exceed 128 KiB");
     if (bytes && !mqtt_room_set_alias_bytes(conn, bytes) && bytes > ASSURED_ALIAS_BYTES)
-        return mqtt_conn_finish(conn, PROTO_MQTT_QUOTA_EXCEEDED, "the tenant's memory is used up");
+        return mqtt_conn_end_after_answers(conn, PROTO_MQTT_QUOTA_EXCEEDED,
+                                           "the tenant's memory is used up");
     *name = mqtt_aliases_name(conn->aliases_in, alias);
     if (!name->size) mqtt_conn_reject(conn, PROTO_MQTT_PROTOCOL_ERROR, "the alias is unknown");
 }
@@ -51,21 +52,21 @@ static void alias_apply(struct mqtt_conn *conn, uint16_t alias, struct rt_bytes 
 // client libraries ignore the limit, and slow storage must not get them disconnected. Instead, the
 // channel pauses reading.
 
-static size_t unreleased_find(const struct mqtt_conn *conn, uint16_t id) {
+static size_t unreleased_id_find(const struct mqtt_conn *conn, uint16_t id) {
     size_t at = 0;
     while (at < conn->unreleased_count && conn->unreleased[at] != id) at++;
     return at;
 }
 
-static void unreleased_remove(struct mqtt_conn *conn, uint16_t id) {
-    size_t at = unreleased_find(conn, id);
+static void unreleased_id_remove(struct mqtt_conn *conn, uint16_t id) {
+    size_t at = unreleased_id_find(conn, id);
     if (at < conn->unreleased_count)
         conn->unreleased[at] = conn->unreleased[--conn->unreleased_count];
 }
 
-static bool window_admits(struct mqtt_conn *conn, uint8_t qos, uint16_t id) {
+static bool receive_maximum_admits(struct mqtt_conn *conn, uint8_t qos, uint16_t id) {
     size_t count = conn->unreleased_count;
-    if (!qos || conn->version != PROTO_MQTT_V5 || unreleased_find(conn, id) < count) return true;
+    if (!qos || conn->version != PROTO_MQTT_V5 || unreleased_id_find(conn, id) < count) return true;
     if (count >= (size_t)conn->front->settings->receive_max) return false;
     if (qos == 1) return true;
     if (count % IDS_STEP == 0)
@@ -87,8 +88,8 @@ uint8_t mqtt_publish_refusal(const struct mqtt_conn *conn, const struct mqtt_dev
 
 // Whether a denied message is acknowledged. It is not if the rule is suspended: such a rule also
 // refuses authorized devices, which must keep their messages.
-static bool denial_is_acknowledged(const struct mqtt_conn *conn,
-                                   const struct mqtt_request *request) {
+static bool denied_publish_gets_ack(const struct mqtt_conn *conn,
+                                    const struct mqtt_request *request) {
     return request->code == PROTO_MQTT_NOT_AUTHORIZED && !conn->front->settings->closes_on_denial &&
            !mqtt_name_is_suspended(mqtt_conn_rules(conn), request->message.topic);
 }
@@ -101,12 +102,12 @@ static void publish_refuse(struct mqtt_conn *conn, struct mqtt_request *request)
     uint8_t qos = request->message.qos;
     mqtt_conn_log(conn, "refused a message", reason);
     if (qos && conn->version == PROTO_MQTT_V5) return request_send(conn, request, true);
-    if (qos && denial_is_acknowledged(conn, request)) {
+    if (qos && denied_publish_gets_ack(conn, request)) {
         request->code = PROTO_MQTT_NO_SUBSCRIBERS;  // answered in order, and not stored
         return request_send(conn, request, true);
     }
     if (qos || request->code != PROTO_MQTT_NOT_AUTHORIZED)
-        mqtt_conn_finish(conn, request->code, NULL);
+        mqtt_conn_end_after_answers(conn, request->code, NULL);
 }
 
 void mqtt_requests_publish(struct mqtt_conn *conn, const struct proto_mqtt_packet *packet) {
@@ -116,7 +117,7 @@ void mqtt_requests_publish(struct mqtt_conn *conn, const struct proto_mqtt_packe
     mqtt_front_count(front, &front->received);
     if (alias) alias_apply(conn, (uint16_t)alias, &content.topic);
     if (conn->state != MQTT_CONN_OPEN) return;
-    if (!window_admits(conn, content.qos, packet->id))
+    if (!receive_maximum_admits(conn, content.qos, packet->id))
         return mqtt_conn_reject(conn, PROTO_MQTT_RECEIVE_MAXIMUM_EXCEEDED,
                                 "too many messages wait for PUBREL");
     struct mqtt_request request = {
@@ -125,14 +126,14 @@ void mqtt_requests_publish(struct mqtt_conn *conn, const struct proto_mqtt_packe
         .message = mqtt_message_of(&content, packet->properties, &front->scratch)};
     request.message.published_ms = mqtt_front_wall_ms(front);
     request.code = mqtt_publish_refusal(conn, mqtt_channel_device(conn->channel), &request.message);
-    if (request.code == PROTO_MQTT_NOT_AUTHORIZED) request.code = denial_refusal(conn);
+    if (request.code == PROTO_MQTT_NOT_AUTHORIZED) request.code = denial_reason_code(conn);
     if (request.code) return publish_refuse(conn, &request);
     request_send(conn, &request, content.qos > 0);
 }
 
 void mqtt_requests_release(struct mqtt_conn *conn, const struct proto_mqtt_packet *packet) {
     const struct mqtt_request request = {.type = MQTT_REQUEST_RELEASE, .packet_id = packet->id};
-    unreleased_remove(conn, packet->id);
+    unreleased_id_remove(conn, packet->id);
     request_send(conn, &request, true);
 }
 
@@ -162,7 +163,8 @@ static uint8_t filter_refusal(const struct mqtt_conn *conn, struct rt_bytes filt
     const struct mqtt_actor actor = mqtt_actor_of_device(mqtt_channel_device(conn->channel));
     if (index >= (size_t)conn->front->settings->filters_max) return PROTO_MQTT_QUOTA_EXCEEDED;
     if (has_too_many_levels(conn, filter)) return PROTO_MQTT_FILTER_INVALID;
-    return mqtt_check_subscribe(mqtt_conn_rules(conn), &actor, filter) ? denial_refusal(conn) : 0;
+    return mqtt_check_subscribe(mqtt_conn_rules(conn), &actor, filter) ? denial_reason_code(conn)
+                                                                       : 0;
 }
 
 static void filters_send(struct mqtt_conn *conn, enum mqtt_request_type type,
@@ -180,7 +182,7 @@ static void filters_send(struct mqtt_conn *conn, enum mqtt_request_type type,
 
 // Returns the options that a bridge gets implicitly, since MQTT 3 cannot ask for them. A shared
 // subscription cannot have No Local.
-static uint8_t implied_options(const struct mqtt_conn *conn, struct rt_bytes filter) {
+static uint8_t bridge_implied_options(const struct mqtt_conn *conn, struct rt_bytes filter) {
     if (!conn->is_bridge || rt_bytes_starts_with(filter, RT_BYTES_LITERAL("$share/"))) return 0;
     return PROTO_MQTT_OPTION_NO_LOCAL | PROTO_MQTT_OPTION_RETAIN_AS_PUBLISHED;
 }
@@ -191,7 +193,7 @@ void mqtt_requests_subscribe(struct mqtt_conn *conn, const struct proto_mqtt_pac
     struct rt_reader r = rt_reader_over(packet->list);
     for (size_t i = 0; i < packet->count; i++) {
         proto_mqtt_next_subscription(&r, &filters[i].filter, &filters[i].options);
-        filters[i].options |= implied_options(conn, filters[i].filter);
+        filters[i].options |= bridge_implied_options(conn, filters[i].filter);
         filters[i].refusal = filter_refusal(conn, filters[i].filter, i);
     }
     filters_send(conn, MQTT_REQUEST_SUBSCRIBE, packet, filters);
@@ -219,7 +221,7 @@ void mqtt_requests_disconnect(struct mqtt_conn *conn, const struct proto_mqtt_pa
     if (disconnect.session_expiry_s && !conn->session_expiry_s)
         return mqtt_conn_reject(conn, PROTO_MQTT_PROTOCOL_ERROR,
                                 "a session expiry of 0 cannot be raised");
-    mqtt_conn_leave(conn, &disconnect);
+    mqtt_conn_close_channel_and_stream(conn, &disconnect);
 }
 
 // ANSWERS
@@ -231,8 +233,8 @@ static void publish_answer(struct mqtt_conn *conn, const struct mqtt_answer *ans
         code = PROTO_MQTT_NOT_AUTHORIZED;
     if (proto_mqtt_code_is_failure(code)) {
         if (conn->version != PROTO_MQTT_V5)
-            return mqtt_conn_end(conn, code, proto_mqtt_code_text(code));
-        unreleased_remove(conn, answer->packet_id);
+            return mqtt_conn_end_with_code(conn, code, proto_mqtt_code_text(code));
+        unreleased_id_remove(conn, answer->packet_id);
     }
     mqtt_output_ack(conn, answer->qos == 1 ? PROTO_MQTT_PUBACK : PROTO_MQTT_PUBREC,
                     answer->packet_id, code);
@@ -244,11 +246,11 @@ static void filters_answer(struct mqtt_conn *conn, const struct mqtt_answer *ans
         .id = answer->packet_id,
         .list = answer->codes};
     if (!mqtt_output_packet(conn, &packet, 0))
-        mqtt_conn_end(conn, PROTO_MQTT_PACKET_TOO_LARGE,
-                      "the answer exceeds the client's maximum packet size");
+        mqtt_conn_end_with_code(conn, PROTO_MQTT_PACKET_TOO_LARGE,
+                                "the answer exceeds the client's maximum packet size");
 }
 
-void mqtt_requests_answered(void *owner, const struct mqtt_answer *answer) {
+void mqtt_requests_on_answered(void *owner, const struct mqtt_answer *answer) {
     struct mqtt_conn *conn = owner;
     assert(conn->unanswered > 0);
     conn->unanswered--;
@@ -259,5 +261,5 @@ void mqtt_requests_answered(void *owner, const struct mqtt_answer *answer) {
     else
         filters_answer(conn, answer);
     if (conn->state == MQTT_CONN_FINISHING && !conn->unanswered)
-        mqtt_conn_end(conn, conn->end_code, conn->end_reason);
+        mqtt_conn_end_with_code(conn, conn->end_code, conn->end_reason);
 }

@@ -12,7 +12,7 @@ void mqtt_requests_subscribe(struct mqtt_conn *conn, const struct proto_mqtt_pac
 void mqtt_requests_unsubscribe(struct mqtt_conn *conn, const struct proto_mqtt_packet *packet);
 void mqtt_requests_disconnect(struct mqtt_conn *conn, const struct proto_mqtt_packet *packet);
 
-void mqtt_requests_answered(void *owner, const struct mqtt_answer *answer);
+void mqtt_requests_on_answered(void *owner, const struct mqtt_answer *answer);
 
 // Returns the code that refuses a message or will, or 0.
 uint8_t mqtt_publish_refusal(const struct mqtt_conn *conn, const struct mqtt_device_facts *device,

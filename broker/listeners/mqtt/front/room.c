@@ -50,7 +50,7 @@ void mqtt_room_end_reservation(struct mqtt_conn *conn) {
     rt_list_remove(&conn->reserving);
 }
 
-static void input_recharge(struct mqtt_conn *conn) {
+static void input_memory_charge_update(struct mqtt_conn *conn) {
     struct mqtt_usage *input = &room_of(conn)->input;
     size_t bytes =
         conn->reserved_bytes > conn->input.capacity ? conn->reserved_bytes : conn->input.capacity;
@@ -63,12 +63,12 @@ static void input_drop(struct mqtt_conn *conn) {
     rt_list_remove(&conn->waiting);
     mqtt_room_end_reservation(conn);
     rt_buf_fini(&conn->input);
-    input_recharge(conn);
+    input_memory_charge_update(conn);
 }
 
 static void conn_evict(struct mqtt_conn *conn, const char *reason) {
     input_drop(conn);
-    mqtt_conn_end(conn, PROTO_MQTT_SERVER_BUSY, reason);
+    mqtt_conn_end_with_code(conn, PROTO_MQTT_SERVER_BUSY, reason);
 }
 
 // While reservations exceed geminga.mqttBufferBytes, evicts devices: from the namespace that has
@@ -76,7 +76,7 @@ static void conn_evict(struct mqtt_conn *conn, const char *reason) {
 void mqtt_room_charge_input(struct mqtt_conn *conn) {
     struct mqtt_front *front = conn->front;
     const size_t limit = (size_t)front->settings->buffer_bytes / front->server->count;
-    input_recharge(conn);
+    input_memory_charge_update(conn);
     while (conn->reserved_bytes && front->reserved_bytes - conn->reserved_bytes > limit) {
         const struct mqtt_room *largest = room_of(conn);
         for (size_t i = 0; i < front->server->endpoints->count; i++) {
@@ -90,24 +90,25 @@ void mqtt_room_charge_input(struct mqtt_conn *conn) {
 
 // WAITING
 
-static bool is_older(const struct mqtt_conn *conn, uint64_t age_ms) {
+static bool has_waited_longer_than(const struct mqtt_conn *conn, uint64_t age_ms) {
     return rt_loop_now(conn->front->loop) - conn->since_ns > age_ms * RT_NS_PER_MS;
 }
 
-static void stalled_evict(struct mqtt_room *room) {
+static void stalled_conns_evict(struct mqtt_room *room) {
     bool is_tight = rt_budget_is_tight(room->input.budget);
     room->sweep_ns = rt_loop_now(room->front->loop) + SWEEP_GAP_MS * RT_NS_PER_MS;
     rt_list_each_safe (node, &room->reserving) {
         struct mqtt_conn *conn = rt_container_of(node, struct mqtt_conn, reserving);
         if (mqtt_conn_is_parked(conn)) conn->since_ns = rt_loop_now(room->front->loop);
-        if (!rt_list_is_linked(&conn->waiting) && is_older(conn, SILENCE_MS))
+        if (!rt_list_is_linked(&conn->waiting) && has_waited_longer_than(conn, SILENCE_MS))
             conn_evict(conn, "the client has stopped within a packet, and others wait for memory");
     }
     for (unsigned reason = MQTT_WAITS_TO_REQUEST; is_tight && reason < MQTT_WAIT_REASONS;
          reason++) {
         rt_list_each_safe (node, &room->waiting[reason]) {
             struct mqtt_conn *conn = rt_container_of(node, struct mqtt_conn, waiting);
-            if (is_older(conn, TIMEOUT_MS)) conn_evict(conn, "the tenant's memory is used up");
+            if (has_waited_longer_than(conn, TIMEOUT_MS))
+                conn_evict(conn, "the tenant's memory is used up");
         }
     }
 }
@@ -139,17 +140,17 @@ static void waiters_resume(struct rt_account_wait *turn) {
     }
 }
 
-static void on_check(struct rt_timer *timer) {
+static void on_memory_poll_timer(struct rt_timer *timer) {
     struct mqtt_room *room = rt_container_of(timer, struct mqtt_room, check);
     if (!has_waiters_for_memory(room)) return;
-    if (rt_loop_now(timer->loop) >= room->sweep_ns) stalled_evict(room);
+    if (rt_loop_now(timer->loop) >= room->sweep_ns) stalled_conns_evict(room);
     rt_account_await_turn(room->input.account, timer->loop, &room->turn, waiters_resume);
     rt_timer_after(timer, ROOM_POLL_MS * RT_NS_PER_MS);
 }
 
 // Connections that are already waiting go first. The last packets of a closed connection never
 // wait.
-static bool admit_or_enqueue(struct mqtt_conn *conn, enum mqtt_wait reason) {
+static bool conn_admit_or_enqueue(struct mqtt_conn *conn, enum mqtt_wait reason) {
     struct mqtt_room *room = room_of(conn);
     bool is_next = conn == room->resumed || rt_list_is_empty(&room->waiting[reason]);
     if ((is_next && has_memory(room, reason)) || conn->net.is_closed) return true;
@@ -159,12 +160,12 @@ static bool admit_or_enqueue(struct mqtt_conn *conn, enum mqtt_wait reason) {
 }
 
 bool mqtt_room_admits_request(struct mqtt_conn *conn) {
-    return admit_or_enqueue(conn, MQTT_WAITS_TO_REQUEST);
+    return conn_admit_or_enqueue(conn, MQTT_WAITS_TO_REQUEST);
 }
 
 bool mqtt_room_reserve(struct mqtt_conn *conn, size_t size) {
     if (conn->reserved_bytes) return true;
-    if (!admit_or_enqueue(conn, MQTT_WAITS_TO_RESERVE)) return false;
+    if (!conn_admit_or_enqueue(conn, MQTT_WAITS_TO_RESERVE)) return false;
     conn->reserved_bytes = (uint32_t)size;
     conn->since_ns = rt_loop_now(conn->front->loop);
     conn->front->reserved_bytes += size;
@@ -179,7 +180,7 @@ void mqtt_room_await_turn(struct mqtt_conn *conn) {
     rt_account_await_turn(room->input.account, conn->front->loop, &room->turn, waiters_resume);
 }
 
-bool mqtt_room_has_time(struct mqtt_conn *conn) {
+bool mqtt_room_continue_or_await_turn(struct mqtt_conn *conn) {
     if (conn->net.is_closed ||
         !rt_account_should_yield(room_of(conn)->input.account, conn->front->loop))
         return true;
@@ -200,7 +201,7 @@ uint8_t mqtt_room_enter(struct mqtt_conn *conn) {
     conn->state_bytes = (uint32_t)bytes;
     mqtt_usage_add(&room->channels.state, bytes);
     rt_conn_set_account(&conn->net.stream, room->input.account);
-    input_recharge(conn);
+    input_memory_charge_update(conn);
     return 0;
 }
 
@@ -224,13 +225,14 @@ void mqtt_room_leave(struct mqtt_conn *conn) {
 static struct mqtt_room *room_new(struct mqtt_front *front, struct rt_bytes space) {
     struct mqtt_room *room = RT_NEW(struct mqtt_room);
     room->front = front;
-    mqtt_usage_open_flight(&room->input, front->loop, space);
-    mqtt_usage_open_flight(&room->channels.requests, front->loop, space);
-    mqtt_usage_open_state(&room->channels.state, front->loop, space);
-    room->assured_bytes = mqtt_reserve_bytes(&room->input, front->server->count) / ROOM_DIVISOR;
+    mqtt_usage_open_flight_budget(&room->input, front->loop, space);
+    mqtt_usage_open_flight_budget(&room->channels.requests, front->loop, space);
+    mqtt_usage_open_state_budget(&room->channels.state, front->loop, space);
+    room->assured_bytes =
+        mqtt_assured_budget_fraction(&room->input, front->server->count) / ROOM_DIVISOR;
     rt_list_init(&room->reserving);
     for (unsigned i = 0; i < MQTT_WAIT_REASONS; i++) rt_list_init(&room->waiting[i]);
-    rt_timer_init(&room->check, front->loop, on_check, "mqtt.room");
+    rt_timer_init(&room->check, front->loop, on_memory_poll_timer, "mqtt.room");
     return room;
 }
 
@@ -238,7 +240,7 @@ void mqtt_rooms_open(struct mqtt_front *front, void (*resume)(struct mqtt_conn *
     const struct mqtt_endpoints *endpoints = front->server->endpoints;
     front->resume = resume;
     for (size_t i = 0; i < endpoints->count; i++) {
-        size_t first = mqtt_endpoints_first_of_space(endpoints, i);
+        size_t first = mqtt_endpoints_first_of_namespace(endpoints, i);
         front->rooms[i] = first < i ? front->rooms[first]
                                     : room_new(front, rt_bytes_of(endpoints->items[i].space));
     }
@@ -248,7 +250,7 @@ void mqtt_rooms_close(struct mqtt_front *front) {
     const struct mqtt_endpoints *endpoints = front->server->endpoints;
     for (size_t i = 0; i < endpoints->count; i++) {
         struct mqtt_room *room = front->rooms[i];
-        if (mqtt_endpoints_first_of_space(endpoints, i) < i) continue;
+        if (mqtt_endpoints_first_of_namespace(endpoints, i) < i) continue;
         assert(!room->input.bytes && !room->channels.requests.bytes && !room->channels.state.bytes);
         rt_timer_cancel(&room->check);
         rt_account_wait_cancel(&room->turn);

@@ -21,7 +21,7 @@ bool mqtt_room_set_alias_bytes(struct mqtt_conn *conn, size_t bytes);
 
 bool mqtt_room_admits_request(struct mqtt_conn *conn);        // a PUBLISH, SUBSCRIBE or UNSUBSCRIBE
 bool mqtt_room_reserve(struct mqtt_conn *conn, size_t size);  // for an incomplete packet
-bool mqtt_room_has_time(struct mqtt_conn *conn);
+bool mqtt_room_continue_or_await_turn(struct mqtt_conn *conn);
 void mqtt_room_await_turn(struct mqtt_conn *conn);
 // Charges the buffered input. This may end other connections whose incomplete packets are older.
 void mqtt_room_charge_input(struct mqtt_conn *conn);

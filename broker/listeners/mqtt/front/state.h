@@ -124,7 +124,7 @@ static inline bool mqtt_conn_has_permissions(const struct mqtt_conn *conn) {
 
 // Delegates a permission check to the shard. Returns false if the gateway has to refuse by itself.
 static inline bool mqtt_conn_leave_check(const struct mqtt_conn *conn) {
-    return mqtt_conn_has_permissions(conn) && mqtt_channel_delegate_check(conn->channel);
+    return mqtt_conn_has_permissions(conn) && mqtt_channel_leave_checks_to_shard(conn->channel);
 }
 
 // Appends to `input`. A packet with a reservation gets no more memory than it needs.

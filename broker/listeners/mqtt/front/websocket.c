@@ -66,7 +66,8 @@ static const char *request_problem(const struct rt_http_parser *request,
 // Whether to refuse a web page of another site, since any page can open a WebSocket. Such a page is
 // refused if it could log in without a secret of its own, for example with the browser's
 // certificate.
-static bool page_is_foreign(const struct mqtt_conn *conn, const struct rt_http_parser *request) {
+static bool must_refuse_cross_site_page(const struct mqtt_conn *conn,
+                                        const struct rt_http_parser *request) {
     const struct mqtt_server *server = conn->front->server;
     const struct broker_config *config = server->config;
     const struct rt_bytes bound = broker_net_conn_endpoint(&conn->net)->host;
@@ -104,7 +105,7 @@ static const char *handshake_feed(struct mqtt_conn *conn, struct rt_bytes *bytes
     if (request->state != RT_HTTP_COMPLETE && request->state != RT_HTTP_FAILED) return NULL;
     const char *problem = request_problem(request, accept);
     if (problem) return handshake_refuse(conn, "400 Bad Request", problem);
-    if (page_is_foreign(conn, request))
+    if (must_refuse_cross_site_page(conn, request))
         return handshake_refuse(
             conn, "403 Forbidden",
             "the page belongs to another site; geminga.httpAllowedOrigins lists exceptions");

@@ -39,15 +39,15 @@ bool mqtt_budget_admits_consumer(const struct mqtt_budget *budget) {
     return false;
 }
 
-void mqtt_budget_join(struct mqtt_budget *budget, struct mqtt_budget_user *user,
-                      void (*shed)(struct mqtt_budget_user *user)) {
+void mqtt_budget_add_consumer(struct mqtt_budget *budget, struct mqtt_budget_user *user,
+                              void (*shed)(struct mqtt_budget_user *user)) {
     *user = (struct mqtt_budget_user){.budget = budget, .shed = shed};
     rt_list_push_back(&budget->users, &user->link);
     budget->user_count++;
     mqtt_usage_add(&budget->consumers, BYTES_PER_CONSUMER);
 }
 
-void mqtt_budget_leave(struct mqtt_budget_user *user) {
+void mqtt_budget_remove_consumer(struct mqtt_budget_user *user) {
     rt_list_remove(&user->link);
     user->budget->user_count--;
     mqtt_usage_remove(&user->budget->consumers, BYTES_PER_CONSUMER);
@@ -62,7 +62,7 @@ size_t mqtt_budget_share(const struct mqtt_budget *budget) {
 
 // WAITING
 
-static void users_shed(struct mqtt_budget *budget) {
+static void consumers_shed_memory(struct mqtt_budget *budget) {
     for (size_t left = budget->user_count;
          left && budget->held_bytes > mqtt_budget_limit(budget) / 2; left--) {
         struct mqtt_budget_user *user =
@@ -72,14 +72,14 @@ static void users_shed(struct mqtt_budget *budget) {
     }
 }
 
-static void memory_check_fire(struct rt_timer *timer) {
+static void on_memory_check_timer(struct rt_timer *timer) {
     struct mqtt_budget *budget = rt_container_of(timer, struct mqtt_budget, timer);
     struct rt_list due;
     if (rt_list_is_empty(&budget->waits)) return;
     if (budget->held_bytes > mqtt_budget_limit(budget)) {
         if (rt_loop_now(timer->loop) < budget->shed_at_ns)
             return rt_timer_after(timer, ROOM_POLL_MS * RT_NS_PER_MS);
-        users_shed(budget);
+        consumers_shed_memory(budget);
     }
     rt_list_init(&due);
     rt_list_splice(&due, &budget->waits);
@@ -107,10 +107,10 @@ struct mqtt_budget *mqtt_budget_hold(struct mqtt_shards *shards, struct rt_bytes
         HASH_ADD_KEYPTR(hh, table, budget->space, space.size, budget);
         shards->shared[MQTT_PART_GROUPS] = table;
         budget->shards = shards;
-        mqtt_usage_open_state(&budget->consumers, shards->service->loop, space);
+        mqtt_usage_open_state_budget(&budget->consumers, shards->service->loop, space);
         rt_list_init(&budget->users);
         rt_list_init(&budget->waits);
-        rt_timer_init(&budget->timer, shards->service->loop, memory_check_fire,
+        rt_timer_init(&budget->timer, shards->service->loop, on_memory_check_timer,
                       "mqtt.group_budget");
     }
     budget->holds++;

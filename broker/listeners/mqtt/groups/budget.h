@@ -33,9 +33,9 @@ struct mqtt_budget_user {  // private
 };
 bool mqtt_budget_admits_consumer(const struct mqtt_budget *budget);  // logs a refusal
 // `shed` frees the consumer's messages, and may leave the budget.
-void mqtt_budget_join(struct mqtt_budget *budget, struct mqtt_budget_user *user,
-                      void (*shed)(struct mqtt_budget_user *user));
-void mqtt_budget_leave(struct mqtt_budget_user *user);
+void mqtt_budget_add_consumer(struct mqtt_budget *budget, struct mqtt_budget_user *user,
+                              void (*shed)(struct mqtt_budget_user *user));
+void mqtt_budget_remove_consumer(struct mqtt_budget_user *user);
 size_t mqtt_budget_share(const struct mqtt_budget *budget);  // bytes that a consumer may read ahead
 
 // WAITING. If no memory is freed otherwise, consumers shed their messages in turn.

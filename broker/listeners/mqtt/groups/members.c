@@ -64,7 +64,7 @@ static struct mqtt_budget *budget_of(const struct mqtt_member *member) {
 static void consumer_free_if_unused(struct inlet *inlet) {
     if (inlet->member || inlet->loans) return;
     if (inlet->subscriber) broker_subscriber_close(inlet->subscriber, NULL);
-    mqtt_budget_leave(&inlet->user);
+    mqtt_budget_remove_consumer(&inlet->user);
     rt_free(inlet);
 }
 
@@ -84,7 +84,7 @@ static void consumer_replace(struct inlet *inlet) {
     consumer_retire(inlet);
 }
 
-static void inlet_close(struct inlet *inlet) {
+static void consumer_close_and_replace(struct inlet *inlet) {
     broker_subscriber_close(inlet->subscriber, NULL);
     inlet->subscriber = NULL;
     inlet->is_open = false;
@@ -92,14 +92,14 @@ static void inlet_close(struct inlet *inlet) {
 }
 
 // NOT_FOUND is not logged: the subscription of a new partition is missing for a moment.
-static void on_ended(struct broker_subscriber_owner *owner,
-                     const struct broker_handle_result *result) {
+static void on_subscriber_ended(struct broker_subscriber_owner *owner,
+                                const struct broker_handle_result *result) {
     struct inlet *inlet = rt_container_of(owner, struct inlet, owner);
     if (inlet->member && result->status != BROKER_HANDLE_NOT_FOUND &&
         rt_log_allows(&shard_of(inlet->member)->shards->service->log_limit, "mqtt"))
         rt_log_warn("mqtt", "a member of a shared group cannot subscribe topic=%s why=%s",
                     inlet->partition, result->why);
-    inlet_close(inlet);
+    consumer_close_and_replace(inlet);
 }
 
 // TAKING MESSAGES
@@ -111,7 +111,7 @@ static void paused_set(struct mqtt_member *member, bool is_paused) {
     }
 }
 
-static void stall_watch(struct mqtt_member *member) {
+static void stall_timer_start_if_idle(struct mqtt_member *member) {
     if (rt_timer_is_armed(&member->stall)) return;
     member->has_taken = false;
     rt_timer_after(&member->stall, STALL_MS * RT_NS_PER_MS);
@@ -120,18 +120,18 @@ static void stall_watch(struct mqtt_member *member) {
 static void stall_check(struct rt_timer *timer) {
     struct mqtt_member *member = rt_container_of(timer, struct mqtt_member, stall);
     if (!member->is_told) return;
-    if (member->has_taken) return stall_watch(member);
+    if (member->has_taken) return stall_timer_start_if_idle(member);
     paused_set(member, true);
 }
 
 static void member_notify(struct mqtt_member *member) {
     if (member->is_told) return;
     member->is_told = true;
-    stall_watch(member);
+    stall_timer_start_if_idle(member);
     member->arrived(member->context);
 }
 
-static void on_memory(struct mqtt_budget_wait *wait) {
+static void on_memory_wait_ended(struct mqtt_budget_wait *wait) {
     member_notify(rt_container_of(wait, struct mqtt_member, room));
 }
 
@@ -149,7 +149,7 @@ static void memory_await(struct mqtt_member *member, const struct inlet *spared)
 // Returns false if the member has to wait for memory. The inlet that is read next is not counted,
 // and is paused last. Otherwise entries that together exceed the budget would be fetched and given
 // back for ever.
-static bool budget_check(struct mqtt_member *member) {
+static bool budget_admit_or_pause(struct mqtt_member *member) {
     const struct mqtt_budget *budget = budget_of(member);
     const struct inlet *first = rt_list_is_empty(&member->filled)
                                     ? NULL
@@ -164,7 +164,7 @@ static bool budget_check(struct mqtt_member *member) {
 
 // Frees the inlet's messages. Keeps the consumer open if possible, so that a slow device's
 // acknowledgements still count. It must close to free the chunks of an incomplete message.
-static void consumer_shed(struct mqtt_budget_user *user) {
+static void consumer_shed_messages(struct mqtt_budget_user *user) {
     struct inlet *inlet = rt_container_of(user, struct inlet, user);
     struct broker_message_id last = {.ledger = -1};
     if (!inlet->is_open || !broker_subscriber_held_bytes(inlet->subscriber)) return;
@@ -174,15 +174,15 @@ static void consumer_shed(struct mqtt_budget_user *user) {
         last = next->id;
         broker_subscriber_give_back(inlet->subscriber, &last);
     }
-    if (broker_subscriber_held_bytes(inlet->subscriber)) inlet_close(inlet);
+    if (broker_subscriber_held_bytes(inlet->subscriber)) consumer_close_and_replace(inlet);
 }
 
-static void on_arrived(struct broker_subscriber_owner *owner) {
+static void on_messages_arrived(struct broker_subscriber_owner *owner) {
     struct inlet *inlet = rt_container_of(owner, struct inlet, owner);
     struct mqtt_member *member = inlet->member;
     if (!member) return;
     if (!rt_list_is_linked(&inlet->link)) rt_list_push_back(&member->filled, &inlet->link);
-    (void)budget_check(member);
+    (void)budget_admit_or_pause(member);
     member_notify(member);
 }
 
@@ -201,7 +201,7 @@ static bool message_convert(struct mqtt_member *member, const struct inlet *inle
 
 struct mqtt_loan *mqtt_member_next_message(struct mqtt_member *member,
                                            struct mqtt_message *message) {
-    if (budget_check(member) && member->is_paused) paused_set(member, false);
+    if (budget_admit_or_pause(member) && member->is_paused) paused_set(member, false);
     for (struct rt_list *node; (node = rt_list_pop_front(&member->filled));) {
         struct inlet *inlet = rt_container_of(node, struct inlet, link);
         broker_subscriber_set_queue_bytes(inlet->subscriber, mqtt_budget_share(budget_of(member)));
@@ -216,7 +216,7 @@ struct mqtt_loan *mqtt_member_next_message(struct mqtt_member *member,
         *loan = (struct mqtt_loan){.inlet = inlet, .id = stored->id};
         inlet->loans++;
         member->is_told = member->has_taken = true;
-        stall_watch(member);
+        stall_timer_start_if_idle(member);
         return loan;
     }
     member->is_told = false;
@@ -248,10 +248,10 @@ void mqtt_loan_decline(struct mqtt_loan *loan) {
 
 // FOLLOWING THE PARTITIONS
 
-static void on_opened(struct broker_subscriber_owner *owner,
-                      const struct broker_handle_result *result) {
+static void on_subscriber_opened(struct broker_subscriber_owner *owner,
+                                 const struct broker_handle_result *result) {
     struct inlet *inlet = rt_container_of(owner, struct inlet, owner);
-    if (result->status) return on_ended(owner, result);
+    if (result->status) return on_subscriber_ended(owner, result);
     inlet->is_open = true;
     inlet->member->failures = 0;
     if (inlet->member->is_paused) broker_subscriber_set_paused(inlet->subscriber, true);
@@ -265,7 +265,7 @@ static void consumer_subscribe(struct inlet *inlet) {
     const char *topic = inlet->partition;
     struct mqtt_budget *budget = budget_of(inlet->member);
     struct rt_buf name = {0};
-    mqtt_budget_join(budget, &inlet->user, consumer_shed);
+    mqtt_budget_add_consumer(budget, &inlet->user, consumer_shed_messages);
     broker_dependent_name(mqtt_feed_hold_name(group->roster->feed), &dependent, &name);
     rt_buf_append(&name, RT_BYTES("", 1));
     const struct broker_subscriber_options options = {.topics = &topic,
@@ -281,8 +281,9 @@ static void consumer_subscribe(struct inlet *inlet) {
                                                       .give_back_delay_ms = DECLINE_DELAY_MS,
                                                       .acks_within_batches = true};
     inlet->number = group->number;
-    inlet->owner = (struct broker_subscriber_owner){
-        .opened = on_opened, .arrived = on_arrived, .ended = on_ended};
+    inlet->owner = (struct broker_subscriber_owner){.opened = on_subscriber_opened,
+                                                    .arrived = on_messages_arrived,
+                                                    .ended = on_subscriber_ended};
     inlet->subscriber =
         broker_subscriber_open(shards->service, mqtt_broker_user(), &options, &inlet->owner);
     rt_buf_fini(&name);
@@ -317,7 +318,7 @@ static void member_update(struct mqtt_member *member) {
     }
 }
 
-static void on_retry(struct rt_timer *timer) {
+static void on_retry_timer(struct rt_timer *timer) {
     member_update(rt_container_of(timer, struct mqtt_member, retry));
 }
 
@@ -338,10 +339,10 @@ struct mqtt_member *mqtt_member_open(struct mqtt_group *group, uint32_t window,
     member->context = context;
     (void)proto_mqtt_filter_split(mqtt_group_filter(group), &name, &member->filter);
     rt_list_init(&member->filled);
-    member->room.done = on_memory;
+    member->room.done = on_memory_wait_ended;
     rt_list_init(&member->room.link);
     rt_timer_init(&member->stall, shard_of(member)->loop, stall_check, "mqtt.member_stall");
-    rt_timer_init(&member->retry, shard_of(member)->loop, on_retry, "mqtt.member_retry");
+    rt_timer_init(&member->retry, shard_of(member)->loop, on_retry_timer, "mqtt.member_retry");
     rt_list_push_back(&group->roster->members, &member->link);
     member_update(member);
     return member;

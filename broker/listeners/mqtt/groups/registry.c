@@ -56,16 +56,17 @@ static struct mqtt_registry *registry_ensure(struct mqtt_groups *groups, struct 
 
 // LISTS
 
-static struct entry *entry_find(const struct mqtt_registry *self, struct rt_bytes filter) {
+static struct entry *group_find_by_filter(const struct mqtt_registry *self,
+                                          struct rt_bytes filter) {
     unsigned hash = mqtt_group_hash(self->groups, filter);
     struct entry *entry = NULL;
     HASH_FIND_BYHASHVALUE(hh, self->entries, filter.data, filter.size, hash, entry);
     return entry;
 }
 
-static struct entry *entry_hold(struct mqtt_registry *self, struct rt_bytes filter,
-                                uint64_t number) {
-    struct entry *entry = entry_find(self, filter);
+static struct entry *group_ensure_and_ref(struct mqtt_registry *self, struct rt_bytes filter,
+                                          uint64_t number) {
+    struct entry *entry = group_find_by_filter(self, filter);
     if (!entry) {
         unsigned hash = mqtt_group_hash(self->groups, filter);
         entry = rt_alloc_zero(1, sizeof(*entry) + filter.size);
@@ -80,7 +81,7 @@ static struct entry *entry_hold(struct mqtt_registry *self, struct rt_bytes filt
     return entry;
 }
 
-static void list_clear(struct mqtt_registry *self, struct shard_list *list) {
+static void shard_group_list_clear(struct mqtt_registry *self, struct shard_list *list) {
     while (list->count) {
         struct entry *entry = list->entries[--list->count];
         entry->is_marked = false;
@@ -102,8 +103,8 @@ struct list_head {
 };
 
 // Checks the whole list, and leaves the reader at its first item.
-static bool list_head_read(const struct mqtt_shard *shard, struct rt_reader *r,
-                           struct list_head *head) {
+static bool group_list_check_and_read_head(const struct mqtt_shard *shard, struct rt_reader *r,
+                                           struct list_head *head) {
     head->shard = rt_read_varint(r);
     head->version = rt_read_bytes(r, VERSION_SIZE);
     struct rt_reader items = *r;
@@ -117,8 +118,8 @@ static bool list_head_read(const struct mqtt_shard *shard, struct rt_reader *r,
     return rt_reader_done(&items) && head->shard < shard->count;
 }
 
-static void list_head_write(const struct mqtt_registry *self, struct rt_writer *w, uint64_t shard,
-                            const uint8_t *version) {
+static void group_list_head_write(const struct mqtt_registry *self, struct rt_writer *w,
+                                  uint64_t shard, const uint8_t *version) {
     broker_sized_write(w, rt_buf_bytes(&self->space));
     rt_write_varint(w, shard);
     rt_write_bytes(w, RT_BYTES(version, VERSION_SIZE));
@@ -135,30 +136,31 @@ rt_err mqtt_registry_apply(struct mqtt_groups *groups, struct rt_bytes space, ui
         self->ready_limit = rt_read_varint(r);
         return rt_reader_done(r) ? RT_OK : RT_ECORRUPT;
     }
-    if (type != MQTT_GROUPS_LIST || !list_head_read(groups->shard, r, &head)) return RT_ECORRUPT;
+    if (type != MQTT_GROUPS_LIST || !group_list_check_and_read_head(groups->shard, r, &head))
+        return RT_ECORRUPT;
     struct shard_list *list = &self->lists[head.shard];
-    list_clear(self, list);
+    shard_group_list_clear(self, list);
     memcpy(list->version, head.version.data, VERSION_SIZE);
     list->entries = (struct entry **)rt_alloc_zero(head.count + 1, sizeof(*list->entries));
     while (list->count < head.count) {
         uint64_t number = rt_read_varint(r);
-        list->entries[list->count++] = entry_hold(self, broker_sized_read(r), number);
+        list->entries[list->count++] = group_ensure_and_ref(self, broker_sized_read(r), number);
     }
     return RT_OK;
 }
 
-static void numbers_write(const struct mqtt_registry *self, struct rt_writer *w,
-                          uint64_t ready_limit) {
+static void group_numbers_record_write(const struct mqtt_registry *self, struct rt_writer *w,
+                                       uint64_t ready_limit) {
     broker_sized_write(w, rt_buf_bytes(&self->space));
     rt_write_varint(w, self->next_number);
     rt_write_varint(w, ready_limit);
     mqtt_record_end(self->groups->shard);
 }
 
-static void list_image_add(const struct mqtt_registry *self, uint32_t index) {
+static void group_list_checkpoint_write(const struct mqtt_registry *self, uint32_t index) {
     const struct shard_list *list = &self->lists[index];
     struct rt_writer *w = mqtt_image_begin(self->groups->shard, MQTT_PART_GROUPS, MQTT_GROUPS_LIST);
-    list_head_write(self, w, index, list->version);
+    group_list_head_write(self, w, index, list->version);
     for (size_t i = 0; i < list->count; i++) {
         rt_write_varint(w, list->entries[i]->number);
         broker_sized_write(w, RT_BYTES(list->entries[i]->filter, list->entries[i]->size));
@@ -168,10 +170,11 @@ static void list_image_add(const struct mqtt_registry *self, uint32_t index) {
 
 void mqtt_registries_write_images(const struct mqtt_groups *groups) {
     for (const struct mqtt_registry *self = groups->registries; self; self = self->hh.next) {
-        numbers_write(self, mqtt_image_begin(groups->shard, MQTT_PART_GROUPS, MQTT_GROUPS_NUMBERS),
-                      self->ready_limit);
+        group_numbers_record_write(
+            self, mqtt_image_begin(groups->shard, MQTT_PART_GROUPS, MQTT_GROUPS_NUMBERS),
+            self->ready_limit);
         for (uint32_t i = 0; i < groups->shard->count; i++) {
-            if (self->lists[i].entries) list_image_add(self, i);
+            if (self->lists[i].entries) group_list_checkpoint_write(self, i);
         }
     }
 }
@@ -185,8 +188,8 @@ static int dependent_compare(const void *a, const void *b) {
 
 // Lists the groups as dependents of the hold. A ready group must get all messages of a partition
 // that appears later. Other groups start at the partition's end.
-static void dependents_list(void *context, struct rt_arena *arena,
-                            struct broker_hold_report *report) {
+static void groups_list_as_dependents(void *context, struct rt_arena *arena,
+                                      struct broker_hold_report *report) {
     const struct mqtt_registry *self = context;
     struct broker_dependent *all =
         rt_arena_zero(arena, HASH_COUNT(self->entries) + 1, sizeof(*all));
@@ -201,7 +204,7 @@ static void dependents_list(void *context, struct rt_arena *arena,
     report->dependent_limit = self->next_number;
 }
 
-static void on_ready(struct mqtt_feed_wait *wait);
+static void on_new_groups_ready(struct mqtt_feed_wait *wait);
 
 static void requests_answer(struct mqtt_registry *self) {
     struct mqtt_shard *shard = self->groups->shard;
@@ -214,14 +217,14 @@ static void requests_answer(struct mqtt_registry *self) {
     }
     if (self->ready_limit >= self->next_number || self->awaited_limit > self->ready_limit) return;
     self->awaited_limit = self->next_number;
-    mqtt_feed_barrier(self->feed, NULL, 0, &self->wait, on_ready);
+    mqtt_feed_barrier(self->feed, NULL, 0, &self->wait, on_new_groups_ready);
 }
 
-static void on_ready(struct mqtt_feed_wait *wait) {
+static void on_new_groups_ready(struct mqtt_feed_wait *wait) {
     struct mqtt_registry *self = rt_container_of(wait, struct mqtt_registry, wait);
-    numbers_write(self,
-                  mqtt_record_begin(self->groups->shard, MQTT_PART_GROUPS, MQTT_GROUPS_NUMBERS),
-                  self->awaited_limit);
+    group_numbers_record_write(
+        self, mqtt_record_begin(self->groups->shard, MQTT_PART_GROUPS, MQTT_GROUPS_NUMBERS),
+        self->awaited_limit);
     requests_answer(self);
 }
 
@@ -236,7 +239,8 @@ struct tally {
 // Starts a tally that omits the groups found only in this list; the new list then keeps or ends
 // them. Group numbers start at the current time, so that they are unique even after the shard's log
 // was deleted.
-static struct tally tally_begin(const struct mqtt_registry *self, const struct shard_list *list) {
+static struct tally group_tally_without_list(const struct mqtt_registry *self,
+                                             const struct shard_list *list) {
     struct tally tally = {HASH_COUNT(self->entries), self->filter_bytes, self->next_number};
     if (!tally.next_number) tally.next_number = mqtt_shard_wall_ms(self->groups->shard) + 1;
     for (size_t i = 0; i < list->count; i++) {
@@ -249,10 +253,10 @@ static struct tally tally_begin(const struct mqtt_registry *self, const struct s
 }
 
 // Returns 0 if the group is refused.
-static uint64_t number_choose(const struct mqtt_registry *self, struct tally *tally,
-                              struct rt_bytes filter, bool is_new) {
+static uint64_t group_number_choose(const struct mqtt_registry *self, struct tally *tally,
+                                    struct rt_bytes filter, bool is_new) {
     const struct mqtt_settings *settings = self->groups->shard->shards->server->settings;
-    const struct entry *entry = entry_find(self, filter);
+    const struct entry *entry = group_find_by_filter(self, filter);
     if (entry && (entry->lists > 1 || !entry->is_marked)) return entry->number;
     if ((is_new && tally->count >= (size_t)settings->groups_max) ||
         tally->count >= BROKER_DEPENDENTS_MAX || tally->bytes + filter.size > MQTT_GROUPS_BYTES_MAX)
@@ -262,20 +266,20 @@ static uint64_t number_choose(const struct mqtt_registry *self, struct tally *ta
     return entry && !is_new ? entry->number : tally->next_number++;
 }
 
-static void list_replace(struct mqtt_registry *self, const struct list_head *head,
-                         struct rt_reader *r) {
+static void shard_group_list_replace(struct mqtt_registry *self, const struct list_head *head,
+                                     struct rt_reader *r) {
     struct mqtt_shard *shard = self->groups->shard;
     struct shard_list *list = &self->lists[head->shard];
-    struct tally tally = tally_begin(self, list);
+    struct tally tally = group_tally_without_list(self, list);
     struct rt_writer answer = rt_writer_into(&list->answer);
     struct rt_writer *w = mqtt_record_begin(shard, MQTT_PART_GROUPS, MQTT_GROUPS_LIST);
-    list_head_write(self, w, head->shard, head->version.data);
+    group_list_head_write(self, w, head->shard, head->version.data);
     rt_buf_clear(&list->answer);
     list->highest = 0;
     for (size_t i = 0; i < head->count; i++) {
         bool is_new = rt_read_varint(r);
         const struct rt_bytes filter = broker_sized_read(r);
-        uint64_t number = number_choose(self, &tally, filter, is_new);
+        uint64_t number = group_number_choose(self, &tally, filter, is_new);
         rt_write_be64(&answer, number);
         if (!number) continue;
         if (number > list->highest) list->highest = number;
@@ -293,7 +297,8 @@ void mqtt_registries_serve(struct mqtt_groups *groups, struct broker_remote_requ
     struct rt_reader r = rt_reader_over(request->bytes);
     const struct rt_bytes space = broker_sized_read(&r);
     struct list_head head;
-    if (!list_head_read(groups->shard, &r, &head) || !broker_namespace_is_valid(space) ||
+    if (!group_list_check_and_read_head(groups->shard, &r, &head) ||
+        !broker_namespace_is_valid(space) ||
         mqtt_registry_placement(space) % groups->shard->count != groups->shard->index)
         return broker_remote_answer(request, &invalid, RT_BYTES(NULL, 0));
     struct mqtt_registry *self = registry_ensure(groups, space);
@@ -302,8 +307,8 @@ void mqtt_registries_serve(struct mqtt_groups *groups, struct broker_remote_requ
         return broker_remote_answer(request, &late, RT_BYTES(NULL, 0));
     if (list->request) broker_remote_answer(list->request, &late, RT_BYTES(NULL, 0));
     list->request = request;
-    list_replace(self, &head, &r);
-    mqtt_feed_set_dependents(self->feed, dependents_list, self);
+    shard_group_list_replace(self, &head, &r);
+    mqtt_feed_set_dependents(self->feed, groups_list_as_dependents, self);
     requests_answer(self);
 }
 
@@ -311,14 +316,14 @@ void mqtt_registries_serve(struct mqtt_groups *groups, struct broker_remote_requ
 
 void mqtt_registries_start(struct mqtt_groups *groups) {
     for (struct mqtt_registry *self = groups->registries; self; self = self->hh.next)
-        mqtt_feed_set_dependents(self->feed, dependents_list, self);
+        mqtt_feed_set_dependents(self->feed, groups_list_as_dependents, self);
 }
 
 void mqtt_registries_free(struct mqtt_groups *groups) {
     struct mqtt_registry *self, *next;
     HASH_ITER (hh, groups->registries, self, next) {
         for (uint32_t i = 0; i < groups->shard->count; i++) {
-            list_clear(self, &self->lists[i]);
+            shard_group_list_clear(self, &self->lists[i]);
             rt_buf_fini(&self->lists[i].answer);
         }
         mqtt_feed_wait_abandon(&self->wait);

@@ -18,13 +18,13 @@ static void waits_complete(struct rt_list *list, uint8_t code) {
     }
 }
 
-static void on_completion(struct rt_flush *flush) {
+static void decided_waits_complete(struct rt_flush *flush) {
     struct mqtt_roster *roster = rt_container_of(flush, struct mqtt_roster, completion);
     waits_complete(&roster->granted, PROTO_MQTT_SUCCESS);
     waits_complete(&roster->refused, PROTO_MQTT_QUOTA_EXCEEDED);
 }
 
-static void waits_decide(struct mqtt_group *group) {
+static void group_waits_grant_or_refuse(struct mqtt_group *group) {
     struct mqtt_roster *roster = group->roster;
     rt_list_splice(group->number ? &roster->granted : &roster->refused, &group->waits);
     rt_flush_later(roster->groups->shard->loop, &roster->completion);
@@ -38,7 +38,8 @@ void mqtt_group_await(struct mqtt_group *group, struct mqtt_group_wait *wait,
         return rt_flush_later(group->roster->groups->shard->loop, &group->roster->completion);
     }
     rt_list_push_back(&group->waits, &wait->link);
-    if (group->number || group->size > MQTT_GROUP_FILTER_MAX) return waits_decide(group);
+    if (group->number || group->size > MQTT_GROUP_FILTER_MAX)
+        return group_waits_grant_or_refuse(group);
     if (!group->place) mqtt_roster_send_later(group->roster);
 }
 
@@ -56,8 +57,8 @@ void mqtt_roster_send_later(struct mqtt_roster *roster) {
 }
 
 // The answer has a be64 for each group of the list: its number, or 0 if it is refused.
-static void on_answered(struct broker_remote_call *call, const struct broker_refusal *refusal,
-                        struct rt_bytes answer) {
+static void on_registry_answered(struct broker_remote_call *call,
+                                 const struct broker_refusal *refusal, struct rt_bytes answer) {
     struct mqtt_roster *roster = rt_container_of(call, struct mqtt_roster, call);
     roster->is_sending = false;
     if (refusal) return rt_timer_backoff(&roster->timer, RT_RETRY_FAST, ++roster->failures);
@@ -72,15 +73,15 @@ static void on_answered(struct broker_remote_call *call, const struct broker_ref
         group->number = number;
         group->is_new &= !number;
         group->place = 0;
-        waits_decide(group);
+        group_waits_grant_or_refuse(group);
     }
     if (roster->is_outdated) mqtt_roster_send_later(roster);
 }
 
-static void on_stored(struct mqtt_waiter *waiter) {
+static void on_group_changes_stored(struct mqtt_waiter *waiter) {
     struct mqtt_roster *roster = rt_container_of(waiter, struct mqtt_roster, waiter);
-    roster->call =
-        (struct broker_remote_call){.bytes = rt_buf_bytes(&roster->list), .done = on_answered};
+    roster->call = (struct broker_remote_call){.bytes = rt_buf_bytes(&roster->list),
+                                               .done = on_registry_answered};
     mqtt_shard_call(roster->groups->shard->shards,
                     mqtt_registry_placement(rt_buf_bytes(&roster->space)), MQTT_PART_GROUPS,
                     &roster->call);
@@ -88,7 +89,7 @@ static void on_stored(struct mqtt_waiter *waiter) {
 }
 
 // Groups with members come first, and always fit.
-static void list_encode(struct mqtt_roster *roster) {
+static void group_list_encode(struct mqtt_roster *roster) {
     const struct mqtt_shard *shard = roster->groups->shard;
     struct rt_writer w = rt_writer_into(&roster->list);
     size_t count = 0;
@@ -100,7 +101,7 @@ static void list_encode(struct mqtt_roster *roster) {
     for (uint8_t is_new = 0; is_new <= 1; is_new++) {
         for (struct mqtt_group *group = roster->by_filter; group; group = group->hh.next) {
             if (group->is_new != is_new) continue;
-            if (is_new && w.written > MQTT_GROUPS_BYTES_MAX) waits_decide(group);
+            if (is_new && w.written > MQTT_GROUPS_BYTES_MAX) group_waits_grant_or_refuse(group);
             group->place = is_new && rt_list_is_empty(&group->waits) ? 0 : ++count;
             if (!group->place) continue;
             rt_write_varint(&w, is_new);
@@ -110,7 +111,7 @@ static void list_encode(struct mqtt_roster *roster) {
 }
 
 // A group may end only after the end of its last subscription is stored.
-static void list_send(struct rt_timer *timer) {
+static void group_list_send(struct rt_timer *timer) {
     struct mqtt_roster *roster = rt_container_of(timer, struct mqtt_roster, timer);
     struct mqtt_shard *shard = roster->groups->shard;
     if (!roster->is_enrolled) {
@@ -120,8 +121,8 @@ static void list_send(struct rt_timer *timer) {
     }
     roster->is_sending = true;
     roster->is_outdated = false;
-    list_encode(roster);
-    mqtt_shard_wait_stored(shard, &roster->waiter, on_stored);
+    group_list_encode(roster);
+    mqtt_shard_wait_stored(shard, &roster->waiter, on_group_changes_stored);
 }
 
 // GROUPS
@@ -159,7 +160,7 @@ struct rt_bytes mqtt_group_filter(const struct mqtt_group *group) {
 
 // ROSTERS
 
-static void on_change(struct rt_flush *flush) {
+static void on_group_numbers_changed(struct rt_flush *flush) {
     mqtt_members_update(rt_container_of(flush, struct mqtt_roster, change));
 }
 
@@ -175,9 +176,9 @@ struct mqtt_roster *mqtt_roster_ensure(struct mqtt_groups *groups, struct rt_byt
     rt_list_init(&roster->members);
     rt_list_init(&roster->granted);
     rt_list_init(&roster->refused);
-    rt_flush_init(&roster->completion, on_completion, "mqtt.group_waits");
-    rt_flush_init(&roster->change, on_change, "mqtt.group_members");
-    rt_timer_init(&roster->timer, groups->shard->loop, list_send, "mqtt.group_list");
+    rt_flush_init(&roster->completion, decided_waits_complete, "mqtt.group_waits");
+    rt_flush_init(&roster->change, on_group_numbers_changed, "mqtt.group_members");
+    rt_timer_init(&roster->timer, groups->shard->loop, group_list_send, "mqtt.group_list");
     mqtt_feed_observe(roster->feed, MQTT_FEED_GROUPS, &roster->change);
     HASH_ADD_KEYPTR(hh, groups->rosters, roster->space.data, space.size, roster);
     return roster;

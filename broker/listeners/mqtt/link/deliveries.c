@@ -35,7 +35,8 @@ static void delivery_forward(struct mqtt_channel *channel, const struct mqtt_del
                                                       .packet_id = delivery->packet_id});
 }
 
-static void delivery_hold(struct mqtt_channel *channel, const struct mqtt_delivery *delivery) {
+static void delivery_copy_and_enqueue(struct mqtt_channel *channel,
+                                      const struct mqtt_delivery *delivery) {
     struct held_delivery *held = RT_NEW(struct held_delivery);
     const size_t identifiers_size = delivery->identifier_count * sizeof(uint32_t);
     struct rt_writer w = rt_writer_into(&held->memory);
@@ -50,7 +51,7 @@ static void delivery_hold(struct mqtt_channel *channel, const struct mqtt_delive
     rt_list_push_back(&channel->held, &held->link);
 }
 
-static void held_free(struct held_delivery *held) {
+static void held_delivery_free(struct held_delivery *held) {
     rt_list_remove(&held->link);
     rt_buf_fini(&held->memory);
     rt_free(held);
@@ -63,7 +64,7 @@ void mqtt_deliveries_offer(struct mqtt_channel *channel, const struct mqtt_deliv
     if (verdict == MQTT_FLIGHT_IS_NEW && rt_list_is_empty(&channel->held))
         delivery_forward(channel, delivery);
     else if (verdict != MQTT_FLIGHT_IS_REPEATED)
-        delivery_hold(channel, delivery);
+        delivery_copy_and_enqueue(channel, delivery);
     credit_return(channel);
 }
 
@@ -73,12 +74,12 @@ void mqtt_deliveries_resume(struct mqtt_channel *channel) {
         enum mqtt_flight_verdict verdict = mqtt_flights_classify(channel, &held->delivery);
         if (!channel->owner || verdict == MQTT_FLIGHT_MUST_WAIT) return;
         if (verdict == MQTT_FLIGHT_IS_NEW) delivery_forward(channel, &held->delivery);
-        held_free(held);
+        held_delivery_free(held);
     }
     credit_return(channel);
 }
 
 void mqtt_deliveries_clear(struct mqtt_channel *channel) {
     rt_list_each_safe (node, &channel->held)
-        held_free(rt_container_of(node, struct held_delivery, link));
+        held_delivery_free(rt_container_of(node, struct held_delivery, link));
 }

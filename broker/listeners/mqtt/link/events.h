@@ -36,7 +36,7 @@ struct mqtt_device_facts {
 struct mqtt_connect {
     struct mqtt_device_facts device;
     bool clean_start, has_will;
-    bool needs_checks;          // as in mqtt_channel_delegate_check(); the shard does not see it
+    bool needs_checks;  // as in mqtt_channel_leave_checks_to_shard(); the shard does not see it
     uint32_t session_expiry_s;  // UINT32_MAX: never. The front translates Clean Session.
     uint32_t will_delay_s;
     struct mqtt_message will;

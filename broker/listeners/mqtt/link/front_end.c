@@ -60,7 +60,7 @@ static void channel_free(struct mqtt_channel *channel) {
     if (!--end->channel_count && end->drained) rt_timer_after(&end->drain_timer, 0);
 }
 
-static void owner_dismiss(struct mqtt_channel *channel, uint8_t code) {
+static void owner_notify_of_end(struct mqtt_channel *channel, uint8_t code) {
     void *owner = channel->owner;
     channel->owner = NULL;
     if (!owner) return;
@@ -71,7 +71,7 @@ static void owner_dismiss(struct mqtt_channel *channel, uint8_t code) {
 }
 
 static void channel_end(struct mqtt_channel *channel, uint8_t code) {
-    owner_dismiss(channel, code);
+    owner_notify_of_end(channel, code);
     channel_free(channel);
 }
 
@@ -82,7 +82,7 @@ void mqtt_channel_close(struct mqtt_channel *channel, const struct mqtt_disconne
 }
 
 static void connect_give_up(struct mqtt_channel *channel) {
-    owner_dismiss(channel, PROTO_MQTT_SERVER_UNAVAILABLE);
+    owner_notify_of_end(channel, PROTO_MQTT_SERVER_UNAVAILABLE);
     if (!channel->connect->was_sent) return channel_free(channel);
     connect_forget(channel);
     mqtt_requests_clear(channel);
@@ -110,7 +110,7 @@ struct batch {
     uint64_t message_offset;      // 0: there is none
 };
 
-static bool on_connected(struct mqtt_channel *channel, struct rt_reader *r) {
+static bool on_connected_event(struct mqtt_channel *channel, struct rt_reader *r) {
     struct mqtt_connected connected;
     mqtt_link_connected_read(r, &connected);
     if (rt_reader_failed(r) || channel->is_attached) return false;
@@ -124,7 +124,7 @@ static bool on_connected(struct mqtt_channel *channel, struct rt_reader *r) {
     return true;
 }
 
-static bool on_confirm(struct mqtt_channel *channel, struct rt_reader *r) {
+static bool on_confirm_event(struct mqtt_channel *channel, struct rt_reader *r) {
     uint64_t number = rt_read_varint(r);
     struct rt_bytes codes = broker_sized_read(r);
     if (rt_reader_failed(r) || !mqtt_requests_confirm(channel, number, codes)) return false;
@@ -132,13 +132,13 @@ static bool on_confirm(struct mqtt_channel *channel, struct rt_reader *r) {
     return true;
 }
 
-static bool on_message(struct batch *batch) {
+static bool on_message_event(struct batch *batch) {
     batch->message_offset = batch->bytes.size - rt_reader_left(&batch->r);
     mqtt_message_read(&batch->r, &batch->message);
     return !rt_reader_failed(&batch->r);
 }
 
-static bool on_delivery(struct mqtt_channel *channel, struct batch *batch) {
+static bool on_delivery_event(struct mqtt_channel *channel, struct batch *batch) {
     struct mqtt_delivery delivery;
     uint64_t offset = rt_read_varint(&batch->r);
     mqtt_link_delivery_read(&batch->r, &batch->identifiers, &delivery);
@@ -154,7 +154,7 @@ static bool on_delivery(struct mqtt_channel *channel, struct batch *batch) {
     return true;
 }
 
-static bool on_release(struct mqtt_channel *channel, struct rt_reader *r) {
+static bool on_pubrel_event(struct mqtt_channel *channel, struct rt_reader *r) {
     uint16_t packet_id = rt_read_be16(r);
     uint64_t tag = rt_read_varint(r);
     uint8_t code = rt_read_u8(r);
@@ -164,14 +164,14 @@ static bool on_release(struct mqtt_channel *channel, struct rt_reader *r) {
     return true;
 }
 
-static bool on_stamp(struct mqtt_channel *channel, struct rt_reader *r) {
+static bool on_log_stamp_event(struct mqtt_channel *channel, struct rt_reader *r) {
     const struct mqtt_stamp stamp = mqtt_link_stamp_read(r);
     if (rt_reader_failed(r)) return false;
     channel->stamp = stamp;
     return true;
 }
 
-static bool on_close(struct mqtt_channel *channel, struct rt_reader *r) {
+static bool on_close_event(struct mqtt_channel *channel, struct rt_reader *r) {
     uint8_t code = rt_read_u8(r);
     if (rt_reader_failed(r)) return false;
     channel_end(channel, code);
@@ -183,21 +183,21 @@ static bool event_handle(struct mqtt_trunk *trunk, struct batch *batch) {
     struct rt_reader *r = &batch->r;
     uint8_t type = rt_read_u8(r);
     uint64_t number = rt_read_varint(r);
-    if (type == MQTT_EVENT_MESSAGE) return on_message(batch);
+    if (type == MQTT_EVENT_MESSAGE) return on_message_event(batch);
     HASH_FIND(hh, trunk->channels, &number, sizeof(number), channel);
     if (!channel) return false;
     switch (type) {
-    case MQTT_EVENT_CONNECTED: return on_connected(channel, r);
-    case MQTT_EVENT_CONFIRM: return channel->is_attached && on_confirm(channel, r);
-    case MQTT_EVENT_DELIVERY: return channel->is_attached && on_delivery(channel, batch);
-    case MQTT_EVENT_RELEASE: return channel->is_attached && on_release(channel, r);
-    case MQTT_EVENT_CLOSE: return on_close(channel, r);
-    case MQTT_EVENT_STAMP: return on_stamp(channel, r);
+    case MQTT_EVENT_CONNECTED: return on_connected_event(channel, r);
+    case MQTT_EVENT_CONFIRM: return channel->is_attached && on_confirm_event(channel, r);
+    case MQTT_EVENT_DELIVERY: return channel->is_attached && on_delivery_event(channel, batch);
+    case MQTT_EVENT_RELEASE: return channel->is_attached && on_pubrel_event(channel, r);
+    case MQTT_EVENT_CLOSE: return on_close_event(channel, r);
+    case MQTT_EVENT_STAMP: return on_log_stamp_event(channel, r);
     default: return false;
     }
 }
 
-static bool on_batch(void *uplink, struct rt_bytes bytes) {
+static bool on_event_batch(void *uplink, struct rt_bytes bytes) {
     struct mqtt_trunk *trunk = rt_container_of(uplink, struct mqtt_trunk, uplink);
     struct batch batch = {.bytes = bytes, .r = rt_reader_over(bytes)};
     bool is_valid = true;
@@ -218,7 +218,7 @@ static void connect_send(struct mqtt_channel *channel) {
     kept->was_sent = true;
 }
 
-static void claim_send(struct mqtt_channel *channel) {
+static void session_claim_send(struct mqtt_channel *channel) {
     struct rt_buf body = {0};
     struct rt_writer w = rt_writer_into(&body);
     channel->was_claimed = true;
@@ -233,7 +233,7 @@ static void claim_send(struct mqtt_channel *channel) {
     mqtt_requests_send(channel);
 }
 
-static void trunk_start(struct mqtt_trunk *trunk) {
+static void trunk_uplink_start(struct mqtt_trunk *trunk) {
     struct mqtt_uplink *uplink = &trunk->uplink;
     mqtt_uplink_start(uplink,
                       trunk->end->shard_count ? trunk->shard : uplink->failures % SHARDS_ASKED);
@@ -253,7 +253,7 @@ static void channel_assign_shard(struct mqtt_channel *channel) {
     channel->trunk = trunk;
     trunk->kept_bytes += channel->kept_bytes;
     HASH_ADD(hh, trunk->channels, number, sizeof(channel->number), channel);
-    trunk_start(trunk);
+    trunk_uplink_start(trunk);
 }
 
 static void channels_detach(struct mqtt_trunk *trunk) {
@@ -284,7 +284,7 @@ static void shard_count_set(struct mqtt_front_end *end, uint32_t shard_count) {
     }
 }
 
-static void on_opened(struct mqtt_uplink *uplink, uint32_t shard_count) {
+static void on_uplink_opened(struct mqtt_uplink *uplink, uint32_t shard_count) {
     struct mqtt_trunk *trunk = rt_container_of(uplink, struct mqtt_trunk, uplink);
     if (shard_count != trunk->end->shard_count) return shard_count_set(trunk->end, shard_count);
     // Skips channels that a callback opens during this loop: they send their own CONNECT.
@@ -296,14 +296,14 @@ static void on_opened(struct mqtt_uplink *uplink, uint32_t shard_count) {
         else if (at->connect)
             connect_send(at);
         else
-            claim_send(at);
+            session_claim_send(at);
     }
 }
 
-static void on_failed(struct mqtt_uplink *uplink) {
+static void on_uplink_failed(struct mqtt_uplink *uplink) {
     struct mqtt_trunk *trunk = rt_container_of(uplink, struct mqtt_trunk, uplink);
     channels_detach(trunk);
-    if (trunk->channels) trunk_start(trunk);
+    if (trunk->channels) trunk_uplink_start(trunk);
 }
 
 // CHANNELS
@@ -359,7 +359,7 @@ struct mqtt_channel *mqtt_channel_open(struct mqtt_front_end *end,
     end->channel_count++;
     connect_save(channel, connect);
     channel_assign_shard(channel);
-    if (connect->needs_checks && !mqtt_channel_delegate_check(channel)) {
+    if (connect->needs_checks && !mqtt_channel_leave_checks_to_shard(channel)) {
         channel_free(channel);
         return NULL;
     }
@@ -367,7 +367,7 @@ struct mqtt_channel *mqtt_channel_open(struct mqtt_front_end *end,
     return channel;
 }
 
-bool mqtt_channel_delegate_check(struct mqtt_channel *channel) {
+bool mqtt_channel_leave_checks_to_shard(struct mqtt_channel *channel) {
     const struct mqtt_uplink *uplink = &channel->trunk->uplink;
     if (uplink->state == MQTT_UPLINK_OPEN && !uplink->checks_permissions) return false;
     channel->needs_checks = true;
@@ -398,9 +398,9 @@ struct mqtt_front_end *mqtt_front_end_open(const struct mqtt_caller *caller,
     while (!front) rt_machine_entropy(rt_loop_machine(caller->loop), &front, sizeof(front));
     end->uplinks = (struct mqtt_uplinks){.caller = *caller,
                                          .front = front,
-                                         .opened = on_opened,
-                                         .received = on_batch,
-                                         .failed = on_failed,
+                                         .opened = on_uplink_opened,
+                                         .received = on_event_batch,
+                                         .failed = on_uplink_failed,
                                          .log_limit.burst = LOG_BURST};
     end->events = events;
     end->trunk_bytes_max = mqtt_buffer_size(caller->loop, TRUNK_BYTES_MAX);

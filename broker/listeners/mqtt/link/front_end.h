@@ -54,7 +54,7 @@ const struct mqtt_device_facts *mqtt_channel_device(const struct mqtt_channel *c
 void mqtt_channel_request(struct mqtt_channel *channel, const struct mqtt_request *request);
 // Delegates to the shard a permission check that the gateway would refuse. Returns false if the
 // shard checks no permissions. The channel ends if a later owner of the shard checks none.
-bool mqtt_channel_delegate_check(struct mqtt_channel *channel);
+bool mqtt_channel_leave_checks_to_shard(struct mqtt_channel *channel);
 // Whether so much waits for storage that the device must not be read. Call this after a request.
 bool mqtt_channel_is_full(const struct mqtt_channel *channel);
 // Says whether the socket is full. At most 256 KiB and one message are delivered while it is.

@@ -42,12 +42,12 @@ static struct rt_writer event_begin(struct mqtt_peers *peers, enum mqtt_shard_ev
     return w;
 }
 
-void mqtt_peer_stamp(struct mqtt_peer *peer, struct mqtt_stamp stamp) {
+void mqtt_peer_send_stamp(struct mqtt_peer *peer, struct mqtt_stamp stamp) {
     struct rt_writer w = event_begin(peer->peers, MQTT_EVENT_STAMP, peer->number);
     mqtt_link_stamp_write(&w, stamp);
 }
 
-void mqtt_peer_connected(struct mqtt_peer *peer, const struct mqtt_connected *connected) {
+void mqtt_peer_send_connected(struct mqtt_peer *peer, const struct mqtt_connected *connected) {
     struct rt_writer w = event_begin(peer->peers, MQTT_EVENT_CONNECTED, peer->number);
     mqtt_link_connected_write(&w, connected);
     if (proto_mqtt_code_is_failure(connected->code)) return peer_free(peer->peers, peer);
@@ -66,8 +66,8 @@ void mqtt_peer_confirm(struct mqtt_peer *peer, uint64_t number) {
 }
 
 // Returns the offset of the message in the open batch.
-static size_t message_share(struct mqtt_peers *peers, uint64_t key,
-                            const struct mqtt_message *message) {
+static size_t message_write_once_per_batch(struct mqtt_peers *peers, uint64_t key,
+                                           const struct mqtt_message *message) {
     const uint64_t golden_ratio = UINT64_C(0x9e3779b97f4a7c15);
     struct mqtt_shared_message *shared =
         &peers->messages[key * golden_ratio >> (64 - MQTT_SHARED_MESSAGE_BITS)];
@@ -84,14 +84,14 @@ static size_t message_share(struct mqtt_peers *peers, uint64_t key,
 void mqtt_peer_deliver(struct mqtt_peer *peer, uint64_t message_key,
                        const struct mqtt_delivery *delivery) {
     assert(!delivery->qos || (delivery->packet_id && delivery->tag));
-    size_t offset = message_share(peer->peers, message_key, delivery->message);
+    size_t offset = message_write_once_per_batch(peer->peers, message_key, delivery->message);
     struct rt_writer w = event_begin(peer->peers, MQTT_EVENT_DELIVERY, peer->number);
     rt_write_varint(&w, offset);
     mqtt_link_delivery_write(&w, delivery);
     peer->used_credit += mqtt_link_delivery_cost(delivery);
 }
 
-void mqtt_peer_release(struct mqtt_peer *peer, uint16_t packet_id, uint64_t tag, uint8_t code) {
+void mqtt_peer_send_pubrel(struct mqtt_peer *peer, uint16_t packet_id, uint64_t tag, uint8_t code) {
     struct rt_writer w = event_begin(peer->peers, MQTT_EVENT_RELEASE, peer->number);
     rt_write_be16(&w, packet_id);
     rt_write_varint(&w, tag);
@@ -104,7 +104,7 @@ void mqtt_peer_close(struct mqtt_peer *peer, uint8_t code) {
     peer_free(peer->peers, peer);
 }
 
-void mqtt_peers_seal(struct mqtt_peers *peers) {
+void mqtt_peers_seal_batch(struct mqtt_peers *peers) {
     broker_frames_seal(&peers->out);
     peers->batch++;
 }
@@ -156,7 +156,7 @@ static bool belongs_to_shard(const struct mqtt_peers *peers,
     return mqtt_placement(device->space, device->client) % peers->shard_count == peers->shard;
 }
 
-static bool on_connect(struct mqtt_peer *peer, struct rt_reader *r) {
+static bool on_connect_event(struct mqtt_peer *peer, struct rt_reader *r) {
     struct mqtt_connect connect;
     uint32_t age_ms = rt_read_be32(r);
     mqtt_link_connect_read(r, &connect);
@@ -168,7 +168,7 @@ static bool on_connect(struct mqtt_peer *peer, struct rt_reader *r) {
     return true;
 }
 
-static bool on_claim(struct mqtt_peer *peer, struct rt_reader *r) {
+static bool on_session_claim_event(struct mqtt_peer *peer, struct rt_reader *r) {
     struct mqtt_device_facts device;
     mqtt_link_device_read(r, &device);
     peer->used_credit = rt_read_be32(r);
@@ -180,8 +180,8 @@ static bool on_claim(struct mqtt_peer *peer, struct rt_reader *r) {
     return true;
 }
 
-static bool on_request(struct mqtt_peer *peer, struct rt_reader *r, struct rt_buf *scratch,
-                       bool is_repeated) {
+static bool on_request_event(struct mqtt_peer *peer, struct rt_reader *r, struct rt_buf *scratch,
+                             bool is_repeated) {
     struct mqtt_request request;
     mqtt_link_request_read(r, scratch, &request);
     if (rt_reader_failed(r)) return false;
@@ -193,7 +193,7 @@ static bool on_request(struct mqtt_peer *peer, struct rt_reader *r, struct rt_bu
     return true;
 }
 
-static bool on_credit(struct mqtt_peer *peer, struct rt_reader *r) {
+static bool on_credit_event(struct mqtt_peer *peer, struct rt_reader *r) {
     uint64_t credit = rt_read_be64(r);
     if (rt_reader_failed(r) || credit > peer->used_credit) return false;
     peer->used_credit -= credit;
@@ -203,14 +203,14 @@ static bool on_credit(struct mqtt_peer *peer, struct rt_reader *r) {
     return true;
 }
 
-static bool body_handle(struct mqtt_peer *peer, uint8_t type, struct rt_reader *r,
-                        struct rt_buf *scratch) {
+static bool event_body_dispatch(struct mqtt_peer *peer, uint8_t type, struct rt_reader *r,
+                                struct rt_buf *scratch) {
     switch (type) {
-    case MQTT_EVENT_CONNECT: return on_connect(peer, r);
-    case MQTT_EVENT_CLAIM: return on_claim(peer, r);
-    case MQTT_EVENT_REQUEST: return on_request(peer, r, scratch, false);
-    case MQTT_EVENT_REPEATED_REQUEST: return on_request(peer, r, scratch, true);
-    case MQTT_EVENT_CREDIT: return on_credit(peer, r);
+    case MQTT_EVENT_CONNECT: return on_connect_event(peer, r);
+    case MQTT_EVENT_CLAIM: return on_session_claim_event(peer, r);
+    case MQTT_EVENT_REQUEST: return on_request_event(peer, r, scratch, false);
+    case MQTT_EVENT_REPEATED_REQUEST: return on_request_event(peer, r, scratch, true);
+    case MQTT_EVENT_CREDIT: return on_credit_event(peer, r);
     default: return false;
     }
 }
@@ -227,7 +227,7 @@ static bool event_handle(struct mqtt_peers *peers, struct rt_reader *r, struct r
     if (rt_reader_failed(r) || !number || (peer && is_first)) return false;
     if (is_first) peer = peer_new(peers, number);
     // If there is no peer, the shard closed the connection while this event was in transit.
-    if (!peer || body_handle(peer, type, &body, scratch)) return true;
+    if (!peer || event_body_dispatch(peer, type, &body, scratch)) return true;
     void *owner = peer->owner;
     mqtt_peer_close(peer, PROTO_MQTT_IMPLEMENTATION_ERROR);
     if (!is_first) peers->events->lost(owner);

@@ -29,7 +29,7 @@ struct mqtt_peers {
 };
 
 bool mqtt_peers_receive(void *context, struct rt_bytes batch);  // a broker_frame_fn for the peers
-void mqtt_peers_seal(struct mqtt_peers *peers);
+void mqtt_peers_seal_batch(struct mqtt_peers *peers);
 void mqtt_peers_wake(struct mqtt_peers *peers);  // after output was taken
 void mqtt_peers_close(struct mqtt_peers *peers, bool reports_loss);
 

@@ -19,7 +19,7 @@ struct mqtt_offered_rules {
     uint8_t digest[RT_SHA256_SIZE];
 };
 
-static void offer_free(struct mqtt_server *server, struct mqtt_offered_rules *offer) {
+static void offered_rules_free(struct mqtt_server *server, struct mqtt_offered_rules *offer) {
     HASH_DEL(server->offered_rules, offer);
     mqtt_rules_watch_end(&offer->watch);
     rt_timer_cancel(&offer->unused);
@@ -28,12 +28,12 @@ static void offer_free(struct mqtt_server *server, struct mqtt_offered_rules *of
     rt_free(offer);
 }
 
-static void on_unused(struct rt_timer *timer) {
+static void on_offered_rules_unused(struct rt_timer *timer) {
     struct mqtt_offered_rules *offer = rt_container_of(timer, struct mqtt_offered_rules, unused);
-    offer_free(offer->server, offer);
+    offered_rules_free(offer->server, offer);
 }
 
-static void on_changed(struct mqtt_rules_watch *watch) {
+static void on_rules_changed(struct mqtt_rules_watch *watch) {
     struct mqtt_offered_rules *offer = rt_container_of(watch, struct mqtt_offered_rules, watch);
     rt_buf_clear(&offer->encoded);
     mqtt_rules_encode(watch->rules, &offer->encoded);
@@ -41,16 +41,17 @@ static void on_changed(struct mqtt_rules_watch *watch) {
 }
 
 // Returns NULL if there are too many.
-static struct mqtt_offered_rules *offer_ensure(struct mqtt_server *server, struct rt_bytes space) {
+static struct mqtt_offered_rules *offered_rules_ensure(struct mqtt_server *server,
+                                                       struct rt_bytes space) {
     struct mqtt_offered_rules *offer = NULL;
     HASH_FIND(hh, server->offered_rules, space.data, space.size, offer);
     if (offer || HASH_COUNT(server->offered_rules) >= SPACES_MAX) return offer;
     offer = RT_NEW(struct mqtt_offered_rules);
     offer->server = server;
     rt_buf_append(&offer->space, space);
-    rt_timer_init(&offer->unused, server->loop, on_unused, "mqtt.offered_rules");
+    rt_timer_init(&offer->unused, server->loop, on_offered_rules_unused, "mqtt.offered_rules");
     HASH_ADD_KEYPTR(hh, server->offered_rules, offer->space.data, offer->space.size, offer);
-    mqtt_rules_watch_start(&offer->watch, server->service, space, on_changed);
+    mqtt_rules_watch_start(&offer->watch, server->service, space, on_rules_changed);
     return offer;
 }
 
@@ -80,7 +81,7 @@ static const char *call_answer(struct mqtt_server *server, struct broker_remote_
         return "The broker does not understand the call, or the namespace is invalid";
     if (server->config->authenticates && !authenticates)
         return "The brokers have authenticationEnabled, so the front needs it too";
-    struct mqtt_offered_rules *offer = offer_ensure(server, space);
+    struct mqtt_offered_rules *offer = offered_rules_ensure(server, space);
     if (!offer) return "Fronts ask for too many namespaces";
     rt_timer_after(&offer->unused, UNUSED_MS * RT_NS_PER_MS);
     if (!offer->watch.rules) return "The broker has not read the rules yet";
@@ -103,5 +104,5 @@ void mqtt_rules_source_open(struct mqtt_server *server) {
 
 void mqtt_rules_source_close(struct mqtt_server *server) {
     struct mqtt_offered_rules *offer, *next;
-    HASH_ITER (hh, server->offered_rules, offer, next) offer_free(server, offer);
+    HASH_ITER (hh, server->offered_rules, offer, next) offered_rules_free(server, offer);
 }

@@ -40,9 +40,9 @@ static bool fragment_receive(struct broker_stream_server *stream, struct rt_byte
                                  &link->peers);
 }
 
-static bool batch_seal(struct broker_stream_server *stream) {
+static bool event_batch_seal(struct broker_stream_server *stream) {
     struct mqtt_peers *peers = &link_of(stream)->peers;
-    mqtt_peers_seal(peers);
+    mqtt_peers_seal_batch(peers);
     return broker_frames_queued(&peers->out);
 }
 
@@ -63,8 +63,8 @@ static void stream_fail(struct broker_stream_server *stream, bool is_silent) {
 
 static struct downlink *link_new(struct mqtt_shard_end *end, const struct mqtt_link_call *call,
                                  uint32_t shard) {
-    static const struct broker_stream_server_ops ops = {fragment_receive, batch_seal, poll_answer,
-                                                        stream_fail};
+    static const struct broker_stream_server_ops ops = {fragment_receive, event_batch_seal,
+                                                        poll_answer, stream_fail};
     struct downlink *link = RT_NEW(struct downlink);
     link->end = end;
     link->generation = call->generation;

@@ -16,8 +16,8 @@ struct mqtt_peer;
 // Names, filters and properties in the arguments are valid. A connection has at most one peer at a
 // time: `lost` comes before its next `connect` or `claim`.
 struct mqtt_peer_events {
-    // The shard sets an owner and calls mqtt_peer_connected(), at once or later. No request comes
-    // before that.
+    // The shard sets an owner and calls mqtt_peer_send_connected(), at once or later. No request
+    // comes before that.
     void (*connect)(void *context, struct mqtt_peer *peer, struct mqtt_connection_id id,
                     const struct mqtt_connect *connect);
     // Called when an accepted connection continues over a new link. The shard sets an owner and
@@ -42,9 +42,9 @@ void mqtt_shard_end_close(struct mqtt_shard_end *end);
 
 void mqtt_peer_set_owner(struct mqtt_peer *peer, void *owner);
 // Call this before a reply that tells the device of a change to its session.
-void mqtt_peer_stamp(struct mqtt_peer *peer, struct mqtt_stamp stamp);
+void mqtt_peer_send_stamp(struct mqtt_peer *peer, struct mqtt_stamp stamp);
 // After a refusal the peer is gone.
-void mqtt_peer_connected(struct mqtt_peer *peer, const struct mqtt_connected *connected);
+void mqtt_peer_send_connected(struct mqtt_peer *peer, const struct mqtt_connected *connected);
 // Confirms that the requests up to this number are stored, and that each PUBLISH and PUBREL among
 // them has succeeded. Every request needs this, even QoS 0 and acknowledgements, since it renews
 // the device's credit. A gateway stops reading a device with 1 MiB or 1,024 requests unconfirmed.
@@ -61,7 +61,7 @@ bool mqtt_peer_can_receive(struct mqtt_peer *peer);
 void mqtt_peer_deliver(struct mqtt_peer *peer, uint64_t message_key,
                        const struct mqtt_delivery *delivery);
 // PUBREL. `tag` is that of the delivery, or 0 with the code 0x92.
-void mqtt_peer_release(struct mqtt_peer *peer, uint16_t packet_id, uint64_t tag, uint8_t code);
+void mqtt_peer_send_pubrel(struct mqtt_peer *peer, uint16_t packet_id, uint64_t tag, uint8_t code);
 // Ends the connection, or confirms its DISCONNECT. The peer is gone, and the gateway drops the
 // requests that were not confirmed.
 void mqtt_peer_close(struct mqtt_peer *peer, uint8_t code);

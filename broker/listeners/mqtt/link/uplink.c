@@ -104,8 +104,8 @@ static const struct broker_stream_client_ops stream_ops = {
 
 // OPENING
 
-static void on_opened(struct broker_remote_call *call, const struct broker_refusal *refusal,
-                      struct rt_bytes answer) {
+static void on_open_answered(struct broker_remote_call *call, const struct broker_refusal *refusal,
+                             struct rt_bytes answer) {
     struct mqtt_uplink *self = rt_container_of(call, struct mqtt_uplink, open);
     struct mqtt_link_terms terms;
     if (refusal) return uplink_fail(self, refusal->why);
@@ -119,7 +119,7 @@ static void on_opened(struct broker_remote_call *call, const struct broker_refus
     self->all->opened(self, terms.shard_count);
 }
 
-static void timer_fire(struct rt_timer *timer) {
+static void on_open_timer(struct rt_timer *timer) {
     struct mqtt_uplink *self = rt_container_of(timer, struct mqtt_uplink, timer);
     if (self->state == MQTT_UPLINK_OPENING) return uplink_fail(self, "The shard does not answer");
     assert(self->state == MQTT_UPLINK_WAITING);
@@ -139,7 +139,7 @@ void mqtt_uplink_start(struct mqtt_uplink *uplink, uint32_t shard) {
 }
 
 void mqtt_uplink_init(struct mqtt_uplink *uplink, struct mqtt_uplinks *all) {
-    *uplink = (struct mqtt_uplink){.all = all, .open.done = on_opened};
+    *uplink = (struct mqtt_uplink){.all = all, .open.done = on_open_answered};
     broker_stream_client_init(&uplink->stream, all->caller.loop, &stream_ops);
-    rt_timer_init(&uplink->timer, all->caller.loop, timer_fire, "mqtt.link_open");
+    rt_timer_init(&uplink->timer, all->caller.loop, on_open_timer, "mqtt.link_open");
 }

@@ -14,13 +14,13 @@ enum {
     DELIVERY_OVERHEAD = 16,
 };
 
-static void require(struct rt_reader *r, bool condition) {
+static void reader_require(struct rt_reader *r, bool condition) {
     if (!condition) rt_reader_fail(r);
 }
 
 static uint32_t number_read(struct rt_reader *r, uint32_t min, uint32_t max) {
     uint64_t number = rt_read_varint(r);
-    require(r, number >= min && number <= max);
+    reader_require(r, number >= min && number <= max);
     return (uint32_t)number;
 }
 
@@ -128,17 +128,17 @@ void mqtt_link_device_read(struct rt_reader *r, struct mqtt_device_facts *device
     device->receive_max = (uint16_t)number_read(r, 1, UINT16_MAX);
     device->keep_alive_s = (uint16_t)number_read(r, 0, UINT16_MAX);
     device->version = (uint8_t)number_read(r, PROTO_MQTT_V31, PROTO_MQTT_V5);
-    require(r, mqtt_link_space_is_valid(device->space));
-    require(r, device->client.size && proto_mqtt_string_is_valid(device->client));
+    reader_require(r, mqtt_link_space_is_valid(device->space));
+    reader_require(r, device->client.size && proto_mqtt_string_is_valid(device->client));
 }
 
 static void checked_message_read(struct rt_reader *r, struct mqtt_message *message) {
     const char *problem;
     mqtt_message_read(r, message);
     if (rt_reader_failed(r)) return;
-    require(r, proto_mqtt_name_is_valid(message->topic));
-    require(r,
-            !proto_mqtt_check_properties(message->properties, PROTO_MQTT_IN_FORWARDED, &problem));
+    reader_require(r, proto_mqtt_name_is_valid(message->topic));
+    reader_require(
+        r, !proto_mqtt_check_properties(message->properties, PROTO_MQTT_IN_FORWARDED, &problem));
 }
 
 void mqtt_link_connect_write(struct rt_writer *w, const struct mqtt_connect *connect) {
@@ -189,7 +189,7 @@ static void filters_read(struct rt_reader *r, struct rt_buf *scratch,
         struct mqtt_filter_request item = {.filter = text_read(r)};
         item.options = rt_read_u8(r);
         item.refusal = rt_read_u8(r);
-        require(r, item.refusal || filter_is_valid(&item));
+        reader_require(r, item.refusal || filter_is_valid(&item));
         rt_buf_append(scratch, RT_BYTES(&item, sizeof(item)));
     }
     request->filters = (const void *)scratch->data;
@@ -235,9 +235,9 @@ void mqtt_link_request_read(struct rt_reader *r, struct rt_buf *scratch,
     request->packet_id = rt_read_be16(r);
     if (request->type == MQTT_REQUEST_PUBLISH) {
         checked_message_read(r, &request->message);
-        return require(r, request->packet_id || !request->message.qos);
+        return reader_require(r, request->packet_id || !request->message.qos);
     }
-    require(r, request->packet_id);
+    reader_require(r, request->packet_id);
     if (has_filters(request)) return filters_read(r, scratch, request);
     request->code = rt_read_u8(r);
     request->tag = rt_read_varint(r);
@@ -277,7 +277,7 @@ void mqtt_link_delivery_read(struct rt_reader *r, struct rt_buf *scratch,
     if (delivery->qos) {
         delivery->packet_id = rt_read_be16(r);
         delivery->tag = rt_read_varint(r);
-        require(r, delivery->qos != QOS_BITS && delivery->packet_id && delivery->tag);
+        reader_require(r, delivery->qos != QOS_BITS && delivery->packet_id && delivery->tag);
     }
     delivery->identifier_count = number_read(r, 0, UINT32_MAX);
     if (!delivery->identifier_count) return;

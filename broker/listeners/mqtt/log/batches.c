@@ -40,8 +40,8 @@ struct mqtt_extent mqtt_batch_add_message(struct mqtt_log *log, struct rt_bytes 
                                 .size = (uint32_t)message.size};
 }
 
-void mqtt_batch_add_own_record(struct mqtt_log *log, uint8_t type, bool is_image,
-                               const uint64_t *values, size_t count) {
+void mqtt_batch_add_log_layer_record(struct mqtt_log *log, uint8_t type, bool is_image,
+                                     const uint64_t *values, size_t count) {
     uint8_t body[OWN_BODY_BYTES_MAX];
     struct rt_writer w = rt_writer_over(body, sizeof(body));
     for (size_t i = 0; i < count; i++) rt_write_varint(&w, values[i]);
@@ -50,12 +50,12 @@ void mqtt_batch_add_own_record(struct mqtt_log *log, uint8_t type, bool is_image
                &(struct mqtt_record){MQTT_PART_LOG, type, is_image, RT_BYTES(body, w.written)});
 }
 
-void mqtt_batch_add_life_record(struct mqtt_log *log) {
+void mqtt_batch_add_epoch_record(struct mqtt_log *log) {
     const struct mqtt_shard *shard = &log->shard;
     const uint64_t values[] = {shard->count, shard->created_ms, shard->epoch,
                                log->payloads.last_number};
-    mqtt_batch_add_own_record(log, MQTT_LOG_LIFE, false, values,
-                              sizeof(values) / sizeof(values[0]));
+    mqtt_batch_add_log_layer_record(log, MQTT_LOG_LIFE, false, values,
+                                    sizeof(values) / sizeof(values[0]));
 }
 
 struct rt_writer *mqtt_record_begin(struct mqtt_shard *shard, enum mqtt_part part, uint8_t type) {
@@ -90,7 +90,7 @@ void mqtt_record_end(struct mqtt_shard *shard) {
     buffer_reset(&self->body);
 }
 
-bool mqtt_shard_step_is_full(const struct mqtt_shard *shard) {
+bool mqtt_shard_checkpoint_step_is_full(const struct mqtt_shard *shard) {
     const struct mqtt_batches *self = &mqtt_log_of(shard)->batches;
     return self->image_bytes >= self->step_end;
 }
@@ -150,7 +150,7 @@ void mqtt_waiter_cancel(struct mqtt_waiter *waiter) {
 }
 
 // A waiter that one of the callbacks adds is left for the next call.
-static void waiters_complete(struct mqtt_batches *self) {
+static void stored_batch_waiters_complete(struct mqtt_batches *self) {
     struct mqtt_waiter *waiter;
     struct rt_list due;
     rt_list_init(&due);
@@ -214,11 +214,11 @@ static void batch_seal(struct mqtt_log *log) {
 static void batches_flush(struct rt_flush *flush) {
     struct mqtt_log *log = rt_container_of(flush, struct mqtt_log, batches.flush);
     struct mqtt_batches *self = &log->batches;
-    waiters_complete(self);
+    stored_batch_waiters_complete(self);
     if (self->is_open && self->sealed - self->stored < MQTT_BATCHES_MAX) batch_seal(log);
 }
 
-void mqtt_batches_stored(struct mqtt_log *log, uint64_t entry) {
+void mqtt_batches_on_entry_stored(struct mqtt_log *log, uint64_t entry) {
     struct mqtt_batches *self = &log->batches;
     size_t slot = self->stored % MQTT_BATCHES_MAX;
     assert(self->stored < self->sealed && entry <= self->pending[slot].last_entry);
@@ -226,7 +226,7 @@ void mqtt_batches_stored(struct mqtt_log *log, uint64_t entry) {
     self->pending_bytes -= self->pending[slot].bytes;
     self->stored++;
     if (self->is_open) rt_flush_later(log->shard.loop, &self->flush);
-    waiters_complete(self);
+    stored_batch_waiters_complete(self);
     for (unsigned part = 0; log->shard.is_serving && part < MQTT_PART_COUNT; part++) {
         const struct mqtt_part_kind *kind = mqtt_log_kind(log, part);
         if (kind->stored) kind->stored(log->shard.parts[part]);

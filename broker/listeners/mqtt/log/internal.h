@@ -42,12 +42,12 @@ struct mqtt_batches {
 };
 void mqtt_batches_init(struct mqtt_log *log);
 void mqtt_batches_fini(struct mqtt_log *log);
-void mqtt_batches_stored(struct mqtt_log *log, uint64_t entry);
+void mqtt_batches_on_entry_stored(struct mqtt_log *log, uint64_t entry);
 struct mqtt_extent mqtt_batch_add_message(struct mqtt_log *log, struct rt_bytes message);
 // Adds a record of MQTT_PART_LOG, whose body is a list of varints. It is not applied.
-void mqtt_batch_add_own_record(struct mqtt_log *log, uint8_t type, bool is_image,
-                               const uint64_t *values, size_t count);
-void mqtt_batch_add_life_record(struct mqtt_log *log);
+void mqtt_batch_add_log_layer_record(struct mqtt_log *log, uint8_t type, bool is_image,
+                                     const uint64_t *values, size_t count);
+void mqtt_batch_add_epoch_record(struct mqtt_log *log);
 
 // THE CACHE OF A LOOP (cache.c)
 
@@ -144,7 +144,7 @@ struct mqtt_passes {
 void mqtt_passes_init(struct mqtt_log *log);
 void mqtt_passes_cancel(struct mqtt_log *log);
 void mqtt_passes_start(struct mqtt_log *log);
-void mqtt_passes_stored(struct mqtt_log *log);
+void mqtt_passes_on_entry_stored(struct mqtt_log *log);
 
 // THE REPLAY (replay.c)
 

@@ -47,11 +47,11 @@ struct mqtt_round {
     unsigned reads;
 };
 
-static struct mqtt_loading *loading_at(struct rt_list *node) {
+static struct mqtt_loading *pending_load_of(struct rt_list *node) {
     return rt_container_of(node, struct mqtt_loading, link);
 }
 
-static void loading_free(struct mqtt_loading *self) {
+static void pending_load_free(struct mqtt_loading *self) {
     if (self->load) self->load->loading = NULL;
     rt_list_remove(&self->link);
     for (size_t i = 0; i < self->count; i++)
@@ -61,7 +61,7 @@ static void loading_free(struct mqtt_loading *self) {
 
 // THE END OF A ROUND
 
-static void loading_finish(struct mqtt_loading *self) {
+static void pending_load_finish(struct mqtt_loading *self) {
     struct mqtt_loads *loads = &self->log->loads;
     struct mqtt_payload_load *load = self->load;
     bool is_whole = true;
@@ -80,28 +80,28 @@ static void loading_finish(struct mqtt_loading *self) {
         self->load = NULL;
         self->done(load);
     }
-    loading_free(self);
+    pending_load_free(self);
 }
 
-static void round_free(struct mqtt_loads *self) {
+static void read_round_free(struct mqtt_loads *self) {
     rt_free(self->round->wants);
     rt_free(self->round);
     self->round = NULL;
 }
 
-static void round_end(struct mqtt_log *log) {
+static void read_round_end(struct mqtt_log *log) {
     struct mqtt_loads *self = &log->loads;
     for (struct rt_list *node; (node = rt_list_pop_front(&self->round->loadings));)
-        loading_finish(loading_at(node));
-    round_free(self);
+        pending_load_finish(pending_load_of(node));
+    read_round_free(self);
     if (!rt_list_is_empty(&self->waiting)) rt_flush_later(log->shard.loop, &self->begin);
 }
 
 // RUNS
 
 // Returns false if the run does not have a valid message there.
-static bool message_cache(const struct run *run, const struct rt_bytes *entries,
-                          struct mqtt_payload *payload, struct mqtt_extent extent) {
+static bool message_add_to_cache(const struct run *run, const struct rt_bytes *entries,
+                                 struct mqtt_payload *payload, struct mqtt_extent extent) {
     struct mqtt_payload_cache *cache = run->log->shard.shards->cache;
     struct mqtt_message message;
     if (extent.entry < run->first || mqtt_extent_last_entry(extent) > run->last) return false;
@@ -114,11 +114,12 @@ static bool message_cache(const struct run *run, const struct rt_bytes *entries,
 }
 
 // Devices tend to return together, so the other messages of these entries are cached too.
-static void neighbours_cache(const struct run *run, const struct rt_bytes *entries, bool forward) {
+static void neighbour_messages_cache(const struct run *run, const struct rt_bytes *entries,
+                                     bool forward) {
     const struct rt_list *end = &run->log->payloads.by_place, *node = &run->wants->payload->link;
     while ((node = forward ? node->next : node->prev) != end) {
         struct mqtt_payload *payload = mqtt_payload_at(node);
-        if (!message_cache(run, entries, payload, mqtt_payload_extent(payload))) return;
+        if (!message_add_to_cache(run, entries, payload, mqtt_payload_extent(payload))) return;
     }
 }
 
@@ -129,19 +130,19 @@ static void on_range_read(void *context, const struct rt_bytes *entries, size_t 
     struct mqtt_log *log = run->log;
     for (size_t i = 0; count && i < run->count; i++) {
         const struct want *want = &run->wants[i];
-        if (!message_cache(run, entries, want->payload, want->extent)) err = RT_ECORRUPT;
+        if (!message_add_to_cache(run, entries, want->payload, want->extent)) err = RT_ECORRUPT;
         mqtt_cache_pin(want->payload);
     }
     if (!err) {
-        neighbours_cache(run, entries, true);
-        neighbours_cache(run, entries, false);
+        neighbour_messages_cache(run, entries, true);
+        neighbour_messages_cache(run, entries, false);
     } else if (rt_log_allows(&log->shard.shards->service->log_limit, "mqtt")) {
         rt_log_warn("mqtt", "stored messages could not be read shard=%u entry=%llu err=%s",
                     log->shard.index, (unsigned long long)run->first, rt_err_name(err));
     }
     mqtt_log_count(log, err ? MQTT_STATISTIC_LOG_FAILED_READS : MQTT_STATISTIC_LOG_READS, 1);
     range_read_start(log, run);
-    if (!--log->loads.round->reads) round_end(log);
+    if (!--log->loads.round->reads) read_round_end(log);
 }
 
 static void range_read_start(struct mqtt_log *log, struct run *run) {
@@ -162,16 +163,16 @@ static void range_read_start(struct mqtt_log *log, struct run *run) {
 
 // THE BEGINNING OF A ROUND
 
-static int want_compare(const void *left, const void *right) {
+static int wanted_payload_compare(const void *left, const void *right) {
     const struct want *a = left, *b = right;
     return (a->extent.entry > b->extent.entry) - (a->extent.entry < b->extent.entry);
 }
 
 // Moves waiting loads into the round, up to `bytes_max`. Returns the number of their payloads.
-static size_t loadings_admit(struct mqtt_loads *self, size_t bytes_max) {
+static size_t waiting_loads_move_to_round(struct mqtt_loads *self, size_t bytes_max) {
     size_t count = 0, bytes = 0;
     while (bytes < bytes_max && !rt_list_is_empty(&self->waiting)) {
-        struct mqtt_loading *loading = loading_at(rt_list_pop_front(&self->waiting));
+        struct mqtt_loading *loading = pending_load_of(rt_list_pop_front(&self->waiting));
         loading->is_in_round = true;
         rt_list_push_back(&self->round->loadings, &loading->link);
         for (size_t i = 0; i < loading->count; i++) bytes += loading->payloads[i]->size;
@@ -191,21 +192,22 @@ static void wanted_payloads_add(struct mqtt_round *round, const struct mqtt_load
     }
 }
 
-static void round_begin(struct rt_flush *flush) {
+static void read_round_begin(struct rt_flush *flush) {
     struct mqtt_log *log = rt_container_of(flush, struct mqtt_log, loads.begin);
     struct mqtt_loads *self = &log->loads;
     if (self->round || rt_list_is_empty(&self->waiting)) return;
     struct mqtt_round *round = self->round = RT_NEW(struct mqtt_round);
     rt_list_init(&round->loadings);
-    size_t count = loadings_admit(self, mqtt_buffer_size(log->shard.loop, ROUND_BYTES));
+    size_t count =
+        waiting_loads_move_to_round(self, mqtt_buffer_size(log->shard.loop, ROUND_BYTES));
     round->wants = rt_alloc_zero(count + 1, sizeof(*round->wants));
-    rt_list_each (node, &round->loadings) wanted_payloads_add(round, loading_at(node));
-    qsort(round->wants, round->count, sizeof(*round->wants), want_compare);
+    rt_list_each (node, &round->loadings) wanted_payloads_add(round, pending_load_of(node));
+    qsort(round->wants, round->count, sizeof(*round->wants), wanted_payload_compare);
     for (size_t i = 0; i < READS_MAX; i++) range_read_start(log, &round->runs[i]);
-    if (!round->reads) round_end(log);
+    if (!round->reads) read_round_end(log);
 }
 
-static void retry_fire(struct rt_timer *timer) {
+static void on_retry_timer(struct rt_timer *timer) {
     struct mqtt_loads *self = rt_container_of(timer, struct mqtt_loads, retry);
     rt_list_splice(&self->waiting, &self->failed);
     rt_flush_later(timer->loop, &self->begin);
@@ -231,15 +233,15 @@ void mqtt_payload_load_cancel(struct mqtt_payload_load *load) {
     if (!self) return;
     load->loading = NULL;
     self->load = NULL;
-    if (!self->is_in_round) loading_free(self);
+    if (!self->is_in_round) pending_load_free(self);
 }
 
 void mqtt_loads_init(struct mqtt_log *log) {
     struct mqtt_loads *self = &log->loads;
     rt_list_init(&self->waiting);
     rt_list_init(&self->failed);
-    rt_flush_init(&self->begin, round_begin, "mqtt.loads");
-    rt_timer_init(&self->retry, log->shard.loop, retry_fire, "mqtt.loads_retry");
+    rt_flush_init(&self->begin, read_round_begin, "mqtt.loads");
+    rt_timer_init(&self->retry, log->shard.loop, on_retry_timer, "mqtt.loads_retry");
 }
 
 void mqtt_loads_fini(struct mqtt_log *log) {
@@ -247,9 +249,9 @@ void mqtt_loads_fini(struct mqtt_log *log) {
     rt_list_splice(&self->waiting, &self->failed);
     if (self->round) {
         rt_list_splice(&self->waiting, &self->round->loadings);
-        round_free(self);
+        read_round_free(self);
     }
-    rt_list_each_safe (node, &self->waiting) loading_free(loading_at(node));
+    rt_list_each_safe (node, &self->waiting) pending_load_free(pending_load_of(node));
     rt_flush_forget(log->shard.loop, &self->begin);
     rt_timer_cancel(&self->retry);
 }

@@ -33,21 +33,23 @@ static uint64_t larger(uint64_t a, uint64_t b) {
     return a > b ? a : b;
 }
 
-static uint64_t pass_min_bytes_of(const struct mqtt_log *log) {
+static uint64_t checkpoint_min_bytes_of(const struct mqtt_log *log) {
     return log->shard.shards->pass_bytes_min;
 }
 
 // WHEN A PASS IS DUE
 
 // Whether the log from this entry on is more than twice as large as it has to be.
-static bool is_wasteful(const struct mqtt_log *log, uint64_t entry) {
+static bool log_is_over_twice_needed_size(const struct mqtt_log *log, uint64_t entry) {
     const struct broker_own_log_extent kept = broker_own_log_extent(log->machine, entry);
-    uint64_t needed = log->payloads.bytes + 2 * log->passes.image_bytes + pass_min_bytes_of(log);
-    return kept.bytes + kept.ledgers * pass_min_bytes_of(log) / LEDGER_COST_SHARE > 2 * needed;
+    uint64_t needed =
+        log->payloads.bytes + 2 * log->passes.image_bytes + checkpoint_min_bytes_of(log);
+    return kept.bytes + kept.ledgers * checkpoint_min_bytes_of(log) / LEDGER_COST_SHARE >
+           2 * needed;
 }
 
-static uint64_t growth_max(const struct mqtt_log *log, uint64_t units) {
-    return larger(2 * log->passes.image_bytes, units * pass_min_bytes_of(log));
+static uint64_t log_growth_limit(const struct mqtt_log *log, uint64_t units) {
+    return larger(2 * log->passes.image_bytes, units * checkpoint_min_bytes_of(log));
 }
 
 static bool would_free_a_ledger(const struct mqtt_log *log) {
@@ -55,27 +57,28 @@ static bool would_free_a_ledger(const struct mqtt_log *log) {
            broker_own_log_extent(log->machine, mqtt_payloads_first_entry(log)).ledgers;
 }
 
-void mqtt_shard_want_pass(struct mqtt_shard *shard) {
+void mqtt_shard_request_checkpoint(struct mqtt_shard *shard) {
     mqtt_log_of(shard)->passes.is_wanted = true;
 }
 
-static bool is_due(const struct mqtt_log *log) {
+static bool checkpoint_is_due(const struct mqtt_log *log) {
     const struct mqtt_passes *self = &log->passes;
     uint64_t since_ms = (rt_loop_now(log->shard.loop) - self->ended_ns) / RT_NS_PER_MS;
     uint64_t grown = log->batches.grown_bytes;
     if (since_ms < INTERVAL_MIN_MS) return false;
-    if (self->is_wanted || grown >= growth_max(log, 1) || is_wasteful(log, self->kept_entry))
+    if (self->is_wanted || grown >= log_growth_limit(log, 1) ||
+        log_is_over_twice_needed_size(log, self->kept_entry))
         return true;
     if (since_ms < REVIEW_MS) return false;
     if (would_free_a_ledger(log)) return true;
-    return self->image_bytes >= pass_min_bytes_of(log) &&
+    return self->image_bytes >= checkpoint_min_bytes_of(log) &&
            (grown >= self->image_bytes / REVIEW_SHARE ||
             log->payloads.count < self->payload_count / 2);
 }
 
 // IMAGES
 
-static void on_pass_stored(struct mqtt_waiter *waiter) {
+static void on_checkpoint_stored(struct mqtt_waiter *waiter) {
     struct mqtt_log *log = rt_container_of(waiter, struct mqtt_log, passes.waiter);
     struct mqtt_passes *self = &log->passes;
     self->phase = MQTT_PASS_NONE;
@@ -101,12 +104,12 @@ static bool payload_images_write(struct mqtt_log *log, bool is_first_step) {
         self->payload_count = payloads->count;
         self->grown_before = log->batches.grown_bytes;
         payloads->walk = payloads->by_place.next;
-        mqtt_batch_add_life_record(log);
+        mqtt_batch_add_epoch_record(log);
     }
     for (; payloads->walk != &payloads->by_place; payloads->walk = payloads->walk->next) {
         const struct mqtt_payload *payload = mqtt_payload_at(payloads->walk);
         if (payload->number > self->last_number) break;
-        if (mqtt_shard_step_is_full(&log->shard)) return false;
+        if (mqtt_shard_checkpoint_step_is_full(&log->shard)) return false;
         mqtt_payload_write_record(log, payload, true);
     }
     payloads->walk = NULL;
@@ -120,133 +123,134 @@ static bool part_images_write(struct mqtt_log *log) {
     const uint64_t part = self->part;
     bool is_first = !self->has_part_begun;
     self->has_part_begun = true;
-    if (is_first) mqtt_batch_add_own_record(log, MQTT_LOG_PART_BEGINS, false, &part, 1);
+    if (is_first) mqtt_batch_add_log_layer_record(log, MQTT_LOG_PART_BEGINS, false, &part, 1);
     if (part == MQTT_PART_LOG) return payload_images_write(log, is_first);
     return !kind->write_images || kind->write_images(log->shard.parts[part], is_first);
 }
 
 // Each step waits until the previous one is stored, so a pass leaves most of the log's capacity to
 // other records.
-static void images_continue(struct mqtt_waiter *waiter) {
+static void checkpoint_images_continue(struct mqtt_waiter *waiter) {
     struct mqtt_log *log = rt_container_of(waiter, struct mqtt_log, passes.waiter);
     struct mqtt_passes *self = &log->passes;
-    log->batches.step_end = log->batches.image_bytes + pass_min_bytes_of(log) / STEP_SHARE;
+    log->batches.step_end = log->batches.image_bytes + checkpoint_min_bytes_of(log) / STEP_SHARE;
     for (; self->part < MQTT_PART_COUNT; self->part++, self->has_part_begun = false) {
-        if (mqtt_shard_step_is_full(&log->shard) || !part_images_write(log))
-            return mqtt_shard_wait_stored(&log->shard, waiter, images_continue);
+        if (mqtt_shard_checkpoint_step_is_full(&log->shard) || !part_images_write(log))
+            return mqtt_shard_wait_stored(&log->shard, waiter, checkpoint_images_continue);
     }
-    mqtt_batch_add_own_record(log, MQTT_LOG_PASS_ENDS, false, NULL, 0);
+    mqtt_batch_add_log_layer_record(log, MQTT_LOG_PASS_ENDS, false, NULL, 0);
     log->batches.next_checkpoint = self->first_entry;
     self->phase = MQTT_PASS_STORING;
-    mqtt_shard_wait_stored(&log->shard, waiter, on_pass_stored);
+    mqtt_shard_wait_stored(&log->shard, waiter, on_checkpoint_stored);
 }
 
-static void images_begin(struct mqtt_log *log) {
+static void checkpoint_images_begin(struct mqtt_log *log) {
     struct mqtt_passes *self = &log->passes;
     mqtt_passes_cancel(log);
     self->phase = MQTT_PASS_IMAGES;
     self->part = MQTT_PART_LOG;
     log->batches.image_bytes = 0;
-    mqtt_shard_wait_stored(&log->shard, &self->waiter, images_continue);
+    mqtt_shard_wait_stored(&log->shard, &self->waiter, checkpoint_images_continue);
 }
 
 // COPYING
 
-static size_t oldest_collect(const struct mqtt_log *log,
-                             struct mqtt_payload *oldest[COPY_STEP_COUNT]) {
+static size_t oldest_payloads_collect(const struct mqtt_log *log,
+                                      struct mqtt_payload *oldest[COPY_STEP_COUNT]) {
     size_t count = 0, bytes = 0;
     rt_list_each (node, &log->payloads.by_place) {
         struct mqtt_payload *payload = mqtt_payload_at(node);
         if (payload->entry >= log->passes.copy_end) break;
         oldest[count++] = payload;
         bytes += payload->size;
-        if (count == COPY_STEP_COUNT || bytes >= pass_min_bytes_of(log)) break;
+        if (count == COPY_STEP_COUNT || bytes >= checkpoint_min_bytes_of(log)) break;
     }
     return count;
 }
 
-static void copying_continue(struct mqtt_waiter *waiter);
+static void oldest_payloads_copy_continue(struct mqtt_waiter *waiter);
 
 // The load holds its payloads, so they are still the oldest.
-static void on_oldest_loaded(struct mqtt_payload_load *load) {
+static void on_oldest_payloads_loaded(struct mqtt_payload_load *load) {
     struct mqtt_log *log = rt_container_of(load, struct mqtt_log, passes.load);
     struct mqtt_payload *oldest[COPY_STEP_COUNT];
-    size_t count = oldest_collect(log, oldest), bytes = 0;
+    size_t count = oldest_payloads_collect(log, oldest), bytes = 0;
     for (size_t i = 0; i < count; i++) {
         mqtt_payload_move(log, oldest[i]);
         bytes += oldest[i]->size;
     }
     log->passes.copied_bytes += bytes;
     mqtt_log_count(log, MQTT_STATISTIC_LOG_COPIED_BYTES, (int64_t)bytes);
-    mqtt_shard_wait_stored(&log->shard, &log->passes.waiter, copying_continue);
+    mqtt_shard_wait_stored(&log->shard, &log->passes.waiter, oldest_payloads_copy_continue);
 }
 
-static void copying_continue(struct mqtt_waiter *waiter) {
+static void oldest_payloads_copy_continue(struct mqtt_waiter *waiter) {
     struct mqtt_log *log = rt_container_of(waiter, struct mqtt_log, passes.waiter);
     struct mqtt_passes *self = &log->passes;
     struct mqtt_payload *oldest[COPY_STEP_COUNT];
-    size_t count = oldest_collect(log, oldest);
-    if (!count || !is_wasteful(log, oldest[0]->entry)) return images_begin(log);
+    size_t count = oldest_payloads_collect(log, oldest);
+    if (!count || !log_is_over_twice_needed_size(log, oldest[0]->entry))
+        return checkpoint_images_begin(log);
     // The log still has only one ledger, since it could not be replaced, so a copy would free
     // nothing.
     if (broker_own_log_extent(log->machine, oldest[0]->entry).ledgers == 1)
-        return images_begin(log);
+        return checkpoint_images_begin(log);
     // Limits the copying per pass: until the pass ends, a replay would have to read the copies.
     self->has_more_to_copy = self->copied_bytes >= self->copy_limit;
-    if (self->has_more_to_copy) return images_begin(log);
+    if (self->has_more_to_copy) return checkpoint_images_begin(log);
     rt_timer_after(&self->timer, COPY_TIMEOUT_MS * RT_NS_PER_MS);
-    mqtt_payloads_load(&log->shard, &self->load, oldest, count, on_oldest_loaded);
+    mqtt_payloads_load(&log->shard, &self->load, oldest, count, on_oldest_payloads_loaded);
 }
 
 // BEGINNING
 
-static void pass_begin(struct mqtt_log *log) {
+static void checkpoint_pass_begin(struct mqtt_log *log) {
     struct mqtt_passes *self = &log->passes;
     uint64_t all = broker_own_log_extent(log->machine, mqtt_payloads_first_entry(log)).bytes;
     uint64_t current = broker_own_log_extent(log->machine, log->batches.next_entry).bytes;
-    if (current >= larger(pass_min_bytes_of(log), all / LEDGER_SHARE))
+    if (current >= larger(checkpoint_min_bytes_of(log), all / LEDGER_SHARE))
         broker_own_log_roll(log->machine);
     self->phase = MQTT_PASS_COPYING;
     self->has_more_to_copy = false;
     self->copy_end = log->batches.next_entry;
-    self->copy_limit = self->copied_bytes + growth_max(log, HASTE);
+    self->copy_limit = self->copied_bytes + log_growth_limit(log, HASTE);
     rt_timer_cancel(&self->timer);
     mqtt_shard_open_batch(&log->shard);  // this entry waits for the new ledger
-    mqtt_shard_wait_stored(&log->shard, &self->waiter, copying_continue);
+    mqtt_shard_wait_stored(&log->shard, &self->waiter, oldest_payloads_copy_continue);
 }
 
-static void size_report(struct mqtt_log *log) {
+static void log_size_statistic_update(struct mqtt_log *log) {
     uint64_t bytes = broker_own_log_extent(log->machine, 0).bytes;
     mqtt_log_count(log, MQTT_STATISTIC_LOG_BYTES, (int64_t)bytes - (int64_t)log->reported_bytes);
     log->reported_bytes = bytes;
 }
 
-static void timer_fire(struct rt_timer *timer) {
+static void on_checkpoint_timer(struct rt_timer *timer) {
     struct mqtt_log *log = rt_container_of(timer, struct mqtt_log, passes.timer);
     // A payload that cannot be read must not prevent checkpoints.
-    if (log->passes.phase == MQTT_PASS_COPYING) return images_begin(log);
+    if (log->passes.phase == MQTT_PASS_COPYING) return checkpoint_images_begin(log);
     rt_timer_at_tick(timer, CHECK_MS * RT_NS_PER_MS);
     broker_own_log_trim(log->machine, log->passes.kept_entry);
-    size_report(log);
-    if (is_due(log)) pass_begin(log);
+    log_size_statistic_update(log);
+    if (checkpoint_is_due(log)) checkpoint_pass_begin(log);
 }
 
-void mqtt_passes_stored(struct mqtt_log *log) {
+void mqtt_passes_on_entry_stored(struct mqtt_log *log) {
     const struct mqtt_passes *self = &log->passes;
     if (self->phase != MQTT_PASS_NONE) return;
-    if (!self->has_more_to_copy && log->batches.grown_bytes < growth_max(log, HASTE)) return;
-    size_report(log);
-    pass_begin(log);
+    if (!self->has_more_to_copy && log->batches.grown_bytes < log_growth_limit(log, HASTE)) return;
+    log_size_statistic_update(log);
+    checkpoint_pass_begin(log);
 }
 
 void mqtt_passes_start(struct mqtt_log *log) {
     log->passes.ended_ns = rt_loop_now(log->shard.loop);
     rt_timer_after(&log->passes.timer, CHECK_MS * RT_NS_PER_MS);
-    size_report(log);
+    log_size_statistic_update(log);
 }
 
 void mqtt_passes_init(struct mqtt_log *log) {
-    rt_timer_init(&log->passes.timer, log->shard.loop, timer_fire, "mqtt.pass");
+    rt_timer_init(&log->passes.timer, log->shard.loop, on_checkpoint_timer, "mqtt.pass");
 }
 
 void mqtt_passes_cancel(struct mqtt_log *log) {

@@ -78,8 +78,8 @@ void mqtt_payload_move(struct mqtt_log *log, struct mqtt_payload *payload) {
 void mqtt_payload_write_record(struct mqtt_log *log, const struct mqtt_payload *payload,
                                bool is_image) {
     const uint64_t values[] = {payload->number, payload->entry, payload->offset, payload->size};
-    mqtt_batch_add_own_record(log, MQTT_LOG_PAYLOAD, is_image, values,
-                              sizeof(values) / sizeof(values[0]));
+    mqtt_batch_add_log_layer_record(log, MQTT_LOG_PAYLOAD, is_image, values,
+                                    sizeof(values) / sizeof(values[0]));
 }
 
 struct mqtt_payload *mqtt_payload_add(struct mqtt_shard *shard,

@@ -7,7 +7,7 @@ enum { READ_ENTRIES = 64 };
 
 // RECORDS
 
-static rt_err life_record_apply(struct mqtt_log *log, struct rt_reader *r) {
+static rt_err epoch_record_apply(struct mqtt_log *log, struct rt_reader *r) {
     if (rt_read_varint(r) != log->shard.count) return RT_ECORRUPT;
     log->shard.created_ms = rt_read_varint(r);
     log->shard.epoch = rt_read_varint(r);
@@ -16,10 +16,10 @@ static rt_err life_record_apply(struct mqtt_log *log, struct rt_reader *r) {
     return rt_reader_done(r) ? RT_OK : RT_ECORRUPT;
 }
 
-static rt_err own_record_apply(struct mqtt_log *log, const struct mqtt_record *record) {
+static rt_err log_layer_record_apply(struct mqtt_log *log, const struct mqtt_record *record) {
     struct rt_reader r = rt_reader_over(record->body);
     switch (record->type) {
-    case MQTT_LOG_LIFE: return life_record_apply(log, &r);
+    case MQTT_LOG_LIFE: return epoch_record_apply(log, &r);
     case MQTT_LOG_PAYLOAD:
         log->passes.payload_count += record->is_image;
         return mqtt_payloads_apply(log, record);
@@ -29,7 +29,7 @@ static rt_err own_record_apply(struct mqtt_log *log, const struct mqtt_record *r
 }
 
 // Accepts an unknown part from a later release, as long as it has no records.
-static rt_err part_begin(struct mqtt_replay *self, struct rt_bytes body) {
+static rt_err part_begins_record_apply(struct mqtt_replay *self, struct rt_bytes body) {
     struct rt_reader r = rt_reader_over(body);
     uint64_t part = rt_read_varint(&r);
     if (part < MQTT_PART_COUNT) self->begun_parts |= 1U << part;
@@ -42,10 +42,11 @@ static rt_err record_replay(struct mqtt_log *log, const struct mqtt_record *reco
     bool is_own = record->part == MQTT_PART_LOG;
     if (!is_own && !kind->apply) return RT_EUNSUPPORTED;
     if (!is_own && self->is_behind_cut) log->shard.is_rolled_back = false;
-    if (is_own && record->type == MQTT_LOG_PART_BEGINS) return part_begin(self, record->body);
+    if (is_own && record->type == MQTT_LOG_PART_BEGINS)
+        return part_begins_record_apply(self, record->body);
     if (self->is_in_pass ? !(self->begun_parts & 1U << record->part) : record->is_image)
         return RT_OK;
-    if (is_own) return own_record_apply(log, record);
+    if (is_own) return log_layer_record_apply(log, record);
     return kind->apply(log->shard.parts[record->part], record->type, record->body);
 }
 
@@ -87,7 +88,7 @@ static rt_err entry_replay(struct mqtt_log *log, struct rt_bytes bytes, struct r
     return entry.is_last ? batch_replay(log, why) : RT_OK;
 }
 
-static void on_life_stored(struct mqtt_waiter *waiter) {
+static void on_epoch_record_stored(struct mqtt_waiter *waiter) {
     broker_own_log_serve(rt_container_of(waiter, struct mqtt_log, replay.life)->machine);
 }
 
@@ -105,8 +106,8 @@ static void replay_end(struct mqtt_log *log) {
     log->batches.grown_bytes -= log->passes.image_bytes;
     if (!shard->epoch++)
         shard->created_ms = rt_machine_wall_ns(rt_loop_machine(shard->loop)) / RT_NS_PER_MS;
-    mqtt_batch_add_life_record(log);
-    mqtt_shard_wait_stored(shard, &log->replay.life, on_life_stored);
+    mqtt_batch_add_epoch_record(log);
+    mqtt_shard_wait_stored(shard, &log->replay.life, on_epoch_record_stored);
 }
 
 static void read_fail(struct mqtt_log *log, rt_err err) {
@@ -115,18 +116,21 @@ static void read_fail(struct mqtt_log *log, rt_err err) {
     broker_own_log_fail(log->machine, why.text);
 }
 
-static void on_entries(void *context, const struct rt_bytes *entries, size_t count, rt_err err);
+static void on_entries_read(void *context, const struct rt_bytes *entries, size_t count,
+                            rt_err err);
 
 // Returns false at the end of the log.
 static bool entries_read(struct mqtt_log *log) {
     uint64_t left = log->batches.next_entry - log->replay.next_entry;
     size_t count = left < READ_ENTRIES ? left : READ_ENTRIES;
-    if (count) broker_own_log_read(log->machine, log->replay.next_entry, count, on_entries, log);
+    if (count)
+        broker_own_log_read(log->machine, log->replay.next_entry, count, on_entries_read, log);
     log->replay.next_entry += count;
     return count > 0;
 }
 
-static void on_entries(void *context, const struct rt_bytes *entries, size_t count, rt_err err) {
+static void on_entries_read(void *context, const struct rt_bytes *entries, size_t count,
+                            rt_err err) {
     struct mqtt_log *log = context;
     struct rt_why why;
     if (err) return read_fail(log, err);
@@ -137,7 +141,8 @@ static void on_entries(void *context, const struct rt_bytes *entries, size_t cou
     if (!entries_read(log)) replay_end(log);
 }
 
-static void on_last_entry(void *context, const struct rt_bytes *entries, size_t count, rt_err err) {
+static void on_last_entry_read(void *context, const struct rt_bytes *entries, size_t count,
+                               rt_err err) {
     struct mqtt_log *log = context;
     struct mqtt_entry entry;
     struct rt_why why;
@@ -154,8 +159,9 @@ static void on_last_entry(void *context, const struct rt_bytes *entries, size_t 
 
 void mqtt_replay_start(struct mqtt_log *log) {
     uint64_t last = broker_own_log_last(log->machine);
-    log->shard.was_recovered = broker_own_log_find_cut(log->machine, &log->replay.cut_entry);
+    log->shard.was_recovered =
+        broker_own_log_find_recovery_point(log->machine, &log->replay.cut_entry);
     log->shard.is_rolled_back = log->shard.was_recovered;
     if (!last) return replay_end(log);
-    broker_own_log_read(log->machine, last, 1, on_last_entry, log);
+    broker_own_log_read(log->machine, last, 1, on_last_entry_read, log);
 }

@@ -127,10 +127,10 @@ static void shard_start(void *state) {
     }
 }
 
-static void shard_stored(void *state, uint64_t entry) {
+static void on_entry_stored(void *state, uint64_t entry) {
     struct mqtt_log *log = mqtt_log_of(state);
-    mqtt_batches_stored(log, entry);
-    if (log->shard.is_serving) mqtt_passes_stored(log);
+    mqtt_batches_on_entry_stored(log, entry);
+    if (log->shard.is_serving) mqtt_passes_on_entry_stored(log);
 }
 
 static void shards_finish_closing(struct mqtt_shards *shards) {
@@ -171,7 +171,7 @@ uint32_t mqtt_shards_count(const struct mqtt_shards *shards) {
 }
 
 void mqtt_shards_open(struct mqtt_shards *shards) {
-    static const struct broker_own_log_kind own_log = {shard_replay, shard_stored};
+    static const struct broker_own_log_kind own_log = {shard_replay, on_entry_stored};
     if (!shards->shard_count) shards->shard_count = SHARD_COUNT;
     if (!shards->cache_bytes_max) shards->cache_bytes_max = CACHE_BYTES_MAX;
     if (!shards->pass_bytes_min) shards->pass_bytes_min = PASS_BYTES_MIN;

@@ -55,8 +55,9 @@ struct mqtt_part_kind {
     // Called when all parts have been replayed. From now on the part may add records and start
     // timers.
     void (*start)(void *state);
-    // One step of a pass: adds images until mqtt_shard_step_is_full(), and no other records.
-    // Returns true after the last image. A pass that has begun ends, unless the shard closes.
+    // One step of a pass: adds images until mqtt_shard_checkpoint_step_is_full(), and no other
+    // records. Returns true after the last image. A pass that has begun ends, unless the shard
+    // closes.
     bool (*write_images)(void *state, bool is_first_step);
     // Called before a batch of records is stored. The part may add records that belong in that
     // batch.
@@ -134,12 +135,12 @@ void mqtt_shard_count_message(struct mqtt_shard *shard, size_t bytes);
 struct rt_writer *mqtt_record_begin(struct mqtt_shard *shard, enum mqtt_part part, uint8_t type);
 struct rt_writer *mqtt_image_begin(struct mqtt_shard *shard, enum mqtt_part part, uint8_t type);
 void mqtt_record_end(struct mqtt_shard *shard);
-bool mqtt_shard_step_is_full(const struct mqtt_shard *shard);
+bool mqtt_shard_checkpoint_step_is_full(const struct mqtt_shard *shard);
 // Makes the log write something, even without a record. Once that is stored, it proves that this
 // broker owned the shard at the time of this call.
 void mqtt_shard_open_batch(struct mqtt_shard *shard);
 // Asks for a checkpoint pass within seconds. After it, no replay reads the records added so far.
-void mqtt_shard_want_pass(struct mqtt_shard *shard);
+void mqtt_shard_request_checkpoint(struct mqtt_shard *shard);
 // Whether several MiB wait for storage. Parts then take no new work until their `stored` callback
 // finds this false.
 bool mqtt_shard_is_backlogged(const struct mqtt_shard *shard);

@@ -18,7 +18,7 @@ struct listing {
 
 static void listing_continue(struct mqtt_job *job, const char *cursor);
 
-static void on_items(struct mqtt_job *job) {
+static void on_shard_items_listed(struct mqtt_job *job) {
     struct listing *listing = job->state;
     const json_t *answer = json_array_get(job->answers, 0);
     const char *cursor = (const char *)mqtt_json_text(answer, "cursor").data;
@@ -38,7 +38,7 @@ static void listing_continue(struct mqtt_job *job, const char *cursor) {
     size_t room = listing->limit - json_array_size(job->result);
     json_object_set_new(job->query, "cursor", json_string(cursor));
     json_object_set_new(job->query, "limit", json_integer((json_int_t)room));
-    mqtt_job_ask_shard(job, listing->ask, listing->shard, on_items);
+    mqtt_job_ask_shard(job, listing->ask, listing->shard, on_shard_items_listed);
 }
 
 static bool is_base64(const char *text) {
@@ -90,7 +90,7 @@ void mqtt_job_list_retained(struct mqtt_job *job) {
 
 static const char no_session[] = "The namespace has no session with this client id";
 
-static void on_session(struct mqtt_job *job) {
+static void on_session_described(struct mqtt_job *job) {
     json_t *session = json_object_get(json_array_get(job->answers, 0), "session");
     if (!session) return mqtt_job_refuse(job, BROKER_MANAGE_NOT_FOUND, "%s", no_session);
     mqtt_job_answer(job, json_incref(session));
@@ -98,7 +98,7 @@ static void on_session(struct mqtt_job *job) {
 
 void mqtt_job_get_session(struct mqtt_job *job) {
     json_object_del(job->query, "topic");
-    mqtt_job_ask_session(job, "session", on_session);
+    mqtt_job_ask_session(job, "session", on_session_described);
 }
 
 static void deletion_finish(struct mqtt_job *job, const char *not_found) {
@@ -133,7 +133,7 @@ void mqtt_job_delete_retained(struct mqtt_job *job) {
     retained_query(job, "deleteRetained", on_retained_deleted);
 }
 
-static void on_read_permission(struct broker_permission *permission, rt_err err) {
+static void on_consume_permission_checked(struct broker_permission *permission, rt_err err) {
     struct mqtt_job *job = rt_container_of(permission, struct mqtt_job, permission);
     if (err == RT_EACCESS || err == RT_ENOTFOUND)
         return mqtt_job_refuse(job, BROKER_MANAGE_FORBIDDEN,
@@ -153,15 +153,15 @@ static void on_retained_found(struct mqtt_job *job) {
     if (!json_object_get(message, "size"))
         return mqtt_job_refuse(job, BROKER_MANAGE_NOT_FOUND, "%s", no_retained);
     if (broker_principal_is_superuser(job->call->principal))
-        return on_read_permission(&job->permission, RT_OK);
+        return on_consume_permission_checked(&job->permission, RT_OK);
     if (rt_bytes_equal(origin, MQTT_DEFAULT_ORIGIN))
         origin = rt_bytes_of(
             rt_arena_print(&job->arena, "persistent://%s/" MQTT_DEFAULT_TOPIC, job->call->space));
     if (!origin.size || broker_name_parse(origin, &name))
-        return on_read_permission(&job->permission, RT_EACCESS);
+        return on_consume_permission_checked(&job->permission, RT_EACCESS);
     broker_permission_check(&job->permission, job->call->principal,
                             &(struct broker_access){.action = BROKER_CONSUME, .topic = &name},
-                            on_read_permission);
+                            on_consume_permission_checked);
 }
 
 void mqtt_job_get_retained(struct mqtt_job *job) {

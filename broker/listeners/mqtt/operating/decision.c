@@ -29,8 +29,8 @@ static rt_err operation_check(const struct mqtt_job *job, const struct mqtt_acto
 static const char *reason_of(const struct mqtt_rules *rules, const struct mqtt_actor *actor,
                              bool is_allowed) {
     const struct broker_role_names names = {.role = actor->role};
-    if (!broker_document_snapshot_overrule(&rules->snapshot, names, actor->access_cache,
-                                           RT_EACCESS)) {
+    if (!broker_document_snapshot_allow_superuser(&rules->snapshot, names, actor->access_cache,
+                                                  RT_EACCESS)) {
         if (!is_allowed) return "No device may use this name";
         return rules->snapshot.authorizes ? "The role is a superuser" : "Authorization is off";
     }
@@ -39,7 +39,7 @@ static const char *reason_of(const struct mqtt_rules *rules, const struct mqtt_a
                                         : "The role has a grant, or administers the tenant";
 }
 
-static void decision_report(struct mqtt_job *job) {
+static void decision_answer(struct mqtt_job *job) {
     struct broker_access_cache access_cache = {
         .host = broker_host_of(json_string_value(json_object_get(job->query, "host")))};
     struct mqtt_actor actor = {.client = mqtt_json_text(job->query, "client"),
@@ -71,5 +71,5 @@ void mqtt_job_decide(struct mqtt_job *job) {
             : operation != BROKER_OP_CONNECT && !proto_mqtt_name_is_valid(name))
         return mqtt_job_refuse(job, BROKER_MANAGE_MALFORMED,
                                "The name must be an MQTT topic, or for subscribe a filter");
-    mqtt_job_read_rules(job, decision_report);
+    mqtt_job_read_rules(job, decision_answer);
 }

@@ -75,7 +75,7 @@ static void sources_check(json_t *findings, const json_t *answers, json_t *list)
     json_decref(worst);
 }
 
-static void blocked_check(json_t *findings, const json_t *answers) {
+static void blocked_topics_check(json_t *findings, const json_t *answers) {
     json_t *blocked = json_object(), *why;
     const char *topic;
     for (size_t i = 0; i < json_array_size(answers); i++)
@@ -107,7 +107,7 @@ static void full_sessions_check(json_t *findings, const json_t *answers) {
     }
 }
 
-static void total_set(json_t *result, const char *key, const json_t *answers) {
+static void total_set_from_shard_answers(json_t *result, const char *key, const json_t *answers) {
     json_int_t sum = 0;
     for (size_t i = 0; i < json_array_size(answers); i++)
         sum += mqtt_json_number(json_array_get(answers, i), key);
@@ -116,10 +116,10 @@ static void total_set(json_t *result, const char *key, const json_t *answers) {
 
 static json_t *totals_of(const json_t *answers) {
     json_t *result = json_object();
-    total_set(result, "sessions", answers);
-    total_set(result, "connected", answers);
-    total_set(result, "subscriptions", answers);
-    total_set(result, "inboxMessages", answers);
+    total_set_from_shard_answers(result, "sessions", answers);
+    total_set_from_shard_answers(result, "connected", answers);
+    total_set_from_shard_answers(result, "subscriptions", answers);
+    total_set_from_shard_answers(result, "inboxMessages", answers);
     return result;
 }
 
@@ -137,7 +137,7 @@ static void shards_report(struct mqtt_job *job) {
     size_t i;
     shards_check(findings, job->answers);
     sources_check(findings, job->answers, NULL);
-    blocked_check(findings, job->answers);
+    blocked_topics_check(findings, job->answers);
     full_sessions_check(findings, job->answers);
     json_array_foreach(job->answers, i, shard) {
         json_object_del(shard, "sources");
@@ -157,8 +157,8 @@ void mqtt_job_list_shards(struct mqtt_job *job) {
 
 // A NAMESPACE
 
-static void suspension_check(json_t *findings, const struct mqtt_rules *rules,
-                             const struct mqtt_rule *rule) {
+static void rule_suspension_check(json_t *findings, const struct mqtt_rules *rules,
+                                  const struct mqtt_rule *rule) {
     if (!rule->is_suspended || !rule->is_foreign) return;
     finding_add(findings, "ruleSuspended",
                 "Rule %td is suspended: the role that set the rules has no permission on %s any "
@@ -169,16 +169,16 @@ static void suspension_check(json_t *findings, const struct mqtt_rules *rules,
 static void stats_report(struct mqtt_job *job) {
     const struct mqtt_rules *rules = job->watch.rules;
     json_t *result = totals_of(job->answers), *findings = json_array(), *sources = json_array();
-    total_set(result, "retained", job->answers);
+    total_set_from_shard_answers(result, "retained", job->answers);
     shards_check(findings, job->answers);
     if (rules->document.has_patterns && !rules->snapshot.authorizes)
         finding_add(
             findings, "permissionsIgnored",
             "The permission patterns have no effect, because authorizationEnabled is false.");
     for (size_t i = 0; i < rules->document.rule_count; i++)
-        suspension_check(findings, rules, &rules->document.rules[i]);
+        rule_suspension_check(findings, rules, &rules->document.rules[i]);
     sources_check(findings, job->answers, sources);
-    blocked_check(findings, job->answers);
+    blocked_topics_check(findings, job->answers);
     full_sessions_check(findings, job->answers);
     json_object_set_new(result, "dataTopics", sources);
     json_object_set_new(result, "findings", findings);
@@ -232,7 +232,7 @@ static void offline_finding_add(json_t *findings, const json_t *subscriptions) {
                     : " Messages with QoS 1 and 2 wait for it; messages with QoS 0 do not.");
 }
 
-static void mismatch_finding_add(json_t *findings, const json_t *others) {
+static void filter_mismatch_finding_add(json_t *findings, const json_t *others) {
     struct rt_buf filters = {0};
     for (size_t i = 0; i < json_array_size(others) && i < NAMED_FILTERS_MAX; i++)
         rt_buf_print(&filters, "%s '%s'", i ? "," : " It has",
@@ -254,7 +254,7 @@ static void session_check(json_t *findings, const json_t *session) {
     if (!mqtt_json_number(session, "subscriptionCount"))
         finding_add(findings, "noSubscription", "The session has no subscription.");
     else if (!json_array_size(json_object_get(session, "subscriptions")))
-        mismatch_finding_add(findings, json_object_get(session, "otherSubscriptions"));
+        filter_mismatch_finding_add(findings, json_object_get(session, "otherSubscriptions"));
     for (const struct advice *advice = drop_advice; advice->kind; advice++) {
         json_int_t count = mqtt_json_number(json_object_get(session, "dropped"), advice->kind);
         if (count)
@@ -266,13 +266,14 @@ static void session_check(json_t *findings, const json_t *session) {
 }
 
 // Checks the rule that covers all names of a filter or name, if there is one.
-static void mapping_check(json_t *findings, const struct mqtt_rules *rules, const char *filter) {
+static void filter_mapping_rule_check(json_t *findings, const struct mqtt_rules *rules,
+                                      const char *filter) {
     const struct mqtt_rule *rule = rules->document.rules;
     struct rt_bytes group, inner;
     if (!proto_mqtt_filter_split(rt_bytes_of(filter), &group, &inner)) return;
     while (rule->filter.size && !proto_mqtt_filters_overlap(rule->filter, inner)) rule++;
     if (!rule->filter.size || !proto_mqtt_filter_covers(rule->filter, inner)) return;
-    suspension_check(findings, rules, rule);
+    rule_suspension_check(findings, rules, rule);
     if (!rule->is_read)
         finding_add(findings, "toPulsarOnly",
                     "Rule %td has the direction to-pulsar, so no device gets the messages of '%s'.",
@@ -305,7 +306,7 @@ static void refusal_finding_add(json_t *findings, const char *kind,
 // `actor` is NULL if the device's role is not known.
 static void filter_check(json_t *findings, const struct mqtt_rules *rules,
                          const struct mqtt_actor *actor, const char *filter) {
-    mapping_check(findings, rules, filter);
+    filter_mapping_rule_check(findings, rules, filter);
     if (!actor) return;
     actor->access_cache->ruling = (struct broker_ruling){.verdict = BROKER_RULES_SILENT};
     if (filter_permission(rules, actor, rt_bytes_of(filter)) == RT_EACCESS)
@@ -314,7 +315,8 @@ static void filter_check(json_t *findings, const struct mqtt_rules *rules,
 }
 
 // Logins are checked before a shard hears of the device, so only the log knows of a refused one.
-static void absence_finding_add(json_t *findings, const struct mqtt_actor *actor, rt_err refusal) {
+static void no_session_finding_add(json_t *findings, const struct mqtt_actor *actor,
+                                   rt_err refusal) {
     finding_add(
         findings, "noSession", "The namespace has no session with this client id.%s%s",
         !actor    ? " Give the device's role to check its permissions."
@@ -345,7 +347,7 @@ static void explanation_report(struct mqtt_job *job) {
     if (session)
         session_check(findings, session);
     else
-        absence_finding_add(findings, actor, refusal);
+        no_session_finding_add(findings, actor, refusal);
     if (given_role.size && !rt_bytes_equal(given_role, device.role))
         finding_add(findings, "otherRole",
                     "The session belongs to another role. End it, or the device is refused.");

@@ -38,8 +38,8 @@ static void former_rules_trim(const struct mqtt_job *job, json_t *document) {
                     job->call->space, count);
 }
 
-static rt_err topic_ends_set(struct broker_document_edit *edit, json_t *document,
-                             struct rt_why *why) {
+static rt_err former_rules_set_topic_ends(struct broker_document_edit *edit, json_t *document,
+                                          struct rt_why *why) {
     const struct mqtt_job *job = rt_container_of(edit, struct mqtt_job, edit);
     (void)why;
     mqtt_former_rules_set_ends(document, job->replaced, job->search.ends);
@@ -55,11 +55,11 @@ static void change_finish(struct mqtt_job *job) {
     if (mqtt_document_parse(has_rules ? job->result : NULL, job->space, &job->arena, &document,
                             NULL))
         return mqtt_job_answer(job, NULL);
-    mqtt_job_answer_when_followed(job, mqtt_document_digest(&document));
+    mqtt_job_answer_when_shards_caught_up(job, mqtt_document_digest(&document));
 }
 
-static void on_ends_stored(struct broker_document_edit *edit, enum broker_manage_error error,
-                           const char *why) {
+static void on_topic_ends_stored(struct broker_document_edit *edit, enum broker_manage_error error,
+                                 const char *why) {
     struct mqtt_job *job = rt_container_of(edit, struct mqtt_job, edit);
     if (error)
         rt_log_warn("mqtt", "former rules apply by publish time namespace=%s why=%s",
@@ -67,9 +67,10 @@ static void on_ends_stored(struct broker_document_edit *edit, enum broker_manage
     change_finish(job);
 }
 
-static void on_topic_ends(struct mqtt_ends_search *search) {
+static void on_topic_ends_found(struct mqtt_ends_search *search) {
     struct mqtt_job *job = rt_container_of(search, struct mqtt_job, search);
-    job->edit = (struct broker_document_edit){.change = topic_ends_set, .done = on_ends_stored};
+    job->edit = (struct broker_document_edit){.change = former_rules_set_topic_ends,
+                                              .done = on_topic_ends_stored};
     broker_document_edit_start(&job->edit, job->server->service, MQTT_DOCUMENT_NAME,
                                job->call->space);
 }
@@ -78,10 +79,10 @@ static void topic_ends_find(struct mqtt_job *job) {
     struct mqtt_document *former = rt_arena_zero(&job->arena, 1, sizeof(*former));
     if (!job->replaced || mqtt_document_parse(job->replaced, job->space, &job->arena, former, NULL))
         return mqtt_job_answer(job, NULL);
-    mqtt_ends_search_start(&job->search, job->server->service, former, on_topic_ends);
+    mqtt_ends_search_start(&job->search, job->server->service, former, on_topic_ends_found);
 }
 
-static void former_rules_keep(struct mqtt_job *job, json_t *document) {
+static void replaced_rules_save_as_former(struct mqtt_job *job, json_t *document) {
     const json_t *stored = json_object_get(document, "rules");
     const json_t *wanted = json_object_get(job->result, "rules");
     bool are_empty = !json_array_size(stored) && !json_array_size(wanted);
@@ -93,13 +94,13 @@ static void former_rules_keep(struct mqtt_job *job, json_t *document) {
 
 // STORING. `result` has the members that change; null removes one.
 
-static rt_err members_change(struct broker_document_edit *edit, json_t *document,
-                             struct rt_why *why) {
+static rt_err document_fields_change(struct broker_document_edit *edit, json_t *document,
+                                     struct rt_why *why) {
     struct mqtt_job *job = rt_container_of(edit, struct mqtt_job, edit);
     const char *key;
     json_t *value;
     (void)why;
-    former_rules_keep(job, document);
+    replaced_rules_save_as_former(job, document);
     json_object_foreach(job->result, key, value) {
         if (json_is_null(value))
             json_object_del(document, key);
@@ -110,8 +111,8 @@ static rt_err members_change(struct broker_document_edit *edit, json_t *document
     return RT_OK;
 }
 
-static void on_stored(struct broker_document_edit *edit, enum broker_manage_error error,
-                      const char *why) {
+static void on_document_stored(struct broker_document_edit *edit, enum broker_manage_error error,
+                               const char *why) {
     struct mqtt_job *job = rt_container_of(edit, struct mqtt_job, edit);
     if (error) return mqtt_job_refuse(job, error, "%s", why);
     rt_log_info("mqtt", "changed a namespace namespace=%s operation=%s", job->call->space,
@@ -123,13 +124,14 @@ static void on_stored(struct broker_document_edit *edit, enum broker_manage_erro
     topic_ends_find(job);
 }
 
-static void members_store(struct mqtt_job *job) {
-    job->edit = (struct broker_document_edit){.change = members_change, .done = on_stored};
+static void document_fields_store(struct mqtt_job *job) {
+    job->edit =
+        (struct broker_document_edit){.change = document_fields_change, .done = on_document_stored};
     broker_document_edit_start(&job->edit, job->server->service, MQTT_DOCUMENT_NAME,
                                job->call->space);
 }
 
-void mqtt_job_store_members(struct mqtt_job *job, json_t *members) {
+void mqtt_job_store_document_fields(struct mqtt_job *job, json_t *members) {
     struct mqtt_document document;
     struct rt_why why = {{0}};
     job->result = members;
@@ -137,7 +139,7 @@ void mqtt_job_store_members(struct mqtt_job *job, json_t *members) {
                    json_is_null(json_object_get(members, "permissions"));
     if (!removes && mqtt_document_parse(members, job->space, &job->arena, &document, &why))
         return mqtt_job_refuse(job, BROKER_MANAGE_MALFORMED, "%s", why.text);
-    members_store(job);
+    document_fields_store(job);
 }
 
 // Makes the body the new value of a member. Returns false after refusing the job.
@@ -156,8 +158,8 @@ static rt_err filters_check(const struct mqtt_filter_list *list, struct rt_why *
     return err;
 }
 
-static rt_err patterns_admit(const struct broker_config *config,
-                             const struct mqtt_document *document, struct rt_why *why) {
+static rt_err permission_patterns_check(const struct broker_config *config,
+                                        const struct mqtt_document *document, struct rt_why *why) {
     for (size_t i = 0; i < document->pattern_count; i++) {
         const struct mqtt_pattern *pattern = &document->patterns[i];
         rt_err err = broker_typed_name_check("'role'", pattern->role.text, why);
@@ -167,26 +169,26 @@ static rt_err patterns_admit(const struct broker_config *config,
         if (!err) err = filters_check(&pattern->deny, why);
         if (err) return rt_why_prefix(why, err, "pattern %zu", i + 1);
     }
-    return document->has_patterns ? broker_rules_are_admitted(config, why) : RT_OK;
+    return document->has_patterns ? broker_rules_check_enabled(config, why) : RT_OK;
 }
 
 void mqtt_job_set_permissions(struct mqtt_job *job) {
     struct mqtt_document document;
     struct rt_why why = {{0}};
     if (!body_parse(job, "permissions", &document)) return;
-    if (patterns_admit(job->server->config, &document, &why))
+    if (permission_patterns_check(job->server->config, &document, &why))
         return mqtt_job_refuse(job, BROKER_MANAGE_INVALID, "%s", why.text);
-    members_store(job);
+    document_fields_store(job);
 }
 
 void mqtt_job_remove_permissions(struct mqtt_job *job) {
     job->result = json_pack("{s:n}", "permissions");
-    members_store(job);
+    document_fields_store(job);
 }
 
 void mqtt_job_remove_rules(struct mqtt_job *job) {
     job->result = json_pack("{s:n,s:n}", "rules", "rulesSetBy");
-    members_store(job);
+    document_fields_store(job);
 }
 
 // SETTING RULES. Shards use the topics with the broker's rights, so the caller's rights on topics
@@ -199,7 +201,7 @@ struct rules_check {
 
 static void rules_check_continue(struct mqtt_job *job);
 
-static void on_permission(struct broker_permission *permission, rt_err err) {
+static void on_rule_permission_checked(struct broker_permission *permission, rt_err err) {
     struct mqtt_job *job = rt_container_of(permission, struct mqtt_job, permission);
     struct rules_check *check = job->state;
     const struct mqtt_rule *rule = &check->document.rules[check->index++];
@@ -223,9 +225,9 @@ static void rules_check_continue(struct mqtt_job *job) {
             mqtt_rule_access(rule, rule->is_written ? BROKER_PRODUCE : BROKER_CONSUME);
         if (rule->is_foreign)
             return broker_permission_check(&job->permission, job->call->principal, &access,
-                                           on_permission);
+                                           on_rule_permission_checked);
     }
-    members_store(job);
+    document_fields_store(job);
 }
 
 void mqtt_job_set_rules(struct mqtt_job *job) {

@@ -17,9 +17,10 @@ struct ends_topic {
     size_t at;
 };
 
-static void probe_start(struct ends_topic *topic);
+static void next_partition_end_probe(struct ends_topic *topic);
 
-static void on_probed(struct broker_fetch *probe, const struct broker_refusal *refusal) {
+static void on_partition_end_found(struct broker_fetch *probe,
+                                   const struct broker_refusal *refusal) {
     struct ends_topic *topic = rt_container_of(probe, struct ends_topic, probe);
     if (!refusal) {
         const struct proto_ml_position last = probe->fetched.last;
@@ -28,10 +29,10 @@ static void on_probed(struct broker_fetch *probe, const struct broker_refusal *r
         broker_fetched_fini(&probe->fetched);
     }
     topic->at++;
-    probe_start(topic);
+    next_partition_end_probe(topic);
 }
 
-static void probe_start(struct ends_topic *topic) {
+static void next_partition_end_probe(struct ends_topic *topic) {
     struct mqtt_ends_search *search = topic->search;
     if (topic->at == json_array_size(topic->ends)) {
         if (--search->unanswered == 0) rt_timer_after(&search->deadline, 0);
@@ -44,11 +45,11 @@ static void probe_start(struct ends_topic *topic) {
         .topic = rt_buf_bytes(&topic->partition),
         .range = {.start = BROKER_FETCH_LATEST, .bytes_max = 1, .reads_uncommitted = true},
         .user = mqtt_broker_user(),
-        .done = on_probed};
+        .done = on_partition_end_found};
     broker_fetch_start(search->service, &topic->probe);
 }
 
-static void on_resolved(struct broker_partitions_query *query, rt_err err) {
+static void on_partitions_resolved(struct broker_partitions_query *query, rt_err err) {
     struct ends_topic *topic = rt_container_of(query, struct ends_topic, query);
     size_t count = query->partitions ? query->partitions : 1;
     if (!err || err == RT_ENOTFOUND) {
@@ -56,7 +57,7 @@ static void on_resolved(struct broker_partitions_query *query, rt_err err) {
         for (size_t i = 0; !err && i < count; i++) json_array_append_new(topic->ends, json_null());
         json_object_set_new(topic->search->ends, (const char *)topic->name->full.data, topic->ends);
     }
-    probe_start(topic);
+    next_partition_end_probe(topic);
 }
 
 static void topic_add(struct mqtt_ends_search *search, const struct broker_name *name) {
@@ -64,12 +65,13 @@ static void topic_add(struct mqtt_ends_search *search, const struct broker_name 
         if (rt_bytes_equal(search->topics[i].name->full, name->full)) return;
     }
     struct ends_topic *topic = &search->topics[search->topic_count++];
-    *topic = (struct ends_topic){.search = search, .name = name, .query.done = on_resolved};
+    *topic =
+        (struct ends_topic){.search = search, .name = name, .query.done = on_partitions_resolved};
     search->unanswered++;
     broker_resolve_partitions(search->service, name, &topic->query);
 }
 
-static void topics_end(struct mqtt_ends_search *search) {
+static void topic_searches_abandon(struct mqtt_ends_search *search) {
     for (size_t i = 0; i < search->topic_count; i++) {
         broker_resolve_partitions_abandon(&search->topics[i].query);
         broker_fetch_abandon(&search->topics[i].probe);
@@ -78,9 +80,9 @@ static void topics_end(struct mqtt_ends_search *search) {
     search->topic_count = 0;
 }
 
-static void on_deadline(struct rt_timer *timer) {
+static void on_search_deadline(struct rt_timer *timer) {
     struct mqtt_ends_search *search = rt_container_of(timer, struct mqtt_ends_search, deadline);
-    topics_end(search);
+    topic_searches_abandon(search);
     search->done(search);
 }
 
@@ -89,7 +91,7 @@ void mqtt_ends_search_start(struct mqtt_ends_search *search, struct broker_servi
                             void (*done)(struct mqtt_ends_search *search)) {
     *search = (struct mqtt_ends_search){.ends = json_object(), .done = done, .service = service};
     search->topics = rt_alloc_zero(document->rule_count, sizeof(*search->topics));
-    rt_timer_init(&search->deadline, service->loop, on_deadline, "mqtt.ends");
+    rt_timer_init(&search->deadline, service->loop, on_search_deadline, "mqtt.ends");
     rt_timer_after(&search->deadline, TIMEOUT_MS * RT_NS_PER_MS);
     for (size_t i = 0; i < document->rule_count; i++) {
         if (document->rules[i].is_read) topic_add(search, &document->rules[i].topic);
@@ -98,7 +100,7 @@ void mqtt_ends_search_start(struct mqtt_ends_search *search, struct broker_servi
 
 void mqtt_ends_search_fini(struct mqtt_ends_search *search) {
     if (!search->service) return;
-    topics_end(search);
+    topic_searches_abandon(search);
     rt_timer_cancel(&search->deadline);
     rt_free(search->topics);
     json_decref(search->ends);

@@ -30,7 +30,7 @@ void mqtt_job_answer(struct mqtt_job *job, json_t *answer) {
 
 // RULES
 
-static void on_rules(struct mqtt_rules_watch *watch) {
+static void on_rules_read(struct mqtt_rules_watch *watch) {
     struct mqtt_job *job = rt_container_of(watch, struct mqtt_job, watch);
     // Ignores a change of the rules during a later step of the job.
     if (!broker_fan_out_is_active(&job->shards)) broker_steps_resume(&job->steps);
@@ -48,7 +48,7 @@ void mqtt_job_read_rules(struct mqtt_job *job, mqtt_job_fn *next) {
     job->next = next;
     job->watch.is_fresh = true;
     broker_steps_wait(&job->steps, TIMEOUT_MS, rules_read_finish);
-    mqtt_rules_watch_start(&job->watch, job->server->service, job->space, on_rules);
+    mqtt_rules_watch_start(&job->watch, job->server->service, job->space, on_rules_read);
 }
 
 // SHARDS. A shard that moves or replays is asked again until the deadline.
@@ -72,8 +72,8 @@ static json_t *failure_of(const char *why) {
     return json_pack("{s:o}", "failure", rt_json_text(rt_bytes_of(why)));
 }
 
-static bool on_answer(struct broker_fan_out *shards, size_t index,
-                      const struct broker_refusal *refusal, struct rt_bytes bytes) {
+static bool on_shard_answered(struct broker_fan_out *shards, size_t index,
+                              const struct broker_refusal *refusal, struct rt_bytes bytes) {
     json_t *answer = NULL;
     if (refusal || rt_json_parse(bytes, &answer, NULL) || !answer)
         answer = failure_of(refusal ? refusal->why : "Its answer cannot be read");
@@ -104,7 +104,7 @@ static void shards_query(struct mqtt_job *job, const char *ask, uint32_t first, 
     job->shards = (struct broker_fan_out){.count = count,
                                           .retry_ms = REPEAT_WINDOW_MS,
                                           .prepare = shard_call_prepare,
-                                          .answered = on_answer,
+                                          .answered = on_shard_answered,
                                           .done = on_all_answered};
     broker_steps_wait(&job->steps, TIMEOUT_MS, shard_query_finish);
     (void)broker_fan_out_start(job->server->service, &job->shards);  // `count` is not 0
@@ -132,7 +132,7 @@ void mqtt_job_ask_session(struct mqtt_job *job, const char *ask, mqtt_job_fn *ne
     mqtt_job_ask_shard(job, ask, mqtt_placement(job->space, client), next);
 }
 
-static void on_caught_up(struct mqtt_catch_up *catch_up) {
+static void on_shards_caught_up(struct mqtt_catch_up *catch_up) {
     broker_steps_resume(&rt_container_of(catch_up, struct mqtt_job, catch_up)->steps);
 }
 
@@ -141,11 +141,11 @@ static void catch_up_finish(struct broker_steps *steps, rt_err err) {
     broker_steps_reply(steps, BROKER_MANAGE_OK, "", NULL);
 }
 
-void mqtt_job_answer_when_followed(struct mqtt_job *job, uint32_t digest) {
+void mqtt_job_answer_when_shards_caught_up(struct mqtt_job *job, uint32_t digest) {
     job->catch_up = (struct mqtt_catch_up){.space = job->space,
                                            .shard_count = mqtt_shards_count(job->server->shards),
                                            .digest = digest,
-                                           .done = on_caught_up};
+                                           .done = on_shards_caught_up};
     if (!job->catch_up.shard_count) return mqtt_job_answer(job, NULL);
     broker_steps_wait(&job->steps, CATCH_UP_TIMEOUT_MS, catch_up_finish);
     mqtt_catch_up_start(&job->catch_up, job->server->shards);

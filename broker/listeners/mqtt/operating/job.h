@@ -59,7 +59,7 @@ void mqtt_job_ask_all_shards(struct mqtt_job *job, const char *ask, mqtt_job_fn 
 void mqtt_job_ask_session(struct mqtt_job *job, const char *ask, mqtt_job_fn *next);
 
 // Answers without a body when all shards follow the rules with this digest, or after a few seconds.
-void mqtt_job_answer_when_followed(struct mqtt_job *job, uint32_t digest);
+void mqtt_job_answer_when_shards_caught_up(struct mqtt_job *job, uint32_t digest);
 
 // OPERATIONS
 
@@ -71,7 +71,7 @@ void mqtt_job_get_permissions(struct mqtt_job *job);
 void mqtt_job_set_permissions(struct mqtt_job *job);
 void mqtt_job_remove_permissions(struct mqtt_job *job);
 // Checks and stores these members of the document, which it takes. Null removes one.
-void mqtt_job_store_members(struct mqtt_job *job, json_t *members);
+void mqtt_job_store_document_fields(struct mqtt_job *job, json_t *members);
 // replicated.c
 #define MQTT_RULES_KIND "mqtt-rules"
 #define MQTT_PERMISSIONS_KIND "mqtt-permissions"

@@ -61,7 +61,7 @@ static json_t *page_fill(const struct inquiry *inquiry, page_step_fn *step) {
 
 // SESSIONS
 
-static const char *state_of(enum mqtt_hindrance hindrance) {
+static const char *hindrance_state_name(enum mqtt_hindrance hindrance) {
     switch (hindrance) {
     case MQTT_HINDRANCE_NONE: break;
     case MQTT_HINDRANCE_OFFLINE: return "offline";
@@ -79,7 +79,7 @@ static const char *state_of(enum mqtt_hindrance hindrance) {
 static json_t *session_json(const struct mqtt_session_view *view) {
     json_t *session =
         json_pack("{s:o,s:b,s:s}", "clientId", rt_json_text(view->client), "connected",
-                  view->is_connected, "state", state_of(view->hindrance));
+                  view->is_connected, "state", hindrance_state_name(view->hindrance));
     json_t *dropped = json_object();
     text_set(session, "role", view->role);
     text_set(session, "address", view->address);
@@ -148,7 +148,7 @@ static json_t *subscriptions_json(const struct mqtt_session_details *details,
     return list;
 }
 
-static void source_append(void *list, const struct mqtt_feed_state *state) {
+static void source_topic_append(void *list, const struct mqtt_feed_state *state) {
     if (json_array_size(list) == SOURCES_MAX) return;
     json_t *source =
         json_pack("{s:o,s:b}", "topic", rt_json_text(state->topic), "retired", state->is_retired);
@@ -159,7 +159,7 @@ static void source_append(void *list, const struct mqtt_feed_state *state) {
 
 static json_t *answer_with_sources(const struct inquiry *inquiry) {
     json_t *sources = json_array();
-    mqtt_feed_inspect(inquiry->shard, inquiry->space, source_append, sources);
+    mqtt_feed_inspect(inquiry->shard, inquiry->space, source_topic_append, sources);
     return json_pack("{s:o}", "sources", sources);
 }
 
@@ -240,7 +240,7 @@ static json_t *retained_delete(const struct inquiry *inquiry) {
 
 // TOTALS
 
-static void blocked_add(void *blocked, const char *partition, struct rt_bytes why) {
+static void blocked_partition_add(void *blocked, const char *partition, struct rt_bytes why) {
     if (json_object_size(blocked) < BLOCKED_MAX) text_set(blocked, partition, why);
 }
 
@@ -267,7 +267,7 @@ static json_t *totals_get(const struct inquiry *inquiry) {
     const struct mqtt_session_totals totals = mqtt_shard_session_totals(shard, inquiry->space);
     json_t *answer = answer_with_sources(inquiry);
     json_t *blocked = json_object();
-    mqtt_publishing_visit_blocked(shard, inquiry->space, blocked_add, blocked);
+    mqtt_publishing_visit_blocked(shard, inquiry->space, blocked_partition_add, blocked);
     json_object_set_new(answer, "blocked", blocked);
     json_object_set_new(answer, "full", full_sessions_json(inquiry));
     number_set(answer, "sessions", totals.sessions);

@@ -5,12 +5,12 @@
 #include "runtime/digest/siphash.h"
 
 // The identity includes the time, since a restored cluster may reuse a sequence id.
-static uint64_t identity_of(const struct mqtt_outgoing *outgoing, uint64_t published_ms) {
+static uint64_t message_dedup_id(const struct mqtt_outgoing *outgoing, uint64_t published_ms) {
     const struct rt_bytes producer = rt_buf_bytes(&outgoing->publisher->producer_name);
     return rt_siphash(outgoing->sequence, published_ms, producer) | 1;
 }
 
-static void on_stalled(struct broker_exchange_call *call) {
+static void on_forwarding_stalled(struct broker_exchange_call *call) {
     struct mqtt_outgoing *outgoing = rt_container_of(call, struct mqtt_outgoing, forwarding);
     struct mqtt_publisher *publisher = outgoing->publisher;
     if (outgoing->is_stalled) return;
@@ -55,14 +55,14 @@ void mqtt_forwarding_start(struct mqtt_outgoing *outgoing, bool is_copy,
         .payload = message.payload,
         .properties = message.properties,
         .role = message.role,
-        .identity = identity_of(outgoing, message.published_ms),
+        .identity = message_dedup_id(outgoing, message.published_ms),
         .expiry_s = message.expiry_s,
         .qos = message.qos,
         .expires = message.expires,
         .is_copy = is_copy,
         .is_patient = message.qos && !is_will};
     outgoing->forwarding.done = done;
-    outgoing->forwarding.stalled = on_stalled;
+    outgoing->forwarding.stalled = on_forwarding_stalled;
     exchange->publish(exchange, space, &forwarded, &outgoing->forwarding);
 }
 

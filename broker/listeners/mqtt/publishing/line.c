@@ -28,7 +28,7 @@ static void list_prepend(struct rt_list *to, struct rt_list *from) {
 
 // SEQUENCE IDS
 
-static void epoch_begin(struct mqtt_publishing *self, uint64_t above_sequence) {
+static void sequence_epoch_begin(struct mqtt_publishing *self, uint64_t above_sequence) {
     uint64_t found = above_sequence >> MQTT_EPOCH_SHIFT;
     rt_write_varint(mqtt_record_begin(self->shard, MQTT_PART_PUBLISHING, MQTT_PUBLISHING_EPOCH),
                     (found > self->epoch ? found : self->epoch) + 1);
@@ -41,7 +41,7 @@ static void epoch_begin(struct mqtt_publishing *self, uint64_t above_sequence) {
 // a partition learns of a new shard owner only from that owner's first message.
 static void message_assign_sequence(struct mqtt_line *line, struct mqtt_outgoing *outgoing) {
     struct mqtt_publishing *self = line->publishing;
-    if (self->next_sequence >> MQTT_EPOCH_SHIFT != self->epoch) epoch_begin(self, 0);
+    if (self->next_sequence >> MQTT_EPOCH_SHIFT != self->epoch) sequence_epoch_begin(self, 0);
     outgoing->sequence = self->next_sequence++;
     outgoing->mark = mqtt_shard_lease_mark(self->shard);
     if (outgoing->mark < self->epoch_mark) outgoing->mark = self->epoch_mark;
@@ -55,7 +55,7 @@ static void message_assign_sequence(struct mqtt_line *line, struct mqtt_outgoing
     outgoing->mark = mqtt_shard_current_batch(self->shard);
 }
 
-static void waiting_assign_sequences(struct mqtt_line *line) {
+static void waiting_messages_number(struct mqtt_line *line) {
     bool is_kept = false;
     for (struct mqtt_outgoing *next; (next = mqtt_outgoing_first(&line->waiting));) {
         if (next->topic && !is_kept)
@@ -130,14 +130,16 @@ static void failure_handle(struct mqtt_line *line) {
 // Makes a receipt wait for a write to the shard's log, which a former owner cannot complete. Such
 // an owner gets "duplicate" receipts for unstored messages once its successor has used higher ids.
 // After its lease, it may also get a receipt from a topic that the successor no longer reads.
-static void receipt_await_log(struct mqtt_publishing *self, struct mqtt_outgoing *outgoing) {
+static void receipt_hold_until_log_write(struct mqtt_publishing *self,
+                                         struct mqtt_outgoing *outgoing) {
     mqtt_shard_open_batch(self->shard);
     outgoing->mark = mqtt_shard_current_batch(self->shard);
     rt_list_remove(&outgoing->link);
     rt_list_push_back(&self->unproven, &outgoing->link);
 }
 
-static void on_written(struct broker_write *write, const struct broker_write_result *written) {
+static void on_message_written(struct broker_write *write,
+                               const struct broker_write_result *written) {
     struct mqtt_outgoing *outgoing = rt_container_of(write, struct mqtt_outgoing, write);
     struct mqtt_line *line = outgoing->line;
     enum broker_handle_status status = written->result.status;
@@ -149,7 +151,7 @@ static void on_written(struct broker_write *write, const struct broker_write_res
     if (!status) mqtt_outgoing_forward(outgoing, written->is_duplicate);
     if (written->is_duplicate ||
         (!status && outgoing->topic && mqtt_shard_lease_mark(line->publishing->shard)))
-        return receipt_await_log(line->publishing, outgoing);
+        return receipt_hold_until_log_write(line->publishing, outgoing);
     mqtt_outgoing_finish(outgoing, refusal_code(status));
 }
 
@@ -170,10 +172,10 @@ static enum broker_handle_status message_send(struct mqtt_line *line,
     converted.is_single |= outgoing->is_resent;
     outgoing->is_resent = true;
     outgoing->line = line;
-    return broker_writer_publish(line->writer, &converted, &outgoing->write, on_written);
+    return broker_writer_publish(line->writer, &converted, &outgoing->write, on_message_written);
 }
 
-static void sequenced_send(struct mqtt_line *line, const struct mqtt_rules *rules) {
+static void numbered_messages_send(struct mqtt_line *line, const struct mqtt_rules *rules) {
     struct mqtt_publishing *self = line->publishing;
     uint64_t stored = mqtt_shard_stored_batch(self->shard);
     rt_list_remove(&line->gated_link);
@@ -198,18 +200,19 @@ static void sequenced_send(struct mqtt_line *line, const struct mqtt_rules *rule
 // Starts a new epoch if the partition knows higher ids than the shard has given out. Either the
 // shard's log was deleted or restored, or this broker has lost the shard. In the second case,
 // storing the new epoch fails.
-static void on_opened(struct broker_writer_owner *owner,
-                      const struct broker_handle_result *result) {
+static void on_writer_opened(struct broker_writer_owner *owner,
+                             const struct broker_handle_result *result) {
     struct mqtt_line *line = rt_container_of(owner, struct mqtt_line, owner);
     if (result->status) return writer_fail(line, result);
     int64_t last = broker_writer_last_sequence(line->writer);
     uint64_t used = last < 0 ? 0 : (uint64_t)last;
-    if (used >= line->publishing->next_sequence) epoch_begin(line->publishing, used);
+    if (used >= line->publishing->next_sequence) sequence_epoch_begin(line->publishing, used);
     line->is_open = true;
     mqtt_line_step_later(line);
 }
 
-static void on_ended(struct broker_writer_owner *owner, const struct broker_handle_result *result) {
+static void on_writer_ended(struct broker_writer_owner *owner,
+                            const struct broker_handle_result *result) {
     writer_fail(rt_container_of(owner, struct mqtt_line, owner), result);
 }
 
@@ -237,8 +240,8 @@ static void line_advance(struct rt_flush *flush) {
     if (!rules || rt_timer_is_armed(&line->pause) || mqtt_line_is_idle(line)) return;
     if (!line->writer) writer_open(line);
     if (!line->is_open) return;
-    waiting_assign_sequences(line);
-    sequenced_send(line, rules);
+    waiting_messages_number(line);
+    numbered_messages_send(line, rules);
 }
 
 static void on_pause_end(struct rt_timer *timer) {
@@ -255,7 +258,7 @@ struct mqtt_line *mqtt_line_ensure(struct mqtt_outlet *outlet, int32_t partition
     line->publishing = outlet->publisher->publishing;
     line->partition = partition;
     line->owner = (struct broker_writer_owner){
-        .opened = on_opened, .ended = on_ended, .interrupted = blocked_reason_set};
+        .opened = on_writer_opened, .ended = on_writer_ended, .interrupted = blocked_reason_set};
     rt_list_init(&line->sent);
     rt_list_init(&line->numbered);
     rt_list_init(&line->waiting);

@@ -36,7 +36,7 @@ void mqtt_mappings_apply(struct mqtt_publishing *self, uint64_t number) {
     used->value = (uint32_t)number;
 }
 
-static void record_add(struct mqtt_publishing *self, uint32_t key, uint32_t value) {
+static void mapping_record_add(struct mqtt_publishing *self, uint32_t key, uint32_t value) {
     const uint64_t numbers[] = {(uint64_t)key << VALUE_BITS | value, self->epoch};
     for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++) {
         rt_write_varint(mqtt_record_begin(self->shard, MQTT_PART_PUBLISHING, MQTT_PUBLISHING_EPOCH),
@@ -70,17 +70,17 @@ void mqtt_mapping_fini(struct mqtt_mapping *mapping) {
     rt_timer_cancel(&mapping->timeout);
 }
 
-static void waiting_end(struct mqtt_mapping *self) {
+static void mapping_change_allow(struct mqtt_mapping *self) {
     mqtt_mapping_fini(self);
     self->may_change = true;
     rt_flush_later(self->publisher->shard->loop, &self->publisher->step);
 }
 
-static void on_caught_up(struct mqtt_catch_up *catch_up) {
-    waiting_end(rt_container_of(catch_up, struct mqtt_mapping, catch_up));
+static void on_shards_caught_up(struct mqtt_catch_up *catch_up) {
+    mapping_change_allow(rt_container_of(catch_up, struct mqtt_mapping, catch_up));
 }
 
-static void on_timeout(struct rt_timer *timer) {
+static void on_mapping_change_timeout(struct rt_timer *timer) {
     struct mqtt_mapping *self = rt_container_of(timer, struct mqtt_mapping, timeout);
     const struct mqtt_publisher *publisher = self->publisher;
     rt_log_warn("mqtt",
@@ -88,7 +88,7 @@ static void on_timeout(struct rt_timer *timer) {
                 "read, so later ones may overtake them namespace=%.*s shard=%u",
                 (int)publisher->space.size, (const char *)publisher->space.data,
                 publisher->shard->index);
-    waiting_end(self);
+    mapping_change_allow(self);
 }
 
 void mqtt_mapping_init(struct mqtt_mapping *mapping, struct mqtt_publisher *publisher,
@@ -96,7 +96,8 @@ void mqtt_mapping_init(struct mqtt_mapping *mapping, struct mqtt_publisher *publ
     uint64_t hash = rt_siphash(rt_siphash(0, 0, rt_buf_bytes(&publisher->space)), 0, topic);
     mapping->publisher = publisher;
     mapping->key = (uint32_t)((hash | MQTT_MAPPING_BIT) >> VALUE_BITS);
-    rt_timer_init(&mapping->timeout, publisher->shard->loop, on_timeout, "mqtt.mapping");
+    rt_timer_init(&mapping->timeout, publisher->shard->loop, on_mapping_change_timeout,
+                  "mqtt.mapping");
 }
 
 // Restarts the catch-up if the rules have changed, since shards reply only while they have the
@@ -110,7 +111,7 @@ static void catch_up_ensure(struct mqtt_mapping *self) {
                                             .shard_count = publisher->shard->count,
                                             .digest = digest,
                                             .feed = publisher->feed,
-                                            .done = on_caught_up};
+                                            .done = on_shards_caught_up};
     mqtt_catch_up_start(&self->catch_up, publisher->shard->shards);
 }
 
@@ -118,7 +119,7 @@ bool mqtt_mapping_is_in_use(struct mqtt_mapping *mapping, uint32_t value) {
     struct mqtt_publishing *publishing = mapping->publisher->publishing;
     if (!mapping->used) mapping->used = used_mapping_find(publishing, mapping->key);
     if (!mapping->used || (mapping->may_change && mapping->used->value != value)) {
-        record_add(publishing, mapping->key, value);
+        mapping_record_add(publishing, mapping->key, value);
         mapping->used = used_mapping_find(publishing, mapping->key);
     }
     if (mapping->used->value != value) return false;

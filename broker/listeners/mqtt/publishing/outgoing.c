@@ -148,7 +148,7 @@ static size_t backpressure_bytes(const struct mqtt_publisher *publisher) {
            (publisher->stalled_bytes < most ? publisher->stalled_bytes : most);
 }
 
-static void topic_release(struct mqtt_outgoing *outgoing) {
+static void data_topic_release(struct mqtt_outgoing *outgoing) {
     struct mqtt_publisher *publisher = outgoing->publisher;
     if (outgoing->topic) mqtt_feed_topic_unuse(outgoing->topic);
     publisher->routed_count -= outgoing->topic != NULL;
@@ -156,8 +156,8 @@ static void topic_release(struct mqtt_outgoing *outgoing) {
     if (publisher->awaits_results) rt_flush_later(publisher->shard->loop, &publisher->step);
 }
 
-static void queues_await(struct mqtt_outgoing *outgoing) {
-    topic_release(outgoing);
+static void outgoing_await_amqp_queues(struct mqtt_outgoing *outgoing) {
+    data_topic_release(outgoing);
     outgoing->awaits_queues = true;
     rt_list_remove(&outgoing->link);
     rt_list_push_back(&outgoing->publisher->forwarded, &outgoing->link);
@@ -165,7 +165,7 @@ static void queues_await(struct mqtt_outgoing *outgoing) {
 
 void mqtt_outgoing_finish(struct mqtt_outgoing *outgoing, uint8_t code) {
     struct mqtt_publisher *publisher = outgoing->publisher;
-    if (!code && outgoing->forwarding.state) return queues_await(outgoing);
+    if (!code && outgoing->forwarding.state) return outgoing_await_amqp_queues(outgoing);
     if (code && outgoing->intent && publisher->refused)
         publisher->refused(publisher->refused_context, mqtt_outgoing_message(outgoing).client,
                            outgoing->intent->packet_id);
@@ -173,7 +173,7 @@ void mqtt_outgoing_finish(struct mqtt_outgoing *outgoing, uint8_t code) {
     struct rt_list due;
     rt_list_init(&due);
     if (code) mqtt_count(publisher->shard->shards->server, MQTT_STATISTIC_UNSTORED, 1);
-    topic_release(outgoing);
+    data_topic_release(outgoing);
     if (outgoing->intent)
         intent_end(outgoing->intent, code, &due);
     else
@@ -190,13 +190,13 @@ void mqtt_outgoing_finish(struct mqtt_outgoing *outgoing, uint8_t code) {
     }
 }
 
-static void on_forwarded(struct broker_exchange_call *call) {
+static void on_forwarded_to_amqp_queues(struct broker_exchange_call *call) {
     struct mqtt_outgoing *outgoing = rt_container_of(call, struct mqtt_outgoing, forwarding);
     if (outgoing->awaits_queues) mqtt_outgoing_finish(outgoing, 0);
 }
 
 void mqtt_outgoing_forward(struct mqtt_outgoing *outgoing, bool is_copy) {
-    mqtt_forwarding_start(outgoing, is_copy, on_forwarded);
+    mqtt_forwarding_start(outgoing, is_copy, on_forwarded_to_amqp_queues);
 }
 
 // Messages that the callbacks add to the list stay there.

@@ -150,7 +150,8 @@ const struct mqtt_part_kind mqtt_part_publishing = {.open = publishing_open,
 // FOR OPERATORS
 
 // Does not report brief failures, as when a topic moves.
-static void line_inspect(const struct mqtt_line *line, mqtt_blocked_fn *visit, void *context) {
+static void line_report_if_blocked(const struct mqtt_line *line, mqtt_blocked_fn *visit,
+                                   void *context) {
     enum { FAILING_MS = 1000, SILENT_MS = 10000 };
     const struct mqtt_outgoing *oldest = mqtt_outgoing_first(&line->sent);
     struct rt_buf name = {0};
@@ -167,8 +168,8 @@ static void line_inspect(const struct mqtt_line *line, mqtt_blocked_fn *visit, v
     rt_buf_fini(&name);
 }
 
-static void mapping_inspect(const struct mqtt_mapping *mapping, struct rt_bytes name,
-                            mqtt_blocked_fn *visit, void *context) {
+static void mapping_report_if_blocked(const struct mqtt_mapping *mapping, struct rt_bytes name,
+                                      mqtt_blocked_fn *visit, void *context) {
     struct rt_buf text = {0};
     if (!rt_timer_is_armed(&mapping->timeout)) return;
     rt_buf_append(&text, name);
@@ -179,8 +180,8 @@ static void mapping_inspect(const struct mqtt_mapping *mapping, struct rt_bytes 
     rt_buf_fini(&text);
 }
 
-static void forwarded_inspect(const struct mqtt_publisher *publisher, mqtt_blocked_fn *visit,
-                              void *context) {
+static void forwarding_report_if_blocked(const struct mqtt_publisher *publisher,
+                                         mqtt_blocked_fn *visit, void *context) {
     enum { WAITING_MS = 3000 };
     const struct mqtt_outgoing *oldest = mqtt_outgoing_first(&publisher->forwarded);
     struct rt_buf name = {0};
@@ -199,12 +200,13 @@ void mqtt_publishing_visit_blocked(const struct mqtt_shard *shard, struct rt_byt
     const struct mqtt_publishing *self = shard->parts[MQTT_PART_PUBLISHING];
     for (const struct mqtt_publisher *at = self->by_space; at; at = at->hh.next) {
         if (space.size && !rt_bytes_equal(space, rt_buf_bytes(&at->space))) continue;
-        mapping_inspect(&at->mapping, rt_buf_bytes(&at->space), visit, context);
-        forwarded_inspect(at, visit, context);
+        mapping_report_if_blocked(&at->mapping, rt_buf_bytes(&at->space), visit, context);
+        forwarding_report_if_blocked(at, visit, context);
         for (const struct mqtt_outlet *outlet = at->outlets; outlet; outlet = outlet->hh.next) {
-            mapping_inspect(&outlet->mapping, outlet->partitions.name.full, visit, context);
+            mapping_report_if_blocked(&outlet->mapping, outlet->partitions.name.full, visit,
+                                      context);
             for (const struct mqtt_line *line = outlet->lines; line; line = line->hh.next)
-                line_inspect(line, visit, context);
+                line_report_if_blocked(line, visit, context);
         }
     }
 }

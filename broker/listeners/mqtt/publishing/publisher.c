@@ -36,7 +36,7 @@ static bool outlet_is_idle(const struct mqtt_outlet *outlet) {
     return lines_are_idle(outlet) && rt_list_is_empty(&outlet->waiting);
 }
 
-static void waiting_distribute(struct mqtt_outlet *outlet) {
+static void waiting_assign_to_partitions(struct mqtt_outlet *outlet) {
     uint32_t count = outlet->partitions.count;
     const struct mqtt_outgoing *first = mqtt_outgoing_first(&outlet->waiting);
     if (first && first->topic && !mqtt_mapping_is_in_use(&outlet->mapping, count))
@@ -53,7 +53,7 @@ static void outlet_advance(struct rt_flush *flush) {
     struct mqtt_outlet *outlet = rt_container_of(flush, struct mqtt_outlet, step);
     struct mqtt_partitions *partitions = &outlet->partitions;
     const struct mqtt_rules *rules = mqtt_feed_rules(outlet->publisher->feed);
-    if (partitions->state == MQTT_TOPIC_FOUND) return waiting_distribute(outlet);
+    if (partitions->state == MQTT_TOPIC_FOUND) return waiting_assign_to_partitions(outlet);
     if (partitions->state == MQTT_TOPIC_UNKNOWN || !rules) return;
     const struct mqtt_data_topic *listed = mqtt_rules_find_topic(rules, partitions->name.full);
     if (!listed || !listed->may_create) {
@@ -68,7 +68,7 @@ static void outlet_advance(struct rt_flush *flush) {
     if (outlet_is_idle(outlet)) outlet_free(outlet);
 }
 
-static void on_partitions(struct mqtt_partitions *partitions) {
+static void on_partitions_changed(struct mqtt_partitions *partitions) {
     struct mqtt_outlet *outlet = rt_container_of(partitions, struct mqtt_outlet, partitions);
     rt_flush_later(outlet->publisher->shard->loop, &outlet->step);
 }
@@ -81,7 +81,7 @@ struct mqtt_outlet *mqtt_outlet_ensure(struct mqtt_publisher *publisher, struct 
     if (outlet) return outlet;
     outlet = RT_NEW(struct mqtt_outlet);
     if (!mqtt_partitions_init(&outlet->partitions, publisher->shard->shards->service, topic,
-                              on_partitions)) {
+                              on_partitions_changed)) {
         rt_free(outlet);
         return NULL;
     }
@@ -149,7 +149,7 @@ static void message_enqueue(struct mqtt_outgoing *outgoing, const struct destina
     if (destination->is_read) mqtt_outgoing_use_topic(outgoing, outlet->partitions.name.full);
     outlet->was_used = true;
     rt_list_push_back(&outlet->waiting, &outgoing->link);
-    if (outlet->partitions.state == MQTT_TOPIC_FOUND) return waiting_distribute(outlet);
+    if (outlet->partitions.state == MQTT_TOPIC_FOUND) return waiting_assign_to_partitions(outlet);
     rt_flush_later(publisher->shard->loop, &outlet->step);
 }
 
@@ -158,7 +158,7 @@ static bool rules_are_in_use(struct mqtt_publisher *publisher) {
     return rules && mqtt_mapping_is_in_use(&publisher->mapping, mqtt_rules_digest(rules));
 }
 
-static void unrouted_route(struct mqtt_publisher *publisher) {
+static void unrouted_messages_route(struct mqtt_publisher *publisher) {
     if (rt_list_is_empty(&publisher->unrouted)) return;
     if (!rules_are_in_use(publisher))
         return mqtt_mapping_change(&publisher->mapping, !publisher->routed_count);
@@ -236,9 +236,9 @@ static void publisher_advance(struct rt_flush *flush) {
     struct mqtt_publisher *publisher = rt_container_of(flush, struct mqtt_publisher, step);
     if (!mqtt_feed_rules(publisher->feed)) return;
     publisher->awaits_results = false;
-    unrouted_route(publisher);
+    unrouted_messages_route(publisher);
     for (struct mqtt_outlet *outlet = publisher->outlets; outlet; outlet = outlet->hh.next) {
-        if (outlet->partitions.state == MQTT_TOPIC_FOUND) waiting_distribute(outlet);
+        if (outlet->partitions.state == MQTT_TOPIC_FOUND) waiting_assign_to_partitions(outlet);
         for (struct mqtt_line *line = outlet->lines; line; line = line->hh.next) {
             if (!mqtt_line_is_idle(line)) mqtt_line_step_later(line);
         }
@@ -248,14 +248,14 @@ static void publisher_advance(struct rt_flush *flush) {
     if (publisher->has_room) publisher->has_room(publisher->context);
 }
 
-void mqtt_publisher_on_capacity(struct mqtt_publisher *publisher, void (*has_room)(void *context),
-                                void *context) {
+void mqtt_publisher_set_capacity_callback(struct mqtt_publisher *publisher,
+                                          void (*has_room)(void *context), void *context) {
     publisher->has_room = has_room;
     publisher->context = context;
 }
 
-void mqtt_publisher_on_refusal(struct mqtt_publisher *publisher, mqtt_intent_refused_fn *refused,
-                               void *context) {
+void mqtt_publisher_set_refusal_callback(struct mqtt_publisher *publisher,
+                                         mqtt_intent_refused_fn *refused, void *context) {
     publisher->refused = refused;
     publisher->refused_context = context;
 }
@@ -270,8 +270,8 @@ struct mqtt_publisher *mqtt_publisher_ensure(struct mqtt_shard *shard, struct rt
     publisher->shard = shard;
     publisher->feed = mqtt_feed_ensure(shard, space);
     publisher->bytes_max = mqtt_buffer_size(shard->loop, FULL_BYTES);
-    mqtt_usage_open_flight(&publisher->messages, shard->loop, space);
-    mqtt_usage_open_state(&publisher->writers, shard->loop, space);
+    mqtt_usage_open_flight_budget(&publisher->messages, shard->loop, space);
+    mqtt_usage_open_state_budget(&publisher->writers, shard->loop, space);
     rt_buf_append(&publisher->space, space);
     rt_buf_print(&publisher->producer_name, MQTT_PRODUCER_PREFIX "%.*s/%s/%u%c", (int)space.size,
                  (const char *)space.data, broker_service_cluster(shard->shards->service),

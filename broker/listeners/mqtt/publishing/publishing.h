@@ -44,8 +44,8 @@ uint8_t mqtt_publish_once(struct mqtt_publisher *publisher, const struct mqtt_me
 // `refused` is called for each intent that is refused later, also for a replayed one, before any
 // `done`. Records that it adds are stored together with the end of the intent.
 typedef void mqtt_intent_refused_fn(void *context, struct rt_bytes client, uint16_t packet_id);
-void mqtt_publisher_on_refusal(struct mqtt_publisher *publisher, mqtt_intent_refused_fn *refused,
-                               void *context);
+void mqtt_publisher_set_refusal_callback(struct mqtt_publisher *publisher,
+                                         mqtt_intent_refused_fn *refused, void *context);
 // Waits until the intents whose message has this `client` have ended, also replayed ones. Later
 // intents do not count. `done` gets the code of a refused one, or 0. Returns false if there are
 // none; `done` is not called then.
@@ -62,8 +62,8 @@ bool mqtt_publisher_is_full(struct mqtt_publisher *publisher);
 // Whether far more bytes wait. Wills can cause this, since the end of a connection cannot wait.
 bool mqtt_publisher_is_overfull(const struct mqtt_publisher *publisher);
 // `has_room` is called when a publisher that was found full is no longer so.
-void mqtt_publisher_on_capacity(struct mqtt_publisher *publisher, void (*has_room)(void *context),
-                                void *context);
+void mqtt_publisher_set_capacity_callback(struct mqtt_publisher *publisher,
+                                          void (*has_room)(void *context), void *context);
 
 // FOR OPERATORS
 

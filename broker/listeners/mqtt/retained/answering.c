@@ -31,7 +31,7 @@ struct answering {
     struct item items[];
 };
 
-static void answering_free(struct answering *self) {
+static void served_request_free(struct answering *self) {
     rt_list_remove(&self->link);
     mqtt_feed_wait_abandon(&self->wait);
     mqtt_payload_load_cancel(&self->load);
@@ -56,7 +56,8 @@ struct window {
     uint64_t skipped, left;
 };
 
-static void window_write(struct rt_writer *w, struct window *window, struct rt_bytes bytes) {
+static void bytes_write_within_window(struct rt_writer *w, struct window *window,
+                                      struct rt_bytes bytes) {
     struct rt_bytes part = rt_bytes_skip(bytes, window->skipped);
     window->skipped -= bytes.size - part.size;
     if (part.size > window->left) part.size = window->left;
@@ -74,17 +75,18 @@ static void answer_send(struct mqtt_payload_load *load) {
         struct window window = {item->reply.continues ? item->query.cut.size : 0, item->reply.size};
         mqtt_retained_reply_write(&w, &item->reply);
         for (size_t i = 0; i < item->count; i++)
-            window_write(&w, &window, mqtt_payload_bytes(shard, payloads_of(self)[next++]));
+            bytes_write_within_window(&w, &window,
+                                      mqtt_payload_bytes(shard, payloads_of(self)[next++]));
     }
     broker_remote_answer(self->request, NULL, rt_buf_bytes(&answer));
     rt_buf_fini(&answer);
-    answering_free(self);
+    served_request_free(self);
 }
 
 // SELECTING
 
-static void payload_select(struct answering *self, struct item *item,
-                           struct mqtt_payload *payload) {
+static void payload_add_to_reply(struct answering *self, struct item *item,
+                                 struct mqtt_payload *payload) {
     const struct mqtt_retained_cut *cut = &item->query.cut;
     // The tag includes the epoch, since the shard's next life may give a lost payload's number to
     // another one.
@@ -102,11 +104,11 @@ static void payload_select(struct answering *self, struct item *item,
     rt_buf_append(&self->payloads, RT_BYTES(&payload, sizeof(struct mqtt_payload *)));
 }
 
-static void item_select(struct answering *self, struct item *item,
-                        struct mqtt_retained_search *search, uint64_t now_ms) {
+static void query_select_messages(struct answering *self, struct item *item,
+                                  struct mqtt_retained_search *search, uint64_t now_ms) {
     const struct mqtt_retained_request *query = &item->query;
     search->filter = query->filter;
-    search->next = mqtt_retained_from(search->index, query->from);
+    search->next = mqtt_retained_at_or_after(search->index, query->from);
     while (item->count < query->count_max && item->reply.size < MQTT_RETAINED_PAGE_BYTES &&
            self->bytes < ANSWER_BYTES) {
         struct mqtt_retained_topic *topic = mqtt_retained_search_next(search);
@@ -114,7 +116,7 @@ static void item_select(struct answering *self, struct item *item,
         if (!mqtt_retained_is_live(topic, now_ms) ||
             mqtt_positions_precede(query->subscribed, topic->value.source, topic->value.position))
             continue;
-        payload_select(self, item, topic->value.payload);
+        payload_add_to_reply(self, item, topic->value.payload);
         if (item->reply.cut.tag) search->next = topic;
     }
     if (!search->next) return;
@@ -124,7 +126,7 @@ static void item_select(struct answering *self, struct item *item,
 
 // Charged to the tenant's time. Waits for memory only while other replies hold some, since they
 // will free it.
-static void items_select(struct rt_account_wait *turn) {
+static void queries_select_messages(struct rt_account_wait *turn) {
     struct answering *self = rt_container_of(turn, struct answering, turn);
     struct mqtt_usage *pages = &self->space->pages;
     struct mqtt_retained *retained = self->space->retained;
@@ -135,7 +137,7 @@ static void items_select(struct rt_account_wait *turn) {
     if (self->space->answer_count && rt_budget_is_tight(pages->budget))
         return rt_timer_after(&self->retry, MEMORY_POLL_MS * RT_NS_PER_MS);
     while (self->selected < self->count && search.visits_left && self->bytes < ANSWER_BYTES)
-        item_select(self, &self->items[self->selected++], &search, now_ms);
+        query_select_messages(self, &self->items[self->selected++], &search, now_ms);
     if (!self->payloads.size) return answer_send(&self->load);
     self->space->answer_count++;
     self->charged_bytes = ANSWER_COPIES * self->bytes;
@@ -146,12 +148,13 @@ static void items_select(struct rt_account_wait *turn) {
 
 // WAITING
 
-static void turn_await(struct rt_timer *timer) {
+static void account_turn_await(struct rt_timer *timer) {
     struct answering *self = rt_container_of(timer, struct answering, retry);
-    rt_account_await_turn(self->space->pages.account, timer->loop, &self->turn, items_select);
+    rt_account_await_turn(self->space->pages.account, timer->loop, &self->turn,
+                          queries_select_messages);
 }
 
-static void positions_await(struct mqtt_feed_wait *wait) {
+static void feed_positions_await(struct mqtt_feed_wait *wait) {
     struct answering *self = rt_container_of(wait, struct answering, wait);
     struct mqtt_feed *feed = mqtt_feed_ensure(self->space->retained->shard, self->space->name);
     while (self->awaited < self->count) {
@@ -160,18 +163,18 @@ static void positions_await(struct mqtt_feed_wait *wait) {
                rt_bytes_equal(self->items[self->awaited].query.awaited, positions))
             self->awaited++;
         if (!mqtt_feed_has_reached(feed, positions))
-            return mqtt_feed_await_positions(feed, positions, wait, positions_await);
+            return mqtt_feed_await_positions(feed, positions, wait, feed_positions_await);
     }
-    turn_await(&self->retry);
+    account_turn_await(&self->retry);
 }
 
 // The caller has given up by now.
-static void deadline_fire(struct rt_timer *timer) {
+static void on_request_deadline(struct rt_timer *timer) {
     static const struct broker_refusal late = {BROKER_REASON_NOT_READY,
                                                "The shard waits for its feed or its log"};
     struct answering *self = rt_container_of(timer, struct answering, deadline);
     broker_remote_answer(self->request, &late, RT_BYTES(NULL, 0));
-    answering_free(self);
+    served_request_free(self);
 }
 
 // Returns NULL if the call is invalid.
@@ -199,14 +202,15 @@ void mqtt_retained_serve(void *state, struct broker_remote_request *request) {
     if (!self) return broker_remote_answer(request, &invalid, RT_BYTES(NULL, 0));
     self->request = request;
     rt_list_push_back(&retained->answerings, &self->link);
-    rt_timer_init(&self->retry, retained->shard->loop, turn_await, "mqtt.retained_memory");
-    rt_timer_init(&self->deadline, retained->shard->loop, deadline_fire, "mqtt.retained_deadline");
+    rt_timer_init(&self->retry, retained->shard->loop, account_turn_await, "mqtt.retained_memory");
+    rt_timer_init(&self->deadline, retained->shard->loop, on_request_deadline,
+                  "mqtt.retained_deadline");
     rt_timer_after(&self->deadline, MQTT_REQUESTS_TIMEOUT_MS * RT_NS_PER_MS);
-    positions_await(&self->wait);
+    feed_positions_await(&self->wait);
 }
 
 void mqtt_retained_answerings_fini(struct mqtt_retained *retained) {
     mqtt_payload_load_cancel(&retained->read.load);
     rt_list_each_safe (node, &retained->answerings)
-        answering_free(rt_container_of(node, struct answering, link));
+        served_request_free(rt_container_of(node, struct answering, link));
 }

@@ -68,7 +68,7 @@ static const struct mqtt_retained_arrival *arrival_find(const struct mqtt_fetchi
     return arrival && arrival->stamp > self->stamp ? arrival : NULL;
 }
 
-static void arrivals_prune(struct mqtt_retained_space *space) {
+static void old_arrivals_prune(struct mqtt_retained_space *space) {
     struct mqtt_retained_arrival *arrival, *next;
     uint64_t oldest = space->stamp;
     if (!rt_list_is_empty(&space->fetchings))
@@ -82,17 +82,17 @@ static void arrivals_prune(struct mqtt_retained_space *space) {
 
 // ONE FETCH
 
-static struct mqtt_fetching *fetching_pop(struct rt_list *list) {
+static struct mqtt_fetching *page_fetch_pop(struct rt_list *list) {
     struct rt_list *node = rt_list_pop_front(list);
     return node ? rt_container_of(node, struct mqtt_fetching, channel_link) : NULL;
 }
 
-static void fetching_free(struct mqtt_fetching *self) {
+static void page_fetch_free(struct mqtt_fetching *self) {
     rt_list_remove(&self->link);
     rt_list_remove(&self->channel_link);
     rt_timer_cancel(&self->pause);
     mqtt_usage_remove(&self->space->pages, self->charged_bytes);
-    arrivals_prune(self->space);
+    old_arrivals_prune(self->space);
     rt_buf_fini(&self->filter);
     rt_buf_fini(&self->subscribed);
     rt_buf_fini(&self->awaited);
@@ -101,7 +101,7 @@ static void fetching_free(struct mqtt_fetching *self) {
     rt_free(self);
 }
 
-static void fetching_charge(struct mqtt_fetching *self) {
+static void page_fetch_charge_memory(struct mqtt_fetching *self) {
     size_t bytes = sizeof(*self) + self->filter.capacity + self->subscribed.capacity +
                    self->awaited.capacity + self->from.capacity + self->messages.capacity;
     mqtt_usage_set(&self->space->pages, self->space->pages.bytes - self->charged_bytes + bytes);
@@ -110,7 +110,7 @@ static void fetching_charge(struct mqtt_fetching *self) {
 
 // Records this shard's feed positions. The replying shards wait to reach them, and so know every
 // value that this shard has delivered.
-static void fetching_mark_start(struct mqtt_fetching *self) {
+static void page_fetch_note_feed_positions(struct mqtt_fetching *self) {
     struct mqtt_retained_space *space = self->space;
     rt_buf_clear(&self->awaited);
     mqtt_feed_positions_encode(mqtt_feed_ensure(space->retained->shard, space->name),
@@ -118,7 +118,7 @@ static void fetching_mark_start(struct mqtt_fetching *self) {
     self->stamp = space->stamp;
     rt_list_remove(&self->link);
     rt_list_push_back(&space->fetchings, &self->link);
-    arrivals_prune(space);
+    old_arrivals_prune(space);
 }
 
 static void cursor_write(struct rt_buf *cursor, uint32_t shard, struct rt_bytes from) {
@@ -130,8 +130,8 @@ static void cursor_write(struct rt_buf *cursor, uint32_t shard, struct rt_bytes 
 // Makes the next page begin with this topic, since only the topic's shard knows whether the arrival
 // is newer than the fetched value. Adds the arrival's partition to `subscribed`, without which that
 // shard would not omit a newer value.
-static void fetching_rewind(struct mqtt_fetching *self, struct rt_bytes topic,
-                            const struct mqtt_retained_arrival *arrival) {
+static void page_fetch_rewind_to_topic(struct mqtt_fetching *self, struct rt_bytes topic,
+                                       const struct mqtt_retained_arrival *arrival) {
     self->shard = mqtt_placement(self->space->name, topic) % self->space->retained->shard->count;
     rt_buf_clear(&self->from);
     rt_buf_append(&self->from, topic);
@@ -141,14 +141,14 @@ static void fetching_rewind(struct mqtt_fetching *self, struct rt_bytes topic,
 // Refetches the page's first topic if a value of it has arrived meanwhile. Returns false if none
 // has. The topic is fetched alone, in one call and after growing pauses, since a busy topic would
 // invalidate page after page.
-static bool fetching_repeat(struct mqtt_fetching *self) {
+static bool first_topic_refetch_if_changed(struct mqtt_fetching *self) {
     struct rt_reader r = rt_reader_over(rt_buf_bytes(&self->messages));
     struct mqtt_message first;
     if (!self->count) return false;
     mqtt_message_read(&r, &first);
     const struct mqtt_retained_arrival *arrival = arrival_find(self, first.topic);
     if (!arrival) return false;
-    fetching_rewind(self, first.topic, arrival);
+    page_fetch_rewind_to_topic(self, first.topic, arrival);
     rt_buf_fini(&self->messages);
     self->count = 0;
     self->count_max = 1;
@@ -158,8 +158,8 @@ static bool fetching_repeat(struct mqtt_fetching *self) {
     return true;
 }
 
-static void fetching_finish(struct mqtt_fetching *self) {
-    if (fetching_repeat(self)) return;
+static void page_fetch_finish(struct mqtt_fetching *self) {
+    if (first_topic_refetch_if_changed(self)) return;
     struct mqtt_message *messages = rt_alloc_zero(self->count + 1, sizeof(*messages));
     struct mqtt_retained_page page = {.messages = messages};
     struct rt_reader r = rt_reader_over(rt_buf_bytes(&self->messages));
@@ -170,7 +170,7 @@ static void fetching_finish(struct mqtt_fetching *self) {
         mqtt_message_read(&r, message);
         const struct mqtt_retained_arrival *arrival = arrival_find(self, message->topic);
         if (arrival) {
-            fetching_rewind(self, message->topic, arrival);
+            page_fetch_rewind_to_topic(self, message->topic, arrival);
             break;
         }
         if (!mqtt_message_has_expired(message, now_ms)) page.count++;
@@ -184,7 +184,7 @@ static void fetching_finish(struct mqtt_fetching *self) {
     self->fetch->done(self->fetch, &page);
     rt_buf_fini(&cursor);
     rt_free(messages);
-    fetching_free(self);
+    page_fetch_free(self);
 }
 
 // Returns false if the reply is invalid, and then leaves the complete messages as they were.
@@ -217,9 +217,9 @@ static bool is_page_complete(const struct mqtt_fetching *self) {
 
 // CHANNELS
 
-static void channel_fire(struct rt_timer *timer);
+static void on_channel_timer(struct rt_timer *timer);
 
-static void fetching_enqueue(struct mqtt_fetching *self) {
+static void page_fetch_enqueue(struct mqtt_fetching *self) {
     struct mqtt_retained_space *space = self->space;
     struct mqtt_retained_channel *channel;
     HASH_FIND(hh, space->channels, &self->shard, sizeof(self->shard), channel);
@@ -229,18 +229,19 @@ static void fetching_enqueue(struct mqtt_fetching *self) {
         channel->space = space;
         rt_list_init(&channel->waiting);
         rt_list_init(&channel->asked);
-        rt_timer_init(&channel->timer, space->retained->shard->loop, channel_fire, "mqtt.retained");
+        rt_timer_init(&channel->timer, space->retained->shard->loop, on_channel_timer,
+                      "mqtt.retained");
         rt_timer_after(&channel->timer, 0);
         HASH_ADD(hh, space->channels, shard, sizeof(channel->shard), channel);
     }
-    fetching_charge(self);
+    page_fetch_charge_memory(self);
     rt_list_push_back(&channel->waiting, &self->channel_link);
 }
 
-static void fetching_begin(struct rt_timer *pause) {
+static void page_fetch_begin(struct rt_timer *pause) {
     struct mqtt_fetching *self = rt_container_of(pause, struct mqtt_fetching, pause);
-    fetching_mark_start(self);
-    fetching_enqueue(self);
+    page_fetch_note_feed_positions(self);
+    page_fetch_enqueue(self);
 }
 
 static void channel_free(struct mqtt_retained_channel *self) {
@@ -251,11 +252,11 @@ static void channel_free(struct mqtt_retained_channel *self) {
 }
 
 // Requests without a reply go first in the next call.
-static void channel_requeue(struct mqtt_retained_channel *self) {
+static void unanswered_fetches_requeue(struct mqtt_retained_channel *self) {
     rt_list_each_safe (node, &self->asked) {
         struct mqtt_fetching *fetching = rt_container_of(node, struct mqtt_fetching, channel_link);
         fetching->is_asked = false;
-        if (!fetching->fetch) fetching_free(fetching);
+        if (!fetching->fetch) page_fetch_free(fetching);
     }
     rt_list_splice(&self->asked, &self->waiting);
     rt_list_splice(&self->waiting, &self->asked);
@@ -267,21 +268,21 @@ static void channel_fail(struct mqtt_retained_channel *self) {
     struct rt_list failed;
     broker_remote_call_abandon(&self->call);
     rt_timer_retry(&self->timer, RT_RETRY_SHORT);
-    channel_requeue(self);
+    unanswered_fetches_requeue(self);
     rt_list_init(&failed);
     rt_list_splice(&failed, &self->waiting);
-    for (struct mqtt_fetching *fetching; (fetching = fetching_pop(&failed));) {
+    for (struct mqtt_fetching *fetching; (fetching = page_fetch_pop(&failed));) {
         if (fetching->count) {
-            fetching_finish(fetching);
+            page_fetch_finish(fetching);
         } else {
-            if (fetching->stamp != self->space->stamp) fetching_mark_start(fetching);
-            fetching_enqueue(fetching);
+            if (fetching->stamp != self->space->stamp) page_fetch_note_feed_positions(fetching);
+            page_fetch_enqueue(fetching);
         }
     }
 }
 
-static void on_answer(struct broker_remote_call *call, const struct broker_refusal *refusal,
-                      struct rt_bytes answer) {
+static void on_shard_answered(struct broker_remote_call *call, const struct broker_refusal *refusal,
+                              struct rt_bytes answer) {
     struct mqtt_retained_channel *self = rt_container_of(call, struct mqtt_retained_channel, call);
     struct rt_reader r = rt_reader_over(answer);
     if (refusal || !answer.size) return channel_fail(self);
@@ -291,20 +292,20 @@ static void on_answer(struct broker_remote_call *call, const struct broker_refus
             return channel_fail(self);
         struct mqtt_fetching *fetching =
             rt_container_of(self->asked.next, struct mqtt_fetching, channel_link);
-        fetching_charge(fetching);
+        page_fetch_charge_memory(fetching);
         // A partly sent message ends the reply. Its fetch continues first, so that partial messages
         // do not pile up.
         if (fetching->cut.size && fetching->fetch && !is_page_complete(fetching)) break;
         rt_list_remove(&fetching->channel_link);
         fetching->is_asked = false;
         if (!fetching->fetch)
-            fetching_free(fetching);
+            page_fetch_free(fetching);
         else if (is_page_complete(fetching))
-            fetching_finish(fetching);
+            page_fetch_finish(fetching);
         else
-            fetching_enqueue(fetching);
+            page_fetch_enqueue(fetching);
     }
-    channel_requeue(self);
+    unanswered_fetches_requeue(self);
     rt_timer_after(&self->timer, 0);
 }
 
@@ -313,7 +314,7 @@ static size_t queries_write(struct mqtt_retained_channel *self, struct rt_buf *r
     struct rt_writer w = rt_writer_into(requests);
     size_t count = 0;
     for (; count < MQTT_REQUESTS_MAX && w.written < CALL_BYTES; count++) {
-        struct mqtt_fetching *fetching = fetching_pop(&self->waiting);
+        struct mqtt_fetching *fetching = page_fetch_pop(&self->waiting);
         if (!fetching) break;
         const struct mqtt_retained_request query = {
             .filter = rt_buf_bytes(&fetching->filter),
@@ -329,7 +330,7 @@ static size_t queries_write(struct mqtt_retained_channel *self, struct rt_buf *r
     return count;
 }
 
-static void channel_fire(struct rt_timer *timer) {
+static void on_channel_timer(struct rt_timer *timer) {
     struct mqtt_retained_channel *self =
         rt_container_of(timer, struct mqtt_retained_channel, timer);
     struct mqtt_retained *retained = self->space->retained;
@@ -342,7 +343,8 @@ static void channel_fire(struct rt_timer *timer) {
     broker_sized_write(&w, self->space->name);
     rt_write_varint(&w, queries_write(self, &retained->scratch));
     rt_write_bytes(&w, rt_buf_bytes(&retained->scratch));
-    self->call = (struct broker_remote_call){.bytes = rt_buf_bytes(&bytes), .done = on_answer};
+    self->call =
+        (struct broker_remote_call){.bytes = rt_buf_bytes(&bytes), .done = on_shard_answered};
     mqtt_shard_call(retained->shard->shards, self->shard, MQTT_PART_RETAINED, &self->call);
     rt_timer_after(timer, MQTT_REQUESTS_TIMEOUT_MS * RT_NS_PER_MS);
     rt_buf_fini(&bytes);
@@ -374,8 +376,8 @@ void mqtt_retained_fetch_start(struct mqtt_shard *shard, struct mqtt_retained_fe
         self->shard_end = self->shard + 1;
     }
     rt_list_init(&self->link);
-    rt_timer_init(&self->pause, shard->loop, fetching_begin, "mqtt.retained_pause");
-    fetching_begin(&self->pause);
+    rt_timer_init(&self->pause, shard->loop, page_fetch_begin, "mqtt.retained_pause");
+    page_fetch_begin(&self->pause);
 }
 
 void mqtt_retained_fetch_cancel(struct mqtt_retained_fetch *fetch) {
@@ -383,12 +385,12 @@ void mqtt_retained_fetch_cancel(struct mqtt_retained_fetch *fetch) {
     if (!self) return;
     fetch->fetching = NULL;
     self->fetch = NULL;
-    if (!self->is_asked) fetching_free(self);
+    if (!self->is_asked) page_fetch_free(self);
 }
 
 void mqtt_retained_fetchings_fini(struct mqtt_retained_space *space) {
     struct mqtt_retained_channel *channel, *next;
     rt_list_each_safe (node, &space->fetchings)
-        fetching_free(rt_container_of(node, struct mqtt_fetching, link));
+        page_fetch_free(rt_container_of(node, struct mqtt_fetching, link));
     HASH_ITER (hh, space->channels, channel, next) channel_free(channel);
 }

@@ -56,8 +56,8 @@ void mqtt_retained_remove(struct mqtt_retained_index *index, struct mqtt_retaine
 
 // LOOKING UP
 
-static struct mqtt_retained_topic *seek(const struct mqtt_retained_index *index,
-                                        struct rt_bytes name, bool takes_equal) {
+static struct mqtt_retained_topic *topic_seek(const struct mqtt_retained_index *index,
+                                              struct rt_bytes name, bool takes_equal) {
     struct mqtt_retained_topic *found = NULL;
     for (struct mqtt_retained_topic *at = index->root; at;) {
         int order = name_compare(name, mqtt_retained_name(at));
@@ -68,49 +68,50 @@ static struct mqtt_retained_topic *seek(const struct mqtt_retained_index *index,
     return found;
 }
 
-struct mqtt_retained_topic *mqtt_retained_from(const struct mqtt_retained_index *index,
-                                               struct rt_bytes name) {
-    return seek(index, name, true);
+struct mqtt_retained_topic *mqtt_retained_at_or_after(const struct mqtt_retained_index *index,
+                                                      struct rt_bytes name) {
+    return topic_seek(index, name, true);
 }
 
 struct mqtt_retained_topic *mqtt_retained_after(const struct mqtt_retained_index *index,
                                                 struct rt_bytes name) {
-    return seek(index, name, false);
+    return topic_seek(index, name, false);
 }
 
 struct mqtt_retained_topic *mqtt_retained_find(const struct mqtt_retained_index *index,
                                                struct rt_bytes name) {
-    struct mqtt_retained_topic *topic = seek(index, name, true);
+    struct mqtt_retained_topic *topic = topic_seek(index, name, true);
     return topic && rt_bytes_equal(mqtt_retained_name(topic), name) ? topic : NULL;
 }
 
 // SEARCHING
 
-static struct mqtt_retained_topic *seek_joined(const struct mqtt_retained_search *search,
-                                               struct rt_bytes head, struct rt_bytes tail) {
+static struct mqtt_retained_topic *topic_seek_concatenated(
+    const struct mqtt_retained_search *search, struct rt_bytes head, struct rt_bytes tail) {
     rt_buf_clear(search->scratch);
     rt_buf_append(search->scratch, head);
     rt_buf_append(search->scratch, tail);
-    return seek(search->index, rt_buf_bytes(search->scratch), true);
+    return topic_seek(search->index, rt_buf_bytes(search->scratch), true);
 }
 
 // Given a `name` that does not match, returns the next topic that might.
-static struct mqtt_retained_topic *mismatch_skip(const struct mqtt_retained_search *search,
-                                                 struct rt_bytes name) {
+static struct mqtt_retained_topic *next_possible_match_seek(
+    const struct mqtt_retained_search *search, struct rt_bytes name) {
     struct proto_mqtt_levels names = {.rest = name}, filters = {.rest = search->filter};
     struct rt_bytes level, wanted;
     if (name.data[0] == '$' && proto_mqtt_has_wildcard(RT_BYTES(search->filter.data, 1)))
-        return seek(search->index, RT_BYTES_LITERAL("%"), true);  // the character behind `$`
+        return topic_seek(search->index, RT_BYTES_LITERAL("%"), true);  // the character behind `$`
     for (size_t at = 0; proto_mqtt_next_level(&names, &level); at += level.size + 1) {
         int order = 1;
         if (proto_mqtt_next_level(&filters, &wanted))
             order = proto_mqtt_level_is(wanted, '+') ? 0 : name_compare(level, wanted);
-        if (order < 0) return seek_joined(search, RT_BYTES(name.data, at), wanted);
+        if (order < 0) return topic_seek_concatenated(search, RT_BYTES(name.data, at), wanted);
         if (order > 0 && !at) return NULL;
         // Appending the byte 0 to the parent seeks past all topics below it.
-        if (order > 0) return seek_joined(search, RT_BYTES(name.data, at - 1), RT_BYTES("", 1));
+        if (order > 0)
+            return topic_seek_concatenated(search, RT_BYTES(name.data, at - 1), RT_BYTES("", 1));
     }
-    return seek(search->index, name, false);
+    return topic_seek(search->index, name, false);
 }
 
 struct mqtt_retained_topic *mqtt_retained_search_next(struct mqtt_retained_search *search) {
@@ -119,7 +120,8 @@ struct mqtt_retained_topic *mqtt_retained_search_next(struct mqtt_retained_searc
         const struct rt_bytes name = mqtt_retained_name(topic);
         bool matches = !search->filter.size || proto_mqtt_filter_matches(search->filter, name);
         search->visits_left--;
-        search->next = matches ? seek(search->index, name, false) : mismatch_skip(search, name);
+        search->next = matches ? topic_seek(search->index, name, false)
+                               : next_possible_match_seek(search, name);
         if (matches) return topic;
     }
     return NULL;

@@ -46,8 +46,8 @@ void mqtt_retained_remove(struct mqtt_retained_index *index, struct mqtt_retaine
 struct mqtt_retained_topic *mqtt_retained_find(const struct mqtt_retained_index *index,
                                                struct rt_bytes name);
 // The first topic that is not before `name`, which need not be valid.
-struct mqtt_retained_topic *mqtt_retained_from(const struct mqtt_retained_index *index,
-                                               struct rt_bytes name);
+struct mqtt_retained_topic *mqtt_retained_at_or_after(const struct mqtt_retained_index *index,
+                                                      struct rt_bytes name);
 struct mqtt_retained_topic *mqtt_retained_after(const struct mqtt_retained_index *index,
                                                 struct rt_bytes name);
 

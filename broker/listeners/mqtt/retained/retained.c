@@ -24,8 +24,8 @@ static struct broker_version version_of(const struct mqtt_retained_topic *topic)
 // Backdates a will to the start of its connection. Otherwise a region that returns from an outage
 // would publish a will that replaces the device's newer message from another region. A will is
 // never dated before a value from its own cluster.
-static struct broker_version version_offered(const struct mqtt_offer *offer,
-                                             struct broker_version held) {
+static struct broker_version offered_message_version(const struct mqtt_offer *offer,
+                                                     struct broker_version held) {
     const struct mqtt_message *message = offer->message;
     struct broker_version version = offer->version;
     uint64_t age_ms = message->will_since_ms && message->will_since_ms < message->published_ms
@@ -51,7 +51,7 @@ static bool is_outdated(const struct mqtt_retained_topic *topic, const struct mq
                : topic->value.published_ms > offer->message->published_ms;
 }
 
-static void on_offer(struct mqtt_shard *shard, const struct mqtt_offer *offer) {
+static void on_message_offered(struct mqtt_shard *shard, const struct mqtt_offer *offer) {
     const struct mqtt_message *message = offer->message;
     struct mqtt_retained *self = shard->parts[MQTT_PART_RETAINED];
     if (!*offer->cache) *offer->cache = mqtt_retained_space_ensure(self, offer->space);
@@ -59,7 +59,7 @@ static void on_offer(struct mqtt_shard *shard, const struct mqtt_offer *offer) {
     mqtt_retained_record_arrival(space, offer);
     if (!mqtt_shard_has(shard, offer->space, message->topic)) return;
     const struct mqtt_retained_topic *held = mqtt_retained_find(&space->index, message->topic);
-    const struct broker_version version = version_offered(offer, version_of(held));
+    const struct broker_version version = offered_message_version(offer, version_of(held));
     if (is_outdated(held, offer, version)) return;
     uint64_t now_ms = mqtt_retained_now_ms(self);
     // Caps the time at now: a producer whose clock is ahead must not keep others from replacing its
@@ -97,7 +97,7 @@ size_t mqtt_retained_list(struct mqtt_shard *shard, struct rt_bytes space, struc
     size_t count = 0;
     if (found) {
         search.index = &found->index;
-        search.next = mqtt_retained_from(search.index, rt_buf_bytes(cursor));
+        search.next = mqtt_retained_at_or_after(search.index, rt_buf_bytes(cursor));
     }
     while (count < count_max) {
         const struct mqtt_retained_topic *topic = mqtt_retained_search_next(&search);
@@ -113,7 +113,7 @@ size_t mqtt_retained_list(struct mqtt_shard *shard, struct rt_bytes space, struc
     return count;
 }
 
-static void on_read(struct mqtt_payload_load *load) {
+static void on_payload_loaded(struct mqtt_payload_load *load) {
     struct mqtt_retained *self = rt_container_of(load, struct mqtt_retained, read.load);
     struct mqtt_message message;
     bool is_loaded = mqtt_payload_peek(self->shard, self->read.payload, &message);
@@ -135,7 +135,7 @@ void mqtt_retained_read(struct mqtt_shard *shard, struct rt_bytes space, struct 
     self->read.payload = kept->value.payload;
     self->read.request = request;
     self->read.done = done;
-    mqtt_payloads_load(shard, &self->read.load, &self->read.payload, 1, on_read);
+    mqtt_payloads_load(shard, &self->read.load, &self->read.payload, 1, on_payload_loaded);
 }
 
 bool mqtt_retained_delete(struct mqtt_shard *shard, struct rt_bytes space, struct rt_bytes topic) {
@@ -173,7 +173,7 @@ static void *retained_open(struct mqtt_shard *shard) {
 static void retained_start(void *state) {
     struct mqtt_retained *self = state;
     mqtt_retained_state_start(self);
-    mqtt_feed_set_receiver(self->shard, MQTT_FEED_RETAINED, on_offer);
+    mqtt_feed_set_receiver(self->shard, MQTT_FEED_RETAINED, on_message_offered);
 }
 
 static void retained_close(void *state) {

@@ -23,22 +23,24 @@ enum {
     ANSWER_BYTES_MAX = 16
 };
 
-static uint64_t limit_of(const struct mqtt_retained_space *space) {
+static uint64_t retained_bytes_limit(const struct mqtt_retained_space *space) {
     return (uint64_t)space->retained->shard->shards->server->settings->retained_bytes_max;
 }
 
-static uint64_t reserve_of(const struct mqtt_retained_space *space) {
-    return mqtt_reserve_bytes(&space->topics, space->retained->shard->count);
+static uint64_t assured_bytes_per_shard(const struct mqtt_retained_space *space) {
+    return mqtt_assured_budget_fraction(&space->topics, space->retained->shard->count);
 }
 
 static bool tenant_has_memory(const struct mqtt_retained_space *space) {
-    return space->topics.bytes < reserve_of(space) ||
+    return space->topics.bytes < assured_bytes_per_shard(space) ||
            rt_budget_admits(space->topics.budget, MQTT_USAGE_STEP);
 }
 
-static uint64_t allowance_from(const struct mqtt_retained_space *space, uint64_t free_bytes) {
+static uint64_t shard_allowance_of_free_bytes(const struct mqtt_retained_space *space,
+                                              uint64_t free_bytes) {
     uint64_t all = free_bytes / ALLOWANCES_DIVISOR;
-    return (all < reserve_of(space) ? all : reserve_of(space)) / space->retained->shard->count;
+    return (all < assured_bytes_per_shard(space) ? all : assured_bytes_per_shard(space)) /
+           space->retained->shard->count;
 }
 
 static bool topic_fits(const struct mqtt_retained_space *space, struct rt_bytes name,
@@ -48,8 +50,8 @@ static bool topic_fits(const struct mqtt_retained_space *space, struct rt_bytes 
     return topic && topic->value.payload;
 }
 
-static void shortage_report(const struct mqtt_retained_space *space, enum mqtt_statistic statistic,
-                            const char *event) {
+static void memory_shortage_report(const struct mqtt_retained_space *space,
+                                   enum mqtt_statistic statistic, const char *event) {
     mqtt_count(space->retained->shard->shards->server, statistic, 1);
     if (rt_log_allows(&space->retained->log_limit, MQTT_LISTENER))
         rt_log_warn(MQTT_LISTENER, "%s: %s is used up namespace=%.*s", event,
@@ -61,17 +63,18 @@ static void shortage_report(const struct mqtt_retained_space *space, enum mqtt_s
 // THE SHARD OF THE TOPIC
 
 bool mqtt_retained_admit(struct mqtt_retained_space *space, struct rt_bytes topic) {
-    if (topic_fits(space, topic, STORED_FACTOR * limit_of(space))) return true;
-    shortage_report(space, MQTT_STATISTIC_RETAINED_DROPPED, "stored message was not retained");
+    if (topic_fits(space, topic, STORED_FACTOR * retained_bytes_limit(space))) return true;
+    memory_shortage_report(space, MQTT_STATISTIC_RETAINED_DROPPED,
+                           "stored message was not retained");
     return false;
 }
 
 bool mqtt_retained_may_keep_deletion(const struct mqtt_retained_space *space) {
-    return space->deletion_bytes < limit_of(space) / DELETIONS_DIVISOR;
+    return space->deletion_bytes < retained_bytes_limit(space) / DELETIONS_DIVISOR;
 }
 
 bool mqtt_retained_has_many_deletions(const struct mqtt_retained_space *space) {
-    return space->deletion_bytes > limit_of(space) / DELETIONS_DIVISOR / 2;
+    return space->deletion_bytes > retained_bytes_limit(space) / DELETIONS_DIVISOR / 2;
 }
 
 struct room_answer {
@@ -93,14 +96,14 @@ static void answer_free(struct room_answer *self) {
 static void answer_send(struct mqtt_feed_wait *wait) {
     struct room_answer *self = rt_container_of(wait, struct room_answer, barrier);
     struct mqtt_retained_space *space = self->space;
-    uint64_t limit = tenant_has_memory(space) ? limit_of(space) : 0;
+    uint64_t limit = tenant_has_memory(space) ? retained_bytes_limit(space) : 0;
     uint64_t used = space->message_bytes + mqtt_retained_cost(self->topic);
     uint8_t bytes[ANSWER_BYTES_MAX];
     struct rt_writer w = rt_writer_over(bytes, sizeof(bytes));
     bool fits = topic_fits(space, self->topic, limit);
     if (!limit && !fits) rt_budget_count_refusal(space->topics.budget);
     rt_write_u8(&w, fits);
-    rt_write_varint(&w, allowance_from(space, used < limit ? limit - used : 0));
+    rt_write_varint(&w, shard_allowance_of_free_bytes(space, used < limit ? limit - used : 0));
     broker_remote_answer(self->request, NULL, RT_BYTES(bytes, w.written));
     answer_free(self);
 }
@@ -153,13 +156,14 @@ struct mqtt_room_request {
 };
 
 // A shard begins with full allowances, so that its devices do not wait for the other shards.
-static uint64_t *allowance_for(struct mqtt_retained_space *space, uint32_t placement) {
+static uint64_t *shard_allowance_of(struct mqtt_retained_space *space, uint32_t placement) {
     const struct mqtt_shard *shard = space->retained->shard;
     uint32_t index = placement % shard->count;
     if (!space->allowances) {
         space->allowances = rt_alloc_zero(shard->count, sizeof(*space->allowances));
         for (uint32_t i = 0; i < shard->count; i++)
-            space->allowances[i] = allowance_from(space, limit_of(space));
+            space->allowances[i] =
+                shard_allowance_of_free_bytes(space, retained_bytes_limit(space));
     }
     return &space->allowances[index];
 }
@@ -170,7 +174,7 @@ bool mqtt_retained_use_allowance(struct mqtt_shard *shard, struct rt_bytes space
     struct mqtt_retained_space *found =
         mqtt_retained_space_ensure(shard->parts[MQTT_PART_RETAINED], space);
     if (!found) return true;
-    uint64_t *allowance = allowance_for(found, mqtt_placement(space, message->topic));
+    uint64_t *allowance = shard_allowance_of(found, mqtt_placement(space, message->topic));
     if (*allowance < mqtt_retained_cost(message->topic)) return false;
     *allowance -= mqtt_retained_cost(message->topic);
     return true;
@@ -190,10 +194,10 @@ static void on_query_answered(struct broker_remote_call *call, const struct brok
     bool has_room = rt_read_u8(&r);
     uint64_t allowance = rt_read_varint(&r);
     if (refusal || rt_reader_failed(&r)) return rt_timer_retry(&self->retry, RT_RETRY_SHORT);
-    *allowance_for(self->space, self->placement) = allowance;
+    *shard_allowance_of(self->space, self->placement) = allowance;
     if (!has_room)
-        shortage_report(self->space, MQTT_STATISTIC_RETAINED_REFUSED,
-                        "retained message was refused");
+        memory_shortage_report(self->space, MQTT_STATISTIC_RETAINED_REFUSED,
+                               "retained message was refused");
     self->done(self->context, has_room);
     mqtt_capacity_query_cancel(self);
 }

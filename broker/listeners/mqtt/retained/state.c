@@ -83,13 +83,13 @@ static struct mqtt_retained_topic *walk_next(struct mqtt_retained_walk *walk) {
 
 // EXPIRY needs no record: a replay finds the same deadline, and searches check it themselves.
 
-static void sweep_due_lower(struct mqtt_retained *self, uint64_t deadline_ms) {
+static void sweep_schedule_no_later_than(struct mqtt_retained *self, uint64_t deadline_ms) {
     if (deadline_ms < self->sweep_due_ms) self->sweep_due_ms = deadline_ms;
 }
 
 // Deletions with a version are kept in case another cluster sends an older value. While they take
 // half of their memory limit, each sweep shortens the time for which they are kept.
-static void deletions_limit(struct mqtt_retained *self) {
+static void tombstone_retention_adjust(struct mqtt_retained *self) {
     for (struct mqtt_retained_space *space = self->spaces; space; space = space->hh.next) {
         uint64_t kept_ms =
             space->deletions_kept_ms ? space->deletions_kept_ms / 4 : DELETIONS_KEPT_MAX_MS;
@@ -107,17 +107,18 @@ static void topic_sweep(struct mqtt_retained_space *space, struct mqtt_retained_
     if (value.origin && !value.payload && space->deletions_kept_ms &&
         age_ms > space->deletions_kept_ms)
         return topic_remove(space, topic);
-    if (value.deadline_ms > now_ms) return sweep_due_lower(space->retained, value.deadline_ms);
+    if (value.deadline_ms > now_ms)
+        return sweep_schedule_no_later_than(space->retained, value.deadline_ms);
     if (!value.origin || !mqtt_retained_may_keep_deletion(space)) return topic_remove(space, topic);
     value.payload = NULL;
     value.deadline_ms = UINT64_MAX;
     value_replace(space, topic, &value);
 }
 
-static void sweep_fire(struct rt_timer *timer) {
+static void on_sweep_timer(struct rt_timer *timer) {
     struct mqtt_retained *self = rt_container_of(timer, struct mqtt_retained, sweep_timer);
     uint64_t now_ms = mqtt_retained_now_ms(self);
-    if (!self->sweep.space) deletions_limit(self);
+    if (!self->sweep.space) tombstone_retention_adjust(self);
     if (!self->sweep.space && self->sweep_due_ms <= now_ms) {
         self->sweep_due_ms = UINT64_MAX;
         walk_begin(&self->sweep, self->spaces);
@@ -136,7 +137,7 @@ static void namespace_clear(struct mqtt_retained_space *space) {
     while (space->index.root) topic_remove(space, space->index.root);
 }
 
-static void on_rules(struct mqtt_rules_watch *watch) {
+static void on_rules_changed(struct mqtt_rules_watch *watch) {
     struct mqtt_retained_space *space = rt_container_of(watch, struct mqtt_retained_space, watch);
     struct mqtt_shard *shard = space->retained->shard;
     if (mqtt_rules_space_exists(watch->rules) || !space->index.root) return;
@@ -148,7 +149,7 @@ static void on_rules(struct mqtt_rules_watch *watch) {
 
 static void namespace_watch(struct mqtt_retained_space *space) {
     mqtt_rules_watch_start(&space->watch, space->retained->shard->shards->service, space->name,
-                           on_rules);
+                           on_rules_changed);
 }
 
 static bool namespace_is_valid(struct rt_bytes name) {
@@ -170,8 +171,8 @@ struct mqtt_retained_space *mqtt_retained_space_ensure(struct mqtt_retained *ret
     memcpy(space->name_bytes, name.data, name.size);
     space->name = RT_BYTES(space->name_bytes, name.size);
     space->retained = retained;
-    mqtt_usage_open_state(&space->topics, retained->shard->loop, name);
-    mqtt_usage_open_flight(&space->pages, retained->shard->loop, name);
+    mqtt_usage_open_state_budget(&space->topics, retained->shard->loop, name);
+    mqtt_usage_open_flight_budget(&space->pages, retained->shard->loop, name);
     rt_list_init(&space->fetchings);
     HASH_ADD_KEYPTR(hh, retained->spaces, space->name_bytes, name.size, space);
     if (retained->has_started) namespace_watch(space);
@@ -180,8 +181,8 @@ struct mqtt_retained_space *mqtt_retained_space_ensure(struct mqtt_retained *ret
 
 // RECORDS
 
-static void set_record_write(struct rt_writer *w, const struct mqtt_retained_space *space,
-                             struct rt_bytes name, const struct mqtt_retained_value *value) {
+static void value_record_write(struct rt_writer *w, const struct mqtt_retained_space *space,
+                               struct rt_bytes name, const struct mqtt_retained_value *value) {
     broker_sized_write(w, space->name);
     broker_sized_write(w, name);
     rt_write_varint(w, value->payload ? value->payload->number : 0);
@@ -195,7 +196,7 @@ static void set_record_write(struct rt_writer *w, const struct mqtt_retained_spa
     rt_write_u8(w, value->qos);
 }
 
-static rt_err set_record_apply(struct mqtt_retained_space *space, struct rt_reader *r) {
+static rt_err value_record_apply(struct mqtt_retained_space *space, struct rt_reader *r) {
     struct mqtt_shard *shard = space->retained->shard;
     const struct rt_bytes name = broker_sized_read(r);
     uint64_t number = rt_read_varint(r);
@@ -216,7 +217,7 @@ static rt_err set_record_apply(struct mqtt_retained_space *space, struct rt_read
     if (!topic) topic = topic_add(space, name);
     value_replace(space, topic, &value);
     if (value.deadline_ms)
-        sweep_due_lower(space->retained, value.deadline_ms);
+        sweep_schedule_no_later_than(space->retained, value.deadline_ms);
     else
         topic_remove(space, topic);
     return RT_OK;
@@ -226,7 +227,7 @@ rt_err mqtt_retained_apply(void *state, uint8_t type, struct rt_bytes body) {
     struct rt_reader r = rt_reader_over(body);
     struct mqtt_retained_space *space = mqtt_retained_space_ensure(state, broker_sized_read(&r));
     if (!space) return RT_ECORRUPT;
-    if (type == RECORD_SET) return set_record_apply(space, &r);
+    if (type == RECORD_SET) return value_record_apply(space, &r);
     if (type != RECORD_CLEAR || !rt_reader_done(&r)) return RT_ECORRUPT;
     namespace_clear(space);
     return RT_OK;
@@ -235,7 +236,8 @@ rt_err mqtt_retained_apply(void *state, uint8_t type, struct rt_bytes body) {
 void mqtt_retained_set(struct mqtt_retained_space *space, struct rt_bytes name,
                        const struct mqtt_retained_value *value) {
     struct mqtt_shard *shard = space->retained->shard;
-    set_record_write(mqtt_record_begin(shard, MQTT_PART_RETAINED, RECORD_SET), space, name, value);
+    value_record_write(mqtt_record_begin(shard, MQTT_PART_RETAINED, RECORD_SET), space, name,
+                       value);
     mqtt_record_end(shard);
     // Marks the topic as done in the running checkpoint pass. Otherwise new topics could keep the
     // pass from ever ending.
@@ -249,13 +251,13 @@ bool mqtt_retained_write_images(void *state, bool is_first_step) {
         self->pass++;
         walk_begin(&self->images, self->spaces);
     }
-    while (!mqtt_shard_step_is_full(self->shard)) {
+    while (!mqtt_shard_checkpoint_step_is_full(self->shard)) {
         struct mqtt_retained_topic *topic = walk_next(&self->images);
         if (!topic) return true;
         if (topic->pass == self->pass) continue;
         topic->pass = self->pass;
-        set_record_write(mqtt_image_begin(self->shard, MQTT_PART_RETAINED, RECORD_SET),
-                         self->images.space, mqtt_retained_name(topic), &topic->value);
+        value_record_write(mqtt_image_begin(self->shard, MQTT_PART_RETAINED, RECORD_SET),
+                           self->images.space, mqtt_retained_name(topic), &topic->value);
         mqtt_record_end(self->shard);
     }
     return false;
@@ -265,7 +267,8 @@ bool mqtt_retained_write_images(void *state, bool is_first_step) {
 
 void mqtt_retained_state_init(struct mqtt_retained *retained) {
     retained->sweep_due_ms = UINT64_MAX;
-    rt_timer_init(&retained->sweep_timer, retained->shard->loop, sweep_fire, "mqtt.retained_sweep");
+    rt_timer_init(&retained->sweep_timer, retained->shard->loop, on_sweep_timer,
+                  "mqtt.retained_sweep");
 }
 
 void mqtt_retained_state_start(struct mqtt_retained *retained) {

@@ -80,7 +80,7 @@ static void property_add(struct mqtt_conversion *conversion, struct rt_bytes key
     rt_buf_append(&conversion->properties, RT_BYTES(&property, sizeof(property)));
 }
 
-static struct rt_bytes digit_of(unsigned number) {
+static struct rt_bytes digit_as_text(unsigned number) {
     static const char digits[] = "012";
     assert(number < strlen(digits));
     return RT_BYTES(digits + number, 1);
@@ -94,13 +94,13 @@ static struct rt_bytes user_name_escape(struct rt_arena *arena, struct rt_bytes 
     return RT_BYTES(escaped, USER_PREFIX.size + name.size);
 }
 
-static void forwarded_add(struct mqtt_conversion *conversion,
-                          const struct proto_mqtt_property *property) {
+static void mqtt_property_convert(struct mqtt_conversion *conversion,
+                                  const struct proto_mqtt_property *property) {
     if (property->key == PROTO_MQTT_USER_PROPERTY) {
         property_add(conversion, user_name_escape(&conversion->arena, property->name),
                      property->value);
     } else if (property->key == PROTO_MQTT_PAYLOAD_FORMAT) {
-        property_add(conversion, field_names[FORMAT], digit_of(property->number != 0));
+        property_add(conversion, field_names[FORMAT], digit_as_text(property->number != 0));
     } else if (property->key == PROTO_MQTT_CONTENT_TYPE) {
         property_add(conversion, field_names[CONTENT_TYPE], property->value);
     } else if (property->key == PROTO_MQTT_RESPONSE_TOPIC) {
@@ -120,7 +120,7 @@ bool mqtt_message_has_too_many_properties(const struct mqtt_message *message) {
     return count > MQTT_PROPERTIES_MAX;
 }
 
-static bool fits_batch(const struct mqtt_message *message) {
+static bool is_small_enough_to_batch(const struct mqtt_message *message) {
     return message->topic.size + message->properties.size + message->client.size +
                message->role.size <=
            BATCHED_TEXT_BYTES_MAX;
@@ -130,7 +130,7 @@ void mqtt_message_to_broker(struct mqtt_conversion *conversion, const struct mqt
                             const struct mqtt_message *message, struct broker_message *out) {
     struct rt_reader r = rt_reader_over(message->properties);
     conversion_clear(conversion);
-    property_add(conversion, field_names[QOS], digit_of(message->qos));
+    property_add(conversion, field_names[QOS], digit_as_text(message->qos));
     if (message->retain) property_add(conversion, field_names[RETAIN], RT_BYTES_LITERAL("true"));
     if (message->client.size) property_add(conversion, field_names[CLIENT], message->client);
     if (message->role.size) property_add(conversion, field_names[ROLE], message->role);
@@ -142,12 +142,12 @@ void mqtt_message_to_broker(struct mqtt_conversion *conversion, const struct mqt
                      rt_bytes_of(rt_arena_print(&conversion->arena, "%llu",
                                                 (unsigned long long)message->will_since_ms)));
     for (struct proto_mqtt_property property; proto_mqtt_next_property(&r, &property);)
-        forwarded_add(conversion, &property);
+        mqtt_property_convert(conversion, &property);
     *out = (struct broker_message){
         .payload = rt_slice_static(message->payload),
         .key = message->topic,
         .has_key = true,
-        .is_single = !route->allows_batches || !fits_batch(message),
+        .is_single = !route->allows_batches || !is_small_enough_to_batch(message),
         .ordering_key = route->has_ordering_key ? route->ordering_key : RT_BYTES(NULL, 0),
         .has_ordering_key = route->has_ordering_key,
         .properties = (const void *)conversion->properties.data,
@@ -186,15 +186,15 @@ static bool text_is_allowed(struct rt_bytes text, bool is_device) {
 }
 
 // Returns nothing if the key is not a name that a message may have.
-static struct rt_bytes key_as_name(struct rt_bytes key, bool is_device) {
+static struct rt_bytes key_as_mqtt_topic_name(struct rt_bytes key, bool is_device) {
     bool is_name = proto_mqtt_name_is_valid(key) && !mqtt_name_is_reserved(key);
     return is_name && (is_device || is_safe_for_clients(key)) ? key : RT_BYTES(NULL, 0);
 }
 
 // Returns the MQTT name for a key. A data topic carries only the names that map to it, so its
 // producers cannot impersonate another topic.
-static struct rt_bytes name_by_rules(const struct mqtt_document *document, struct rt_bytes topic,
-                                     struct rt_bytes key) {
+static struct rt_bytes mqtt_name_by_rules(const struct mqtt_document *document,
+                                          struct rt_bytes topic, struct rt_bytes key) {
     if (key.size && mqtt_rule_reads(mqtt_document_rule(document, key), topic)) return key;
     for (const struct mqtt_rule *rule = document->rules; rule->filter.size; rule++) {
         if (rule->name.size && mqtt_rule_reads(rule, topic)) return rule->name;
@@ -218,7 +218,7 @@ static bool number_parse(struct rt_bytes text, uint32_t max, uint32_t *number) {
 }
 
 // Returns the name of the partition's topic. `index` is left alone if the topic has no partitions.
-static struct rt_bytes partition_split(struct rt_bytes name, uint32_t *index) {
+static struct rt_bytes partition_name_split(struct rt_bytes name, uint32_t *index) {
     const struct rt_bytes mark = RT_BYTES_LITERAL("-partition-");
     size_t size = name.size;
     while (size && name.data[size - 1] >= '0' && name.data[size - 1] <= '9') size--;
@@ -230,14 +230,14 @@ static struct rt_bytes partition_split(struct rt_bytes name, uint32_t *index) {
 
 // If a message's key no longer maps to its data topic, the message keeps the name that former rules
 // gave it.
-static struct rt_bytes name_find(const struct mqtt_rules *rules, struct rt_bytes topic,
-                                 uint32_t index, const struct broker_message *message,
-                                 struct rt_bytes key) {
-    const struct rt_bytes present = name_by_rules(&rules->document, topic, key);
+static struct rt_bytes mqtt_name_by_any_rules(const struct mqtt_rules *rules, struct rt_bytes topic,
+                                              uint32_t index, const struct broker_message *message,
+                                              struct rt_bytes key) {
+    const struct rt_bytes present = mqtt_name_by_rules(&rules->document, topic, key);
     if (key.size && present.data == key.data) return key;
     for (size_t i = 0; i < rules->former_count; i++) {
         if (!mqtt_former_rules_cover(&rules->former[i], topic, index, message)) continue;
-        const struct rt_bytes name = name_by_rules(&rules->former[i].document, topic, key);
+        const struct rt_bytes name = mqtt_name_by_rules(&rules->former[i].document, topic, key);
         if (name.size) return name;
     }
     return present;
@@ -253,8 +253,8 @@ static void field_convert(struct mqtt_conversion *conversion, enum field field,
         if (number_parse(value, 2, &number)) out->qos = (uint8_t)number;
         break;
     case RETAIN:
-        out->retain =
-            rt_bytes_equal(value, RT_BYTES_LITERAL("true")) || rt_bytes_equal(value, digit_of(1));
+        out->retain = rt_bytes_equal(value, RT_BYTES_LITERAL("true")) ||
+                      rt_bytes_equal(value, digit_as_text(1));
         break;
     case CLIENT:
         if (proto_mqtt_string_is_valid(value)) out->client = value;
@@ -337,10 +337,10 @@ bool mqtt_message_from_broker(struct mqtt_conversion *conversion, const struct m
     conversion_clear(conversion);
     bool is_device = is_from_device(rules, message->producer_name);
     const struct rt_bytes key = broker_message_key_bytes(message, &conversion->name);
-    struct rt_bytes name = key_as_name(key, is_device);
+    struct rt_bytes name = key_as_mqtt_topic_name(key, is_device);
     uint32_t index = 0;
-    const struct rt_bytes topic = partition_split(partition, &index);
-    if (!is_device) name = name_find(rules, topic, index, message, name);
+    const struct rt_bytes topic = partition_name_split(partition, &index);
+    if (!is_device) name = mqtt_name_by_any_rules(rules, topic, index, message, name);
     if (!name.size) return false;
     const bool is_default = rt_bytes_equal(topic, mqtt_rules_default_topic(rules));
     *out = (struct mqtt_message){.topic = name,

@@ -114,7 +114,7 @@ static rt_err direction_parse(const json_t *value, struct mqtt_rule *rule, struc
     return rt_why_set(why, RT_EINVAL, "'direction' must be both, to-pulsar or from-pulsar");
 }
 
-static bool can_have_level(struct rt_bytes filter, json_int_t level) {
+static bool filter_can_have_level(struct rt_bytes filter, json_int_t level) {
     return level >= 1 && level <= MQTT_RULE_LEVEL_MAX &&
            (filter.data[filter.size - 1] == '#' || (size_t)level <= proto_mqtt_level_count(filter));
 }
@@ -130,7 +130,7 @@ static rt_err topic_levels_parse(struct mqtt_rule *rule, struct rt_why *why) {
             return rt_why_set(why, RT_EINVAL,
                               "only the topic of a to-pulsar rule may contain a level");
         if (rest.data < rule->topic.local.data ||
-            !can_have_level(rule->filter, mqtt_level_reference_parse(&rest)))
+            !filter_can_have_level(rule->filter, mqtt_level_reference_parse(&rest)))
             return rt_why_set(
                 why, RT_EINVAL,
                 "'topic' takes a level of the filter, such as {2}, and only behind the namespace");
@@ -162,11 +162,11 @@ static rt_err topic_parse(struct rt_bytes given, struct rt_bytes space, struct r
     return topic_levels_parse(rule, why);
 }
 
-static rt_err order_parse(const json_t *levels, struct mqtt_rule *rule, struct rt_why *why) {
+static rt_err order_by_parse(const json_t *levels, struct mqtt_rule *rule, struct rt_why *why) {
     rt_err err = list_check(levels, "orderBy", MQTT_ORDER_LEVELS_MAX, why);
     for (size_t i = 0; !err && i < json_array_size(levels); i++) {
         json_int_t level = json_integer_value(json_array_get(levels, i));
-        if (!can_have_level(rule->filter, level))
+        if (!filter_can_have_level(rule->filter, level))
             return rt_why_set(why, RT_EINVAL,
                               "'orderBy' takes levels of the filter, counted from 1");
         rule->order_levels[rule->order_level_count++] = (uint8_t)level;
@@ -202,7 +202,7 @@ static rt_err rule_parse(json_t *value, struct rt_bytes space, struct rt_arena *
     if (!err) err = direction_parse(json_object_get(value, "direction"), rule, why);
     if (!err) err = text_read(json_object_get(value, "topic"), "topic", &topic, why);
     if (!err) err = topic_parse(topic, space, arena, rule, why);
-    if (!err) err = order_parse(json_object_get(value, "orderBy"), rule, why);
+    if (!err) err = order_by_parse(json_object_get(value, "orderBy"), rule, why);
     if (!err) err = name_parse(json_object_get(value, "name"), rule, why);
     if (!err && batches && !json_is_boolean(batches))
         err = rt_why_set(why, RT_EINVAL, "'batches' must be true or false");

@@ -11,7 +11,7 @@ static json_t *json_list_ensure(json_t *document, const char *key) {
     return json_object_get(document, key);
 }
 
-static uint64_t until_of(const json_t *item) {
+static uint64_t valid_until_ms_of(const json_t *item) {
     return (uint64_t)json_integer_value(json_object_get(item, "until"));
 }
 
@@ -22,7 +22,7 @@ struct mqtt_former_rules *mqtt_former_rules_parse(const json_t *document, struct
     *count = 0;
     for (size_t i = 0; i < json_array_size(list); i++) {
         const json_t *item = json_array_get(list, i);
-        struct mqtt_former_rules former = {.until_ms = until_of(item),
+        struct mqtt_former_rules former = {.until_ms = valid_until_ms_of(item),
                                            .ends = json_object_get(item, "ends")};
         if (!mqtt_document_parse(item, space, arena, &former.document, NULL))
             all[(*count)++] = former;
@@ -93,7 +93,8 @@ static json_t *setter_namespaces_ensure(json_t *document, json_t *setter) {
 // Remembers which namespaces dropped rules read, since a session may hold a message indefinitely.
 // To check that message's permission, a shard needs the grants of its source namespace. For another
 // tenant's namespace it also needs the role that set the rule.
-static void sources_add(json_t *document, struct rt_bytes space, const json_t *item) {
+static void dropped_rules_keep_sources(json_t *document, struct rt_bytes space,
+                                       const json_t *item) {
     struct rt_arena arena = {0};
     struct mqtt_document former;
     json_t *spaces = NULL;
@@ -122,7 +123,7 @@ size_t mqtt_former_rules_trim(json_t *document, struct rt_bytes space, size_t by
     while (left && ((bytes = json_size_of(document)) > bytes_max || left > MQTT_FORMER_RULES_MAX)) {
         for (; left && (bytes > bytes_max || left > MQTT_FORMER_RULES_MAX); left--) {
             bytes -= json_size_of(json_array_get(list, 0));
-            sources_add(document, space, json_array_get(list, 0));
+            dropped_rules_keep_sources(document, space, json_array_get(list, 0));
             json_array_remove(list, 0);
         }
     }

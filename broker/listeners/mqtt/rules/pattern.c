@@ -34,8 +34,8 @@ bool mqtt_template_parse(struct rt_bytes text, struct mqtt_template *parsed) {
     return true;
 }
 
-static void expand(struct rt_writer *w, struct rt_bytes text,
-                   const struct mqtt_variables *variables) {
+static void template_expand(struct rt_writer *w, struct rt_bytes text,
+                            const struct mqtt_variables *variables) {
     while (text.size) {
         struct rt_bytes piece;
         unsigned variable = template_token_next(&text, &piece);
@@ -54,9 +54,9 @@ bool mqtt_template_matches(const struct mqtt_template *glob, const struct mqtt_v
     struct rt_bytes tail = rt_bytes_skip(glob->text, head.size + 1);
     if (glob->uses) {
         struct rt_writer w = rt_writer_over(memory, sizeof(memory));
-        expand(&w, head, variables);
+        template_expand(&w, head, variables);
         head = RT_BYTES(memory, w.written);
-        expand(&w, tail, variables);
+        template_expand(&w, tail, variables);
         tail = RT_BYTES(memory + head.size, w.written - head.size);
         if (rt_writer_failed(&w)) return false;
     }
@@ -65,7 +65,7 @@ bool mqtt_template_matches(const struct mqtt_template *glob, const struct mqtt_v
            rt_bytes_equal(rt_bytes_skip(text, text.size - tail.size), tail);
 }
 
-static bool fits_level(struct rt_bytes value) {
+static bool is_valid_as_topic_level(struct rt_bytes value) {
     return value.size && value.size <= EXPANSION_SIZE_MAX && value.data[0] != '$' &&
            !proto_mqtt_has_wildcard(value) && !memchr(value.data, '/', value.size);
 }
@@ -75,11 +75,13 @@ enum mqtt_coverage mqtt_template_covers(const struct mqtt_template *wide,
                                         struct rt_bytes filter, bool in_part) {
     uint8_t memory[EXPANSION_SIZE_MAX];
     struct rt_bytes text = wide->text;
-    if ((wide->uses & MQTT_USES_ROLE) && !fits_level(variables->role)) return MQTT_UNFIT_VALUE;
-    if ((wide->uses & MQTT_USES_CLIENT) && !fits_level(variables->client)) return MQTT_UNFIT_VALUE;
+    if ((wide->uses & MQTT_USES_ROLE) && !is_valid_as_topic_level(variables->role))
+        return MQTT_UNFIT_VALUE;
+    if ((wide->uses & MQTT_USES_CLIENT) && !is_valid_as_topic_level(variables->client))
+        return MQTT_UNFIT_VALUE;
     if (wide->uses) {
         struct rt_writer w = rt_writer_over(memory, sizeof(memory));
-        expand(&w, text, variables);
+        template_expand(&w, text, variables);
         if (rt_writer_failed(&w)) return MQTT_UNFIT_VALUE;
         text = RT_BYTES(memory, w.written);
     }

@@ -3,14 +3,14 @@
 #include "broker/listeners/mqtt/rules/value.h"
 #include "proto/mqtt/names.h"
 
-static struct broker_role_names names_of(const struct mqtt_actor *actor) {
+static struct broker_role_names role_names_of(const struct mqtt_actor *actor) {
     return (struct broker_role_names){actor->role, actor->role_list};
 }
 
 static rt_err access_check(const struct mqtt_rules *rules, const struct mqtt_actor *actor,
                            const struct broker_access *access) {
-    return broker_document_snapshot_check(&rules->snapshot, names_of(actor), actor->access_cache,
-                                          access);
+    return broker_document_snapshot_check(&rules->snapshot, role_names_of(actor),
+                                          actor->access_cache, access);
 }
 
 // BY PATTERNS
@@ -22,7 +22,7 @@ static const struct mqtt_pattern *pattern_find(const struct mqtt_rules *rules,
     variables->client = actor->client;
     for (size_t i = 0; i < rules->document.pattern_count; i++) {
         const struct mqtt_pattern *pattern = &rules->document.patterns[i];
-        struct broker_role_names names = names_of(actor);
+        struct broker_role_names names = role_names_of(actor);
         while (broker_role_names_next(&names, &variables->role)) {
             if (mqtt_template_matches(&pattern->role, variables, variables->role) &&
                 mqtt_template_matches(&pattern->client, variables, actor->client))
@@ -70,7 +70,7 @@ static rt_err name_check(const struct mqtt_rules *rules, const struct mqtt_actor
                                                    .name = name,
                                                    .client = actor->client}};
     const enum broker_verdict lines = broker_document_snapshot_verdict(
-        &rules->snapshot, names_of(actor), actor->access_cache, &access);
+        &rules->snapshot, role_names_of(actor), actor->access_cache, &access);
     const enum broker_verdict patterns = patterns_decide(rules, actor, operation, name);
     if (lines == BROKER_RULES_DENY || patterns == BROKER_RULES_DENY) return RT_EACCESS;
     if (lines == BROKER_RULES_UNKNOWN) return RT_EAGAIN;
@@ -95,8 +95,9 @@ static rt_err topic_check(const struct mqtt_rules *rules, const struct mqtt_acto
     return access_check(rules, actor, &access);
 }
 
-static rt_err levels_check(const struct mqtt_rules *rules, const struct mqtt_actor *actor,
-                           struct rt_bytes name, rt_err by_name) {
+static rt_err expanded_topic_produce_check(const struct mqtt_rules *rules,
+                                           const struct mqtt_actor *actor, struct rt_bytes name,
+                                           rt_err by_name) {
     struct mqtt_route route = {0};
     struct mqtt_rule rule = {0};
     rt_err err =
@@ -109,7 +110,8 @@ static rt_err levels_check(const struct mqtt_rules *rules, const struct mqtt_act
 
 // Skips other tenants' topics: their grants must not admit devices, which could occupy this
 // tenant's client ids.
-static rt_err any_topic_check(const struct mqtt_rules *rules, const struct mqtt_actor *actor) {
+static rt_err any_own_topic_access_check(const struct mqtt_rules *rules,
+                                         const struct mqtt_actor *actor) {
     rt_err result = RT_EACCESS;
     for (size_t i = 0; result && i < rules->document.rule_count; i++) {
         const struct mqtt_rule *rule = &rules->document.rules[i];
@@ -137,9 +139,9 @@ static rt_err filter_topics_check(const struct mqtt_rules *rules, const struct m
 
 // Returns a rule for the data topic from which the message was read. A message copied by Geminga
 // 0.3 has no origin, and gets the rule in force at its publish time.
-static const struct mqtt_rule *origin_rule(const struct mqtt_rules *rules,
-                                           const struct mqtt_message *message,
-                                           struct mqtt_rule *scratch) {
+static const struct mqtt_rule *origin_topic_rule_of(const struct mqtt_rules *rules,
+                                                    const struct mqtt_message *message,
+                                                    struct mqtt_rule *scratch) {
     const struct mqtt_document *document = &rules->document;
     const struct mqtt_rule *fallback = &document->rules[document->rule_count - 1];
     if (rt_bytes_equal(message->origin, MQTT_DEFAULT_ORIGIN)) return fallback;
@@ -158,13 +160,13 @@ static const struct mqtt_rule *origin_rule(const struct mqtt_rules *rules,
 // DECISIONS
 
 static bool is_superuser(const struct mqtt_rules *rules, const struct mqtt_actor *actor) {
-    return broker_document_snapshot_is_superuser(&rules->snapshot, names_of(actor));
+    return broker_document_snapshot_is_superuser(&rules->snapshot, role_names_of(actor));
 }
 
-static rt_err overrule_apply(const struct mqtt_rules *rules, const struct mqtt_actor *actor,
-                             rt_err err) {
-    return broker_document_snapshot_overrule(&rules->snapshot, names_of(actor), actor->access_cache,
-                                             err);
+static rt_err superuser_override_apply(const struct mqtt_rules *rules,
+                                       const struct mqtt_actor *actor, rt_err err) {
+    return broker_document_snapshot_allow_superuser(&rules->snapshot, role_names_of(actor),
+                                                    actor->access_cache, err);
 }
 
 bool mqtt_rules_allow_all(const struct mqtt_rules *rules) {
@@ -179,7 +181,8 @@ rt_err mqtt_check_connect(const struct mqtt_rules *rules, const struct mqtt_acto
     if (!rules->snapshot.space_exists) return RT_EACCESS;
     if (is_superuser(rules, actor)) return RT_OK;
     rt_err err = name_check(rules, actor, BROKER_OP_CONNECT, RT_BYTES(NULL, 0));
-    return overrule_apply(rules, actor, err == RT_ENOTFOUND ? any_topic_check(rules, actor) : err);
+    return superuser_override_apply(
+        rules, actor, err == RT_ENOTFOUND ? any_own_topic_access_check(rules, actor) : err);
 }
 
 rt_err mqtt_check_publish(const struct mqtt_rules *rules, const struct mqtt_actor *actor,
@@ -189,8 +192,8 @@ rt_err mqtt_check_publish(const struct mqtt_rules *rules, const struct mqtt_acto
     if (is_superuser(rules, actor)) return RT_OK;
     const rt_err by_name = name_check(rules, actor, BROKER_OP_WRITE, name);
     rt_err err = topic_check(rules, actor, rule, BROKER_PRODUCE, by_name);
-    if (err && rule->has_levels) err = levels_check(rules, actor, name, by_name);
-    return overrule_apply(rules, actor, err);
+    if (err && rule->has_levels) err = expanded_topic_produce_check(rules, actor, name, by_name);
+    return superuser_override_apply(rules, actor, err);
 }
 
 rt_err mqtt_check_will(const struct mqtt_rules *rules, const struct mqtt_actor *actor,
@@ -209,17 +212,18 @@ rt_err mqtt_check_subscribe(const struct mqtt_rules *rules, const struct mqtt_ac
     if (!proto_mqtt_filter_split(filter, &group, &inner)) return RT_EACCESS;
     rt_err err = name_check(rules, actor, BROKER_OP_SUBSCRIBE, inner);
     if (err == RT_ENOTFOUND) err = filter_topics_check(rules, actor, inner);
-    return overrule_apply(rules, actor, err);
+    return superuser_override_apply(rules, actor, err);
 }
 
 rt_err mqtt_check_delivery(const struct mqtt_rules *rules, const struct mqtt_actor *actor,
                            const struct mqtt_message *message) {
     struct mqtt_rule scratch;
     if (mqtt_rules_allow_all(rules)) return RT_OK;
-    const struct mqtt_rule *rule = origin_rule(rules, message, &scratch);
+    const struct mqtt_rule *rule = origin_topic_rule_of(rules, message, &scratch);
     if (!rules->snapshot.space_exists || rule->is_suspended) return RT_EACCESS;
     const rt_err err = rule == &scratch ? mqtt_rules_check_origin(rules, rule) : RT_OK;
     if (err) return err;
     const rt_err by_name = name_check(rules, actor, BROKER_OP_READ, message->topic);
-    return overrule_apply(rules, actor, topic_check(rules, actor, rule, BROKER_CONSUME, by_name));
+    return superuser_override_apply(rules, actor,
+                                    topic_check(rules, actor, rule, BROKER_CONSUME, by_name));
 }

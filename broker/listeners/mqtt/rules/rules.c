@@ -7,13 +7,14 @@
 
 // THE VALUE
 
-static rt_err setter_check(const struct mqtt_rules *rules, struct broker_role_names setter,
-                           const struct mqtt_rule *rule, enum broker_action action) {
+static rt_err rule_author_access_check(const struct mqtt_rules *rules,
+                                       struct broker_role_names setter,
+                                       const struct mqtt_rule *rule, enum broker_action action) {
     const struct broker_access access = mqtt_rule_access(rule, action);
     struct broker_access_cache access_cache = {0};
     if (!rules->snapshot.authorizes) return RT_OK;
     rt_err err = broker_document_snapshot_check(&rules->snapshot, setter, &access_cache, &access);
-    return broker_document_snapshot_overrule(&rules->snapshot, setter, &access_cache, err);
+    return broker_document_snapshot_allow_superuser(&rules->snapshot, setter, &access_cache, err);
 }
 
 // Fails with RT_EACCESS if the rule is suspended. A rule for the tenant's own topic does not depend
@@ -22,11 +23,13 @@ static rt_err rule_check(const struct mqtt_rules *rules, struct broker_role_name
                          const struct mqtt_rule *rule) {
     if (!rules->snapshot.space_exists) return RT_EACCESS;
     if (!rule->is_foreign) return RT_OK;
-    rt_err err = rule->is_read ? setter_check(rules, setter, rule, BROKER_CONSUME) : RT_OK;
-    return err || !rule->is_written ? err : setter_check(rules, setter, rule, BROKER_PRODUCE);
+    rt_err err =
+        rule->is_read ? rule_author_access_check(rules, setter, rule, BROKER_CONSUME) : RT_OK;
+    return err || !rule->is_written ? err
+                                    : rule_author_access_check(rules, setter, rule, BROKER_PRODUCE);
 }
 
-static rt_err suspensions_set(const struct mqtt_rules *rules) {
+static rt_err rule_suspensions_update(const struct mqtt_rules *rules) {
     for (size_t i = 0; i <= rules->former_count; i++) {
         const struct mqtt_document *document = mqtt_rules_document(rules, i);
         for (size_t j = 0; j < document->rule_count; j++) {
@@ -65,7 +68,7 @@ rt_err mqtt_rules_check_origin(const struct mqtt_rules *rules, const struct mqtt
     for (size_t i = 0; result && i < rules->source_count; i++) {
         const struct mqtt_former_source *source = &rules->sources[i];
         if (!json_object_getn(source->spaces, (const char *)space.data, space.size)) continue;
-        rt_err err = setter_check(rules, source->set_by, origin, BROKER_CONSUME);
+        rt_err err = rule_author_access_check(rules, source->set_by, origin, BROKER_CONSUME);
         if (err != RT_EACCESS) result = err;
     }
     return result;
@@ -104,7 +107,7 @@ rt_err mqtt_rules_new(json_t *snapshot, const struct broker_service *service,
                                                &self->arena, &self->former_count);
         self->sources = mqtt_former_sources_parse(self->snapshot.document, self->snapshot.space,
                                                   &self->arena, &self->source_count);
-        err = suspensions_set(self);
+        err = rule_suspensions_update(self);
     }
     if (err) {
         mqtt_rules_drop(self);

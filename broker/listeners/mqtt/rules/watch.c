@@ -32,21 +32,21 @@ static rt_err rules_build(json_t *snapshot, const struct broker_service *service
     return err;
 }
 
-static void value_drop(void *value) {
+static void rules_value_drop(void *value) {
     mqtt_rules_drop(value);
 }
 
-static bool value_is_outdated(const void *value) {
+static bool rules_value_is_outdated(const void *value) {
     return mqtt_rules_are_outdated(value);
 }
 
 static const struct broker_document_kind kind = {.name = MQTT_DOCUMENT_NAME,
                                                  .list_spaces = namespaces_list,
                                                  .make = rules_build,
-                                                 .drop = value_drop,
-                                                 .is_outdated = value_is_outdated};
+                                                 .drop = rules_value_drop,
+                                                 .is_outdated = rules_value_is_outdated};
 
-static void on_changed(struct broker_document_watch *document, void *value) {
+static void on_document_changed(struct broker_document_watch *document, void *value) {
     struct mqtt_rules_watch *watch = rt_container_of(document, struct mqtt_rules_watch, document);
     struct mqtt_rules *former = watch->rules;
     watch->rules = mqtt_rules_hold(value);
@@ -57,7 +57,7 @@ static void on_changed(struct broker_document_watch *document, void *value) {
 void mqtt_rules_watch_start(struct mqtt_rules_watch *watch, struct broker_service *service,
                             struct rt_bytes space, mqtt_rules_changed_fn *changed) {
     watch->changed = changed;
-    watch->document.changed = on_changed;
+    watch->document.changed = on_document_changed;
     watch->document.is_fresh = watch->is_fresh;
     broker_document_watch_start(&watch->document, service, &kind, space);
 }

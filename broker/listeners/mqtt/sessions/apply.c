@@ -13,18 +13,18 @@ struct record {
 };
 
 // Returns whether the record is still valid.
-static bool require(struct record *record, bool condition) {
+static bool record_require(struct record *record, bool condition) {
     if (!condition) rt_reader_fail(&record->r);
     return condition && !rt_reader_failed(&record->r);
 }
 
-static bool is_valid(const struct record *record) {
+static bool record_is_valid(const struct record *record) {
     return !rt_reader_failed(&record->r);
 }
 
 static uint32_t read_number(struct record *record, uint32_t max) {
     uint64_t number = rt_read_varint(&record->r);
-    return require(record, number <= max) ? (uint32_t)number : 0;
+    return record_require(record, number <= max) ? (uint32_t)number : 0;
 }
 
 // Sets `session`, to NULL if the slot is free.
@@ -37,7 +37,7 @@ static uint32_t read_slot(struct record *record) {
 
 static struct mqtt_space *read_namespace(struct record *record) {
     struct rt_bytes name = broker_sized_read(&record->r);
-    if (!require(record, name.size && broker_label_is_valid(name))) return NULL;
+    if (!record_require(record, name.size && broker_label_is_valid(name))) return NULL;
     return mqtt_sessions_ensure_space(record->sessions, name);
 }
 
@@ -51,9 +51,10 @@ static void apply_create(struct record *record) {
     uint32_t slot = read_slot(record);
     struct mqtt_space *space = read_namespace(record);
     struct rt_bytes client = broker_sized_read(&record->r);
-    if (!require(record, client.size && client.size <= PROTO_MQTT_STRING_MAX)) return;
+    if (!record_require(record, client.size && client.size <= PROTO_MQTT_STRING_MAX)) return;
     // Only the image of a session may replace it.
-    if (!require(record, mqtt_sessions_find(record->sessions, space, client) == record->session))
+    if (!record_require(record,
+                        mqtt_sessions_find(record->sessions, space, client) == record->session))
         return;
     if (record->session) mqtt_sessions_remove(record->sessions, record->session);
     record->session = mqtt_sessions_add(record->sessions, slot, space, client);
@@ -66,7 +67,7 @@ static bool will_is_valid(struct rt_bytes will) {
 
 // Removes and returns the number after the list's last newline, or returns 0. Also empties a list
 // that only repeats the role.
-static uint64_t owner_since_split(struct rt_bytes role, struct rt_bytes *list) {
+static uint64_t role_list_strip_owner_since(struct rt_bytes role, struct rt_bytes *list) {
     size_t start = list->size;
     uint64_t number = 0;
     while (start && list->data[start - 1] >= '0' && list->data[start - 1] <= '9') start--;
@@ -88,8 +89,8 @@ static void apply_connect(struct record *record) {
     struct rt_bytes role_list = broker_sized_read(&record->r);
     struct rt_bytes will = broker_sized_read(&record->r);
     uint32_t will_delay_s = will.size ? read_number(record, UINT32_MAX) : 0;
-    if (!require(record, !will.size || will_is_valid(will))) return;
-    session->owner_since_ms = owner_since_split(role, &role_list);
+    if (!record_require(record, !will.size || will_is_valid(will))) return;
+    session->owner_since_ms = role_list_strip_owner_since(role, &role_list);
     mqtt_session_set_roles(session, role, role_list);
     mqtt_session_set_will(session, will, will_delay_s);
     mqtt_session_set_connected(session, true);
@@ -115,7 +116,7 @@ static void apply_end(struct record *record) {
 static struct mqtt_subscription *read_filter(struct record *record, struct rt_bytes *filter) {
     struct rt_bytes group, inner;
     *filter = broker_sized_read(&record->r);
-    if (!require(record, proto_mqtt_filter_split(*filter, &group, &inner))) return NULL;
+    if (!record_require(record, proto_mqtt_filter_split(*filter, &group, &inner))) return NULL;
     return mqtt_session_find_subscription(record->session, *filter);
 }
 
@@ -124,7 +125,7 @@ static void apply_subscribe(struct record *record) {
     struct mqtt_subscription *subscription = read_filter(record, &filter);
     uint8_t options = (uint8_t)read_number(record, MQTT_SUBSCRIPTION_OPTIONS_MAX);
     uint32_t identifier = read_number(record, PROTO_MQTT_VARINT_MAX);
-    if (!require(record, (options & PROTO_MQTT_OPTION_QOS) <= 2)) return;
+    if (!record_require(record, (options & PROTO_MQTT_OPTION_QOS) <= 2)) return;
     if (!subscription)
         subscription = mqtt_subscription_add(record->sessions, record->session, filter);
     subscription->options = options;
@@ -134,14 +135,15 @@ static void apply_subscribe(struct record *record) {
 static void apply_unsubscribe(struct record *record) {
     struct rt_bytes filter;
     struct mqtt_subscription *subscription = read_filter(record, &filter);
-    if (require(record, subscription)) mqtt_subscription_remove(record->sessions, subscription);
+    if (record_require(record, subscription))
+        mqtt_subscription_remove(record->sessions, subscription);
 }
 
-static void apply_scan(struct record *record) {
+static void apply_retained_scan_cursor(struct record *record) {
     struct rt_bytes filter;
     struct mqtt_subscription *subscription = read_filter(record, &filter);
     struct rt_bytes cursor = broker_sized_read(&record->r);
-    if (require(record, subscription && !subscription->group))
+    if (record_require(record, subscription && !subscription->group))
         mqtt_subscription_set_scan(subscription, cursor);
 }
 
@@ -151,21 +153,22 @@ static struct mqtt_identifiers read_identifiers(struct record *record) {
     struct rt_buf *values = &record->sessions->scratch;
     uint32_t count = read_number(record, UINT16_MAX);
     rt_buf_clear(values);
-    for (uint32_t i = 0; i < count && is_valid(record); i++) {
+    for (uint32_t i = 0; i < count && record_is_valid(record); i++) {
         uint32_t value = read_number(record, PROTO_MQTT_VARINT_MAX);
-        if (require(record, value)) rt_buf_append(values, RT_BYTES(&value, sizeof(value)));
+        if (record_require(record, value)) rt_buf_append(values, RT_BYTES(&value, sizeof(value)));
     }
     return (struct mqtt_identifiers){(const void *)values->data, values->size / sizeof(uint32_t)};
 }
 
 // Returns NULL if the record is not valid or the session is not known.
-static struct mqtt_inbox_item *apply_item(struct record *record, struct mqtt_payload *payload,
-                                          bool is_begun) {
+static struct mqtt_inbox_item *apply_inbox_item(struct record *record, struct mqtt_payload *payload,
+                                                bool is_begun) {
     uint32_t flags = read_number(record, MQTT_INBOX_FLAGS);
     struct mqtt_identifiers identifiers = {0};
     if (flags & MQTT_INBOX_IDENTIFIERS) identifiers = read_identifiers(record);
-    if (flags & MQTT_INBOX_RELEASED) require(record, is_begun && flags & MQTT_INBOX_EXACTLY_ONCE);
-    if (!record->session || !require(record, payload)) return NULL;
+    if (flags & MQTT_INBOX_RELEASED)
+        record_require(record, is_begun && flags & MQTT_INBOX_EXACTLY_ONCE);
+    if (!record->session || !record_require(record, payload)) return NULL;
     struct mqtt_inbox_item *item =
         mqtt_session_push_item(record->sessions, record->session, payload, identifiers);
     item->qos = flags & MQTT_INBOX_EXACTLY_ONCE ? 2 : 1;
@@ -178,26 +181,27 @@ static void apply_deliver(struct record *record) {
     struct mqtt_payload *payload = payload_of(record, rt_read_varint(&record->r));
     while (rt_reader_left(&record->r)) {
         read_slot(record);
-        apply_item(record, payload, false);
+        apply_inbox_item(record, payload, false);
     }
 }
 
-static void apply_begin(struct record *record) {
+static void apply_count_with_packet_ids(struct record *record) {
     struct mqtt_inbox *inbox = &record->session->inbox;
     uint32_t begun = read_number(record, MQTT_INBOX_BEGUN_MAX);
     for (uint32_t i = begun; i < inbox->begun; i++)
-        require(record, !mqtt_inbox_at(inbox, i)->is_released);
-    if (require(record, begun <= inbox->count)) mqtt_inbox_set_begun(inbox, begun);
+        record_require(record, !mqtt_inbox_at(inbox, i)->is_released);
+    if (record_require(record, begun <= inbox->count))
+        mqtt_inbox_set_count_with_packet_ids(inbox, begun);
 }
 
 // Only Geminga 0.4 wrote this record.
-static void apply_ids(struct record *record) {
+static void apply_legacy_packet_ids(struct record *record) {
     struct rt_reader checked = record->r;
-    if (require(record, mqtt_inbox_ids_check(&record->session->inbox, &checked)))
+    if (record_require(record, mqtt_inbox_ids_check(&record->session->inbox, &checked)))
         mqtt_inbox_ids_replace(&record->session->inbox, &record->r);
 }
 
-static void apply_doubtful_ids(struct record *record) {
+static void apply_doubtful_packet_ids(struct record *record) {
     struct mqtt_doubtful_ids *ids = &record->session->doubtful;
     ids->first = (uint16_t)read_number(record, MQTT_INBOX_ID_MAX);
     ids->count = (uint16_t)read_number(record, MQTT_INBOX_ID_MAX);
@@ -207,13 +211,13 @@ static void apply_doubtful_ids(struct record *record) {
 static void apply_release(struct record *record) {
     struct mqtt_inbox *inbox = &record->session->inbox;
     uint32_t index = read_number(record, UINT32_MAX);
-    if (require(record, index < inbox->begun && mqtt_inbox_at(inbox, index)->qos == 2))
+    if (record_require(record, index < inbox->begun && mqtt_inbox_at(inbox, index)->qos == 2))
         mqtt_inbox_at(inbox, index)->is_released = true;
 }
 
 static void apply_remove(struct record *record) {
     uint32_t index = read_number(record, UINT32_MAX);
-    if (require(record, index < record->session->inbox.count))
+    if (record_require(record, index < record->session->inbox.count))
         mqtt_session_remove_item(record->sessions, record->session, index);
 }
 
@@ -225,7 +229,7 @@ static void apply_broadcast(struct record *record) {
         next.payload = payload_of(record, number);
         next.space = read_namespace(record);
         next.next_slot = read_number(record, sessions->slots_max);
-        if (!require(record, next.payload)) return;
+        if (!record_require(record, next.payload)) return;
         mqtt_payload_hold(next.payload);
     }
     if (sessions->broadcast.payload)
@@ -234,24 +238,24 @@ static void apply_broadcast(struct record *record) {
 }
 
 // Geminga 0.4 may have stored a 32-bit digest above the packet id.
-static void apply_add_id(struct record *record) {
+static void apply_add_received_id(struct record *record) {
     const uint64_t stored = rt_read_varint(&record->r);
     const uint16_t id = (uint16_t)stored;
-    if (require(record,
-                stored >> 16 <= UINT32_MAX && !mqtt_session_has_received(record->session, id)))
+    if (record_require(record, stored >> 16 <= UINT32_MAX &&
+                                   !mqtt_session_has_received(record->session, id)))
         mqtt_session_add_id(record->session, id);
 }
 
-static void apply_remove_id(struct record *record) {
+static void apply_remove_received_id(struct record *record) {
     uint16_t id = (uint16_t)read_number(record, UINT16_MAX);
-    if (require(record, mqtt_session_has_received(record->session, id)))
+    if (record_require(record, mqtt_session_has_received(record->session, id)))
         mqtt_session_remove_id(record->session, id);
 }
 
 // IMAGES
 
-static void apply_list(struct record *record, void (*apply)(struct record *record)) {
-    for (uint32_t left = read_number(record, UINT32_MAX); left && is_valid(record); left--)
+static void apply_each_in_list(struct record *record, void (*apply)(struct record *record)) {
+    for (uint32_t left = read_number(record, UINT32_MAX); left && record_is_valid(record); left--)
         apply(record);
 }
 
@@ -272,27 +276,28 @@ static void apply_inbox_image(struct record *record) {
     uint32_t count = read_number(record, UINT32_MAX);
     uint32_t begun = read_number(record, MQTT_INBOX_BEGUN_MAX);
     uint64_t number = 0;
-    require(record, begun <= count);
-    for (uint32_t i = 0; i < count && is_valid(record); i++) {
+    record_require(record, begun <= count);
+    for (uint32_t i = 0; i < count && record_is_valid(record); i++) {
         number += (uint64_t)rt_read_signed_varint(&record->r);
-        struct mqtt_inbox_item *item = apply_item(record, payload_of(record, number), i < begun);
+        struct mqtt_inbox_item *item =
+            apply_inbox_item(record, payload_of(record, number), i < begun);
         if (!item || i >= begun) continue;
         item->packet_id = (uint16_t)read_number(record, MQTT_INBOX_ID_MAX);
-        require(record, item->packet_id);
+        record_require(record, item->packet_id);
         inbox->begun++;
     }
 }
 
 static void apply_image(struct record *record) {
     apply_create(record);
-    if (!is_valid(record)) return;
+    if (!record_is_valid(record)) return;
     apply_connect(record);
     mqtt_session_set_connected(record->session, read_number(record, 1));
     record->session->disconnected_ms = rt_read_varint(&record->r);
-    apply_list(record, apply_subscribe);
+    apply_each_in_list(record, apply_subscribe);
     reverse_subscriptions(record->session);
-    apply_list(record, apply_scan);
-    apply_list(record, apply_add_id);
+    apply_each_in_list(record, apply_retained_scan_cursor);
+    apply_each_in_list(record, apply_add_received_id);
     apply_inbox_image(record);
 }
 
@@ -307,17 +312,17 @@ static const struct {
     [MQTT_SESSION_END] = {apply_end, true},
     [MQTT_SESSION_SUBSCRIBE] = {apply_subscribe, true},
     [MQTT_SESSION_UNSUBSCRIBE] = {apply_unsubscribe, true},
-    [MQTT_SESSION_SCAN] = {apply_scan, true},
+    [MQTT_SESSION_SCAN] = {apply_retained_scan_cursor, true},
     [MQTT_SESSION_DELIVER] = {apply_deliver, false},
-    [MQTT_SESSION_BEGIN] = {apply_begin, true},
+    [MQTT_SESSION_BEGIN] = {apply_count_with_packet_ids, true},
     [MQTT_SESSION_RELEASE] = {apply_release, true},
     [MQTT_SESSION_REMOVE] = {apply_remove, true},
-    [MQTT_SESSION_ADD_ID] = {apply_add_id, true},
-    [MQTT_SESSION_REMOVE_ID] = {apply_remove_id, true},
+    [MQTT_SESSION_ADD_ID] = {apply_add_received_id, true},
+    [MQTT_SESSION_REMOVE_ID] = {apply_remove_received_id, true},
     [MQTT_SESSION_BROADCAST] = {apply_broadcast, false},
     [MQTT_SESSION_IMAGE] = {apply_image, false},
-    [MQTT_SESSION_IDS] = {apply_ids, true},
-    [MQTT_SESSION_DOUBTFUL_IDS] = {apply_doubtful_ids, true},
+    [MQTT_SESSION_IDS] = {apply_legacy_packet_ids, true},
+    [MQTT_SESSION_DOUBTFUL_IDS] = {apply_doubtful_packet_ids, true},
 };
 
 rt_err mqtt_sessions_apply(struct mqtt_sessions *sessions, uint8_t type, struct rt_bytes body) {
@@ -325,7 +330,7 @@ rt_err mqtt_sessions_apply(struct mqtt_sessions *sessions, uint8_t type, struct 
     if (type >= MQTT_SESSION_RECORD_TYPES || !types[type].apply) return RT_ECORRUPT;
     if (types[type].needs_session) {
         read_slot(&record);
-        if (!is_valid(&record)) return RT_ECORRUPT;
+        if (!record_is_valid(&record)) return RT_ECORRUPT;
         if (!record.session) return RT_OK;  // the replay has not reached its image yet
     }
     types[type].apply(&record);

@@ -29,7 +29,7 @@ static uint64_t item_bytes(const struct mqtt_inbox_item *item) {
     return item->payload->size + mqtt_inbox_identifiers(item).count * sizeof(uint32_t);
 }
 
-static uint32_t list_units(const struct mqtt_inbox_item *item) {
+static uint32_t identifier_list_memory_units(const struct mqtt_inbox_item *item) {
     if (!item->has_many_identifiers) return 0;
     size_t size = (1 + (size_t)item->identifiers.many[0]) * sizeof(uint32_t);
     return (uint32_t)(rt_resident_size(size) / LIST_UNIT_BYTES);
@@ -55,7 +55,7 @@ struct mqtt_inbox_item *mqtt_inbox_push(struct mqtt_inbox *inbox, struct mqtt_pa
         item->identifiers.one = identifiers.values[0];
     }
     inbox->bytes += item_bytes(item);
-    inbox->list_units += list_units(item);
+    inbox->list_units += identifier_list_memory_units(item);
     return item;
 }
 
@@ -63,7 +63,7 @@ struct mqtt_payload *mqtt_inbox_remove(struct mqtt_inbox *inbox, uint32_t index)
     assert(index < inbox->count);
     struct mqtt_inbox_item item = *mqtt_inbox_at(inbox, index);
     inbox->bytes -= item_bytes(&item);
-    inbox->list_units -= list_units(&item);
+    inbox->list_units -= identifier_list_memory_units(&item);
     if (item.has_many_identifiers) rt_free(item.identifiers.many);
     // Shifts the earlier items. They are few, since items are removed within the window or right
     // after it.
@@ -103,7 +103,7 @@ static void find_free_ids(struct mqtt_inbox *inbox) {
     }
 }
 
-void mqtt_inbox_set_begun(struct mqtt_inbox *inbox, uint32_t begun) {
+void mqtt_inbox_set_count_with_packet_ids(struct mqtt_inbox *inbox, uint32_t begun) {
     assert(begun <= inbox->count && begun <= MQTT_INBOX_BEGUN_MAX);
     while (inbox->begun > begun) mqtt_inbox_at(inbox, --inbox->begun)->packet_id = 0;
     while (inbox->begun < begun) {
@@ -131,7 +131,7 @@ bool mqtt_inbox_ids_check(const struct mqtt_inbox *inbox, struct rt_reader *r) {
 
 void mqtt_inbox_ids_replace(struct mqtt_inbox *inbox, struct rt_reader *r) {
     for (uint32_t i = 0; i < inbox->begun; i++) mqtt_inbox_at(inbox, i)->is_released = false;
-    mqtt_inbox_set_begun(inbox, 0);
+    mqtt_inbox_set_count_with_packet_ids(inbox, 0);
     inbox->free_ids = 0;
     inbox->last_id = (uint16_t)rt_read_varint(r);
     inbox->begun = (uint32_t)rt_read_varint(r);

@@ -66,7 +66,7 @@ struct mqtt_inbox_item *mqtt_inbox_push(struct mqtt_inbox *inbox, struct mqtt_pa
 // Returns the payload, which the caller drops. An empty inbox keeps no memory.
 struct mqtt_payload *mqtt_inbox_remove(struct mqtt_inbox *inbox, uint32_t index);
 // Sets how many items have packet ids, by assigning further ids or taking the last ones back.
-void mqtt_inbox_set_begun(struct mqtt_inbox *inbox, uint32_t begun);
+void mqtt_inbox_set_count_with_packet_ids(struct mqtt_inbox *inbox, uint32_t begun);
 // Both read the last packet id, the number of items with an id, and each such item's id and
 // released flag. The first function returns whether these fit the inbox; the second assumes so.
 bool mqtt_inbox_ids_check(const struct mqtt_inbox *inbox, struct rt_reader *r);

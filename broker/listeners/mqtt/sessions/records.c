@@ -18,8 +18,8 @@ static void record_end(struct mqtt_sessions *sessions) {
     sessions->host->end_record(sessions->shard);
 }
 
-static void record_number(struct mqtt_sessions *sessions, enum mqtt_session_record type,
-                          const struct mqtt_session *session, uint64_t number) {
+static void number_record_add(struct mqtt_sessions *sessions, enum mqtt_session_record type,
+                              const struct mqtt_session *session, uint64_t number) {
     rt_write_varint(record_begin(sessions, type, session->slot), number);
     record_end(sessions);
 }
@@ -172,19 +172,19 @@ void mqtt_record_deliver(struct mqtt_sessions *sessions, const struct mqtt_paylo
     record_end(sessions);
 }
 
-void mqtt_record_begun(struct mqtt_sessions *sessions, struct mqtt_session *session,
-                       uint32_t begun) {
-    record_number(sessions, MQTT_SESSION_BEGIN, session, begun);
+void mqtt_record_count_with_packet_ids(struct mqtt_sessions *sessions, struct mqtt_session *session,
+                                       uint32_t begun) {
+    number_record_add(sessions, MQTT_SESSION_BEGIN, session, begun);
 }
 
 void mqtt_record_release(struct mqtt_sessions *sessions, struct mqtt_session *session,
                          uint32_t index) {
-    record_number(sessions, MQTT_SESSION_RELEASE, session, index);
+    number_record_add(sessions, MQTT_SESSION_RELEASE, session, index);
 }
 
 void mqtt_record_remove(struct mqtt_sessions *sessions, struct mqtt_session *session,
                         uint32_t index) {
-    record_number(sessions, MQTT_SESSION_REMOVE, session, index);
+    number_record_add(sessions, MQTT_SESSION_REMOVE, session, index);
 }
 
 void mqtt_record_doubtful_ids(struct mqtt_sessions *sessions, struct mqtt_session *session,
@@ -201,12 +201,12 @@ void mqtt_record_broadcast(struct mqtt_sessions *sessions, struct mqtt_broadcast
 }
 
 void mqtt_record_add_id(struct mqtt_sessions *sessions, struct mqtt_session *session, uint16_t id) {
-    record_number(sessions, MQTT_SESSION_ADD_ID, session, id);
+    number_record_add(sessions, MQTT_SESSION_ADD_ID, session, id);
 }
 
 void mqtt_record_remove_id(struct mqtt_sessions *sessions, struct mqtt_session *session,
                            uint16_t packet_id) {
-    record_number(sessions, MQTT_SESSION_REMOVE_ID, session, packet_id);
+    number_record_add(sessions, MQTT_SESSION_REMOVE_ID, session, packet_id);
 }
 
 void mqtt_record_remove_all_ids(struct mqtt_sessions *sessions, struct mqtt_session *session) {

@@ -56,8 +56,8 @@ struct mqtt_recipient {
 // Appends the message to the inbox of each recipient whose QoS is not 0.
 void mqtt_record_deliver(struct mqtt_sessions *sessions, const struct mqtt_payload *payload,
                          const struct mqtt_recipient *recipients, size_t count);
-void mqtt_record_begun(struct mqtt_sessions *sessions, struct mqtt_session *session,
-                       uint32_t begun);
+void mqtt_record_count_with_packet_ids(struct mqtt_sessions *sessions, struct mqtt_session *session,
+                                       uint32_t begun);
 void mqtt_record_release(struct mqtt_sessions *sessions, struct mqtt_session *session,
                          uint32_t index);
 void mqtt_record_remove(struct mqtt_sessions *sessions, struct mqtt_session *session,

@@ -30,7 +30,7 @@ struct mqtt_admission {
     uint8_t memory[];  // of the texts and the will
 };
 
-static void check_fire(struct rt_timer *timer) {
+static void on_recheck_timer(struct rt_timer *timer) {
     mqtt_attachment_wake(rt_container_of(timer, struct mqtt_admission, check)->conn);
 }
 
@@ -68,7 +68,7 @@ void mqtt_admission_open(struct mqtt_attachment *conn, struct mqtt_connection_id
     admission->connect.role_list = copy_into(&w, device->role_list);
     admission->connect.will = RT_BYTES(w.at, will_size);
     if (will_size) mqtt_message_write(&w, &will);
-    rt_timer_init(&admission->check, engine->shard->loop, check_fire, "mqtt.admit");
+    rt_timer_init(&admission->check, engine->shard->loop, on_recheck_timer, "mqtt.admit");
 }
 
 void mqtt_admission_close(struct mqtt_attachment *conn) {
@@ -79,13 +79,14 @@ void mqtt_admission_close(struct mqtt_attachment *conn) {
     conn->admission = NULL;
 }
 
-static bool awaits_connection(const struct mqtt_session *session, struct mqtt_connection_id id) {
+static bool session_awaits_connection(const struct mqtt_session *session,
+                                      struct mqtt_connection_id id) {
     return session && session->is_connected && !session->attachment && !session->is_orphan &&
            session->connection.front == id.front && session->connection.number == id.number;
 }
 
 // Returns false if the tenant has no capacity for the device. Superusers count too.
-static bool tenant_admits(struct mqtt_attachment *conn, bool is_established) {
+static bool tenant_admits_device(struct mqtt_attachment *conn, bool is_established) {
     return broker_tenant_use(&conn->tenant, conn->engine->server->service,
                              conn->served->space->name,
                              &(struct broker_tenant_client){.is_established = is_established});
@@ -94,7 +95,7 @@ static bool tenant_admits(struct mqtt_attachment *conn, bool is_established) {
 static void session_attach(struct mqtt_attachment *conn, struct mqtt_session *session,
                            enum mqtt_phase phase) {
     assert(session->is_connected && !session->attachment);
-    (void)tenant_admits(conn, true);
+    (void)tenant_admits_device(conn, true);
     rt_timer_cancel(&session->timer);
     session->attachment = conn;
     conn->session = session;
@@ -105,7 +106,7 @@ static void session_attach(struct mqtt_attachment *conn, struct mqtt_session *se
     mqtt_pipeline_open(conn);
     for (const struct mqtt_subscription *at = session->subscriptions; at; at = at->next) {
         if (at->group) mqtt_sharing_join(conn, at);
-        if (at->is_of_sys) mqtt_sys_want(conn->served);
+        if (at->is_of_sys) mqtt_sys_request_stats(conn->served);
     }
     mqtt_delivering_assign_ids(conn);
     conn->mark = mqtt_shard_current_batch(conn->engine->shard);
@@ -136,7 +137,7 @@ void mqtt_admission_claim(struct mqtt_attachment *conn, struct mqtt_connection_i
         mqtt_sessions_find(&conn->engine->sessions, conn->served->space, client);
     if (session && was_rolled_back(conn->engine, session, stamp))
         rolled_back_session_end(conn, session);
-    else if (awaits_connection(session, id))
+    else if (session_awaits_connection(session, id))
         session_attach(conn, session, MQTT_PHASE_OPEN);
     else if (session && session->is_connected)
         mqtt_attachment_close(conn, PROTO_MQTT_SESSION_TAKEN_OVER);
@@ -168,13 +169,13 @@ static bool has_newer_connection(const struct mqtt_attachment *conn,
 // Whether the will of a repeated CONNECT may already be published: the first CONNECT may have been
 // accepted and then taken over. Only a session whose latest connection is much older rules that
 // out. If the result is true, the device has to connect again.
-static bool will_may_be_published(const struct mqtt_admission *admission,
-                                  const struct mqtt_session *session) {
+static bool will_may_have_been_published(const struct mqtt_admission *admission,
+                                         const struct mqtt_session *session) {
     return admission->is_repeated && admission->connect.will.size &&
            !(session && session->connected_ms + CLOCK_DOUBT_MS < admission->connect.time_ms);
 }
 
-static bool is_in_use(const struct mqtt_session *session) {
+static bool session_has_live_connection(const struct mqtt_session *session) {
     return session->attachment && !session->attachment->has_disconnect;
 }
 
@@ -183,7 +184,7 @@ static bool is_in_use(const struct mqtt_session *session) {
 static bool takeover_is_too_soon(struct mqtt_attachment *conn, const struct mqtt_session *session) {
     uint64_t rate = (uint64_t)conn->engine->settings->takeovers_per_s;
     uint64_t now_ns = rt_loop_now(conn->engine->shard->loop);
-    if (!rate || !is_in_use(session)) return false;
+    if (!rate || !session_has_live_connection(session)) return false;
     conn->takeover_debt_ns =
         mqtt_greater(session->attachment->takeover_debt_ns, now_ns) + RT_NS_PER_S / rate;
     return conn->takeover_debt_ns > now_ns + TAKEOVER_BURST_S * RT_NS_PER_S;
@@ -212,7 +213,8 @@ static uint8_t refusal_of(struct mqtt_attachment *conn, const struct mqtt_sessio
     }
     if (conn->admission->connect.will.size && mqtt_publisher_is_overfull(conn->served->publisher))
         return PROTO_MQTT_QUOTA_EXCEEDED;
-    if (will_may_be_published(conn->admission, session)) return PROTO_MQTT_SERVER_UNAVAILABLE;
+    if (will_may_have_been_published(conn->admission, session))
+        return PROTO_MQTT_SERVER_UNAVAILABLE;
     if (!session) return PROTO_MQTT_SUCCESS;
     if (!role_may_take_over(conn, session)) {
         mqtt_session_warn(session, "device was refused: the session belongs to another role");
@@ -228,8 +230,8 @@ static uint8_t refusal_of(struct mqtt_attachment *conn, const struct mqtt_sessio
 
 // Whether the session's unclaimed connection may still cancel its will, or publish through the
 // shard's former owner.
-static bool predecessor_may_act(const struct mqtt_engine *engine,
-                                const struct mqtt_session *session) {
+static bool former_conn_may_still_act(const struct mqtt_engine *engine,
+                                      const struct mqtt_session *session) {
     if (!session || !session->is_connected || session->attachment) return false;
     return mqtt_shard_awaits_former_owner(engine->shard) ||
            (session->will && rt_loop_now(engine->shard->loop) <
@@ -240,7 +242,8 @@ static bool predecessor_may_act(const struct mqtt_engine *engine,
 
 // Ends the session's older connection with all consequences. Returns whether the session goes on.
 static bool session_take_over(struct mqtt_attachment *conn, struct mqtt_session *session) {
-    if (is_in_use(session)) mqtt_count(conn->engine->server, MQTT_STATISTIC_TAKEOVERS, 1);
+    if (session_has_live_connection(session))
+        mqtt_count(conn->engine->server, MQTT_STATISTIC_TAKEOVERS, 1);
     if (!conn->admission->clean_start)
         return mqtt_session_disconnect(conn->engine, session, PROTO_MQTT_SESSION_TAKEN_OVER);
     mqtt_session_end(conn->engine, session, PROTO_MQTT_SESSION_TAKEN_OVER);
@@ -250,7 +253,8 @@ static bool session_take_over(struct mqtt_attachment *conn, struct mqtt_session 
 // Whether to report an unused session as new after a recovery, as if it had been discarded (MQTT
 // 3.1.1, section 4.1). The recovery may have lost the device's original session, and the device may
 // have missed the CONNACK that said so.
-static bool is_still_new(const struct mqtt_attachment *conn, const struct mqtt_session *session) {
+static bool unused_session_counts_as_new(const struct mqtt_attachment *conn,
+                                         const struct mqtt_session *session) {
     return conn->engine->shard->was_recovered && !session->was_present && !session->subscriptions &&
            !session->inbox.count && !(session->received && session->received->count);
 }
@@ -259,7 +263,7 @@ static void session_admit(struct mqtt_attachment *conn, struct mqtt_session *ses
     struct mqtt_admission *admission = conn->admission;
     struct mqtt_sessions *sessions = &conn->engine->sessions;
     if (session && session_take_over(conn, session)) {
-        admission->connect.was_present = !is_still_new(conn, session);
+        admission->connect.was_present = !unused_session_counts_as_new(conn, session);
         // Keeps the later time: the shard's former owner may have known of a later removal of the
         // user than this broker does.
         admission->connect.owner_since_ms =
@@ -303,7 +307,7 @@ static uint8_t permission_refusal(struct mqtt_attachment *conn) {
 // Whether this broker knows the device's password, and when its user name was last removed. Stores
 // that time in the connection, so that a new user of that name does not inherit the former user's
 // session.
-static bool login_confirm(struct mqtt_admission *admission) {
+static bool login_confirm_on_this_broker(struct mqtt_admission *admission) {
     const struct mqtt_server *server = admission->conn->engine->server;
     struct mqtt_session_connect *connect = &admission->connect;
     struct broker_access_cache access_cache = {.password_id = admission->password_id};
@@ -319,7 +323,7 @@ static bool login_confirm(struct mqtt_admission *admission) {
 void mqtt_admission_decide(struct mqtt_attachment *conn) {
     struct mqtt_admission *admission = conn->admission;
     if (mqtt_attachment_awaits_log_capacity(conn)) return;
-    const bool lacks_login = !login_confirm(admission);
+    const bool lacks_login = !login_confirm_on_this_broker(admission);
     if (lacks_login && rt_loop_now(conn->engine->shard->loop) <
                            admission->opened_ns + LOGIN_TIMEOUT_MS * RT_NS_PER_MS)
         return rt_timer_after(&admission->check, CLAIM_POLL_MS * RT_NS_PER_MS);
@@ -327,17 +331,17 @@ void mqtt_admission_decide(struct mqtt_attachment *conn) {
     conn->answer.code = lacks_login ? PROTO_MQTT_SERVER_UNAVAILABLE : permission_refusal(conn);
     if (conn->answer.code) return mqtt_attachment_close(conn, conn->answer.code);
     struct mqtt_session *session = find_session(conn);
-    if (awaits_connection(session, conn->admission->connect.id)) {
+    if (session_awaits_connection(session, conn->admission->connect.id)) {
         session_attach(conn, session,
                        MQTT_PHASE_ACCEPTING);  // the first answer was lost with its link
         return;
     }
     conn->answer.code = refusal_of(conn, session);
-    if (!conn->answer.code && !tenant_admits(conn, session && session->is_connected))
+    if (!conn->answer.code && !tenant_admits_device(conn, session && session->is_connected))
         conn->answer.code = PROTO_MQTT_QUOTA_EXCEEDED;
     if (conn->answer.code)
         mqtt_attachment_close(conn, conn->answer.code);
-    else if (predecessor_may_act(conn->engine, session))
+    else if (former_conn_may_still_act(conn->engine, session))
         rt_timer_after(&conn->admission->check, CLAIM_POLL_MS * RT_NS_PER_MS);
     else
         session_admit(conn, session);

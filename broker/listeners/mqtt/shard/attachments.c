@@ -20,8 +20,8 @@ static struct mqtt_attachment *attachment_new(struct mqtt_engine *engine, struct
     struct mqtt_attachment *conn = rt_alloc_zero(1, sizeof(*conn) + address_size);
     conn->engine = engine;
     conn->peer = peer;
-    conn->served =
-        mqtt_space_serve(engine, mqtt_sessions_ensure_space(&engine->sessions, device->space));
+    conn->served = mqtt_space_start_serving(
+        engine, mqtt_sessions_ensure_space(&engine->sessions, device->space));
     conn->version = device->version;
     if (engine->server->config->authorizes) conn->password_id = device->password_id;
     conn->address_size = (uint8_t)address_size;
@@ -54,14 +54,14 @@ static void attachment_free(struct mqtt_attachment *conn) {
 
 static void advance_accepting(struct mqtt_attachment *conn) {
     if (mqtt_attachment_awaits_batch(conn, conn->mark)) return;
-    mqtt_attachment_stamp(conn);
-    mqtt_peer_connected(conn->peer, &conn->answer);
+    mqtt_attachment_send_stamp(conn);
+    mqtt_peer_send_connected(conn->peer, &conn->answer);
     mqtt_admission_close(conn);
     conn->phase = MQTT_PHASE_OPEN;
 }
 
 static void advance_open(struct mqtt_attachment *conn) {
-    mqtt_pipeline_start(conn);
+    mqtt_pipeline_start_held_requests(conn);
     mqtt_pipeline_answer(conn);
     if (!conn->has_disconnect) {
         mqtt_delivering_send(conn);
@@ -77,13 +77,13 @@ static void advance_open(struct mqtt_attachment *conn) {
 // A connection that was taken over before its CONNACK gets that first.
 static void advance_closing(struct mqtt_attachment *conn) {
     if (mqtt_attachment_awaits_batch(conn, conn->mark)) return;
-    if (conn->admission) mqtt_peer_connected(conn->peer, &conn->answer);
+    if (conn->admission) mqtt_peer_send_connected(conn->peer, &conn->answer);
     if (!conn->answer.code) mqtt_peer_close(conn->peer, conn->close_code);
     attachment_free(conn);
 }
 
 // Rechecks the permission to connect. Orphaned sessions are skipped, since their timers end them.
-static void permission_review(struct mqtt_attachment *conn) {
+static void connect_permission_recheck(struct mqtt_attachment *conn) {
     conn->may_connect = true;
     if (conn->has_disconnect || conn->session->is_orphan) return;
     if (mqtt_attachment_check_connect(conn, mqtt_session_actor(conn->session), RT_BYTES(NULL, 0)) ==
@@ -91,7 +91,7 @@ static void permission_review(struct mqtt_attachment *conn) {
         mqtt_session_disconnect(conn->engine, conn->session, PROTO_MQTT_NOT_AUTHORIZED);
 }
 
-static void login_review(struct mqtt_attachment *conn) {
+static void login_recheck(struct mqtt_attachment *conn) {
     if (!conn->has_disconnect &&
         mqtt_attachment_lacks_login(conn, mqtt_session_actor(conn->session).role))
         mqtt_session_disconnect(conn->engine, conn->session, PROTO_MQTT_NOT_AUTHORIZED);
@@ -103,8 +103,8 @@ static void conn_advance(struct mqtt_attachment *conn) {
         return;
     }
     conn->awaits_rules = false;
-    if (conn->session && conn->password_id) login_review(conn);
-    if (conn->session && !conn->may_connect) permission_review(conn);
+    if (conn->session && conn->password_id) login_recheck(conn);
+    if (conn->session && !conn->may_connect) connect_permission_recheck(conn);
     if (conn->phase == MQTT_PHASE_ADMITTING) mqtt_admission_decide(conn);
     if (conn->phase == MQTT_PHASE_ACCEPTING) advance_accepting(conn);
     if (conn->phase == MQTT_PHASE_OPEN) advance_open(conn);
@@ -112,7 +112,7 @@ static void conn_advance(struct mqtt_attachment *conn) {
 }
 
 // Runs as work of the tenant.
-static void ready_advance(struct rt_account_wait *turn) {
+static void woken_attachments_advance(struct rt_account_wait *turn) {
     struct mqtt_served_space *served = rt_container_of(turn, struct mqtt_served_space, turn);
     struct rt_account *account = served->sessions.account;
     struct rt_loop *loop = served->engine->shard->loop;
@@ -126,23 +126,24 @@ static void ready_advance(struct rt_account_wait *turn) {
     }
     mqtt_space_charge(served);
     if (!rt_list_is_empty(&served->ready))
-        rt_account_await_turn(account, loop, turn, ready_advance);
+        rt_account_await_turn(account, loop, turn, woken_attachments_advance);
 }
 
-static void ready_flush(struct rt_flush *flush) {
+static void on_attachments_woken(struct rt_flush *flush) {
     struct mqtt_served_space *served = rt_container_of(flush, struct mqtt_served_space, run);
     struct rt_account *account = served->sessions.account;
     struct rt_loop *loop = served->engine->shard->loop;
     if (rt_list_is_empty(&served->ready) || rt_account_is_waiting(&served->turn)) return;
     if (!rt_account_work_begin(account, loop))
-        return rt_account_await_turn(account, loop, &served->turn, ready_advance);
-    ready_advance(&served->turn);
+        return rt_account_await_turn(account, loop, &served->turn, woken_attachments_advance);
+    woken_attachments_advance(&served->turn);
     rt_account_work_end(account, loop);
 }
 
 // NAMESPACES
 
-struct mqtt_served_space *mqtt_space_serve(struct mqtt_engine *engine, struct mqtt_space *space) {
+struct mqtt_served_space *mqtt_space_start_serving(struct mqtt_engine *engine,
+                                                   struct mqtt_space *space) {
     if (space->served) return space->served;
     struct mqtt_served_space *served = space->served = RT_NEW(struct mqtt_served_space);
     served->engine = engine;
@@ -150,16 +151,16 @@ struct mqtt_served_space *mqtt_space_serve(struct mqtt_engine *engine, struct mq
     rt_list_init(&served->attachments);
     rt_list_init(&served->waiting);
     rt_list_init(&served->ready);
-    rt_flush_init(&served->run, ready_flush, "mqtt.advance");
+    rt_flush_init(&served->run, on_attachments_woken, "mqtt.advance");
     mqtt_space_memory_open(served);
     mqtt_space_storage_open(served);
     mqtt_space_quota_open(served);
-    mqtt_space_follow(served);
+    mqtt_space_start_feed_and_watches(served);
     broker_region_watch_start(&served->regions, engine->server->service, space->name);
     return served;
 }
 
-void mqtt_space_unserve(struct mqtt_served_space *served) {
+void mqtt_space_stop_serving(struct mqtt_served_space *served) {
     mqtt_sys_close(served);
     mqtt_rules_watch_end(&served->watch);
     broker_region_watch_end(&served->regions);
@@ -190,7 +191,7 @@ static void on_peer_request(void *owner, const struct mqtt_request *request) {
     if (conn->phase == MQTT_PHASE_OPEN && !conn->has_disconnect) mqtt_pipeline_add(conn, request);
 }
 
-static void on_peer_capacity(void *conn) {
+static void on_peer_has_capacity(void *conn) {
     mqtt_attachment_wake(conn);
 }
 
@@ -212,7 +213,7 @@ void mqtt_attachments_start(struct mqtt_engine *engine) {
         (struct mqtt_peer_events){.connect = on_peer_connect,
                                   .claim = on_peer_claim,
                                   .request = on_peer_request,
-                                  .has_room = on_peer_capacity,
+                                  .has_room = on_peer_has_capacity,
                                   .lost = on_peer_lost,
                                   .checks_permissions = engine->server->config->authorizes};
     engine->links = mqtt_shard_end_open(engine->shard->loop, engine->shard->count,

@@ -45,7 +45,8 @@ bool mqtt_attachment_lacks_login(struct mqtt_attachment *conn, struct rt_bytes r
 
 // Returns true if the device's login is no longer valid, and wakes the attachment, which ends its
 // connection. The rules of a removed user are gone, or soon will be.
-static bool awaits_close(struct mqtt_attachment *conn, const struct mqtt_actor *actor) {
+static bool conn_wake_if_login_invalid(struct mqtt_attachment *conn,
+                                       const struct mqtt_actor *actor) {
     if (!conn || !conn->password_id || !mqtt_attachment_lacks_login(conn, actor->role))
         return false;
     conn->awaits_rules = true;
@@ -65,9 +66,10 @@ static bool will_lacks_user(const struct mqtt_session *session) {
 }
 
 // `conn` is NULL for a will.
-static void denial_report(const struct mqtt_served_space *served,
-                          const struct mqtt_attachment *conn, const struct mqtt_actor *actor,
-                          const char *action, struct rt_bytes resource) {
+static void denial_count_and_audit(const struct mqtt_served_space *served,
+                                   const struct mqtt_attachment *conn,
+                                   const struct mqtt_actor *actor, const char *action,
+                                   struct rt_bytes resource) {
     const struct mqtt_server *server = served->engine->server;
     char address[UINT8_MAX + 1];
     address_copy(conn, address);
@@ -87,10 +89,11 @@ rt_err mqtt_attachment_check_connect(struct mqtt_attachment *conn, struct mqtt_a
     struct broker_access_cache access_cache = access_cache_of(conn);
     actor.access_cache = &access_cache;
     rt_err err = mqtt_check_connect(conn->served->watch.rules, &actor);
-    if (err == RT_EACCESS) denial_report(conn->served, conn, &actor, "connect", actor.client);
+    if (err == RT_EACCESS)
+        denial_count_and_audit(conn->served, conn, &actor, "connect", actor.client);
     if (err || !will_name.size) return err;
     err = mqtt_check_will(conn->served->watch.rules, &actor, will_name);
-    if (err == RT_EACCESS) denial_report(conn->served, conn, &actor, "will", will_name);
+    if (err == RT_EACCESS) denial_count_and_audit(conn->served, conn, &actor, "will", will_name);
     return err;
 }
 
@@ -100,13 +103,13 @@ rt_err mqtt_session_check(struct mqtt_session *session, enum broker_operation op
     const bool publishes = operation == BROKER_OP_WRITE;
     if (!served->watch.rules) return RT_EAGAIN;
     const struct mqtt_actor actor = actor_of(session, false);
-    if (awaits_close(session->attachment, &actor)) return RT_EAGAIN;
+    if (conn_wake_if_login_invalid(session->attachment, &actor)) return RT_EAGAIN;
     if (!session->attachment && will_lacks_user(session)) return RT_EACCESS;
     rt_err err = publishes ? mqtt_check_publish(served->watch.rules, &actor, name)
                            : mqtt_check_subscribe(served->watch.rules, &actor, name);
     if (err == RT_EACCESS)
-        denial_report(served, session->attachment, &actor, publishes ? "publish" : "subscribe",
-                      name);
+        denial_count_and_audit(served, session->attachment, &actor,
+                               publishes ? "publish" : "subscribe", name);
     return err;
 }
 
@@ -114,7 +117,7 @@ bool mqtt_session_may_receive(struct mqtt_session *session, const struct mqtt_me
     const struct mqtt_served_space *served = session->space->served;
     if (served->allows_all || !served->watch.rules) return true;
     const struct mqtt_actor actor = actor_of(session, !session->attachment);
-    if (awaits_close(session->attachment, &actor)) return true;
+    if (conn_wake_if_login_invalid(session->attachment, &actor)) return true;
     rt_err err = mqtt_check_delivery(served->watch.rules, &actor, message);
     if (err == RT_EAGAIN && session->attachment) {
         session->attachment->awaits_rules = true;
@@ -125,7 +128,7 @@ bool mqtt_session_may_receive(struct mqtt_session *session, const struct mqtt_me
 
 // Whether this broker cannot tell if the session's user was removed. A removed user's will must not
 // be published.
-static bool is_removal_unknown(struct mqtt_session *session) {
+static bool is_user_removal_unknown(struct mqtt_session *session) {
     const struct mqtt_server *server = session->space->served->engine->server;
     struct broker_removal removal;
     return server->config->authenticates &&
@@ -136,7 +139,7 @@ static bool is_removal_unknown(struct mqtt_session *session) {
 bool mqtt_will_awaits_rules(struct mqtt_session *session) {
     const struct mqtt_served_space *served = session->space->served;
     if (!session->will || session->is_orphan) return false;
-    if (!mqtt_space_has_rules(served) || is_removal_unknown(session)) return true;
+    if (!mqtt_space_has_rules(served) || is_user_removal_unknown(session)) return true;
     if (served->allows_all) return false;
     const struct mqtt_actor actor = actor_of(session, false);
     const struct rt_bytes name = mqtt_will_message(session->will).topic;

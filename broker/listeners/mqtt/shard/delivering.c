@@ -77,8 +77,8 @@ static void item_release(struct mqtt_attachment *conn, uint32_t index) {
 // After a drop, makes the next item (now at `index`) wait until the drop is stored. Otherwise,
 // after a crash, the shard's next owner could send the dropped item after it, since it sends every
 // item that has an id.
-static void next_item_await_log(struct mqtt_engine *engine, struct mqtt_inbox *inbox,
-                                uint32_t index) {
+static void next_item_hold_until_stored(struct mqtt_engine *engine, struct mqtt_inbox *inbox,
+                                        uint32_t index) {
     if (index < inbox->begun)
         mqtt_inbox_at(inbox, index)->mark = (uint32_t)mqtt_shard_current_batch(engine->shard);
 }
@@ -100,8 +100,8 @@ static uint32_t count_possibly_sent(const struct mqtt_inbox *inbox) {
 
 // When the namespace has too many messages in the shard, an inbox that has more than an equal share
 // is full.
-static bool exceeds_share(const struct mqtt_engine *engine, const struct mqtt_session *session,
-                          uint32_t waiting) {
+static bool inbox_exceeds_equal_share(const struct mqtt_engine *engine,
+                                      const struct mqtt_session *session, uint32_t waiting) {
     const struct mqtt_space *space = session->space;
     uint64_t budget = (uint64_t)engine->settings->shard_messages_max;
     return space->counts.items > budget && waiting > budget / space->filled_inboxes;
@@ -109,7 +109,7 @@ static bool exceeds_share(const struct mqtt_engine *engine, const struct mqtt_se
 
 // Returns the index of the first item that may be dropped. Items with an id never are: sending
 // would wait for each drop, and never catch up.
-static uint32_t first_waiting(const struct mqtt_session *session) {
+static uint32_t first_droppable_item_index(const struct mqtt_session *session) {
     const uint32_t window = session->attachment ? session->attachment->window : 0;
     return (uint32_t)mqtt_greater(window, session->inbox.begun);
 }
@@ -117,11 +117,11 @@ static uint32_t first_waiting(const struct mqtt_session *session) {
 static bool exceeds_limit(const struct mqtt_engine *engine, const struct mqtt_session *session,
                           bool with_share) {
     const struct mqtt_inbox *inbox = &session->inbox;
-    const uint32_t first = first_waiting(session);
+    const uint32_t first = first_droppable_item_index(session);
     if (inbox->count <= first + 1) return false;
     return inbox->count - first > engine->settings->inbox_messages_max ||
            inbox->bytes > (uint64_t)engine->settings->inbox_bytes_max ||
-           (with_share && exceeds_share(engine, session, inbox->count - first));
+           (with_share && inbox_exceeds_equal_share(engine, session, inbox->count - first));
 }
 
 bool mqtt_delivering_is_full(const struct mqtt_engine *engine, const struct mqtt_session *session) {
@@ -156,7 +156,7 @@ void mqtt_delivering_watch_quota(const struct mqtt_engine *engine,
 
 void mqtt_delivering_trim(struct mqtt_engine *engine, struct mqtt_session *session) {
     for (unsigned drops = 0; drops < DROPS_MAX && exceeds_limit(engine, session, !drops); drops++) {
-        const uint32_t oldest = first_waiting(session);
+        const uint32_t oldest = first_droppable_item_index(session);
         item_remove(engine, session, oldest);
         if (session->attachment) mqtt_transients_hold(session->attachment, oldest);
         mqtt_session_count_drop(session, MQTT_DROP_FULL);
@@ -169,7 +169,7 @@ void mqtt_delivering_trim(struct mqtt_engine *engine, struct mqtt_session *sessi
 // sending need not wait for storage. A quiet connection gets none, since after a crash such items
 // count as sent. They cannot be dropped from a full inbox either, so at the average size they may
 // take at most half of its byte limit.
-static uint64_t ids_wanted(const struct mqtt_attachment *conn) {
+static uint64_t packet_id_count_wanted(const struct mqtt_attachment *conn) {
     uint32_t window = mqtt_attachment_window(conn);
     if (conn->finished < AHEAD_MIN || window < conn->window) return window;
     uint64_t ahead = mqtt_greater(conn->finished, 2 * (uint64_t)conn->acknowledgements);
@@ -181,9 +181,10 @@ static uint64_t ids_wanted(const struct mqtt_attachment *conn) {
 
 void mqtt_delivering_assign_ids(struct mqtt_attachment *conn) {
     struct mqtt_inbox *inbox = &conn->session->inbox;
-    uint32_t first = inbox->begun, end = (uint32_t)mqtt_lesser(inbox->count, ids_wanted(conn));
+    uint32_t first = inbox->begun,
+             end = (uint32_t)mqtt_lesser(inbox->count, packet_id_count_wanted(conn));
     if (first >= end) return;
-    mqtt_record_begun(&conn->engine->sessions, conn->session, end);
+    mqtt_record_count_with_packet_ids(&conn->engine->sessions, conn->session, end);
     uint64_t mark = mqtt_shard_current_batch(conn->engine->shard);
     for (uint32_t i = first; i < end; i++) {
         mqtt_inbox_at(inbox, i)->mark = (uint32_t)mark;
@@ -194,14 +195,16 @@ void mqtt_delivering_assign_ids(struct mqtt_attachment *conn) {
 
 void mqtt_delivering_free_unsent_ids(struct mqtt_engine *engine, struct mqtt_session *session) {
     uint32_t count = count_possibly_sent(&session->inbox);
-    if (count < session->inbox.begun) mqtt_record_begun(&engine->sessions, session, count);
+    if (count < session->inbox.begun)
+        mqtt_record_count_with_packet_ids(&engine->sessions, session, count);
 }
 
 // SENDING
 
 // Expands the item's 32-bit mark to the latest one with those low bits. Too high for a very old
 // item, which is harmless.
-static uint64_t item_mark(const struct mqtt_attachment *conn, const struct mqtt_inbox_item *item) {
+static uint64_t item_awaited_batch(const struct mqtt_attachment *conn,
+                                   const struct mqtt_inbox_item *item) {
     uint64_t present = mqtt_shard_current_batch(conn->engine->shard);
     return present - (uint32_t)((uint32_t)present - item->mark);
 }
@@ -276,7 +279,7 @@ static bool item_drop_if_unsendable(struct mqtt_attachment *conn, uint32_t index
         return true;
     }
     item_finish(conn, index);
-    next_item_await_log(conn->engine, &conn->session->inbox, index);
+    next_item_hold_until_stored(conn->engine, &conn->session->inbox, index);
     return true;
 }
 
@@ -301,11 +304,13 @@ static bool item_send_next(struct mqtt_attachment *conn) {
     struct mqtt_inbox_item *item = mqtt_inbox_at(&conn->session->inbox, conn->sent);
     struct mqtt_message message;
     if (!item->is_released && mqtt_delivering_is_window_full(conn)) return false;
-    if (mqtt_attachment_awaits_batch(conn, item_mark(conn, item))) return false;
+    if (mqtt_attachment_awaits_batch(conn, item_awaited_batch(conn, item))) return false;
     if (item->is_released) {
-        mqtt_peer_release(conn->peer, item->packet_id, item->payload->number, PROTO_MQTT_SUCCESS);
+        mqtt_peer_send_pubrel(conn->peer, item->packet_id, item->payload->number,
+                              PROTO_MQTT_SUCCESS);
     } else {
-        if (!mqtt_attachment_can_receive(conn) || !mqtt_releasing_precede(conn, item)) return false;
+        if (!mqtt_attachment_can_receive(conn) || !mqtt_releasing_prepare_packet_id(conn, item))
+            return false;
         if (!mqtt_payload_peek(conn->engine->shard, item->payload, &message)) {
             payloads_load(conn);
             return false;
@@ -339,7 +344,8 @@ void mqtt_delivering_send(struct mqtt_attachment *conn) {
 
 // ACKNOWLEDGEMENTS
 
-static bool request_fits(const struct mqtt_request *request, const struct mqtt_inbox_item *item) {
+static bool ack_matches_item(const struct mqtt_request *request,
+                             const struct mqtt_inbox_item *item) {
     if (item->is_unsent || (request->tag && request->tag != item->payload->number)) return false;
     if (request->type == MQTT_REQUEST_ACKNOWLEDGE) return item->qos == 1;
     if (request->type == MQTT_REQUEST_RECEIVED) return item->qos == 2;
@@ -353,7 +359,7 @@ uint64_t mqtt_delivering_acknowledge(struct mqtt_attachment *conn,
     if (!mqtt_inbox_find(&conn->session->inbox, request->packet_id, &index)) return 0;
     const struct mqtt_inbox_item *item = mqtt_inbox_at(&conn->session->inbox, index);
     uint64_t tag = item->payload->number;
-    if (!request_fits(request, item)) return 0;
+    if (!ack_matches_item(request, item)) return 0;
     if (request->type == MQTT_REQUEST_DISCARD)
         mqtt_session_count_drop(conn->session, MQTT_DROP_TOO_LARGE);
     if (request->type != MQTT_REQUEST_RECEIVED || proto_mqtt_code_is_failure(request->code))

@@ -129,7 +129,7 @@ bool mqtt_session_disconnect(struct mqtt_engine *engine, struct mqtt_session *se
 
 // THE TIMER
 
-static bool timer_must_wait(struct mqtt_engine *engine, struct mqtt_session *session) {
+static bool session_timer_must_wait(struct mqtt_engine *engine, struct mqtt_session *session) {
     const struct mqtt_served_space *served = session->space->served;
     uint64_t now_ns = rt_loop_now(engine->shard->loop);
     if (engine->timer_turn_ns != now_ns) engine->timers_in_turn = 0;
@@ -140,10 +140,10 @@ static bool timer_must_wait(struct mqtt_engine *engine, struct mqtt_session *ses
     return mqtt_will_awaits_rules(session) || mqtt_publisher_is_full(served->publisher);
 }
 
-static void timer_fire(struct rt_timer *timer) {
+static void on_session_timer(struct rt_timer *timer) {
     struct mqtt_session *session = rt_container_of(timer, struct mqtt_session, timer);
     struct mqtt_engine *engine = session->space->served->engine;
-    if (timer_must_wait(engine, session)) {
+    if (session_timer_must_wait(engine, session)) {
         uint64_t earliest_ns = rt_loop_now(timer->loop) + POSTPONE_MS * RT_NS_PER_MS;
         engine->postponed_until_ns =
             mqtt_greater(engine->postponed_until_ns + POSTPONE_GAP_US * RT_NS_PER_US, earliest_ns);
@@ -160,5 +160,5 @@ static void timer_fire(struct rt_timer *timer) {
 }
 
 void mqtt_session_init_timer(struct mqtt_engine *engine, struct mqtt_session *session) {
-    rt_timer_init(&session->timer, engine->shard->loop, timer_fire, "mqtt.session");
+    rt_timer_init(&session->timer, engine->shard->loop, on_session_timer, "mqtt.session");
 }

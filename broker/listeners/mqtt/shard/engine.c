@@ -13,10 +13,11 @@ uint64_t mqtt_engine_wall_ms(struct mqtt_engine *engine) {
     return engine->wall_ms;
 }
 
-void mqtt_attachment_stamp(const struct mqtt_attachment *conn) {
+void mqtt_attachment_send_stamp(const struct mqtt_attachment *conn) {
     const struct mqtt_engine *engine = conn->engine;
-    mqtt_peer_stamp(conn->peer, (struct mqtt_stamp){.life_ms = engine->loaded.life_ms,
-                                                    .entry = mqtt_shard_last_entry(engine->shard)});
+    mqtt_peer_send_stamp(conn->peer,
+                         (struct mqtt_stamp){.life_ms = engine->loaded.life_ms,
+                                             .entry = mqtt_shard_last_entry(engine->shard)});
 }
 
 // WAKING. An event only notes its result and wakes the attachment. So no callback frees an
@@ -59,7 +60,7 @@ void mqtt_space_wake(struct mqtt_served_space *served) {
 // NAMESPACES
 
 // Marks the session as an orphan. Its timer then ends it, without publishing its will.
-static void session_orphan(struct mqtt_session *session) {
+static void session_mark_as_orphan(struct mqtt_session *session) {
     session->is_orphan = true;
     rt_timer_after(&session->timer, 0);
 }
@@ -77,11 +78,11 @@ void mqtt_session_review_owner(struct mqtt_session *session) {
         session->owner_since_ms ? session->owner_since_ms : session->connected_ms;
     if (!removal.ms || since_ms > (uint64_t)removal.ms) return;
     mqtt_session_warn(session, "session was ended: its user was removed");
-    session_orphan(session);
+    session_mark_as_orphan(session);
 }
 
 // Runs only once per change, although every namespace's watch reports the change.
-static void owners_review(struct mqtt_engine *engine) {
+static void session_owners_recheck(struct mqtt_engine *engine) {
     const uint64_t generation = broker_rules_generation(engine->server->service);
     if (engine->reviewed_generation == generation) return;
     engine->reviewed_generation = generation;
@@ -91,19 +92,19 @@ static void owners_review(struct mqtt_engine *engine) {
 }
 
 // A namespace that is created again must not inherit sessions.
-static void orphan_sessions(const struct mqtt_served_space *served) {
+static void namespace_sessions_orphan(const struct mqtt_served_space *served) {
     const struct mqtt_sessions *sessions = &served->engine->sessions;
     if (!served->space->counts.sessions) return;
     for (uint32_t slot = 0; slot < sessions->slot_count; slot++) {
         struct mqtt_session *session = sessions->slots[slot];
-        if (session && session->space == served->space) session_orphan(session);
+        if (session && session->space == served->space) session_mark_as_orphan(session);
     }
 }
 
 static void on_rules_changed(struct mqtt_rules_watch *watch) {
     struct mqtt_served_space *served = rt_container_of(watch, struct mqtt_served_space, watch);
     served->allows_all = mqtt_rules_allow_all(watch->rules);
-    if (!mqtt_rules_space_exists(watch->rules)) orphan_sessions(served);
+    if (!mqtt_rules_space_exists(watch->rules)) namespace_sessions_orphan(served);
     mqtt_space_wake(served);
     if (served->allows_all) return;
     rt_list_each (node, &served->attachments) {
@@ -118,7 +119,7 @@ static void on_tables_changed(struct broker_tables_watch *watch, enum broker_tab
                               struct rt_bytes space, struct rt_bytes key) {
     struct mqtt_served_space *served = rt_container_of(watch, struct mqtt_served_space, tables);
     (void)space, (void)key;
-    if (kind == BROKER_TABLE_ENDS) owners_review(served->engine);
+    if (kind == BROKER_TABLE_ENDS) session_owners_recheck(served->engine);
     mqtt_space_wake(served);
 }
 
@@ -140,13 +141,13 @@ static bool uses_tables(const struct mqtt_server *server) {
     return server->config->authenticates || server->config->authorizes;
 }
 
-void mqtt_space_follow(struct mqtt_served_space *served) {
+void mqtt_space_start_feed_and_watches(struct mqtt_served_space *served) {
     const struct mqtt_engine *engine = served->engine;
     const struct mqtt_space *space = served->space;
     served->feed = mqtt_feed_ensure(engine->shard, space->name);
     served->publisher = mqtt_publisher_ensure(engine->shard, space->name);
-    mqtt_publisher_on_capacity(served->publisher, on_publisher_capacity, served);
-    mqtt_publisher_on_refusal(served->publisher, on_intent_refused, served);
+    mqtt_publisher_set_capacity_callback(served->publisher, on_publisher_capacity, served);
+    mqtt_publisher_set_refusal_callback(served->publisher, on_intent_refused, served);
     mqtt_rules_watch_start(&served->watch, engine->server->service, space->name, on_rules_changed);
     served->tables.changed = on_tables_changed;
     if (uses_tables(engine->server))
@@ -161,7 +162,7 @@ bool mqtt_space_has_rules(const struct mqtt_served_space *served) {
 
 // REPORTING
 
-void mqtt_session_warn_always(const struct mqtt_session *session, const char *event) {
+void mqtt_session_warn_unthrottled(const struct mqtt_session *session, const char *event) {
     const struct mqtt_space *space = session->space;
     rt_log_warn(MQTT_LISTENER, "%s namespace=%.*s client=%.*s", event, (int)space->name.size,
                 space->name.data, (int)mqtt_lesser(session->client_size, LOGGED_CLIENT_MAX),
@@ -170,7 +171,7 @@ void mqtt_session_warn_always(const struct mqtt_session *session, const char *ev
 
 void mqtt_session_warn(const struct mqtt_session *session, const char *event) {
     if (rt_log_allows(&session->space->served->engine->log_limit, MQTT_LISTENER))
-        mqtt_session_warn_always(session, event);
+        mqtt_session_warn_unthrottled(session, event);
 }
 
 void mqtt_session_record_full(const struct mqtt_session *session) {

@@ -2,7 +2,8 @@
 // replicated namespace.
 #include "broker/listeners/mqtt/shard/internal.h"
 
-static void gaps_report(struct broker_gap_source *source, struct broker_gap_report *report) {
+static void unreplicated_sessions_report(struct broker_gap_source *source,
+                                         struct broker_gap_report *report) {
     const struct mqtt_engine *engine = rt_container_of(source, struct mqtt_engine, gaps);
     const struct mqtt_sessions *sessions = &engine->sessions;
     const struct mqtt_space *space = sessions->spaces;
@@ -18,7 +19,7 @@ static void gaps_report(struct broker_gap_source *source, struct broker_gap_repo
 }
 
 void mqtt_gaps_start(struct mqtt_engine *engine) {
-    engine->gaps.tell = gaps_report;
+    engine->gaps.tell = unreplicated_sessions_report;
     rt_list_push_back(broker_service_gap_sources(engine->server->service), &engine->gaps.link);
 }
 

@@ -182,7 +182,8 @@ static inline uint64_t mqtt_greater(uint64_t a, uint64_t b) {
 
 // engine.c
 uint64_t mqtt_engine_wall_ms(struct mqtt_engine *engine);  // the same throughout a turn
-void mqtt_space_follow(struct mqtt_served_space *served);  // its feed, publisher and rules
+void mqtt_space_start_feed_and_watches(
+    struct mqtt_served_space *served);  // its feed, publisher and rules
 // Whether the mapping, the grants and the stored rules have been loaded.
 bool mqtt_space_has_rules(const struct mqtt_served_space *served);
 void mqtt_space_wake(struct mqtt_served_space *served);
@@ -192,8 +193,8 @@ void mqtt_session_record_full(const struct mqtt_session *session);
 void mqtt_session_count_drop(struct mqtt_session *session, enum mqtt_drop reason);
 void mqtt_session_warn(const struct mqtt_session *session, const char *event);
 // Logs without the rate limit, for a loss of which only this line tells the session.
-void mqtt_session_warn_always(const struct mqtt_session *session, const char *event);
-void mqtt_attachment_stamp(const struct mqtt_attachment *conn);
+void mqtt_session_warn_unthrottled(const struct mqtt_session *session, const char *event);
+void mqtt_attachment_send_stamp(const struct mqtt_attachment *conn);
 void mqtt_attachment_wake(struct mqtt_attachment *conn);
 void mqtt_attachment_await_namespace(struct mqtt_attachment *conn);
 // If one of these returns true, the attachment is woken when the log has stored more.
@@ -275,7 +276,8 @@ static inline bool mqtt_attachment_may_send(const struct mqtt_attachment *conn) 
 void mqtt_session_recover_ids(struct mqtt_engine *engine, struct mqtt_session *session);
 void mqtt_releasing_begin(struct mqtt_attachment *conn);  // before deliveries; may be repeated
 // Sends the PUBRELs that must precede the item. Returns false while the item's id is doubtful.
-bool mqtt_releasing_precede(struct mqtt_attachment *conn, const struct mqtt_inbox_item *item);
+bool mqtt_releasing_prepare_packet_id(struct mqtt_attachment *conn,
+                                      const struct mqtt_inbox_item *item);
 // Called when the device has sent PUBCOMP for this id, which shows that it has got the earlier
 // PUBRELs too.
 void mqtt_releasing_confirm(struct mqtt_attachment *conn, uint16_t id);
@@ -329,9 +331,10 @@ void mqtt_routing_close(struct mqtt_engine *engine);
 // sys_topics.c: the statistics of a namespace below $SYS
 #define MQTT_SYS_HANDLER "mqtt.sys"
 void mqtt_sys_serve(struct broker_remote_request *request);  // the statistics of one shard
-void mqtt_sys_want(struct mqtt_served_space *served);        // a connected device has such a filter
-// Like mqtt_sys_want, for a filter that is about to be stored. If it returns true, the attachment
-// is woken when the first statistics have come, or within a second.
+void mqtt_sys_request_stats(
+    struct mqtt_served_space *served);  // a connected device has such a filter
+// Like mqtt_sys_request_stats, for a filter that is about to be stored. If it returns true, the
+// attachment is woken when the first statistics have come, or within a second.
 bool mqtt_sys_awaits_stats(struct mqtt_attachment *conn);
 // Sends the present values as retained messages.
 void mqtt_sys_send_current(struct mqtt_attachment *conn, struct rt_bytes filter);
@@ -349,7 +352,7 @@ void mqtt_subscribing_free(struct mqtt_subscribing *op);
 // connections are stored.
 void mqtt_pipeline_open(struct mqtt_attachment *conn);
 void mqtt_pipeline_add(struct mqtt_attachment *conn, const struct mqtt_request *request);
-void mqtt_pipeline_start(struct mqtt_attachment *conn);
+void mqtt_pipeline_start_held_requests(struct mqtt_attachment *conn);
 void mqtt_pipeline_answer(struct mqtt_attachment *conn);
 // Called when the connection ends. Its messages that wait behind a SUBSCRIBE are published
 // nevertheless.
@@ -393,8 +396,9 @@ void mqtt_admission_claim(struct mqtt_attachment *conn, struct mqtt_connection_i
                           struct rt_bytes client, struct mqtt_stamp stamp);
 
 // attachments.c
-struct mqtt_served_space *mqtt_space_serve(struct mqtt_engine *engine, struct mqtt_space *space);
-void mqtt_space_unserve(struct mqtt_served_space *served);  // it has no attachment
+struct mqtt_served_space *mqtt_space_start_serving(struct mqtt_engine *engine,
+                                                   struct mqtt_space *space);
+void mqtt_space_stop_serving(struct mqtt_served_space *served);  // it has no attachment
 void mqtt_attachments_start(struct mqtt_engine *engine);
 void mqtt_attachments_close(struct mqtt_engine *engine);
 

@@ -26,7 +26,8 @@ enum {
 // STATE
 
 static size_t inboxes_reserved_bytes(const struct mqtt_served_space *served) {
-    return INBOX_RESERVES * mqtt_reserve_bytes(&served->inboxes, served->engine->shard->count);
+    return INBOX_RESERVES *
+           mqtt_assured_budget_fraction(&served->inboxes, served->engine->shard->count);
 }
 
 static bool inboxes_overflow(const struct mqtt_served_space *served) {
@@ -36,7 +37,7 @@ static bool inboxes_overflow(const struct mqtt_served_space *served) {
 
 // Blocks the feed, since refusing publishes stops only this shard's own devices. Other publishers'
 // messages then wait in the data topics.
-static void feed_block(struct mqtt_served_space *served) {
+static void feed_block_for_memory(struct mqtt_served_space *served) {
     struct mqtt_engine *engine = served->engine;
     const struct rt_bytes name = served->space->name;
     mqtt_feed_set_blocked(served->feed, true);
@@ -48,7 +49,7 @@ static void feed_block(struct mqtt_served_space *served) {
                     (int)name.size, (const char *)name.data, engine->shard->index);
 }
 
-static void block_check(struct rt_timer *timer) {
+static void feed_unblock_if_memory_freed(struct rt_timer *timer) {
     struct mqtt_served_space *served =
         rt_container_of(timer, struct mqtt_served_space, block_timer);
     rt_timer_after(timer, BLOCK_POLL_MS * RT_NS_PER_MS);
@@ -64,7 +65,8 @@ void mqtt_space_charge(struct mqtt_served_space *served) {
     mqtt_usage_set(&served->inboxes, space->inbox_bytes);
     served->inboxes_are_full = space->inbox_bytes > inboxes_reserved_bytes(served) &&
                                !rt_budget_admits(served->inboxes.budget, MQTT_USAGE_STEP);
-    if (inboxes_overflow(served) && !rt_timer_is_armed(&served->block_timer)) feed_block(served);
+    if (inboxes_overflow(served) && !rt_timer_is_armed(&served->block_timer))
+        feed_block_for_memory(served);
 }
 
 bool mqtt_space_admits(struct mqtt_served_space *served, size_t more) {
@@ -75,7 +77,7 @@ bool mqtt_space_admits(struct mqtt_served_space *served, size_t more) {
 }
 
 // What each inbox of the shard may take when its tenant has no memory left.
-static size_t inbox_reserved_bytes(const struct mqtt_served_space *served) {
+static size_t reserved_bytes_per_inbox(const struct mqtt_served_space *served) {
     return inboxes_reserved_bytes(served) /
            mqtt_greater(1, served->engine->sessions.filled_inboxes);
 }
@@ -101,7 +103,7 @@ bool mqtt_attachment_admits_publish(struct mqtt_attachment *conn, bool *is_spare
 
 uint32_t mqtt_attachment_window(const struct mqtt_attachment *conn) {
     if (!conn->served->inboxes_are_full) return conn->window;
-    uint64_t items = mqtt_greater(WINDOW_MIN, inbox_reserved_bytes(conn->served) / ITEM_BYTES);
+    uint64_t items = mqtt_greater(WINDOW_MIN, reserved_bytes_per_inbox(conn->served) / ITEM_BYTES);
     return (uint32_t)mqtt_lesser(conn->window, items);
 }
 
@@ -114,7 +116,7 @@ static void sent_bytes_release(struct rt_timer *timer) {
     mqtt_usage_set(&served->sent, 0);
 }
 
-static void memory_check(struct rt_timer *timer) {
+static void deliveries_resume_if_memory(struct rt_timer *timer) {
     struct mqtt_served_space *served =
         rt_container_of(timer, struct mqtt_served_space, memory_timer);
     const struct rt_budget *budget = served->sent.budget;
@@ -174,14 +176,14 @@ void mqtt_attachment_deliver(struct mqtt_attachment *conn, uint64_t key,
 void mqtt_space_memory_open(struct mqtt_served_space *served) {
     struct rt_loop *loop = served->engine->shard->loop;
     const struct rt_bytes name = served->space->name;
-    mqtt_usage_open_state(&served->sessions, loop, name);
-    mqtt_usage_open_state(&served->inboxes, loop, name);
-    mqtt_usage_open_flight(&served->requests, loop, name);
-    mqtt_usage_open_flight(&served->transients, loop, name);
-    mqtt_usage_open_flight(&served->sent, loop, name);
+    mqtt_usage_open_state_budget(&served->sessions, loop, name);
+    mqtt_usage_open_state_budget(&served->inboxes, loop, name);
+    mqtt_usage_open_flight_budget(&served->requests, loop, name);
+    mqtt_usage_open_flight_budget(&served->transients, loop, name);
+    mqtt_usage_open_flight_budget(&served->sent, loop, name);
     rt_timer_init(&served->sent_timer, loop, sent_bytes_release, "mqtt.sent");
-    rt_timer_init(&served->memory_timer, loop, memory_check, "mqtt.memory");
-    rt_timer_init(&served->block_timer, loop, block_check, "mqtt.block");
+    rt_timer_init(&served->memory_timer, loop, deliveries_resume_if_memory, "mqtt.memory");
+    rt_timer_init(&served->block_timer, loop, feed_unblock_if_memory_freed, "mqtt.block");
 }
 
 void mqtt_space_memory_close(struct mqtt_served_space *served) {

@@ -28,7 +28,7 @@ static struct standby_state *standby_state_at(struct rt_list *node) {
 
 // THE TOPIC
 
-static void on_deleted(struct broker_manage_request *request) {
+static void on_sessions_topic_deleted(struct broker_manage_request *request) {
     struct standby_state *self = rt_container_of(request, struct standby_state, deletion);
     const enum broker_manage_error error = request->result.error;
     const bool remains = self->engine && error && error != BROKER_MANAGE_NOT_FOUND;
@@ -39,7 +39,7 @@ static void on_deleted(struct broker_manage_request *request) {
     broker_manage_fini(request);
     self->is_deleting = false;
     if (remains) return rt_timer_retry(&self->retry, RT_RETRY_NORMAL);
-    if (self->engine) mqtt_shard_want_pass(self->engine->shard);
+    if (self->engine) mqtt_shard_request_checkpoint(self->engine->shard);
     rt_list_remove(&self->link);
     rt_free(self);
 }
@@ -55,7 +55,7 @@ static void topic_delete(struct rt_timer *timer) {
                                                     .topic = rt_buf_bytes(&name),
                                                     .is_forced = true,
                                                     .is_permitted = true,
-                                                    .done = on_deleted};
+                                                    .done = on_sessions_topic_deleted};
     broker_principal_init(&principal, self->engine->server->service, NULL);
     broker_principal_assume_broker(&principal);
     broker_manage_start(&self->deletion, &principal);

@@ -13,16 +13,17 @@ static const struct mqtt_sessions_host host = {.begin_record = mqtt_record_begin
                                                .hold_group = mqtt_group_hold,
                                                .drop_group = mqtt_group_drop};
 
-static void gauge_move(const struct mqtt_engine *engine, enum mqtt_statistic statistic,
-                       uint64_t from, uint64_t to) {
+static void gauge_update_by_difference(const struct mqtt_engine *engine,
+                                       enum mqtt_statistic statistic, uint64_t from, uint64_t to) {
     if (from != to) mqtt_count(engine->server, statistic, (int64_t)(to - from));
 }
 
 static void gauges_set(struct mqtt_engine *engine, struct mqtt_session_counts counts) {
     struct mqtt_session_counts last = engine->reported;
-    gauge_move(engine, MQTT_STATISTIC_SESSIONS, last.sessions, counts.sessions);
-    gauge_move(engine, MQTT_STATISTIC_SUBSCRIPTIONS, last.subscriptions, counts.subscriptions);
-    gauge_move(engine, MQTT_STATISTIC_INBOX_MESSAGES, last.items, counts.items);
+    gauge_update_by_difference(engine, MQTT_STATISTIC_SESSIONS, last.sessions, counts.sessions);
+    gauge_update_by_difference(engine, MQTT_STATISTIC_SUBSCRIPTIONS, last.subscriptions,
+                               counts.subscriptions);
+    gauge_update_by_difference(engine, MQTT_STATISTIC_INBOX_MESSAGES, last.items, counts.items);
     engine->reported = counts;
 }
 
@@ -76,7 +77,7 @@ static void part_start(void *state) {
     for (uint32_t slot = 0; slot < sessions->slot_count; slot++) {
         struct mqtt_session *session = sessions->slots[slot];
         if (!session) continue;
-        mqtt_space_serve(engine, session->space);
+        mqtt_space_start_serving(engine, session->space);
         if (engine->shard->is_rolled_back) mqtt_session_recover_ids(engine, session);
         mqtt_session_init_timer(engine, session);
         mqtt_session_schedule(engine, session);
@@ -84,7 +85,7 @@ static void part_start(void *state) {
         if (inbox_is_full(engine->settings, &session->inbox)) mqtt_session_record_full(session);
         if (!engine->settings->drops_when_full) mqtt_delivering_watch_quota(engine, session);
     }
-    if (sessions->broadcast.space) mqtt_space_serve(engine, sessions->broadcast.space);
+    if (sessions->broadcast.space) mqtt_space_start_serving(engine, sessions->broadcast.space);
     mqtt_gaps_start(engine);
     mqtt_attachments_start(engine);
     mqtt_routing_start(engine);
@@ -100,7 +101,8 @@ static bool part_write_images(void *state, bool is_first_step) {
         mqtt_image_write_broadcast(sessions);
         mqtt_migration_write_images(engine);
     }
-    while (engine->image_slot < engine->image_end && !mqtt_shard_step_is_full(engine->shard)) {
+    while (engine->image_slot < engine->image_end &&
+           !mqtt_shard_checkpoint_step_is_full(engine->shard)) {
         const struct mqtt_session *session = sessions->slots[engine->image_slot++];
         if (session) mqtt_image_write_session(sessions, session);
     }
@@ -124,7 +126,7 @@ static void engine_stop(struct mqtt_engine *engine) {
         if (sessions->slots[slot]) rt_timer_cancel(&sessions->slots[slot]->timer);
     }
     for (struct mqtt_space *space = sessions->spaces; space; space = space->hh.next) {
-        if (space->served) mqtt_space_unserve(space->served);
+        if (space->served) mqtt_space_stop_serving(space->served);
     }
 }
 

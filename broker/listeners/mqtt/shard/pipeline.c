@@ -59,7 +59,7 @@ static void on_published(struct mqtt_publish *publish, uint8_t code) {
 
 // `code` may belong to another message. This request's message was refused only if the session no
 // longer has its packet id.
-static void on_first_copy_published(struct mqtt_publish *publish, uint8_t code) {
+static void on_first_qos2_copy_published(struct mqtt_publish *publish, uint8_t code) {
     const struct request *request = rt_container_of(publish, struct request, publish);
     bool is_stored = mqtt_session_has_received(request->conn->session, request->packet_id);
     on_published(publish, is_stored ? PROTO_MQTT_SUCCESS : code);
@@ -71,7 +71,7 @@ static void publish_exactly_once(struct request *request, const struct mqtt_mess
     if (mqtt_session_has_received(conn->session, request->packet_id)) {
         request->is_publishing =
             mqtt_publish_await_intents(publisher, mqtt_session_client(conn->session),
-                                       &request->publish, on_first_copy_published);
+                                       &request->publish, on_first_qos2_copy_published);
     } else {
         request->code = mqtt_publish_once(publisher, message, request->packet_id, &request->publish,
                                           on_published);
@@ -130,7 +130,7 @@ static bool publisher_has_capacity(struct mqtt_attachment *conn) {
 }
 
 // No shard reads the data topic of a rule "to-pulsar", so its messages are never retained.
-static bool may_reach_shards(const struct mqtt_rules *rules, struct rt_bytes topic) {
+static bool topic_may_be_read_by_shards(const struct mqtt_rules *rules, struct rt_bytes topic) {
     struct mqtt_route route = {0};
     bool may = !rules ||
                (!mqtt_rules_route(rules, topic, &route) && route.listed && route.listed->is_read);
@@ -144,10 +144,10 @@ static bool use_retained_allowance(const struct mqtt_attachment *conn,
     if (!message->retain) return true;
     if (message->qos == 2 && mqtt_session_has_received(conn->session, packet_id)) return true;
     return mqtt_retained_use_allowance(conn->engine->shard, conn->session->space->name, message) ||
-           !may_reach_shards(conn->served->watch.rules, message->topic);
+           !topic_may_be_read_by_shards(conn->served->watch.rules, message->topic);
 }
 
-static void on_capacity_answer(void *context, bool has_room) {
+static void on_retained_capacity_answered(void *context, bool has_room) {
     struct request *request = context;
     request->query = NULL;
     request->has_asked = true;
@@ -155,7 +155,7 @@ static void on_capacity_answer(void *context, bool has_room) {
     mqtt_attachment_wake(request->conn);
 }
 
-static bool publish_start_held(struct request *request) {
+static bool held_publish_try_start(struct request *request) {
     struct mqtt_attachment *conn = request->conn;
     if (request->code) return true;
     if (request->query || !publisher_has_capacity(conn)) return false;
@@ -170,14 +170,14 @@ static bool publish_start_held(struct request *request) {
         if (!conn->publishes)
             request->query =
                 mqtt_retained_query_capacity(conn->engine->shard, conn->session->space->name,
-                                             message.topic, on_capacity_answer, request);
+                                             message.topic, on_retained_capacity_answered, request);
         return false;
     }
     publish_start(request, &message);
     return true;
 }
 
-static void release_start(struct request *request) {
+static void pubrel_handle(struct request *request) {
     struct mqtt_attachment *conn = request->conn;
     if (mqtt_session_has_received(conn->session, request->packet_id))
         mqtt_record_remove_id(&conn->engine->sessions, conn->session, request->packet_id);
@@ -188,7 +188,7 @@ static void release_start(struct request *request) {
 
 // STARTING
 
-static bool may_start(struct mqtt_attachment *conn) {
+static bool conn_may_start_requests(struct mqtt_attachment *conn) {
     if (conn->engine->server->config->authorizes && !mqtt_space_has_rules(conn->served))
         return false;  // the attachment waits for them
     return !conn->awaits_intents && !mqtt_attachment_awaits_log_capacity(conn);
@@ -196,8 +196,8 @@ static bool may_start(struct mqtt_attachment *conn) {
 
 // Returns false if the request is still held.
 static bool request_start(struct request *request) {
-    if (request->type == MQTT_REQUEST_PUBLISH && !publish_start_held(request)) return false;
-    if (request->type == MQTT_REQUEST_RELEASE) release_start(request);
+    if (request->type == MQTT_REQUEST_PUBLISH && !held_publish_try_start(request)) return false;
+    if (request->type == MQTT_REQUEST_RELEASE) pubrel_handle(request);
     if (request->subscribing) {
         if (!mqtt_subscribing_advance(request->subscribing)) return false;
         request->mark = mqtt_shard_current_batch(request->conn->engine->shard);
@@ -207,9 +207,11 @@ static bool request_start(struct request *request) {
     return true;
 }
 
-void mqtt_pipeline_start(struct mqtt_attachment *conn) {
+void mqtt_pipeline_start_held_requests(struct mqtt_attachment *conn) {
     rt_list_each_safe (node, &conn->held) {
-        if (!may_start(conn) || !request_start(rt_container_of(node, struct request, link))) return;
+        if (!conn_may_start_requests(conn) ||
+            !request_start(rt_container_of(node, struct request, link)))
+            return;
     }
 }
 
@@ -225,7 +227,8 @@ void mqtt_pipeline_flush(struct mqtt_attachment *conn) {
 // Whether the request shows that the device relies on its new session, so that admission.c must not
 // report the session as absent. SUBSCRIBE is left out: the subscription itself shows that. So is a
 // DISCONNECT with a code, which may come from the gateway.
-static bool shows_use(const struct mqtt_attachment *conn, const struct mqtt_request *request) {
+static bool request_shows_session_use(const struct mqtt_attachment *conn,
+                                      const struct mqtt_request *request) {
     if (!conn->engine->shard->was_recovered) return false;
     switch (request->type) {
     case MQTT_REQUEST_PUBLISH:
@@ -240,8 +243,8 @@ static void add_publish(struct mqtt_attachment *conn, const struct mqtt_request 
     mqtt_shard_count_message(conn->engine->shard, event->message.payload.size);
     conn->served->traffic.received++;
     conn->served->traffic.received_bytes += event->message.payload.size;
-    const bool is_next =
-        rt_list_is_empty(&conn->held) && may_start(conn) && publisher_has_capacity(conn);
+    const bool is_next = rt_list_is_empty(&conn->held) && conn_may_start_requests(conn) &&
+                         publisher_has_capacity(conn);
     const uint8_t refusal =
         is_next ? permission_refusal(conn, &event->message, event->packet_id) : 0;
     if (is_next && (refusal || use_retained_allowance(conn, &event->message, event->packet_id))) {
@@ -273,22 +276,24 @@ static void add_acknowledgement(struct mqtt_attachment *conn, const struct mqtt_
     rt_list_push_back(rt_list_is_empty(&conn->held) ? &conn->started : &conn->held, &request->link);
 }
 
-static void add_change(struct mqtt_attachment *conn, const struct mqtt_request *event) {
+static void add_pubrel_or_filter_change(struct mqtt_attachment *conn,
+                                        const struct mqtt_request *event) {
     struct request *request = request_new(conn, event, 0);
     if (event->type != MQTT_REQUEST_RELEASE)
         request->subscribing = mqtt_subscribing_new(conn, event);
     rt_list_push_back(&conn->held, &request->link);
-    mqtt_pipeline_start(conn);
+    mqtt_pipeline_start_held_requests(conn);
 }
 
 void mqtt_pipeline_add(struct mqtt_attachment *conn, const struct mqtt_request *request) {
-    if (!conn->session->was_present && conn->session->expiry_s && shows_use(conn, request))
+    if (!conn->session->was_present && conn->session->expiry_s &&
+        request_shows_session_use(conn, request))
         mqtt_record_presence(&conn->engine->sessions, conn->session);
     switch (request->type) {
     case MQTT_REQUEST_PUBLISH: add_publish(conn, request); return;
     case MQTT_REQUEST_RELEASE:
     case MQTT_REQUEST_SUBSCRIBE:
-    case MQTT_REQUEST_UNSUBSCRIBE: add_change(conn, request); break;
+    case MQTT_REQUEST_UNSUBSCRIBE: add_pubrel_or_filter_change(conn, request); break;
     case MQTT_REQUEST_ACKNOWLEDGE:
     case MQTT_REQUEST_RECEIVED:
     case MQTT_REQUEST_COMPLETE:
@@ -310,15 +315,15 @@ static bool request_answer(const struct request *request) {
     // A PUBREL gets a stamp too: if a backup restored its packet id, the next message with that id
     // would look like a duplicate.
     if (request->subscribing || request->type == MQTT_REQUEST_RELEASE)
-        mqtt_attachment_stamp(request->conn);
+        mqtt_attachment_send_stamp(request->conn);
     if (request->subscribing) {
         mqtt_peer_answer(peer, request->number, mqtt_subscribing_codes(request->subscribing));
     } else if (request->code) {
         mqtt_peer_answer(peer, request->number, RT_BYTES(&request->code, 1));
     } else if (request->needs_release) {
         mqtt_peer_confirm(peer, request->number);
-        mqtt_peer_release(peer, request->packet_id, request->tag,
-                          request->tag ? PROTO_MQTT_SUCCESS : PROTO_MQTT_ID_NOT_FOUND);
+        mqtt_peer_send_pubrel(peer, request->packet_id, request->tag,
+                              request->tag ? PROTO_MQTT_SUCCESS : PROTO_MQTT_ID_NOT_FOUND);
     } else {
         return false;
     }
@@ -340,7 +345,7 @@ void mqtt_pipeline_answer(struct mqtt_attachment *conn) {
 
 // OPENING AND CLOSING
 
-static void on_intents_ended(struct mqtt_publish *publish, uint8_t code) {
+static void on_pending_publishes_ended(struct mqtt_publish *publish, uint8_t code) {
     struct mqtt_attachment *conn = rt_container_of(publish, struct mqtt_attachment, intents);
     (void)code;  // a refused message is refused again when the device repeats it
     conn->awaits_intents = false;
@@ -350,7 +355,7 @@ static void on_intents_ended(struct mqtt_publish *publish, uint8_t code) {
 void mqtt_pipeline_open(struct mqtt_attachment *conn) {
     conn->awaits_intents =
         mqtt_publish_await_intents(conn->served->publisher, mqtt_session_client(conn->session),
-                                   &conn->intents, on_intents_ended);
+                                   &conn->intents, on_pending_publishes_ended);
 }
 
 void mqtt_pipeline_close(struct mqtt_attachment *conn) {

@@ -23,12 +23,12 @@ static bool uses_qos_2(const struct mqtt_session *session) {
     return false;
 }
 
-static uint32_t distance_of(const struct mqtt_session *session, uint16_t id) {
+static uint32_t distance_from_first_doubtful(const struct mqtt_session *session, uint16_t id) {
     return (uint32_t)(id + MQTT_INBOX_ID_MAX - session->doubtful.first) % MQTT_INBOX_ID_MAX;
 }
 
 // A device that has no use for QoS 2 may not understand PUBREL.
-static void ids_mark_doubtful(struct mqtt_engine *engine, struct mqtt_session *session) {
+static void packet_ids_mark_doubtful(struct mqtt_engine *engine, struct mqtt_session *session) {
     const uint16_t first = uses_qos_2(session) ? mqtt_inbox_first_id(&session->inbox) : 0;
     mqtt_record_doubtful_ids(&engine->sessions, session,
                              (struct mqtt_doubtful_ids){first, MQTT_INBOX_ID_MAX});
@@ -40,39 +40,40 @@ static void ids_mark_doubtful(struct mqtt_engine *engine, struct mqtt_session *s
 // survived.
 void mqtt_session_recover_ids(struct mqtt_engine *engine, struct mqtt_session *session) {
     mqtt_record_remove_all_ids(&engine->sessions, session);
-    ids_mark_doubtful(engine, session);
+    packet_ids_mark_doubtful(engine, session);
 }
 
-static void release_send(struct mqtt_attachment *conn, uint32_t distance) {
+static void pubrel_send(struct mqtt_attachment *conn, uint32_t distance) {
     mqtt_attachment_await(conn);
-    mqtt_peer_release(conn->peer, mqtt_id_plus(conn->session->doubtful.first, distance), 0,
-                      PROTO_MQTT_SUCCESS);
+    mqtt_peer_send_pubrel(conn->peer, mqtt_id_plus(conn->session->doubtful.first, distance), 0,
+                          PROTO_MQTT_SUCCESS);
 }
 
 void mqtt_releasing_begin(struct mqtt_attachment *conn) {
     const struct mqtt_doubtful_ids *ids = &conn->session->doubtful;
     if (ids->count < MQTT_INBOX_ID_MAX || !ids->first || conn->releases) return;
-    release_send(conn, conn->releases++);
+    pubrel_send(conn, conn->releases++);
 }
 
 // An item of QoS 1 that is sent again may have an id from before the first doubtful one.
-bool mqtt_releasing_precede(struct mqtt_attachment *conn, const struct mqtt_inbox_item *item) {
+bool mqtt_releasing_prepare_packet_id(struct mqtt_attachment *conn,
+                                      const struct mqtt_inbox_item *item) {
     struct mqtt_session *session = conn->session;
     const struct mqtt_doubtful_ids *ids = &session->doubtful;
     if (!ids->count || (item->qos < 2 && !(ids->first && item->is_unsent))) return true;
     if (!ids->first)
         mqtt_record_doubtful_ids(&conn->engine->sessions, session,
                                  (struct mqtt_doubtful_ids){item->packet_id, MQTT_INBOX_ID_MAX});
-    int64_t distance = distance_of(session, item->packet_id);
+    int64_t distance = distance_from_first_doubtful(session, item->packet_id);
     if (distance >= ids->count) distance -= MQTT_INBOX_ID_MAX;  // its release is confirmed
     while (conn->releases < ids->count && conn->releases <= distance + conn->window + SPARE_IDS)
-        release_send(conn, conn->releases++);
+        pubrel_send(conn, conn->releases++);
     return distance < 0;
 }
 
 void mqtt_releasing_confirm(struct mqtt_attachment *conn, uint16_t id) {
     struct mqtt_session *session = conn->session;
-    const uint16_t passed = (uint16_t)(distance_of(session, id) + 1);
+    const uint16_t passed = (uint16_t)(distance_from_first_doubtful(session, id) + 1);
     if (passed > conn->releases) return;
     conn->releases -= passed;
     mqtt_record_doubtful_ids(
@@ -83,7 +84,7 @@ void mqtt_releasing_confirm(struct mqtt_attachment *conn, uint16_t id) {
     // later one anyway.
     for (uint32_t i = conn->sent; i < session->inbox.begun; i++) {
         struct mqtt_inbox_item *item = mqtt_inbox_at(&session->inbox, i);
-        if (distance_of(session, item->packet_id) + passed >= MQTT_INBOX_ID_MAX)
+        if (distance_from_first_doubtful(session, item->packet_id) + passed >= MQTT_INBOX_ID_MAX)
             item->mark = (uint32_t)mqtt_shard_current_batch(conn->engine->shard);
     }
 }

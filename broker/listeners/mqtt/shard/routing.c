@@ -84,7 +84,7 @@ static void recipients_add(struct mqtt_routing *routing,
 }
 
 // Puts the identifiers of each recipient side by side. Each range is filled from its end.
-static void recipients_group_identifiers(struct mqtt_routing *routing) {
+static void subscription_ids_group(struct mqtt_routing *routing) {
     const struct identified *identified = (const void *)routing->identified.data;
     size_t count = routing->identified.size / sizeof(*identified), end = 0;
     if (!count) return;
@@ -103,7 +103,7 @@ static void recipients_group_identifiers(struct mqtt_routing *routing) {
 
 // Serves or drops the recipients that need no log record, such as those of QoS 0, and keeps the
 // others.
-static void recipients_serve_transient(struct mqtt_routing *routing) {
+static void recipients_serve_qos0_or_drop(struct mqtt_routing *routing) {
     const struct mqtt_message *message = routing->message;
     struct mqtt_fanout fanout = {.message = message, .key = mqtt_engine_next_key(routing->engine)};
     bool has_expired = mqtt_message_has_expired(message, mqtt_engine_wall_ms(routing->engine));
@@ -125,10 +125,10 @@ static void recipients_serve_transient(struct mqtt_routing *routing) {
 }
 
 // `payload` is NULL if the message is not in the log yet.
-static void recipients_serve(struct mqtt_routing *routing, struct mqtt_payload *payload) {
+static void recipients_deliver(struct mqtt_routing *routing, struct mqtt_payload *payload) {
     struct mqtt_engine *engine = routing->engine;
-    recipients_group_identifiers(routing);
-    recipients_serve_transient(routing);
+    subscription_ids_group(routing);
+    recipients_serve_qos0_or_drop(routing);
     if (!routing->count) return;
     payload =
         payload ? mqtt_payload_hold(payload) : mqtt_payload_add(engine->shard, routing->message);
@@ -147,7 +147,7 @@ static void recipients_serve(struct mqtt_routing *routing, struct mqtt_payload *
 
 // BROADCASTS
 
-static void filter_collect(struct mqtt_filter_member *first, void *filters) {
+static void filter_address_collect(struct mqtt_filter_member *first, void *filters) {
     uintptr_t address = (uintptr_t)first->filter;
     rt_buf_append(filters, RT_BYTES(&address, sizeof(address)));
 }
@@ -158,12 +158,12 @@ static int address_compare(const void *a, const void *b) {
 }
 
 // Collects the recipients of the next slots, and returns the slot behind them.
-static uint32_t broadcast_match(struct mqtt_routing *routing) {
+static uint32_t broadcast_collect_recipients(struct mqtt_routing *routing) {
     const struct mqtt_sessions *sessions = &routing->engine->sessions;
     struct rt_buf *filters = &routing->filters;
     rt_buf_clear(filters);
-    mqtt_filters_match(&sessions->broadcast.space->filters, routing->message->topic, filter_collect,
-                       filters);
+    mqtt_filters_match(&sessions->broadcast.space->filters, routing->message->topic,
+                       filter_address_collect, filters);
     size_t count = filters->size / sizeof(uintptr_t);
     if (!count) return sessions->slot_count;
     qsort(filters->data, count, sizeof(uintptr_t), address_compare);
@@ -199,8 +199,8 @@ static void broadcast_continue(struct mqtt_routing *routing) {
     }
     recipients_clear(routing, &message);
     routing->skips_qos0 = routing->broadcast_skips_qos0;
-    broadcast.next_slot = broadcast_match(routing);
-    recipients_serve(routing, broadcast.payload);
+    broadcast.next_slot = broadcast_collect_recipients(routing);
+    recipients_deliver(routing, broadcast.payload);
     routing->message = NULL;
     if (broadcast.next_slot >= engine->sessions.slot_count) {
         broadcast.payload = NULL;
@@ -214,11 +214,11 @@ static void on_log_capacity(struct mqtt_waiter *waiter) {
     rt_timer_after(&rt_container_of(waiter, struct mqtt_routing, room)->step, 0);
 }
 
-static void on_turn(struct rt_account_wait *turn) {
+static void on_account_turn(struct rt_account_wait *turn) {
     broadcast_continue(rt_container_of(turn, struct mqtt_routing, turn));
 }
 
-static void broadcast_fire(struct rt_timer *timer) {
+static void on_broadcast_step_timer(struct rt_timer *timer) {
     struct mqtt_routing *routing = rt_container_of(timer, struct mqtt_routing, step);
     struct mqtt_shard *shard = routing->engine->shard;
     const struct mqtt_broadcast *broadcast = &routing->engine->sessions.broadcast;
@@ -228,7 +228,7 @@ static void broadcast_fire(struct rt_timer *timer) {
         mqtt_shard_wait_stored(shard, &routing->room, on_log_capacity);
     else
         rt_account_await_turn(broadcast->space->served->sessions.account, shard->loop,
-                              &routing->turn, on_turn);
+                              &routing->turn, on_account_turn);
 }
 
 // A shard stores one broadcast at a time. Namespaces that are too small to need a broadcast go on
@@ -281,7 +281,7 @@ static void on_message_offered(struct mqtt_shard *shard, const struct mqtt_offer
     if (routing->matches > routing->matches_max)
         broadcast_begin(routing, space);
     else if (routing->count)
-        recipients_serve(routing, NULL);
+        recipients_deliver(routing, NULL);
 }
 
 void mqtt_routing_announce(const struct mqtt_served_space *served,
@@ -292,7 +292,7 @@ void mqtt_routing_announce(const struct mqtt_served_space *served,
     routing->skips_qos0 = false;
     routing->matches_max = SIZE_MAX;
     mqtt_filters_match(&served->space->filters, message->topic, on_filter_matched, routing);
-    recipients_serve(routing, NULL);
+    recipients_deliver(routing, NULL);
     routing->message = NULL;
 }
 
@@ -303,7 +303,7 @@ void mqtt_routing_start(struct mqtt_engine *engine) {
     routing->engine = engine;
     routing->step_size = has_tiny_steps ? 1 : STEP_SUBSCRIPTIONS;
     routing->broadcast_skips_qos0 = true;  // the former owner may have got further in a broadcast
-    rt_timer_init(&routing->step, engine->shard->loop, broadcast_fire, "mqtt.route");
+    rt_timer_init(&routing->step, engine->shard->loop, on_broadcast_step_timer, "mqtt.route");
     mqtt_feed_set_receiver(engine->shard, MQTT_FEED_SESSIONS, on_message_offered);
     if (engine->sessions.broadcast.payload) feed_pause(routing);
 }

@@ -43,7 +43,8 @@ static bool has_memory(struct mqtt_attachment *conn, size_t wanted_bytes) {
     const struct mqtt_served_space *served = conn->served;
     if (mqtt_attachment_awaits_log_capacity(conn)) return false;
     if (!mqtt_transients_lack_memory(served) &&
-        wanted_bytes <= mqtt_reserve_bytes(&served->transients, conn->engine->shard->count))
+        wanted_bytes <=
+            mqtt_assured_budget_fraction(&served->transients, conn->engine->shard->count))
         return true;
     mqtt_attachment_await_memory(conn);
     return false;
@@ -67,7 +68,7 @@ static void on_page_fetched(struct mqtt_retained_fetch *fetch,
     mqtt_attachment_wake(conn);
 }
 
-static uint32_t page_count(const struct mqtt_settings *settings) {
+static uint32_t messages_per_page(const struct mqtt_settings *settings) {
     uint64_t share = (uint64_t)settings->inbox_messages_max / LIMIT_SHARE;
     return (uint32_t)mqtt_greater(1, mqtt_lesser(share, PAGE_COUNT_MAX));
 }
@@ -75,7 +76,7 @@ static uint32_t page_count(const struct mqtt_settings *settings) {
 static bool has_capacity(const struct mqtt_attachment *conn) {
     const struct mqtt_settings *settings = conn->engine->settings;
     const struct mqtt_inbox *inbox = &conn->session->inbox;
-    return inbox->count - conn->sent < page_count(settings) &&
+    return inbox->count - conn->sent < messages_per_page(settings) &&
            inbox->bytes <= (uint64_t)settings->inbox_bytes_max / LIMIT_SHARE &&
            conn->transient_bytes <= (size_t)settings->output_bytes_max / LIMIT_SHARE;
 }
@@ -94,7 +95,7 @@ void mqtt_scanning_advance(struct mqtt_attachment *conn) {
         .space = conn->session->space->name,
         .filter = mqtt_subscription_filter(scan->subscription, &engine->text),
         .cursor = RT_BYTES(scan->cursor, scan->cursor_size),
-        .count_max = page_count(engine->settings),
+        .count_max = messages_per_page(engine->settings),
         .done = on_page_fetched};
     mqtt_retained_fetch_start(engine->shard, &conn->scanning->fetch);
 }

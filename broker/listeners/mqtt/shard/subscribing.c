@@ -46,8 +46,8 @@ struct mqtt_subscribing {
     struct rt_timer timeout;
 };
 
-static bool has_capacity_for(const struct mqtt_attachment *conn, struct rt_bytes filter,
-                             size_t promised) {
+static bool has_capacity_for_subscription(const struct mqtt_attachment *conn,
+                                          struct rt_bytes filter, size_t promised) {
     const struct mqtt_session *session = conn->session;
     return session->subscription_count + promised < (size_t)conn->engine->settings->filters_max &&
            session->filter_bytes + filter.size <= FILTER_BYTES_MAX &&
@@ -109,7 +109,7 @@ static bool await_groups(struct mqtt_subscribing *op) {
         struct change *change = &op->changes[op->next_group];
         if (op->codes[op->next_group] || !mqtt_filter_is_shared(change->filter)) continue;
         if (mqtt_session_find_subscription(session, change->filter)) continue;
-        if (!has_capacity_for(op->conn, change->filter, op->group_count)) {
+        if (!has_capacity_for_subscription(op->conn, change->filter, op->group_count)) {
             op->codes[op->next_group] = PROTO_MQTT_QUOTA_EXCEEDED;
             continue;
         }
@@ -123,7 +123,7 @@ static bool await_groups(struct mqtt_subscribing *op) {
     return true;
 }
 
-static bool await_sys(struct mqtt_subscribing *op) {
+static bool await_sys_topic_stats(struct mqtt_subscribing *op) {
     for (size_t i = 0; op->subscribes && i < op->count; i++) {
         if (!op->codes[i] && mqtt_filter_is_of_sys(op->changes[i].filter))
             return !mqtt_sys_awaits_stats(op->conn);
@@ -148,14 +148,15 @@ static uint8_t subscribe(const struct mqtt_subscribing *op, const struct change 
     struct mqtt_session *session = op->conn->session;
     bool is_new = !mqtt_session_find_subscription(session, change->filter);
     bool is_shared = mqtt_filter_is_shared(change->filter);
-    if (is_new && !has_capacity_for(op->conn, change->filter, 0)) return PROTO_MQTT_QUOTA_EXCEEDED;
+    if (is_new && !has_capacity_for_subscription(op->conn, change->filter, 0))
+        return PROTO_MQTT_QUOTA_EXCEEDED;
     // A shared subscription gets at most QoS 1: a group stores its acknowledgements late, so it
     // cannot deliver exactly once.
     uint8_t qos = (uint8_t)mqtt_lesser(change->options & PROTO_MQTT_OPTION_QOS, is_shared ? 1 : 2);
     mqtt_record_subscribe(sessions, session, change->filter, (change->options & KEPT_OPTIONS) | qos,
                           op->identifier);
     if (is_shared && is_new) mqtt_sharing_join(op->conn, session->subscriptions);
-    if (mqtt_filter_is_of_sys(change->filter)) mqtt_sys_want(op->conn->served);
+    if (mqtt_filter_is_of_sys(change->filter)) mqtt_sys_request_stats(op->conn->served);
     if (is_shared || !wants_retained(change, is_new)) return qos;
     if (mqtt_filter_is_of_sys(change->filter)) mqtt_sys_send_current(op->conn, change->filter);
     scan_begin(op->conn, change->filter);
@@ -231,7 +232,7 @@ struct mqtt_subscribing *mqtt_subscribing_new(struct mqtt_attachment *conn,
 bool mqtt_subscribing_advance(struct mqtt_subscribing *op) {
     static bool (*const steps[STEP_ANSWER])(struct mqtt_subscribing *) = {
         [STEP_PERMISSIONS] = check_permissions, [STEP_BARRIER] = start_barrier,
-        [STEP_GROUPS] = await_groups,           [STEP_SYS] = await_sys,
+        [STEP_GROUPS] = await_groups,           [STEP_SYS] = await_sys_topic_stats,
         [STEP_STORE] = store_changes,           [STEP_RETAINED] = await_retained,
     };
     while (op->step < STEP_ANSWER && !op->is_waiting && steps[op->step](op)) op->step++;

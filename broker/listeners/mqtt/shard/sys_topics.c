@@ -143,7 +143,7 @@ void mqtt_sys_send_current(struct mqtt_attachment *conn, struct rt_bytes filter)
 }
 
 // Runs as work of the tenant, since a topic may have many subscribers.
-static void changes_announce(struct rt_account_wait *turn) {
+static void changed_stats_announce(struct rt_account_wait *turn) {
     struct mqtt_sys *sys = rt_container_of(turn, struct mqtt_sys, turn);
     struct rt_account *account = sys->served->sessions.account;
     struct rt_loop *loop = sys->served->engine->shard->loop;
@@ -154,7 +154,7 @@ static void changes_announce(struct rt_account_wait *turn) {
         const struct mqtt_message message = message_of(sys, topic, text);
         mqtt_routing_announce(sys->served, &message);
         if (rt_account_should_yield(account, loop))
-            return rt_account_await_turn(account, loop, turn, changes_announce);
+            return rt_account_await_turn(account, loop, turn, changed_stats_announce);
     }
     sys->changed = 0;
 }
@@ -170,8 +170,8 @@ static bool call_prepare(struct broker_fan_out *round, size_t index,
     return true;
 }
 
-static bool on_answer(struct broker_fan_out *round, size_t index,
-                      const struct broker_refusal *refusal, struct rt_bytes answer) {
+static bool on_shard_stats_answered(struct broker_fan_out *round, size_t index,
+                                    const struct broker_refusal *refusal, struct rt_bytes answer) {
     struct mqtt_sys *sys = rt_container_of(round, struct mqtt_sys, round);
     struct rt_reader r = rt_reader_over(answer);
     (void)index;
@@ -180,12 +180,12 @@ static bool on_answer(struct broker_fan_out *round, size_t index,
     return false;
 }
 
-static void on_timeout(struct rt_timer *timer) {
+static void on_first_stats_timeout(struct rt_timer *timer) {
     mqtt_space_wake(rt_container_of(timer, struct mqtt_sys, timeout)->served);
 }
 
 // The changes are announced at once, before the subscriptions that have waited for them are stored.
-static void on_round_done(struct broker_fan_out *round) {
+static void on_stats_round_done(struct broker_fan_out *round) {
     struct mqtt_sys *sys = rt_container_of(round, struct mqtt_sys, round);
     broker_fan_out_abandon(round);
     sys->changed |= 1u << UPTIME;
@@ -196,44 +196,45 @@ static void on_round_done(struct broker_fan_out *round) {
     sys->has_counts |= !sys->lacks_answer;
     sys->next_topic = 0;
     rt_account_wait_cancel(&sys->turn);
-    changes_announce(&sys->turn);
+    changed_stats_announce(&sys->turn);
     if (rt_timer_is_armed(&sys->timeout)) rt_timer_after(&sys->timeout, 0);
     rt_timer_after(&sys->timer, ROUND_MS * RT_NS_PER_MS);
 }
 
-static void subscriber_detect(struct mqtt_filter_member *member, void *context) {
+static void connected_subscriber_detect(struct mqtt_filter_member *member, void *context) {
     struct mqtt_sys *sys = context;
     for (; member && !sys->is_wanted; member = member->next)
         sys->is_wanted =
             rt_container_of(member, struct mqtt_subscription, member)->session->attachment != NULL;
 }
 
-static void round_begin(struct rt_timer *timer) {
+static void stats_round_begin(struct rt_timer *timer) {
     struct mqtt_sys *sys = rt_container_of(timer, struct mqtt_sys, timer);
     struct mqtt_served_space *served = sys->served;
     for (size_t i = 0; i < TOPICS && !sys->is_wanted; i++)
-        mqtt_filters_match(&served->space->filters, rt_bytes_of(topics[i].name), subscriber_detect,
-                           sys);
+        mqtt_filters_match(&served->space->filters, rt_bytes_of(topics[i].name),
+                           connected_subscriber_detect, sys);
     if (!sys->is_wanted) return mqtt_sys_close(served);
     sys->is_wanted = sys->lacks_answer = false;
     memset(sys->sums, 0, sizeof(sys->sums));
     sys->round = (struct broker_fan_out){.count = served->engine->shard->count,
                                          .retry_ms = CALL_TIMEOUT_MS,
                                          .prepare = call_prepare,
-                                         .answered = on_answer,
-                                         .done = on_round_done};
+                                         .answered = on_shard_stats_answered,
+                                         .done = on_stats_round_done};
     (void)broker_fan_out_start(served->engine->server->service, &sys->round);  // `count` is not 0
 }
 
 // OPENING AND CLOSING
 
-void mqtt_sys_want(struct mqtt_served_space *served) {
+void mqtt_sys_request_stats(struct mqtt_served_space *served) {
     struct mqtt_sys *sys = served->sys;
     if (!sys) {
         sys = served->sys = RT_NEW(struct mqtt_sys);
         sys->served = served;
-        rt_timer_init(&sys->timer, served->engine->shard->loop, round_begin, "mqtt.sys");
-        rt_timer_init(&sys->timeout, served->engine->shard->loop, on_timeout, "mqtt.sys");
+        rt_timer_init(&sys->timer, served->engine->shard->loop, stats_round_begin, "mqtt.sys");
+        rt_timer_init(&sys->timeout, served->engine->shard->loop, on_first_stats_timeout,
+                      "mqtt.sys");
         rt_timer_after(&sys->timer, 0);
         rt_timer_after(&sys->timeout, FIRST_TIMEOUT_MS * RT_NS_PER_MS);
     }
@@ -241,7 +242,7 @@ void mqtt_sys_want(struct mqtt_served_space *served) {
 }
 
 bool mqtt_sys_awaits_stats(struct mqtt_attachment *conn) {
-    mqtt_sys_want(conn->served);
+    mqtt_sys_request_stats(conn->served);
     if (!rt_timer_is_armed(&conn->served->sys->timeout)) return false;
     mqtt_attachment_await_namespace(conn);
     return true;

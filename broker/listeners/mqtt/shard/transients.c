@@ -81,7 +81,8 @@ static void transient_free(struct mqtt_attachment *conn, struct transient *trans
 
 bool mqtt_transients_lack_memory(const struct mqtt_served_space *served) {
     const struct mqtt_usage *usage = &served->transients;
-    if (usage->bytes <= mqtt_reserve_bytes(usage, served->engine->shard->count)) return false;
+    if (usage->bytes <= mqtt_assured_budget_fraction(usage, served->engine->shard->count))
+        return false;
     return usage->bytes >= SPACE_BYTES_MAX || rt_budget_is_scarce(usage->budget);
 }
 

@@ -99,14 +99,14 @@ static void ping_send(struct front_link *link) {
 }
 
 // While the client's output is full, PINGs of the shards wait in their links.
-static bool may_owe_pong(const struct front_client *client) {
+static bool client_may_owe_pong(const struct front_client *client) {
     return client->pings != client->pongs || rt_conn_is_full(&client->stream);
 }
 
 static void on_client_active(struct front_client *client) {
     static const uint8_t empty_frame[PREFIX_SIZE];
     uint64_t now_ns = rt_loop_now(client->worker->loop);
-    if (!may_owe_pong(client)) return;
+    if (!client_may_owe_pong(client)) return;
     for (unsigned i = 0; i < client->worker->front->shard_count; i++) {
         struct front_link *link = client->links[i];
         if (!link || now_ns - link->heard_ns < HEARD_NS) continue;
@@ -115,17 +115,17 @@ static void on_client_active(struct front_client *client) {
     }
 }
 
-static void reading_watch(struct front_client *client) {
+static void liveness_check_schedule(struct front_client *client) {
     if (!rt_timer_is_armed(&client->reading)) rt_timer_after(&client->reading, HEARD_NS);
 }
 
-static void reading_check(struct rt_timer *timer) {
+static void client_liveness_check(struct rt_timer *timer) {
     struct front_client *client = rt_container_of(timer, struct front_client, reading);
-    if (!may_owe_pong(client)) return;
+    if (!client_may_owe_pong(client)) return;
     uint64_t alive_ns = rt_conn_alive_ns(&client->stream);
     if (alive_ns > client->alive_ns) on_client_active(client);
     client->alive_ns = alive_ns;
-    reading_watch(client);
+    liveness_check_schedule(client);
 }
 
 // A PONG tells the client that all its earlier commands were handled. So the shards have to answer
@@ -155,7 +155,7 @@ static void on_shard_pong(struct front_link *link) {
 static void client_free_if_done(struct front_client *client) {
     struct front_worker *worker = client->worker;
     if (client->streams) return;
-    front_route_end(client);
+    front_route_forget_all(client);
     broker_connection_end(&client->admission);
     rt_buf_fini(&client->forwarded_client);
     rt_list_remove(&client->link);
@@ -235,7 +235,7 @@ static void on_link_frame(struct rt_conn *stream, const struct rt_frame *frame) 
     if (!err) err = proto_pulsar_command_peek(command, &type, &body);
     if (err) return rt_conn_close(stream, err);
     if (type == PROTO_PULSAR_PONG) return on_shard_pong(link);
-    front_route_answer(client, type, body);
+    front_route_track_shard_answer(client, type, body);
     frame_forward(&client->stream, frame);
     if (type == PROTO_PULSAR_CONNECTED) {
         client->is_authenticated = true;
@@ -245,7 +245,7 @@ static void on_link_frame(struct rt_conn *stream, const struct rt_frame *frame) 
     if (type != PROTO_PULSAR_PING) return;
     link->pings++;
     link->last_ping = ++client->pings;
-    reading_watch(client);
+    liveness_check_schedule(client);
     if (client->full) pongs_send(link);
 }
 
@@ -334,7 +334,7 @@ static void on_full(struct rt_conn *stream) {
     for (unsigned i = 0; i < client->worker->front->shard_count; i++) {
         if (client->links[i]) rt_conn_pause(&client->links[i]->stream);
     }
-    reading_watch(client);
+    liveness_check_schedule(client);
 }
 
 static void on_drained(struct rt_conn *stream) {
@@ -344,25 +344,25 @@ static void on_drained(struct rt_conn *stream) {
     }
 }
 
-static void on_admission(struct broker_connection *admission) {
+static void on_admission_decided(struct broker_connection *admission) {
     struct front_client *client = rt_container_of(admission, struct front_client, admission);
     if (admission->refusal) return client_refuse(client, admission->refusal);
     front_client_pause_update(client);
 }
 
-static void on_dismissed(struct broker_connection *admission) {
+static void on_client_dismissed(struct broker_connection *admission) {
     rt_conn_finish(&rt_container_of(admission, struct front_client, admission)->stream);
 }
 
 // Called when the client's address is known. Counts the connection against the limits.
-static void on_peer(struct rt_conn *stream) {
+static void on_peer_address_known(struct rt_conn *stream) {
     struct front_client *client = rt_container_of(stream, struct front_client, stream);
     const struct front_worker *worker = client->worker;
-    client->admission.decided = on_admission;
-    client->admission.dismissed = on_dismissed;
+    client->admission.decided = on_admission_decided;
+    client->admission.dismissed = on_client_dismissed;
     (void)broker_connection_admit(&client->admission, worker->front->listener, worker->loop,
                                   rt_conn_peer(stream));
-    on_admission(&client->admission);  // pauses the client if the verdict is pending
+    on_admission_decided(&client->admission);  // pauses the client if the verdict is pending
 }
 
 static const struct rt_conn_events client_events = {.name = "pulsar",
@@ -370,7 +370,7 @@ static const struct rt_conn_events client_events = {.name = "pulsar",
                                                     .on_closed = on_client_closed,
                                                     .on_full = on_full,
                                                     .on_drained = on_drained,
-                                                    .on_peer = on_peer};
+                                                    .on_peer = on_peer_address_known};
 
 void front_client_accept(struct front_worker *worker, struct rt_incoming *incoming,
                          const char *network) {
@@ -389,8 +389,8 @@ void front_client_accept(struct front_worker *worker, struct rt_incoming *incomi
     client->network = network;
     client->streams = 1;
     rt_list_push_back(&worker->clients, &client->link);
-    rt_timer_init(&client->reading, worker->loop, reading_check, "broker.front_reading");
+    rt_timer_init(&client->reading, worker->loop, client_liveness_check, "broker.front_reading");
     rt_conn_accept(&client->stream, worker->loop, incoming, &client_events, &options);
     rt_conn_await_login(&client->stream);
-    if (!rt_conn_awaits_peer(&client->stream)) on_peer(&client->stream);
+    if (!rt_conn_awaits_peer(&client->stream)) on_peer_address_known(&client->stream);
 }

@@ -88,12 +88,13 @@ void front_client_accept(struct front_worker *worker, struct rt_incoming *incomi
                          const char *network);
 void front_worker_maybe_closed(struct front_worker *worker);  // a client has gone
 
-// route.c: front_route returns the shard for a command of the client. front_route_answer reads the
-// answers of the shards, to learn whether producers and consumers were created or have ended.
+// route.c: front_route returns the shard for a command of the client.
+// front_route_track_shard_answer reads the answers of the shards, to learn whether producers and
+// consumers were created or have ended.
 unsigned front_route(struct front_client *client, enum proto_pulsar_type type,
                      struct rt_bytes body);
-void front_route_answer(struct front_client *client, enum proto_pulsar_type type,
-                        struct rt_bytes body);
-void front_route_end(struct front_client *client);
+void front_route_track_shard_answer(struct front_client *client, enum proto_pulsar_type type,
+                                    struct rt_bytes body);
+void front_route_forget_all(struct front_client *client);
 
 #endif

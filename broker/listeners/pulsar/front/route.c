@@ -101,13 +101,15 @@ static struct front_endpoint *endpoint_find(const struct front_client *client, b
     return endpoint;
 }
 
-static void endpoint_answered(struct front_client *client, struct front_endpoint *endpoint) {
+static void endpoint_clear_pending_request(struct front_client *client,
+                                           struct front_endpoint *endpoint) {
     if (endpoint->has_request) HASH_DELETE(asked, client->requests, endpoint);
     endpoint->has_request = endpoint->is_unsubscribing = false;
 }
 
-static void endpoint_request(struct front_client *client, struct front_endpoint *endpoint,
-                             uint64_t request, bool is_unsubscribing) {
+static void endpoint_set_pending_request(struct front_client *client,
+                                         struct front_endpoint *endpoint, uint64_t request,
+                                         bool is_unsubscribing) {
     endpoint->request = request;
     endpoint->has_request = true;
     endpoint->is_unsubscribing = is_unsubscribing;
@@ -115,7 +117,7 @@ static void endpoint_request(struct front_client *client, struct front_endpoint 
 }
 
 static void endpoint_end(struct front_client *client, struct front_endpoint *endpoint) {
-    endpoint_answered(client, endpoint);
+    endpoint_clear_pending_request(client, endpoint);
     if (endpoint->is_consumer)
         HASH_DEL(client->consumers, endpoint);
     else
@@ -134,7 +136,7 @@ static void endpoint_create(struct front_client *client, const struct rule *rule
         endpoint->shard == shard)
         return;
     if (endpoint) {
-        endpoint_answered(client, endpoint);
+        endpoint_clear_pending_request(client, endpoint);
     } else {
         endpoint = RT_NEW(struct front_endpoint);
         endpoint->id = id;
@@ -145,10 +147,10 @@ static void endpoint_create(struct front_client *client, const struct rule *rule
             HASH_ADD(hh, client->producers, id, sizeof(endpoint->id), endpoint);
     }
     endpoint->shard = shard;
-    endpoint_request(client, endpoint, varint_field_of(body, rule->request), false);
+    endpoint_set_pending_request(client, endpoint, varint_field_of(body, rule->request), false);
 }
 
-void front_route_end(struct front_client *client) {
+void front_route_forget_all(struct front_client *client) {
     struct front_endpoint *endpoint, *next;
     HASH_ITER (hh, client->producers, endpoint, next) endpoint_end(client, endpoint);
     HASH_ITER (hh, client->consumers, endpoint, next) endpoint_end(client, endpoint);
@@ -156,15 +158,15 @@ void front_route_end(struct front_client *client) {
 
 // COMMANDS OF THE CLIENT
 
-static unsigned route_endpoint(struct front_client *client, const struct rule *rule,
-                               struct rt_bytes body) {
+static unsigned route_to_producer_or_consumer(struct front_client *client, const struct rule *rule,
+                                              struct rt_bytes body) {
     uint64_t id = varint_field_of(body, rule->field);
     struct front_endpoint *endpoint = endpoint_find(client, rule->target == TO_CONSUMER, id);
     if (!endpoint) return client->main;
     unsigned shard = endpoint->shard;
     if (rule->effect == CLOSES) endpoint_end(client, endpoint);
     if (rule->effect == UNSUBSCRIBES && !endpoint->has_request)
-        endpoint_request(client, endpoint, varint_field_of(body, rule->request), true);
+        endpoint_set_pending_request(client, endpoint, varint_field_of(body, rule->request), true);
     return shard;
 }
 
@@ -176,7 +178,7 @@ unsigned front_route(struct front_client *client, enum proto_pulsar_type type,
     switch (rule->target) {
     case TO_MAIN: break;
     case TO_PRODUCER:
-    case TO_CONSUMER: return route_endpoint(client, rule, body);
+    case TO_CONSUMER: return route_to_producer_or_consumer(client, rule, body);
     case TO_TOPIC: shard = shard_of_topic(client, text_field_of(body, rule->field)); break;
     case TO_SUBSCRIPTION:
         return shard_of_topic(client, text_field_of(text_field_of(body, rule->field), TOPIC_FIELD));
@@ -212,7 +214,7 @@ static void on_close_command(struct front_client *client, bool is_consumer, stru
     struct front_endpoint *endpoint =
         endpoint_find(client, is_consumer, varint_field_of(body, ENDPOINT_FIELD));
     if (endpoint && is_consumer) endpoint_end(client, endpoint);
-    if (endpoint && !is_consumer) endpoint_answered(client, endpoint);
+    if (endpoint && !is_consumer) endpoint_clear_pending_request(client, endpoint);
 }
 
 static void on_shard_answer(struct front_client *client, enum proto_pulsar_type type,
@@ -225,11 +227,11 @@ static void on_shard_answer(struct front_client *client, enum proto_pulsar_type 
     if (has_failed != endpoint->is_unsubscribing)
         endpoint_end(client, endpoint);
     else
-        endpoint_answered(client, endpoint);
+        endpoint_clear_pending_request(client, endpoint);
 }
 
-void front_route_answer(struct front_client *client, enum proto_pulsar_type type,
-                        struct rt_bytes body) {
+void front_route_track_shard_answer(struct front_client *client, enum proto_pulsar_type type,
+                                    struct rt_bytes body) {
     switch ((int)type) {
     case PROTO_PULSAR_CLOSE_CONSUMER: return on_close_command(client, true, body);
     case PROTO_PULSAR_CLOSE_PRODUCER: return on_close_command(client, false, body);

@@ -53,7 +53,7 @@ struct describing {
 };
 
 // Returns the members that Avro does not reserve. `json` may be NULL.
-static json_t *properties_of(const json_t *json, const char *const *reserved) {
+static json_t *custom_properties_of(const json_t *json, const char *const *reserved) {
     json_t *copy = json ? json_copy((json_t *)json) : json_object();
     for (; *reserved; reserved++) json_object_del(copy, *reserved);
     return copy;
@@ -62,7 +62,7 @@ static json_t *properties_of(const json_t *json, const char *const *reserved) {
 static json_t *type_properties_of(const struct broker_avro_type *type) {
     static const char *const reserved[] = {"aliases",   "doc",  "fields",  "items",  "name",
                                            "namespace", "size", "symbols", "values", NULL};
-    return properties_of(type->json, reserved);
+    return custom_properties_of(type->json, reserved);
 }
 
 // `space` includes its trailing dot. Java prints an alias without a namespace like one in the
@@ -84,7 +84,8 @@ static void doc_and_aliases_add(json_t *description, const json_t *json, struct 
     rt_buf_fini(&full);
 }
 
-static json_t *type_use_describe(struct describing *self, const struct broker_avro_type *type) {
+static json_t *type_reference_describe(struct describing *self,
+                                       const struct broker_avro_type *type) {
     if (type->kind >= BROKER_AVRO_ENUM) {
         if (!self->is_listed[type->index]) self->named[self->count++] = type;
         self->is_listed[type->index] = true;
@@ -92,14 +93,14 @@ static json_t *type_use_describe(struct describing *self, const struct broker_av
     }
     json_t *description = type_properties_of(type), *items = json_array();
     for (size_t i = 0; i < type->count; i++)
-        json_array_append_new(items, type_use_describe(self, type->types[i]));
+        json_array_append_new(items, type_reference_describe(self, type->types[i]));
     json_object_set_new(description, "type", rt_json_text(type->name));
     json_object_set_new(description, "items", items);
     return description;
 }
 
 // The default of a float or a double may be written as 1, 1.0 or "1".
-static void real_default_set(json_t *description, const json_t *given) {
+static void float_default_normalize(json_t *description, const json_t *given) {
     json_t *number = json_is_string(given)
                          ? registry_json_parse(rt_bytes_of(json_string_value(given)), NULL)
                          : json_incref((json_t *)given);
@@ -109,7 +110,7 @@ static void real_default_set(json_t *description, const json_t *given) {
 }
 
 // Java reads the order case-insensitively.
-static void order_add(json_t *description, const json_t *field) {
+static void field_sort_order_add(json_t *description, const json_t *field) {
     char order[sizeof("descending")] = "";
     const char *given = rt_json_text_of(field, "order");
     for (size_t i = 0; given[i] && i + 1 < sizeof(order); i++) order[i] = (char)(given[i] | 0x20);
@@ -119,18 +120,18 @@ static void order_add(json_t *description, const json_t *field) {
 
 static json_t *field_describe(struct describing *self, const struct broker_avro_field *field) {
     static const char *const reserved[] = {"doc", "order", NULL};
-    json_t *description = properties_of(field->json, reserved);
+    json_t *description = custom_properties_of(field->json, reserved);
     doc_and_aliases_add(description, field->json, RT_BYTES_LITERAL(""));
-    json_object_set_new(description, "type", type_use_describe(self, field->type));
-    order_add(description, field->json);
+    json_object_set_new(description, "type", type_reference_describe(self, field->type));
+    field_sort_order_add(description, field->json);
     if (field->type->kind == BROKER_AVRO_FLOAT || field->type->kind == BROKER_AVRO_DOUBLE)
-        real_default_set(description, field->default_value);
+        float_default_normalize(description, field->default_value);
     return description;
 }
 
 static json_t *definition_describe(struct describing *self, const struct broker_avro_type *type) {
     json_t *description = type_properties_of(type), *fields = json_array();
-    const size_t space_size = type->name.size - broker_avro_last_name(type->name).size;
+    const size_t space_size = type->name.size - broker_avro_simple_name(type->name).size;
     doc_and_aliases_add(description, type->json, RT_BYTES(type->name.data, space_size));
     for (size_t i = 0; i < type->count; i++)
         json_array_append_new(fields, field_describe(self, &type->fields[i]));
@@ -149,7 +150,7 @@ static void avro_describe(const struct registry_schema *schema, struct registry_
     struct describing self = {.named = (const struct broker_avro_type **)rt_alloc_zero(
                                   avro->count, sizeof(struct broker_avro_type *)),
                               .is_listed = rt_alloc_zero(avro->count, sizeof(bool))};
-    json_t *all = json_pack("[o]", type_use_describe(&self, avro->root));
+    json_t *all = json_pack("[o]", type_reference_describe(&self, avro->root));
     for (size_t i = 0; i < self.count; i++)
         json_array_append_new(all, definition_describe(&self, self.named[i]));
     rt_json_print_sorted(all, &meaning->core);
@@ -221,7 +222,7 @@ static rt_err avro_can_read(struct registry_schema *reader, struct registry_sche
 static json_t *avro_decode(const struct registry_schema *schema, struct rt_bytes data) {
     // Confluent's serializers write a value of the schema "bytes" without its length.
     if (schema->avro->root->kind == BROKER_AVRO_BYTES) return registry_json_base64(data);
-    return broker_avro_show(schema->avro, data, REGISTRY_VALUES_MAX);
+    return broker_avro_decode_for_display(schema->avro, data, REGISTRY_VALUES_MAX);
 }
 
 const struct registry_format registry_avro = {"AVRO", avro_load, avro_can_read, avro_decode,

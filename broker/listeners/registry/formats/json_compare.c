@@ -13,7 +13,7 @@ enum { STEPS_MAX = 1000000, DEPTH_MAX = 300, STEP_BYTES = 16, PATH_SHOWN = 200 }
 
 struct comparison {
     const json_t *targets[2];
-    json_t *closed;  // results of registry_json_close, by address and role
+    json_t *closed;  // results of registry_json_rewrite_unevaluated, by address and role
     // The comparisons that are in progress or have succeeded; `order` lists their keys in order.
     // Schemas may be recursive, so a comparison in progress is assumed to succeed. Each value says
     // whether that result was relied on.
@@ -34,7 +34,7 @@ struct request {
 
 static bool is_compatible(struct comparison *self, struct request q);
 
-static bool work_charge(struct comparison *self, size_t count) {
+static bool steps_charge_within_limit(struct comparison *self, size_t count) {
     self->steps += count;
     return self->steps <= STEPS_MAX;
 }
@@ -97,7 +97,7 @@ static unsigned type_of_value(const json_t *value) {
 }
 
 // Returns the value of const, or the value of enum at `index`. Returns NULL after the last.
-static const json_t *value_at(const json_t *schema, size_t index) {
+static const json_t *const_or_enum_value_at(const json_t *schema, size_t index) {
     const json_t *only = json_object_get(schema, "const");
     if (only) return index ? NULL : only;
     return json_array_get(json_object_get(schema, "enum"), index);
@@ -105,45 +105,46 @@ static const json_t *value_at(const json_t *schema, size_t index) {
 
 static unsigned writer_types(struct comparison *self, const json_t *w) {
     const json_t *type = json_object_get(w, "type");
-    unsigned of_values = value_at(w, 0) ? 0 : JS_ANY;
-    for (size_t i = 0; value_at(w, i) && work_charge(self, 1); i++)
-        of_values |= type_of_value(value_at(w, i));
+    unsigned of_values = const_or_enum_value_at(w, 0) ? 0 : JS_ANY;
+    for (size_t i = 0; const_or_enum_value_at(w, i) && steps_charge_within_limit(self, 1); i++)
+        of_values |= type_of_value(const_or_enum_value_at(w, i));
     if (type) return of_values & registry_json_types(type);
     return json_object_get(w, "properties") ? of_values & JS_OBJECT : of_values;
 }
 
 // Adds a value to a set, or only looks for it. Returns whether it was there.
-static bool set_find_or_add(struct comparison *self, json_t *set, const json_t *value, bool adds) {
+static bool value_set_find_or_add(struct comparison *self, json_t *set, const json_t *value,
+                                  bool adds) {
     struct rt_buf key = {0};
     if (is_whole_real(value))
         rt_buf_print(&key, "%" JSON_INTEGER_FORMAT, (json_int_t)json_real_value(value));
     else
         rt_json_print_sorted(value, &key);
-    work_charge(self, 1 + key.size / STEP_BYTES);
+    steps_charge_within_limit(self, 1 + key.size / STEP_BYTES);
     const bool is_there = json_object_getn(set, (const char *)key.data, key.size);
     if (adds) json_object_setn_nocheck(set, (const char *)key.data, key.size, json_true());
     rt_buf_fini(&key);
     return is_there;
 }
 
-static json_t *set_of(struct comparison *self, const json_t *list) {
+static json_t *value_set_from_list(struct comparison *self, const json_t *list) {
     json_t *set = json_object();
-    for (size_t i = 0; i < json_array_size(list) && work_charge(self, 0); i++)
-        set_find_or_add(self, set, json_array_get(list, i), true);
+    for (size_t i = 0; i < json_array_size(list) && steps_charge_within_limit(self, 0); i++)
+        value_set_find_or_add(self, set, json_array_get(list, i), true);
     return set;
 }
 
 static bool enum_is_compatible(struct comparison *self, const json_t *w, const json_t *r,
                                unsigned types) {
-    if (!value_at(r, 0)) return true;
-    if (!value_at(w, 0)) return mismatch_fail(self, "ENUM_ARRAY_NARROWED", "enum");
+    if (!const_or_enum_value_at(r, 0)) return true;
+    if (!const_or_enum_value_at(w, 0)) return mismatch_fail(self, "ENUM_ARRAY_NARROWED", "enum");
     json_t *set = json_object();
     bool result = true;
-    for (size_t i = 0; value_at(r, i) && work_charge(self, 0); i++)
-        set_find_or_add(self, set, value_at(r, i), true);
-    for (size_t i = 0; result && value_at(w, i); i++) {
-        const json_t *value = value_at(w, i);
-        result = !(type_of_value(value) & types) || set_find_or_add(self, set, value, false);
+    for (size_t i = 0; const_or_enum_value_at(r, i) && steps_charge_within_limit(self, 0); i++)
+        value_set_find_or_add(self, set, const_or_enum_value_at(r, i), true);
+    for (size_t i = 0; result && const_or_enum_value_at(w, i); i++) {
+        const json_t *value = const_or_enum_value_at(w, i);
+        result = !(type_of_value(value) & types) || value_set_find_or_add(self, set, value, false);
     }
     json_decref(set);
     return result || mismatch_fail(self, "ENUM_ARRAY_NARROWED", "enum");
@@ -189,7 +190,7 @@ static bool limits_are_compatible(struct comparison *self, const json_t *w, cons
     for (size_t i = 0; i < sizeof(limits) / sizeof(limits[0]); i++) {
         const struct limit *limit = &limits[i];
         const json_t *written = json_object_get(w, limit->keyword);
-        work_charge(self, json_string_length(written) / STEP_BYTES);
+        steps_charge_within_limit(self, json_string_length(written) / STEP_BYTES);
         if (limit->types & types &&
             !limit_is_compatible(limit->relation, written, json_object_get(r, limit->keyword)))
             return mismatch_fail(self, written ? "LIMIT_NARROWED" : "LIMIT_ADDED", limit->keyword);
@@ -205,11 +206,12 @@ static const json_t *property_find(struct comparison *self, const json_t *schema
     const size_t name_steps = 1 + strlen(name) / STEP_BYTES;
     const char *pattern;
     json_t *found = json_object_get(json_object_get(schema, "properties"), name);
-    if (!work_charge(self, name_steps) || found) return found;
+    if (!steps_charge_within_limit(self, name_steps) || found) return found;
     json_object_foreach(json_object_get(schema, "patternProperties"), pattern, found) {
         struct rt_pattern *search = rt_search_new(rt_bytes_of(pattern), NULL);
         const size_t size = strlen(pattern) + (search ? rt_pattern_size(search) : 0);
-        const bool may_match = work_charge(self, (1 + size / STEP_BYTES) * name_steps);
+        const bool may_match =
+            steps_charge_within_limit(self, (1 + size / STEP_BYTES) * name_steps);
         const bool matches = may_match && search && rt_pattern_matches(search, rt_bytes_of(name));
         rt_pattern_free(search);
         if (matches || !may_match) return found;
@@ -236,7 +238,7 @@ static bool properties_are_compatible(struct comparison *self, const json_t *w, 
     }
     json_object_foreach(json_object_get(w, "patternProperties"), name, property) {
         const json_t *read = json_object_get(json_object_get(r, "patternProperties"), name);
-        if (!work_charge(self, strlen(name) / STEP_BYTES)) return false;
+        if (!steps_charge_within_limit(self, strlen(name) / STEP_BYTES)) return false;
         if (!read) read = json_object_get(r, "additionalProperties");
         if (!child_is_compatible(self, "patternProperties", name, property, read)) return false;
     }
@@ -248,12 +250,12 @@ static bool properties_are_compatible(struct comparison *self, const json_t *w, 
 // Each name that the reader requires has to be required by the writer, or have a default.
 static bool names_are_compatible(struct comparison *self, const json_t *written, const json_t *read,
                                  const json_t *properties, const char *how) {
-    json_t *set = set_of(self, written);
+    json_t *set = value_set_from_list(self, written);
     bool result = true;
     for (size_t i = 0; result && i < json_array_size(read); i++) {
         const json_t *item = json_array_get(read, i);
         const char *name = json_is_string(item) ? json_string_value(item) : "";
-        result = set_find_or_add(self, set, item, false) ||
+        result = value_set_find_or_add(self, set, item, false) ||
                  json_object_get(json_object_get(properties, name), "default") ||
                  mismatch_fail(self, how, name);
     }
@@ -268,7 +270,7 @@ static bool object_is_compatible(struct comparison *self, const json_t *w, const
         json_t *read;
         json_object_foreach(json_object_get(r, keywords[i]), name, read) {
             const json_t *written = json_object_get(json_object_get(w, keywords[i]), name);
-            if (!work_charge(self, 1 + strlen(name) / STEP_BYTES) ||
+            if (!steps_charge_within_limit(self, 1 + strlen(name) / STEP_BYTES) ||
                 !(json_is_array(read)
                       ? names_are_compatible(self, written, read, NULL, "DEPENDENCY_ADDED")
                       : child_is_compatible(self, keywords[i], name, written, read)))
@@ -319,7 +321,8 @@ static bool branch_is_compatible(struct comparison *self, const json_t *w, const
                                  unsigned types) {
     for (unsigned type = 1; type <= types; type <<= 1) {
         bool is_met = !(type & types);
-        for (size_t i = 0; !is_met && i < json_array_size(branches) && work_charge(self, 0); i++)
+        for (size_t i = 0;
+             !is_met && i < json_array_size(branches) && steps_charge_within_limit(self, 0); i++)
             is_met = is_compatible(
                 self, (struct request){w, json_array_get(branches, i), type, ALL_OF_IT});
         if (!is_met) return mismatch_fail(self, "SUM_TYPE_NARROWED", "");
@@ -327,7 +330,8 @@ static bool branch_is_compatible(struct comparison *self, const json_t *w, const
     return true;
 }
 
-static bool branches_meet(struct comparison *self, struct request request, const char *keyword) {
+static bool writer_branches_are_compatible(struct comparison *self, struct request request,
+                                           const char *keyword) {
     const json_t *branches = json_object_get(request.w, keyword);
     for (size_t i = 0; i < json_array_size(branches); i++) {
         request.w = json_array_get(branches, i);
@@ -336,21 +340,22 @@ static bool branches_meet(struct comparison *self, struct request request, const
     return branches != NULL;
 }
 
-static bool demand_is_met(struct comparison *self, struct request q) {
+static bool writer_meets_demand(struct comparison *self, struct request q) {
     const json_t *parts = json_object_get(q.w, "allOf");
     q.types &= writer_types(self, q.w);
     if (!q.types) return true;
     if (q.demand == OWN_KEYWORDS ? keywords_are_compatible(self, q.w, q.r, q.types)
                                  : branch_is_compatible(self, q.w, q.r, q.types))
         return true;
-    for (size_t i = 0; i < json_array_size(parts) && work_charge(self, 0); i++) {
+    for (size_t i = 0; i < json_array_size(parts) && steps_charge_within_limit(self, 0); i++) {
         if (is_compatible(self, (struct request){json_array_get(parts, i), q.r, q.types, q.demand}))
             return true;
     }
-    return branches_meet(self, q, "anyOf") || branches_meet(self, q, "oneOf");
+    return writer_branches_are_compatible(self, q, "anyOf") ||
+           writer_branches_are_compatible(self, q, "oneOf");
 }
 
-static bool demands_are_met(struct comparison *self, struct request q) {
+static bool writer_meets_all_demands(struct comparison *self, struct request q) {
     const json_t *parts = json_object_get(q.r, "allOf");
     const json_t *any = json_object_get(q.r, "anyOf"), *one = json_object_get(q.r, "oneOf");
     for (size_t i = 0; i < json_array_size(parts); i++) {
@@ -358,17 +363,17 @@ static bool demands_are_met(struct comparison *self, struct request q) {
                            (struct request){q.w, json_array_get(parts, i), q.types, ALL_OF_IT}))
             return false;
     }
-    return demand_is_met(self, (struct request){q.w, q.r, q.types, OWN_KEYWORDS}) &&
+    return writer_meets_demand(self, (struct request){q.w, q.r, q.types, OWN_KEYWORDS}) &&
            (!any || is_compatible(self, (struct request){q.w, any, q.types, ANY_BRANCH})) &&
            (!one || is_compatible(self, (struct request){q.w, one, q.types, ANY_BRANCH}));
 }
 
-static const json_t *closed_schema_ensure(struct comparison *self, const json_t *node,
-                                          bool is_writer) {
+static const json_t *unevaluated_rewrite_cached(struct comparison *self, const json_t *node,
+                                                bool is_writer) {
     const uintptr_t key = (uintptr_t)node | is_writer;
     json_t *closed = json_object_getn(self->closed, (const char *)&key, sizeof(key));
-    if (closed || !work_charge(self, 0)) return closed;
-    closed = registry_json_close(node, self->targets, is_writer, &self->steps);
+    if (closed || !steps_charge_within_limit(self, 0)) return closed;
+    closed = registry_json_rewrite_unevaluated(node, self->targets, is_writer, &self->steps);
     json_object_setn_new_nocheck(self->closed, (const char *)&key, sizeof(key), closed);
     return closed;
 }
@@ -379,7 +384,7 @@ static const json_t *ref_follow(struct comparison *self, const json_t *node, boo
     for (;;) {
         if (json_object_get(node, "unevaluatedProperties") ||
             json_object_get(node, "unevaluatedItems"))
-            return closed_schema_ensure(self, node, is_writer);
+            return unevaluated_rewrite_cached(self, node, is_writer);
         const json_t *target = registry_json_target_of(self->targets, node);
         if (!target) return node;
         node = target;
@@ -389,8 +394,8 @@ static const json_t *ref_follow(struct comparison *self, const json_t *node, boo
 static bool is_compatible(struct comparison *self, struct request q) {
     q.w = ref_follow(self, q.w, true);
     q.r = ref_follow(self, q.r, false);
-    if (self->depth >= DEPTH_MAX) work_charge(self, STEPS_MAX);
-    if (!work_charge(self, 1)) return false;
+    if (self->depth >= DEPTH_MAX) steps_charge_within_limit(self, STEPS_MAX);
+    if (!steps_charge_within_limit(self, 1)) return false;
     if (json_is_false(q.w) || json_is_true(q.r)) return true;
     if (json_is_false(q.r)) return mismatch_fail(self, "SCHEMA_CLOSED", "");
     const char *key = (const char *)&q;
@@ -400,7 +405,8 @@ static bool is_compatible(struct comparison *self, struct request q) {
     const size_t before = self->order.size;
     rt_buf_append(&self->order, RT_BYTES(&q, sizeof(q)));
     self->depth++;
-    const bool result = q.demand == ALL_OF_IT ? demands_are_met(self, q) : demand_is_met(self, q);
+    const bool result =
+        q.demand == ALL_OF_IT ? writer_meets_all_demands(self, q) : writer_meets_demand(self, q);
     self->depth--;
     if (result) return true;
     // The assumption was wrong. If it was used, the later results may rest on it, and are dropped.

@@ -67,7 +67,7 @@ struct loader {
     struct rt_buf text;
 };
 
-static void by_address_set(json_t *table, const json_t *node, json_t *value) {
+static void table_set_by_node_address(json_t *table, const json_t *node, json_t *value) {
     const uintptr_t address = (uintptr_t)node;
     json_object_setn_nocheck(table, (const char *)&address, sizeof(address), value);
 }
@@ -96,7 +96,7 @@ static rt_err scope_enter(struct loader *self, json_t *node, json_t **scope) {
     struct rt_bytes fragment =
         rt_bytes_of(rt_json_text_of(node, json_object_get(node, "$id") ? "$id" : "id"));
     const struct rt_bytes name = proto_text_take(&fragment, '#');
-    by_address_set(self->seen, node, *scope);
+    table_set_by_node_address(self->seen, node, *scope);
     if (name.size && id_gives_scope(node, document)) {
         registry_uri_resolve(rt_bytes_of(base), name, &self->text);
         const struct rt_bytes uri = rt_buf_bytes(&self->text);
@@ -107,7 +107,7 @@ static rt_err scope_enter(struct loader *self, json_t *node, json_t **scope) {
                               URI_BYTES_MAX, IDS_BYTES_MAX);
         if (!rt_bytes_equal(uri, rt_bytes_of(base))) {
             *scope = scope_new(node, uri, document);
-            by_address_set(self->seen, node, *scope);
+            table_set_by_node_address(self->seen, node, *scope);
             json_decref(*scope);
             json_object_set(self->identified, rt_json_text_of(*scope, "uri"), node);
         }
@@ -257,7 +257,7 @@ static bool meta_schema_resolve(struct loader *self, json_t *targets, const json
     if (!fragment.size)
         json_object_set_new(target, "type", json_pack("[s s]", "object", "boolean"));
     if (!target) return false;
-    by_address_set(targets, node, target);
+    table_set_by_node_address(targets, node, target);
     json_decref(target);
     return true;
 }
@@ -279,11 +279,11 @@ static rt_err ref_resolve(struct loader *self, json_t *targets, const json_t *no
         return rt_why_set(self->why, RT_EINVAL,
                           "The $ref \"%.200s\" is neither in the schema nor in its references",
                           ref);
-    by_address_set(targets, node, target);
+    table_set_by_node_address(targets, node, target);
     return schema_check(self, target, scope, 0);
 }
 
-static rt_err chain_check(struct loader *self, const json_t *targets, const json_t *node) {
+static rt_err ref_chain_check(struct loader *self, const json_t *targets, const json_t *node) {
     const json_t *at = node;
     for (unsigned i = 0; at && i <= CHAIN_MAX; i++) at = registry_json_by_address(targets, at);
     if (!at) return RT_OK;
@@ -330,7 +330,7 @@ static rt_err document_add(struct loader *self, struct registry_schema *schema,
     for (size_t i = 0; !err && i < json_array_size(self->refs); i++)
         err = ref_resolve(self, schema->index, json_array_get(self->refs, i));
     for (size_t i = 0; !err && i < json_array_size(self->refs); i++)
-        err = chain_check(self, schema->index, json_array_get(self->refs, i));
+        err = ref_chain_check(self, schema->index, json_array_get(self->refs, i));
     return err;
 }
 

@@ -30,8 +30,8 @@ rt_err registry_json_can_read(struct registry_schema *reader, struct registry_sc
 // Returns an equivalent of `schema` that uses additionalProperties and items instead of
 // unevaluatedProperties and unevaluatedItems. Its $ref moves into allOf. `targets` are the $ref
 // indexes of two loaded schemas. Adds its cost to `steps`.
-json_t *registry_json_close(const json_t *schema, const json_t *const targets[2], bool is_writer,
-                            size_t *steps);
+json_t *registry_json_rewrite_unevaluated(const json_t *schema, const json_t *const targets[2],
+                                          bool is_writer, size_t *steps);
 
 // The schemas for the first items of an array, and the one for all others. Each may be NULL.
 static inline json_t *registry_json_tuple_of(const json_t *schema) {

@@ -43,7 +43,8 @@ static void subschemas_add(struct closing *self, const json_t *schema, bool is_b
         subschema_add(self, part, false);
 }
 
-static void names_add(struct closing *self, json_t *all, json_t *members, bool is_binding) {
+static void property_schemas_merge(struct closing *self, json_t *all, json_t *members,
+                                   bool is_binding) {
     const char *name;
     json_t *member;
     json_object_foreach(members, name, member) {
@@ -54,11 +55,14 @@ static void names_add(struct closing *self, json_t *all, json_t *members, bool i
     }
 }
 
-static void members_add(struct closing *self, const json_t *schema, bool is_binding) {
+static void properties_and_items_collect(struct closing *self, const json_t *schema,
+                                         bool is_binding) {
     const json_t *tuple = registry_json_tuple_of(schema);
     json_t *required = json_object_get(schema, "required");
-    names_add(self, self->properties, json_object_get(schema, "properties"), is_binding);
-    names_add(self, self->patterns, json_object_get(schema, "patternProperties"), is_binding);
+    property_schemas_merge(self, self->properties, json_object_get(schema, "properties"),
+                           is_binding);
+    property_schemas_merge(self, self->patterns, json_object_get(schema, "patternProperties"),
+                           is_binding);
     for (size_t i = json_array_size(self->tuple); i < json_array_size(tuple); i++)
         json_array_append(self->tuple, is_binding ? json_array_get(tuple, i) : json_true());
     if (is_binding) json_array_extend(self->required, required);
@@ -74,14 +78,14 @@ static void subschemas_visit(struct closing *self) {
     json_array_foreach(self->parts, i, entry) {
         const json_t *part = json_array_get(entry, 0);
         const bool is_binding = json_is_true(json_array_get(entry, 1));
-        members_add(self, part, is_binding);
+        properties_and_items_collect(self, part, is_binding);
         subschemas_add(self, part, is_binding);
         if (json_object_get(part, "unevaluatedProperties")) self->has_all_properties = true;
         if (json_object_get(part, "unevaluatedItems")) self->has_all_items = true;
     }
 }
 
-static void keywords_replace(const struct closing *self, json_t *closed) {
+static void unevaluated_keywords_replace(const struct closing *self, json_t *closed) {
     json_t *properties = json_object_get(closed, "unevaluatedProperties");
     json_t *items = json_object_get(closed, "unevaluatedItems");
     if (properties && !self->has_all_properties) {
@@ -101,8 +105,8 @@ static void keywords_replace(const struct closing *self, json_t *closed) {
     json_object_del(closed, "unevaluatedItems");
 }
 
-json_t *registry_json_close(const json_t *schema, const json_t *const targets[2], bool is_writer,
-                            size_t *steps) {
+json_t *registry_json_rewrite_unevaluated(const json_t *schema, const json_t *const targets[2],
+                                          bool is_writer, size_t *steps) {
     struct closing self = {.targets = targets,
                            .properties = json_object(),
                            .patterns = json_object(),
@@ -112,10 +116,10 @@ json_t *registry_json_close(const json_t *schema, const json_t *const targets[2]
                            .seen = json_object()};
     json_t *closed = json_copy((json_t *)schema);
     json_t *target = registry_json_target_of(targets, schema);
-    members_add(&self, schema, true);
+    properties_and_items_collect(&self, schema, true);
     subschemas_add(&self, schema, is_writer);
     subschemas_visit(&self);
-    keywords_replace(&self, closed);
+    unevaluated_keywords_replace(&self, closed);
     if (target) {
         json_t *all = json_pack("[O]", target);
         json_array_extend(all, json_object_get(schema, "allOf"));

@@ -21,14 +21,14 @@ static void message_enqueue(struct comparison *self, const char *name) {
     json_array_append_new(self->names, json_string(name));
 }
 
-static void own_messages_enqueue(struct comparison *self, const json_t *messages,
-                                 const char *scope) {
+static void declared_messages_enqueue(struct comparison *self, const json_t *messages,
+                                      const char *scope) {
     for (size_t i = 0; i < json_array_size(messages); i++) {
         const json_t *message = json_array_get(messages, i);
         json_t *name = json_sprintf("%s.%s", scope, rt_json_text_of(message, "name"));
         if (!pb_is_map_entry(message)) message_enqueue(self, json_string_value(name));
-        own_messages_enqueue(self, json_object_get(message, "nested_type"),
-                             json_string_value(name));
+        declared_messages_enqueue(self, json_object_get(message, "nested_type"),
+                                  json_string_value(name));
         json_decref(name);
     }
 }
@@ -144,8 +144,8 @@ rt_err registry_pb_can_read(struct registry_schema *reader, struct registry_sche
     struct comparison self = {writer->index, reader->index, json_array(), json_object(), "", why};
     json_t *scope = json_sprintf("%s%s", *package ? "." : "", package);
     rt_err err = RT_OK;
-    own_messages_enqueue(&self, json_object_get(writer->root, "message_type"),
-                         json_string_value(scope));
+    declared_messages_enqueue(&self, json_object_get(writer->root, "message_type"),
+                              json_string_value(scope));
     for (size_t i = 0; !err && i < json_array_size(self.names); i++) {
         self.message = json_string_value(json_array_get(self.names, i));
         err = message_compare(&self);

@@ -15,7 +15,7 @@ struct linker {
 
 typedef rt_err node_fn(struct linker *self, json_t *node);
 
-static rt_err refuse(struct linker *self, const char *name, const char *problem) {
+static rt_err link_fail(struct linker *self, const char *name, const char *problem) {
     return rt_why_set(self->why, RT_EINVAL, "\"%.100s\"%s%.*s %s", name,
                       self->scope.size ? " in " : "", (int)self->scope.size,
                       self->scope.size ? (const char *)self->scope.data : "", problem);
@@ -76,7 +76,8 @@ static rt_err members_index(struct linker *self, json_t *owner, bool is_enum) {
         json_object_set(names, json_string_value(item), item);
     json_array_foreach(json_object_get(owner, "oneof_decl"), i, item) {
         const char *name = rt_json_text_of(item, "name");
-        if (*name != '_' && json_object_get(names, name)) err = refuse(self, name, "is used twice");
+        if (*name != '_' && json_object_get(names, name))
+            err = link_fail(self, name, "is used twice");
         if (*name != '_') json_object_set(names, name, item);
     }
     json_array_foreach(json_object_get(owner, is_enum ? "value" : "field"), i, item) {
@@ -84,11 +85,11 @@ static rt_err members_index(struct linker *self, json_t *owner, bool is_enum) {
         const json_int_t number = pb_int(item, "number");
         const bool is_taken = registry_pb_find_by_number(owner, number);
         if (json_object_get(names, name))
-            err = refuse(self, name, "is reserved, or is used twice");
+            err = link_fail(self, name, "is reserved, or is used twice");
         else if ((is_taken && !has_aliases) || is_reserved(owner, number, is_enum))
-            err = refuse(self, name, "has a number that is reserved, or is used twice");
+            err = link_fail(self, name, "has a number that is reserved, or is used twice");
         else if (is_enum && self->is_proto3 && !i && number)
-            err = refuse(self, name, "must be 0, as the first value of an enum of proto3");
+            err = link_fail(self, name, "must be 0, as the first value of an enum of proto3");
         if (err) break;
         json_object_set(names, name, item);
         if (!is_taken)
@@ -115,13 +116,13 @@ static rt_err type_declare(struct linker *self, json_t *node) {
         return rt_why_set(self->why, RT_EINVAL, "The full name of \"%.100s\" has over %d bytes",
                           name, REGISTRY_PB_NAME_MAX);
     if (pb_is_map_entry(node) && !is_valid_map_entry(node))
-        return refuse(self, name, "is a map without a valid key and value");
+        return link_fail(self, name, "is a map without a valid key and value");
     const json_t *known = json_object_getn(self->types, full, self->scope.size);
     if (self->origin == PB_BUILT_IN) json_object_set_new(node, "is_built_in", json_true());
     if (!known || (pb_is(known, "is_built_in") && self->origin != PB_BUILT_IN))
         json_object_setn(self->types, full, self->scope.size, node);
     else if (self->origin == PB_OWN)
-        return refuse(self, name, "is defined twice");
+        return link_fail(self, name, "is defined twice");
     rt_err err = members_index(self, node, json_object_get(node, "value") != NULL);
     if (!err) err = children_visit(self, node, "nested_type", true, type_declare);
     return err ? err : children_visit(self, node, "enum_type", true, type_declare);
@@ -130,8 +131,9 @@ static rt_err type_declare(struct linker *self, json_t *node) {
 // RESOLVING
 
 // Looks for the name from the innermost scope outwards. Sets `key` to the prefix and the full name.
-static const json_t *scoped_find(const json_t *types, const char *prefix, struct rt_bytes scope,
-                                 struct rt_bytes name, struct rt_buf *key) {
+static const json_t *name_find_in_scopes(const json_t *types, const char *prefix,
+                                         struct rt_bytes scope, struct rt_bytes name,
+                                         struct rt_buf *key) {
     if (rt_bytes_strip(&name, ".")) scope.size = 0;
     for (;;) {
         rt_buf_clear(key);
@@ -150,9 +152,9 @@ static const json_t *scoped_find(const json_t *types, const char *prefix, struct
 static rt_err name_resolve(struct linker *self, json_t *node, const char *member,
                            const json_t **type) {
     const char *given = rt_json_text_of(node, member);
-    *type =
-        scoped_find(self->types, "", rt_buf_bytes(&self->scope), rt_bytes_of(given), &self->name);
-    if (!*type) return refuse(self, given, "is not defined");
+    *type = name_find_in_scopes(self->types, "", rt_buf_bytes(&self->scope), rt_bytes_of(given),
+                                &self->name);
+    if (!*type) return link_fail(self, given, "is not defined");
     json_object_set_new(node, member, rt_json_text(rt_buf_bytes(&self->name)));
     return RT_OK;
 }
@@ -182,7 +184,7 @@ static void extension_declare(struct linker *self, json_t *key, json_t *field) {
     json_decref(key);
 }
 
-static json_t *number_key(const char *message, json_int_t number) {
+static json_t *extension_key_by_number(const char *message, json_int_t number) {
     return json_sprintf("%s#%" JSON_INTEGER_FORMAT, message, number);
 }
 
@@ -194,15 +196,16 @@ static rt_err extension_resolve(struct linker *self, json_t *field) {
                                 rt_json_text_of(field, "name"));
     json_object_set_new(field, "full_name", full);
     extension_declare(self, json_sprintf("(%s", json_string_value(full)), field);
-    extension_declare(self, number_key(rt_json_text_of(field, "extendee"), pb_int(field, "number")),
-                      field);
+    extension_declare(
+        self, extension_key_by_number(rt_json_text_of(field, "extendee"), pb_int(field, "number")),
+        field);
     return RT_OK;
 }
 
 const json_t *registry_pb_extension_named(const json_t *types, struct rt_bytes scope,
                                           struct rt_bytes name) {
     struct rt_buf key = {0};
-    const json_t *field = scoped_find(types, "(", scope, name, &key);
+    const json_t *field = name_find_in_scopes(types, "(", scope, name, &key);
     rt_buf_fini(&key);
     return field;
 }
@@ -211,7 +214,7 @@ const json_t *registry_pb_field_numbered(const json_t *types, const char *messag
                                          json_int_t number) {
     const json_t *field = registry_pb_find_by_number(json_object_get(types, message), number);
     if (field) return field;
-    json_t *key = number_key(message, number);
+    json_t *key = extension_key_by_number(message, number);
     field = json_object_get(types, json_string_value(key));
     json_decref(key);
     return field;

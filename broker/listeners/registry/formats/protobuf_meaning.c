@@ -5,7 +5,7 @@
 #include "proto/decimal.h"
 
 // Takes the lines up to the end of the block. The printer puts each statement into one line.
-static void block_sort(struct rt_bytes *text, bool is_enum, struct rt_buf *out) {
+static void block_statements_sort(struct rt_bytes *text, bool is_enum, struct rt_buf *out) {
     json_t *unordered = json_array(), *item;
     struct rt_buf statement = {0};
     size_t i;
@@ -17,7 +17,8 @@ static void block_sort(struct rt_bytes *text, bool is_enum, struct rt_buf *out) 
         rt_buf_clear(&statement);
         rt_buf_append(&statement, line);
         if (line.size && line.data[line.size - 1] == '{')
-            block_sort(text, rt_bytes_starts_with(line, RT_BYTES_LITERAL("enum ")), &statement);
+            block_statements_sort(text, rt_bytes_starts_with(line, RT_BYTES_LITERAL("enum ")),
+                                  &statement);
         const bool is_ordered =
             is_enum ? !rt_bytes_strip(&line, "reserved ")
                     : rt_bytes_strip(&line, "message ") || rt_bytes_strip(&line, "option ");
@@ -36,7 +37,7 @@ static void block_sort(struct rt_bytes *text, bool is_enum, struct rt_buf *out) 
 // Describes the indexes by which records name nested messages. Map entry types take up indexes too.
 // Appends nothing if they all come first, as in a text that Java's client has printed. `count`
 // numbers the messages.
-static void indexes_describe(const json_t *messages, size_t *count, struct rt_buf *out) {
+static void message_indexes_describe(const json_t *messages, size_t *count, struct rt_buf *out) {
     size_t entries = 0, i;
     json_t *message;
     json_array_foreach(messages, i, message) entries += pb_is_map_entry(message);
@@ -47,7 +48,7 @@ static void indexes_describe(const json_t *messages, size_t *count, struct rt_bu
         }
         ++*count;
         if (entries) rt_buf_print(out, "%zu:%zu ", *count, i);
-        indexes_describe(json_object_get(message, "nested_type"), count, out);
+        message_indexes_describe(json_object_get(message, "nested_type"), count, out);
     }
 }
 
@@ -57,9 +58,9 @@ void registry_pb_describe(const struct registry_schema *schema, struct registry_
     size_t count = 0, i;
     registry_protobuf_render(schema, false, &printed);
     struct rt_bytes text = rt_buf_bytes(&printed);
-    block_sort(&text, false, &meaning->core);
-    indexes_describe(json_object_get(schema->root, "message_type"), &count,
-                     &meaning->details[REGISTRY_DETAIL_INDEXES]);
+    block_statements_sort(&text, false, &meaning->core);
+    message_indexes_describe(json_object_get(schema->root, "message_type"), &count,
+                             &meaning->details[REGISTRY_DETAIL_INDEXES]);
     registry_pb_texts_sort(undefined);
     json_array_foreach(undefined, i, item)
         rt_buf_append(&meaning->details[REGISTRY_DETAIL_OPTIONS], pb_bytes_of(item));

@@ -15,12 +15,12 @@ static bool token_accept(struct encoder *self, const char *token) {
     return pb_tokens_accept(&self->in, token);
 }
 
-static void check(struct encoder *self, bool condition) {
+static void option_require(struct encoder *self, bool condition) {
     if (!condition) pb_tokens_fail(&self->in, "the option is not valid");
 }
 
 static struct rt_bytes word_read(struct encoder *self) {
-    check(self, self->in.kind == PB_WORD);
+    option_require(self, self->in.kind == PB_WORD);
     const struct rt_bytes word = self->in.token;
     pb_tokens_next(&self->in);
     return word;
@@ -32,15 +32,15 @@ static struct rt_bytes word_read(struct encoder *self) {
 static const json_t *member_find(struct encoder *self, const char *type, struct rt_bytes name) {
     const json_t *names = json_object_get(json_object_get(self->types, type), "by_name");
     const json_t *member = json_object_getn(names, (const char *)name.data, name.size);
-    check(self, json_object_get(member, "number"));
+    option_require(self, json_object_get(member, "number"));
     return self->in.has_failed ? NULL : member;
 }
 
 static const json_t *extension_find(struct encoder *self, const char *message,
                                     struct rt_bytes name) {
     const json_t *field = registry_pb_extension_named(self->types, self->scope, name);
-    check(self, field && field == registry_pb_field_numbered(self->types, message,
-                                                             pb_int(field, "number")));
+    option_require(self, field && field == registry_pb_field_numbered(self->types, message,
+                                                                      pb_int(field, "number")));
     return self->in.has_failed ? NULL : field;
 }
 
@@ -55,7 +55,7 @@ static uint64_t integer_read(struct encoder *self, json_int_t type) {
     const bool is_negative = !is_unsigned && token_accept(self, "-");
     const uint64_t most = (is_wide ? UINT64_MAX : UINT32_MAX) >> (is_unsigned ? 0 : 1);
     uint64_t value = 0;
-    check(self, pb_tokens_unsigned(&self->in, &value) && value <= most + is_negative);
+    option_require(self, pb_tokens_unsigned(&self->in, &value) && value <= most + is_negative);
     if (is_negative) value = 0 - value;
     return is_zigzag ? (value << 1) ^ (0 - (value >> 63)) : value;
 }
@@ -64,7 +64,7 @@ static uint64_t real_read(struct encoder *self, bool is_double) {
     double wide = 0;
     uint64_t bits = 0;
     uint32_t low = 0;
-    check(self, pb_tokens_real(&self->in, &wide));
+    option_require(self, pb_tokens_real(&self->in, &wide));
     const float narrow = (float)wide;
     memcpy(&bits, &wide, sizeof(bits));
     memcpy(&low, &narrow, sizeof(low));
@@ -81,8 +81,8 @@ static uint64_t number_read(struct encoder *self, const json_t *field) {
     if (token_accept(self, "true") || token_accept(self, "True") || token_accept(self, "t") ||
         token_accept(self, "1"))
         return 1;
-    check(self, token_accept(self, "false") || token_accept(self, "False") ||
-                    token_accept(self, "f") || token_accept(self, "0"));
+    option_require(self, token_accept(self, "false") || token_accept(self, "False") ||
+                             token_accept(self, "f") || token_accept(self, "0"));
     return 0;
 }
 
@@ -121,7 +121,7 @@ static void any_encode(struct encoder *self, struct rt_bytes host, struct rt_buf
     rt_buf_print(&type, ".%.*s", (int)name.size, (const char *)name.data);
     rt_buf_print(&url, "%.*s/%s", (int)host.size, (const char *)host.data,
                  (const char *)type.data + 1);
-    check(self, token_accept(self, "]"));
+    option_require(self, token_accept(self, "]"));
     token_accept(self, ":");
     message_encode(self, (const char *)type.data, &value);
     bytes_write(1, &url, out);
@@ -136,19 +136,20 @@ static void member_encode(struct encoder *self, const char *message, struct rt_b
         return any_encode(self, name, out);
     const json_t *field =
         is_bracketed ? extension_find(self, message, name) : member_find(self, message, name);
-    check(self, !is_bracketed || token_accept(self, "]"));
+    option_require(self, !is_bracketed || token_accept(self, "]"));
     token_accept(self, ":");
     if (!token_accept(self, "[")) return value_encode(self, field, out);
     if (token_accept(self, "]")) return;
     do {
         value_encode(self, field, out);
     } while (token_accept(self, ","));
-    check(self, token_accept(self, "]"));
+    option_require(self, token_accept(self, "]"));
 }
 
 static void message_encode(struct encoder *self, const char *message, struct rt_buf *out) {
     const bool is_angled = token_accept(self, "<");
-    check(self, ++self->depth <= REGISTRY_PB_DEPTH_MAX && (is_angled || token_accept(self, "{")));
+    option_require(self, ++self->depth <= REGISTRY_PB_DEPTH_MAX &&
+                             (is_angled || token_accept(self, "{")));
     while (!self->in.has_failed && !token_accept(self, is_angled ? ">" : "}")) {
         member_encode(self, message, out);
         if (!token_accept(self, ",")) token_accept(self, ";");
@@ -167,12 +168,12 @@ static void path_encode(struct encoder *self, const char *message, struct rt_byt
         field = member_find(self, message, proto_text_take(&word, '.'));
     } else if (token_accept(self, "(")) {
         field = extension_find(self, message, word_read(self));
-        check(self, token_accept(self, ")"));
+        option_require(self, token_accept(self, ")"));
     }
-    check(self, field && ++self->depth <= REGISTRY_PB_DEPTH_MAX);
+    option_require(self, field && ++self->depth <= REGISTRY_PB_DEPTH_MAX);
     if (self->in.has_failed) return;
     if (!word.size && token_accept(self, "=")) return value_encode(self, field, out);
-    check(self, pb_int(field, "type") == PB_MESSAGE);
+    option_require(self, pb_int(field, "type") == PB_MESSAGE);
     path_encode(self, rt_json_text_of(field, "type_name"), word, &inner);
     bytes_write(pb_int(field, "number"), &inner, out);
 }
@@ -183,7 +184,7 @@ bool registry_pb_option_encode(const json_t *types, const char *message, struct 
     const size_t size = out->size;
     pb_tokens_start(&self.in, text, NULL);
     path_encode(&self, message, RT_BYTES_LITERAL(""), out);
-    check(&self, self.in.kind == PB_END);
+    option_require(&self, self.in.kind == PB_END);
     if (self.in.has_failed) out->size = size;
     return !self.in.has_failed;
 }

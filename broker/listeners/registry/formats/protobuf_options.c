@@ -83,7 +83,7 @@ static void number_print(const struct linking *self, const json_t *field, uint64
         rt_buf_print(out, "%" PRId64, (int64_t)bits);
 }
 
-static bool text_charge(struct linking *self, size_t size) {
+static bool text_charge_within_limit(struct linking *self, size_t size) {
     self->text_bytes += size;
     return self->text_bytes <= TEXT_BYTES_MAX;
 }
@@ -100,7 +100,7 @@ static bool value_add(struct linking *self, const json_t *field, const struct pr
     else if (is_valid)
         number_print(self, field, item->value, &text);
     json_array_append_new(texts, pb_bytes_json(rt_buf_bytes(&text)));
-    is_valid = is_valid && text_charge(self, type == PB_MESSAGE ? 1 : text.size);
+    is_valid = is_valid && text_charge_within_limit(self, type == PB_MESSAGE ? 1 : text.size);
     rt_buf_fini(&text);
     return is_valid;
 }
@@ -170,7 +170,7 @@ static bool name_print(struct linking *self, const json_t *field, const char *br
         rt_buf_print(out, "%c%s%c", brackets[0], full + 1, brackets[1]);
     else if (registry_pb_extension_named(self->types, scope, rt_bytes_of(full)) == field)
         rt_buf_print(out, "%c%s%c", brackets[0], full, brackets[1]);
-    return out->size > size && text_charge(self, out->size - size);
+    return out->size > size && text_charge_within_limit(self, out->size - size);
 }
 
 static bool member_print(struct linking *self, const json_t *field, const json_t *texts,
@@ -276,7 +276,7 @@ static bool option_add(struct linking *self, const char *message, struct items i
     return is_valid;
 }
 
-static void undefined_add(struct linking *self, struct rt_bytes options) {
+static void undefined_options_add(struct linking *self, struct rt_bytes options) {
     struct rt_buf text = {0};
     rt_buf_append(&text, rt_buf_bytes(&self->path));
     rt_buf_print(&text, " %zu ", options.size);
@@ -285,7 +285,7 @@ static void undefined_add(struct linking *self, struct rt_bytes options) {
     rt_buf_fini(&text);
 }
 
-static void options_link(struct linking *self, json_t *options, const char *message) {
+static void custom_options_normalize(struct linking *self, json_t *options, const char *message) {
     struct rt_buf encoded = {0}, undefined = {0}, memory = {0};
     struct items items;
     json_t *lines = json_array(), *written;
@@ -303,7 +303,7 @@ static void options_link(struct linking *self, json_t *options, const char *mess
         for (; option.at < option.end; option.at++)
             registry_pb_item_write(&option.at->of, &undefined);
     }
-    if (undefined.size) undefined_add(self, rt_buf_bytes(&undefined));
+    if (undefined.size) undefined_options_add(self, rt_buf_bytes(&undefined));
     json_object_set_new(options, "custom", lines);
     json_object_set_new(options, "encoded", pb_bytes_json(rt_buf_bytes(&encoded)));
     rt_buf_fini(&encoded);
@@ -314,7 +314,7 @@ static void options_link(struct linking *self, json_t *options, const char *mess
 // THE FILE
 
 // The parser has made integers decimal already.
-static void default_link(json_t *field) {
+static void default_value_normalize(json_t *field) {
     const json_int_t type = pb_int(field, "type");
     const char *given = rt_json_text_of(field, "default_value");
     struct rt_buf text = {0};
@@ -331,24 +331,24 @@ static void default_link(json_t *field) {
 }
 
 // As in protoc, the names in a message's own options are looked for outside of it.
-static void node_link(struct linking *self, const struct registry_pb_member *members,
-                      json_t *node) {
+static void node_options_normalize(struct linking *self, const struct registry_pb_member *members,
+                                   json_t *node) {
     const size_t scope_size = self->scope.size, path_size = self->path.size;
     const char *name = rt_json_text_of(node, "name");
     json_t *options = json_object_get(node, "options"), *part;
     size_t i;
     rt_buf_print(&self->path, ".%s", name);
     if (!*name) rt_buf_print(&self->path, "%" JSON_INTEGER_FORMAT, pb_int(node, "start"));
-    default_link(node);
+    default_value_normalize(node);
     for (const struct registry_pb_member *at = members; options && at->name; at++) {
-        if (at->kind == PB_IS_OPTIONS) options_link(self, options, at->message);
+        if (at->kind == PB_IS_OPTIONS) custom_options_normalize(self, options, at->message);
     }
     if (json_object_get(node, "by_number") && !json_object_get(node, "value"))
         rt_buf_print(&self->scope, ".%s", name);
     for (; members->name; members++) {
         if (members->kind != PB_IS_NODE) continue;
         json_array_foreach(json_object_get(node, members->name), i, part)
-            node_link(self, members->members, part);
+            node_options_normalize(self, members->members, part);
     }
     self->scope.size = scope_size;
     self->path.size = path_size;
@@ -358,7 +358,7 @@ void registry_pb_options_link(json_t *file, const json_t *types) {
     struct linking self = {.types = types, .undefined = json_array()};
     const char *package = rt_json_text_of(file, "package");
     rt_buf_print(&self.scope, "%s%s", *package ? "." : "", package);
-    node_link(&self, registry_pb_file_members, file);
+    node_options_normalize(&self, registry_pb_file_members, file);
     json_object_set_new(file, "undefined_options", self.undefined);
     rt_buf_fini(&self.scope);
     rt_buf_fini(&self.path);

@@ -27,7 +27,7 @@ static void fail(struct parser *self, const char *problem) {
 }
 
 // Skips empty statements. Returns false behind the closing brace, and after an error.
-static bool block_continues(struct parser *self) {
+static bool block_has_next_statement(struct parser *self) {
     while (token_accept(self, ";")) {
     }
     if (self->in.kind == PB_END) expect(self, "}");
@@ -36,7 +36,7 @@ static bool block_continues(struct parser *self) {
 
 // VALUES. After an error these functions return some value of the right type.
 
-static json_t *buffer_json(struct parser *self) {
+static json_t *text_buffer_take_as_json(struct parser *self) {
     const struct rt_buf *text = &self->text;
     json_t *value = NULL;
     if (text->size && !memchr(text->data, 0, text->size))
@@ -48,7 +48,7 @@ static json_t *buffer_json(struct parser *self) {
 
 static json_t *text_read(struct parser *self) {
     pb_tokens_text(&self->in, &self->text);
-    return buffer_json(self);
+    return text_buffer_take_as_json(self);
 }
 
 // If `dots_max` is 0, only a simple name is valid.
@@ -64,7 +64,7 @@ static json_t *name_read(struct parser *self, unsigned dots_max) {
     else
         fail(self, "a name of up to 512 bytes is expected");
     pb_tokens_next(&self->in);
-    return buffer_json(self);
+    return text_buffer_take_as_json(self);
 }
 
 static json_t *type_name_read(struct parser *self) {
@@ -82,7 +82,7 @@ static json_int_t integer_read(struct parser *self, json_int_t least, json_int_t
 }
 
 // Adds a node with the next token as its name.
-static json_t *named_add(struct parser *self, json_t *parent, const char *member) {
+static json_t *named_node_add(struct parser *self, json_t *parent, const char *member) {
     return registry_pb_append(parent, member, json_pack("{s:o}", "name", name_read(self, 0)));
 }
 
@@ -179,7 +179,7 @@ static json_t *bytes_default_read(struct parser *self) {
         rt_buf_print(&self->text, is_plain ? "%c" : "\\%03o", c);
     }
     rt_buf_fini(&bytes);
-    return buffer_json(self);
+    return text_buffer_take_as_json(self);
 }
 
 static json_t *default_read(struct parser *self, json_int_t type) {
@@ -196,7 +196,7 @@ static json_t *default_read(struct parser *self, json_int_t type) {
     } else {
         fail(self, "a default value is expected");
     }
-    return buffer_json(self);
+    return text_buffer_take_as_json(self);
 }
 
 // Reads [a = b, c = d] if it is there, and the end of the statement.
@@ -269,7 +269,7 @@ static void type_read(struct parser *self, json_t *field) {
     json_object_set_new(field, "type_name", type_name_read(self));
 }
 
-static void field_end_read(struct parser *self, json_t *field) {
+static void field_name_number_options_read(struct parser *self, json_t *field) {
     json_object_set_new(field, "name", name_read(self, 0));
     expect(self, "=");
     json_object_set_new(field, "number",
@@ -294,7 +294,7 @@ static json_t *field_read(struct parser *self, json_t *parent, const char *membe
     json_t *field = field_add(parent, member, label);
     if (is_optional && self->is_proto3) json_object_set_new(field, "proto3_optional", json_true());
     type_read(self, field);
-    field_end_read(self, field);
+    field_name_number_options_read(self, field);
     return field;
 }
 
@@ -311,9 +311,9 @@ static void map_read(struct parser *self, json_t *message) {
         type_read(self, part);
     }
     expect(self, ">");
-    field_end_read(self, field);
+    field_name_number_options_read(self, field);
     registry_pb_camel_case(rt_json_text_of(field, "name"), true, &self->text);
-    json_object_set_new(entry, "name", buffer_json(self));
+    json_object_set_new(entry, "name", text_buffer_take_as_json(self));
     json_object_set(field, "type_name", json_object_get(entry, "name"));
 }
 
@@ -323,14 +323,14 @@ static json_t *oneof_next_index(const json_t *message) {
 
 static void oneof_read(struct parser *self, json_t *message) {
     json_t *index = oneof_next_index(message), *field = NULL;
-    json_t *oneof = named_add(self, message, "oneof_decl");
+    json_t *oneof = named_node_add(self, message, "oneof_decl");
     expect(self, "{");
-    while (block_continues(self)) {
+    while (block_has_next_statement(self)) {
         if (option_statement_accept(self, oneof, registry_pb_no_options)) continue;
         field = field_add(message, "field", PB_OPTIONAL);
         json_object_set(field, "oneof_index", index);
         type_read(self, field);
-        field_end_read(self, field);
+        field_name_number_options_read(self, field);
     }
     if (!field) fail(self, "the oneof before this has no field");
     json_decref(index);
@@ -351,7 +351,7 @@ static void optional_oneofs_add(json_t *message) {
 static void extend_read(struct parser *self, json_t *parent) {
     json_t *extendee = type_name_read(self);
     expect(self, "{");
-    while (block_continues(self))
+    while (block_has_next_statement(self))
         json_object_set(field_read(self, parent, "extension"), "extendee", extendee);
     json_decref(extendee);
 }
@@ -359,15 +359,15 @@ static void extend_read(struct parser *self, json_t *parent) {
 // DEFINITIONS
 
 static void enum_read(struct parser *self, json_t *parent) {
-    json_t *node = named_add(self, parent, "enum_type");
+    json_t *node = named_node_add(self, parent, "enum_type");
     const size_t outer = scope_open(self, node);
-    while (block_continues(self)) {
+    while (block_has_next_statement(self)) {
         if (option_statement_accept(self, node, registry_pb_enum_options)) continue;
         if (token_accept(self, "reserved")) {
             reserved_read(self, node, true);
             continue;
         }
-        json_t *value = named_add(self, node, "value");
+        json_t *value = named_node_add(self, node, "value");
         expect(self, "=");
         json_object_set_new(value, "number",
                             json_integer(integer_read(self, INT32_MIN, INT32_MAX)));
@@ -378,11 +378,11 @@ static void enum_read(struct parser *self, json_t *parent) {
 }
 
 static void message_read(struct parser *self, json_t *parent, const char *member) {
-    json_t *message = named_add(self, parent, member);
+    json_t *message = named_node_add(self, parent, member);
     if (++self->depth > REGISTRY_PB_DEPTH_MAX)
         fail(self, "messages are nested over 32 levels deep");
     const size_t outer = scope_open(self, message);
-    while (block_continues(self)) {
+    while (block_has_next_statement(self)) {
         if (token_accept(self, "message"))
             message_read(self, message, "nested_type");
         else if (token_accept(self, "enum"))
@@ -405,8 +405,8 @@ static void message_read(struct parser *self, json_t *parent, const char *member
     self->depth--;
 }
 
-static void argument_read(struct parser *self, json_t *method, const char *type,
-                          const char *streaming) {
+static void rpc_message_type_read(struct parser *self, json_t *method, const char *type,
+                                  const char *streaming) {
     expect(self, "(");
     if (token_accept(self, "stream")) json_object_set_new(method, streaming, json_true());
     json_object_set_new(method, type, type_name_read(self));
@@ -414,18 +414,18 @@ static void argument_read(struct parser *self, json_t *method, const char *type,
 }
 
 static void service_read(struct parser *self, json_t *file) {
-    json_t *service = named_add(self, file, "service");
+    json_t *service = named_node_add(self, file, "service");
     const size_t outer = scope_open(self, service);
-    while (block_continues(self)) {
+    while (block_has_next_statement(self)) {
         if (option_statement_accept(self, service, registry_pb_service_options)) continue;
         expect(self, "rpc");
-        json_t *method = named_add(self, service, "method");
-        argument_read(self, method, "input_type", "client_streaming");
+        json_t *method = named_node_add(self, service, "method");
+        rpc_message_type_read(self, method, "input_type", "client_streaming");
         expect(self, "returns");
-        argument_read(self, method, "output_type", "server_streaming");
+        rpc_message_type_read(self, method, "output_type", "server_streaming");
         if (token_accept(self, ";")) continue;
         expect(self, "{");
-        while (block_continues(self)) {
+        while (block_has_next_statement(self)) {
             if (!option_statement_accept(self, method, registry_pb_method_options))
                 expect(self, "option");
         }

@@ -91,29 +91,29 @@ static void option_lines_put(struct printer *self, const json_t *owner,
     }
 }
 
-static void list_continue(struct printer *self, bool *is_open, const char *text) {
+static void option_list_continue(struct printer *self, bool *is_open, const char *text) {
     rt_buf_print(self->out, "%s%s", *is_open ? ", " : " [", text);
     *is_open = true;
 }
 
 // Prints the custom options, and the end of the statement.
-static void list_end(struct printer *self, const json_t *node, bool is_open) {
+static void option_list_end(struct printer *self, const json_t *node, bool is_open) {
     for (size_t i = 0; i < json_array_size(custom_options_of(node)); i++)
-        list_continue(self, &is_open,
-                      json_string_value(json_array_get(custom_options_of(node), i)));
+        option_list_continue(self, &is_open,
+                             json_string_value(json_array_get(custom_options_of(node), i)));
     put(self, is_open ? "];\n" : ";\n");
 }
 
 // Prints a field or a value of an enum from its name on.
-static void numbered_put(struct printer *self, const json_t *node,
-                         const struct registry_pb_member *members) {
+static void name_number_options_put(struct printer *self, const json_t *node,
+                                    const struct registry_pb_member *members) {
     const json_t *json_name = json_object_get(node, "json_name");
     const json_t *preset = json_object_get(node, "default_value");
     const json_int_t type = pb_int(node, "type");
     bool is_open = false;
     word_put(self, node, "name");
     rt_buf_print(self->out, " = %" JSON_INTEGER_FORMAT, pb_int(node, "number"));
-    if (preset) list_continue(self, &is_open, "default = ");
+    if (preset) option_list_continue(self, &is_open, "default = ");
     if (preset && (type == PB_STRING || type == PB_BYTES))
         text_put(self, preset, type == PB_BYTES);
     else if (preset)
@@ -122,16 +122,16 @@ static void numbered_put(struct printer *self, const json_t *node,
     registry_pb_camel_case(rt_json_text_of(node, "name"), false, &self->name);
     if (json_name &&
         !rt_bytes_equal(rt_buf_bytes(&self->name), rt_bytes_of(json_string_value(json_name)))) {
-        list_continue(self, &is_open, "json_name = ");
+        option_list_continue(self, &is_open, "json_name = ");
         text_put(self, json_name, false);
     }
     for (; members->name; members++) {
         const json_t *value = json_object_get(json_object_get(node, "options"), members->name);
         if (!value) continue;
-        list_continue(self, &is_open, "");
+        option_list_continue(self, &is_open, "");
         option_put(self, members, value);
     }
-    list_end(self, node, is_open);
+    option_list_end(self, node, is_open);
 }
 
 // RANGES AND ENUMS
@@ -147,7 +147,7 @@ static void ranges_put(struct printer *self, const char *keyword, const json_t *
             put(self, " to max");
         else if (end != start)
             rt_buf_print(self->out, " to %" JSON_INTEGER_FORMAT, end);
-        list_end(self, range, false);
+        option_list_end(self, range, false);
     }
 }
 
@@ -170,7 +170,7 @@ static void enums_put(struct printer *self, const json_t *parent) {
         reserved_put(self, node, true);
         for (size_t k = 0; k < json_array_size(values); k++) {
             line_begin(self, "");
-            numbered_put(self, json_array_get(values, k), registry_pb_value_options);
+            name_number_options_put(self, json_array_get(values, k), registry_pb_value_options);
         }
         block_close(self);
     }
@@ -197,7 +197,7 @@ static void field_put(struct printer *self, const json_t *field, bool is_in_oneo
                                             : "");
     type_put(self, field);
     put(self, " ");
-    numbered_put(self, field, registry_pb_field_options);
+    name_number_options_put(self, field, registry_pb_field_options);
 }
 
 static void map_put(struct printer *self, const json_t *field, const json_t *entry) {
@@ -206,7 +206,7 @@ static void map_put(struct printer *self, const json_t *field, const json_t *ent
     put(self, ", ");
     type_put(self, json_array_get(json_object_get(entry, "field"), 1));
     put(self, "> ");
-    numbered_put(self, field, registry_pb_field_options);
+    name_number_options_put(self, field, registry_pb_field_options);
 }
 
 static void extensions_put(struct printer *self, const json_t *parent) {
@@ -223,7 +223,8 @@ static void extensions_put(struct printer *self, const json_t *parent) {
 static void message_put(struct printer *self, const json_t *message);
 
 // Returns the index of a map's entry among the nested messages, or -1 if the field is no map.
-static json_int_t entry_index(struct printer *self, const json_t *field, const json_t *entries) {
+static json_int_t map_entry_index(struct printer *self, const json_t *field,
+                                  const json_t *entries) {
     const char *type = rt_json_text_of(field, "type_name"), *dot = strrchr(type, '.');
     const char *last = dot ? dot + 1 : type;
     rt_buf_clear(&self->name);
@@ -259,7 +260,7 @@ static void members_put(struct printer *self, const json_t *message) {
         if (open && open != oneof) block_close(self);
         if (oneof && open != oneof) oneof_open(self, oneof, opened);
         open = oneof;
-        const json_int_t entry = oneof ? -1 : entry_index(self, field, entries);
+        const json_int_t entry = oneof ? -1 : map_entry_index(self, field, entries);
         if (entry < (json_int_t)next) {
             field_put(self, field, oneof != NULL);
             continue;

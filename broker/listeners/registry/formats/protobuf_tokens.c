@@ -240,7 +240,7 @@ void registry_protobuf_escapes_misread(struct rt_bytes text, struct rt_buf *out)
 
 // Takes "NAME = NUMBER [" and the options before "default". Returns whether the current token is
 // the "=" after "default".
-static bool default_seek(struct pb_tokens *in) {
+static bool default_option_seek(struct pb_tokens *in) {
     uint64_t number = 0;
     if (in->kind != PB_WORD) return false;
     pb_tokens_next(in);
@@ -271,12 +271,12 @@ static bool has_bare_quote(struct rt_bytes value) {
     return false;
 }
 
-void registry_protobuf_defaults_quote(struct rt_bytes text, struct rt_buf *out) {
+void registry_protobuf_quote_bytes_defaults(struct rt_bytes text, struct rt_buf *out) {
     struct pb_tokens in;
     for (pb_tokens_start(&in, text, NULL); in.kind != PB_END;) {
         if (!pb_tokens_accept(&in, "bytes")) {
             pb_tokens_next(&in);
-        } else if (default_seek(&in) && rt_bytes_strip(&in.rest, " ") &&
+        } else if (default_option_seek(&in) && rt_bytes_strip(&in.rest, " ") &&
                    !rt_bytes_starts_with(in.rest, RT_BYTES_LITERAL("'"))) {
             const struct rt_bytes value = bare_value_of(in.rest);
             if (has_bare_quote(value)) continue;

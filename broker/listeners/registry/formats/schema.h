@@ -87,6 +87,6 @@ void registry_protobuf_render(const struct registry_schema *schema, bool is_seri
 void registry_protobuf_escapes_misread(struct rt_bytes text, struct rt_buf *out);
 // Appends a text that the client has printed, and adds the quotes that it omits around the defaults
 // of bytes fields.
-void registry_protobuf_defaults_quote(struct rt_bytes text, struct rt_buf *out);
+void registry_protobuf_quote_bytes_defaults(struct rt_bytes text, struct rt_buf *out);
 
 #endif

@@ -32,7 +32,7 @@ static struct inquiry *query_new(struct rocketmq_request *request) {
 
 // THE TOPICS that RocketMQ can name, and that the role may describe
 
-static void on_permission(struct broker_permission *permission, rt_err err) {
+static void on_list_permission_checked(struct broker_permission *permission, rt_err err) {
     struct inquiry *self = rt_container_of(permission, struct inquiry, permission);
     struct rocketmq_request *request = self->request;
     json_t *names = json_array();
@@ -60,8 +60,8 @@ static void on_list_failed(struct broker_deadline *deadline, rt_err err) {
     rocketmq_fail_for_now(self->request, "The topics cannot be listed now");
 }
 
-static void on_listed(struct broker_wholes_query *query, rt_err err, const struct rt_bytes *locals,
-                      size_t count) {
+static void on_topics_listed(struct broker_wholes_query *query, rt_err err,
+                             const struct rt_bytes *locals, size_t count) {
     struct inquiry *self = rt_container_of(query, struct inquiry, listing);
     struct rocketmq_request *request = self->request;
     broker_deadline_stop(&self->deadline);
@@ -73,19 +73,20 @@ static void on_listed(struct broker_wholes_query *query, rt_err err, const struc
     rocketmq_request_charge(request, 0);
     struct broker_access access = broker_topic_access(&self->name, BROKER_OP_DESCRIBE);
     access.is_quiet = true;
-    broker_permission_check(&self->permission, &request->conn->principal, &access, on_permission);
+    broker_permission_check(&self->permission, &request->conn->principal, &access,
+                            on_list_permission_checked);
 }
 
 void rocketmq_topics_list(struct rocketmq_request *request) {
     struct inquiry *self = query_new(request);
-    self->listing.done = on_listed;
+    self->listing.done = on_topics_listed;
     broker_deadline_start(&self->deadline, request->server->service, LIST_LIMIT_MS, on_list_failed);
     broker_survey_topic_names(request->server->service, request->conn->space, &self->listing);
 }
 
 // SETTINGS
 
-static void on_defaults(struct broker_defaults_query *defaults, rt_err err) {
+static void on_namespace_defaults_read(struct broker_defaults_query *defaults, rt_err err) {
     struct rocketmq_request *request = rt_container_of(defaults, struct inquiry, defaults)->request;
     if (err) return rocketmq_fail_for_now(request, "The namespace cannot be read");
     const char *text = rt_arena_print(
@@ -94,19 +95,19 @@ static void on_defaults(struct broker_defaults_query *defaults, rt_err err) {
         "\nbrokerId=0\nautoCreateTopicEnable=%s\ndefaultTopicQueueNums=%u\n"
         "enablePropertyFilter=true\n",
         request->server->settings->cluster, defaults->creates_topics ? "true" : "false",
-        rocketmq_first_queues(defaults, UINT32_MAX));
+        rocketmq_initial_queue_count(defaults, UINT32_MAX));
     rocketmq_answer(request, PROTO_ROCKETMQ_OK, rt_bytes_of(text));
 }
 
 void rocketmq_broker_config_get(struct rocketmq_request *request) {
     struct inquiry *self = query_new(request);
-    self->defaults.done = on_defaults;
+    self->defaults.done = on_namespace_defaults_read;
     broker_survey_defaults(request->server->service, &self->name, &self->defaults);
 }
 
 // STATUS
 
-static void on_disks(struct broker_sizes_query *query, const int64_t *sizes) {
+static void on_disk_sizes_found(struct broker_sizes_query *query, const int64_t *sizes) {
     struct rocketmq_request *request = rt_container_of(query, struct inquiry, sizes)->request;
     json_t *table = json_pack("{s:s,s:o}", "brokerActive", "true", "brokerVersionDesc",
                               json_sprintf("Geminga_%s", request->server->service->version));
@@ -120,6 +121,6 @@ static void on_disks(struct broker_sizes_query *query, const int64_t *sizes) {
 
 void rocketmq_broker_status_get(struct rocketmq_request *request) {
     struct inquiry *self = query_new(request);
-    self->sizes.done = on_disks;
+    self->sizes.done = on_disk_sizes_found;
     broker_survey_sizes(request->server->service, &self->sizes);
 }

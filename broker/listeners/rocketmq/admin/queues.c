@@ -62,7 +62,7 @@ static void rates_answer(struct rocketmq_sheet *sheet) {
 
 // ASKING
 
-static void row_query_set(struct rocketmq_row *row, enum query next) {
+static void queue_offset_query_set(struct rocketmq_row *row, enum query next) {
     struct broker_offset_request *query = &row->lookup.query;
     row->value = next;
     *query = (struct broker_offset_request){.subject = BROKER_OFFSET_AT_LARGEST_TIME,
@@ -74,7 +74,7 @@ static void row_query_set(struct rocketmq_row *row, enum query next) {
         (int64_t)rocketmq_wall_ms(row->sheet->request->server) - periods[next].seconds * MS_PER_S;
 }
 
-static bool row_answer_record(struct rocketmq_row *row) {
+static bool queue_offset_answer_record(struct rocketmq_row *row) {
     const struct rocketmq_request *request = row->sheet->request;
     const struct broker_offset_answer *answer = &row->lookup.answer;
     struct inspection *self = request->state;
@@ -86,32 +86,33 @@ static bool row_answer_record(struct rocketmq_row *row) {
         self->has_leapt = true;
     else
         self->counts[row->value] += count;
-    row_query_set(row, self->is_status ? LAST_TIME : (enum query)(row->value + 1));
+    queue_offset_query_set(row, self->is_status ? LAST_TIME : (enum query)(row->value + 1));
     return self->is_status || row->value < PERIODS;
 }
 
 // statsAll only looks: it visits every topic, and must not give offsets to the topics of other
 // protocols.
-static void on_found(struct rocketmq_request *request, const struct rocketmq_topic *topic) {
+static void on_topic_found(struct rocketmq_request *request, const struct rocketmq_topic *topic) {
     struct inspection *self = request->state = rt_arena_zero(&request->arena, 1, sizeof(*self));
     struct rocketmq_sheet *sheet = rocketmq_sheet_new(request, topic, 0, topic->partitions);
     self->is_status = request->header.code == PROTO_ROCKETMQ_GET_TOPIC_STATUS;
     for (size_t i = 0; i < sheet->count; i++) {
         sheet->rows[i].lookup.only_looks = !self->is_status;
-        row_query_set(&sheet->rows[i], MINUTE);
+        queue_offset_query_set(&sheet->rows[i], MINUTE);
     }
-    rocketmq_sheet_fill(sheet, row_answer_record, self->is_status ? status_answer : rates_answer);
+    rocketmq_sheet_fill(sheet, queue_offset_answer_record,
+                        self->is_status ? status_answer : rates_answer);
 }
 
 void rocketmq_topic_status_get(struct rocketmq_request *request) {
     rocketmq_request_find_topic(request, rocketmq_field(request, "topic"), BROKER_OP_DESCRIBE,
-                                on_found);
+                                on_topic_found);
 }
 
 void rocketmq_statistics_get(struct rocketmq_request *request) {
     if (rt_bytes_equal(rocketmq_field(request, "statsName"), RT_BYTES_LITERAL("TOPIC_PUT_NUMS")))
         return rocketmq_request_find_topic(request, rocketmq_field(request, "statsKey"),
-                                           BROKER_OP_DESCRIBE, on_found);
+                                           BROKER_OP_DESCRIBE, on_topic_found);
     rocketmq_refuse(request, PROTO_ROCKETMQ_ERROR,
                     "The only statistic is TOPIC_PUT_NUMS. Geminga's /metrics has others");
 }

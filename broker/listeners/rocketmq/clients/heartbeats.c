@@ -15,7 +15,7 @@ struct heartbeat {
     bool is_looping;
 };
 
-static bool is_name(struct rt_bytes name) {
+static bool name_length_is_valid(struct rt_bytes name) {
     return name.size && name.size <= ROCKETMQ_NAME_BYTES_MAX;
 }
 
@@ -52,7 +52,7 @@ static const char *heartbeat_apply(struct rocketmq_request *request, const json_
     const json_t *consumers = json_object_get(body, "consumerDataSet");
     const struct rt_bytes id = rocketmq_json_text(body, "clientID", &request->arena);
     size_t subscriptions = 0;
-    if (!is_name(id)) return "A clientID has 1 to 255 bytes";
+    if (!name_length_is_valid(id)) return "A clientID has 1 to 255 bytes";
     self->count = json_array_size(consumers);
     if (self->count + json_array_size(producers) >= ROCKETMQ_MEMBERS_MAX)
         return "A connection has at most 4096 groups and ids";
@@ -72,7 +72,8 @@ static const char *heartbeat_apply(struct rocketmq_request *request, const json_
     said.id = id;
     for (size_t i = 0; !why && i < json_array_size(producers); i++) {
         said.name = rocketmq_json_text(json_array_get(producers, i), "groupName", &request->arena);
-        if (!is_name(said.name)) return "The name of a group of producers has 1 to 255 bytes";
+        if (!name_length_is_valid(said.name))
+            return "The name of a group of producers has 1 to 255 bytes";
         why = rocketmq_member_join(request->conn, ROCKETMQ_PRODUCER, &said);
     }
     return why;
@@ -92,7 +93,7 @@ static struct broker_access next_access(struct rocketmq_request *request) {
     return rocketmq_group_access(request->conn, said->name, BROKER_OP_READ);
 }
 
-static void on_permitted(struct rocketmq_request *request);
+static void on_consumer_access_permitted(struct rocketmq_request *request);
 
 // Known permissions complete within their call, so this loops instead of recursing.
 static void consumers_join(struct rocketmq_request *request) {
@@ -101,14 +102,14 @@ static void consumers_join(struct rocketmq_request *request) {
         const size_t joined = self->joined, permitted = self->permitted;
         rocketmq_request_charge(request, 0);
         self->is_looping = true;
-        rocketmq_request_permit(request, next_access(request), on_permitted);
+        rocketmq_request_permit(request, next_access(request), on_consumer_access_permitted);
         self->is_looping = false;
         if (self->joined == joined && self->permitted == permitted) return;
     }
     rocketmq_answer_ok(request);
 }
 
-static void on_permitted(struct rocketmq_request *request) {
+static void on_consumer_access_permitted(struct rocketmq_request *request) {
     struct heartbeat *self = request->state;
     const struct rocketmq_declaration *said = &self->consumers[self->joined];
     if (self->permitted < said->interest_count) {

@@ -23,7 +23,7 @@ struct asker {
     struct rt_list link;
 };
 
-void rocketmq_ids_visit(struct rocketmq_visit *visit) {
+void rocketmq_visit_collect_member_ids(struct rocketmq_visit *visit) {
     struct rocketmq_roster *roster = rocketmq_roster_find(visit->server, visit->query);
     if (!roster) return rocketmq_visit_end(visit);
     rt_list_each (node, &roster->members) {
@@ -67,8 +67,9 @@ static void query_advance(struct rocketmq_members_request *self) {
 }
 
 // Replies for a group without consumers. Clients keep their queues after an error or an empty list.
-// So after rocketmq_conn_remind() the client gets a placeholder member, and gives its queues up.
-static void absence_answer(struct rocketmq_request *request) {
+// So after rocketmq_conn_prompt_heartbeat() the client gets a placeholder member, and gives its
+// queues up.
+static void no_consumers_answer(struct rocketmq_request *request) {
     if (!rocketmq_member_find(request->conn, ROCKETMQ_STRANGER,
                               rocketmq_field(request, "consumerGroup")))
         return rocketmq_refuse(request, PROTO_ROCKETMQ_ERROR, "The group has no consumer");
@@ -76,7 +77,8 @@ static void absence_answer(struct rocketmq_request *request) {
                     RT_BYTES_LITERAL("{\"consumerIdList\":[\"awaiting-a-heartbeat\"]}"));
 }
 
-static void on_ids(struct broker_broadcast *fanout, const char *why, struct rt_bytes answers) {
+static void on_member_ids_collected(struct broker_broadcast *fanout, const char *why,
+                                    struct rt_bytes answers) {
     struct rocketmq_members_request *self =
         rt_container_of(fanout, struct rocketmq_members_request, fanout);
     struct rt_buf body = {0};
@@ -86,7 +88,7 @@ static void on_ids(struct broker_broadcast *fanout, const char *why, struct rt_b
         if (why)
             rocketmq_fail_for_now(request, why);
         else if (!body.size)
-            absence_answer(request);
+            no_consumers_answer(request);
         else
             rocketmq_answer(request, PROTO_ROCKETMQ_OK, rt_buf_bytes(&body));
     }
@@ -114,7 +116,7 @@ void rocketmq_members_handle(struct rocketmq_request *request) {
         self = rt_alloc_zero(1, sizeof(*self) + key.size);
         memcpy(self->key, key.data, key.size);
         self->server = request->server;
-        self->fanout = (struct broker_broadcast){.done = on_ids};
+        self->fanout = (struct broker_broadcast){.done = on_member_ids_collected};
         rt_list_init(&self->asking);
         rt_list_init(&self->next);
         HASH_ADD_KEYPTR(hh, clients->requests, self->key, key.size, self);
@@ -141,7 +143,7 @@ static void subscriptions_describe(const struct rocketmq_declaration *said, json
     }
 }
 
-void rocketmq_connections_visit(struct rocketmq_visit *visit) {
+void rocketmq_visit_collect_connections(struct rocketmq_visit *visit) {
     struct rocketmq_roster *roster = rocketmq_roster_find(visit->server, visit->query);
     if (!roster) return rocketmq_visit_end(visit);
     json_t *list = json_array(), *body = json_pack("{so}", "connectionSet", list);
@@ -170,7 +172,7 @@ void rocketmq_connections_visit(struct rocketmq_visit *visit) {
     rocketmq_visit_end(visit);
 }
 
-static void on_connections(struct rocketmq_request *request, struct rt_bytes answers) {
+static void on_connections_collected(struct rocketmq_request *request, struct rt_bytes answers) {
     const bool is_of_consumers = request->header.code == PROTO_ROCKETMQ_LIST_CONSUMERS;
     if (!answers.size)
         return rocketmq_refuse(
@@ -196,12 +198,12 @@ void rocketmq_connections_handle(struct rocketmq_request *request) {
         request->server, request->conn->space,
         is_of_consumers ? ROCKETMQ_CONSUMER : ROCKETMQ_PRODUCER,
         rocketmq_field(request, is_of_consumers ? "consumerGroup" : "producerGroup"));
-    rocketmq_request_fanout(request, ROCKETMQ_ASK_CONNECTIONS, key, on_connections);
+    rocketmq_request_fanout(request, ROCKETMQ_ASK_CONNECTIONS, key, on_connections_collected);
 }
 
 // READERS
 
-void rocketmq_readers_visit(struct rocketmq_visit *visit) {
+void rocketmq_visit_collect_topic_groups(struct rocketmq_visit *visit) {
     struct rt_reader reader = rt_reader_over(visit->query);
     const struct rt_bytes space = broker_sized_read(&reader), topic = rt_read_rest(&reader);
     struct rocketmq_roster *roster = rocketmq_clients_of(visit->server)->rosters;

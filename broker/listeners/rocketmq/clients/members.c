@@ -93,7 +93,7 @@ static void member_notify(struct rocketmq_member *member) {
     member->is_told = rocketmq_conn_call(member->conn, header, RT_BYTES(NULL, 0), NULL);
 }
 
-void rocketmq_changes_visit(struct rocketmq_visit *visit) {
+void rocketmq_visit_notify_members(struct rocketmq_visit *visit) {
     struct rt_reader reader = rt_reader_over(visit->query);
     while (rt_reader_left(&reader)) {
         struct rocketmq_roster *roster =
@@ -109,7 +109,7 @@ void rocketmq_changes_visit(struct rocketmq_visit *visit) {
 
 // LEAVING
 
-static void member_recharge(struct rocketmq_member *member, size_t bytes) {
+static void member_memory_charge_update(struct rocketmq_member *member, size_t bytes) {
     struct membership *own = member->conn->states[ROCKETMQ_CLIENTS];
     broker_principal_charge(&member->conn->principal, bytes);
     broker_principal_release(&member->conn->principal, member->charged);
@@ -123,7 +123,7 @@ void rocketmq_member_leave(struct rocketmq_member *member) {
     struct membership *own = member->conn->states[ROCKETMQ_CLIENTS];
     struct rocketmq_roster *roster = member->roster;
     change_announce(self, roster);
-    member_recharge(member, 0);
+    member_memory_charge_update(member, 0);
     broker_grant_end(&member->grant);
     HASH_DEL(own->members, member);
     rt_list_remove(&member->link);
@@ -137,7 +137,7 @@ void rocketmq_member_leave(struct rocketmq_member *member) {
     rt_free(roster);
 }
 
-static void on_revoked(struct broker_grant *grant) {
+static void on_grant_revoked(struct broker_grant *grant) {
     rocketmq_member_leave(rt_container_of(grant, struct rocketmq_member, grant));
 }
 
@@ -195,7 +195,7 @@ static struct rocketmq_member *member_new(struct rocketmq_conn *conn, enum rocke
     struct rocketmq_member *member = RT_NEW(struct rocketmq_member);
     member->roster = roster;
     member->conn = conn;
-    member->grant.revoked = on_revoked;
+    member->grant.revoked = on_grant_revoked;
     rt_list_init(&member->age_link);
     rt_list_push_back(&roster->members, &member->link);
     HASH_ADD_KEYPTR(hh, own->members, roster->name.data - 1, 1 + name.size, member);
@@ -266,7 +266,7 @@ const char *rocketmq_member_join(struct rocketmq_conn *conn, enum rocketmq_role 
     rt_arena_fini(&member->arena);
     member->arena = arena;
     member->said = copy;
-    member_recharge(member, bytes);
+    member_memory_charge_update(member, bytes);
     member_touch(member);
     const bool is_first = is_new && member->link.next == member->link.prev;
     if (is_first && role == ROCKETMQ_PRODUCER && self->producers_changed)
@@ -274,7 +274,7 @@ const char *rocketmq_member_join(struct rocketmq_conn *conn, enum rocketmq_role 
     return NULL;
 }
 
-void rocketmq_conn_remind(struct rocketmq_conn *conn, struct rt_bytes group) {
+void rocketmq_conn_prompt_heartbeat(struct rocketmq_conn *conn, struct rt_bytes group) {
     const struct rocketmq_member *known = rocketmq_member_find(conn, ROCKETMQ_STRANGER, group);
     if (rocketmq_member_find(conn, ROCKETMQ_CONSUMER, group) ||
         (known && rt_loop_now(conn->server->loop) - known->heard_ns < REMINDER_MS * RT_NS_PER_MS))

@@ -107,7 +107,7 @@ void rocketmq_conn_register_producer(struct rocketmq_conn *conn, struct rt_bytes
 // Called for a pull that fails for lack of a heartbeat. After reconnecting, Java 4.9 and Go send no
 // heartbeat for up to 30 seconds, unless their queues change. So this tells the client to ask for
 // the members; it then finds that it has no queues.
-void rocketmq_conn_remind(struct rocketmq_conn *conn, struct rt_bytes group);
+void rocketmq_conn_prompt_heartbeat(struct rocketmq_conn *conn, struct rt_bytes group);
 
 // Clients choose their own ids, so a reply address combines the id with the client's role
 // (passing.c).
@@ -123,11 +123,11 @@ const struct rocketmq_subscription *rocketmq_member_subscription(
 
 // Sends request 40 (the members have changed) to the members of the groups whose keys are in the
 // visit's query.
-void rocketmq_changes_visit(struct rocketmq_visit *visit);
+void rocketmq_visit_notify_members(struct rocketmq_visit *visit);
 // The visitors of the other subjects (lists.c, passing.c).
-void rocketmq_ids_visit(struct rocketmq_visit *visit);
-void rocketmq_connections_visit(struct rocketmq_visit *visit);
-void rocketmq_readers_visit(struct rocketmq_visit *visit);
-void rocketmq_client_visit(struct rocketmq_visit *visit);
+void rocketmq_visit_collect_member_ids(struct rocketmq_visit *visit);
+void rocketmq_visit_collect_connections(struct rocketmq_visit *visit);
+void rocketmq_visit_collect_topic_groups(struct rocketmq_visit *visit);
+void rocketmq_visit_forward_to_client(struct rocketmq_visit *visit);
 
 #endif

@@ -66,7 +66,7 @@ static struct rocketmq_conn *client_find(const struct rocketmq_roster *roster, s
     return NULL;
 }
 
-void rocketmq_client_visit(struct rocketmq_visit *visit) {
+void rocketmq_visit_forward_to_client(struct rocketmq_visit *visit) {
     struct rt_reader reader = rt_reader_over(visit->query);
     const struct rocketmq_roster *roster =
         rocketmq_roster_find(visit->server, broker_sized_read(&reader));

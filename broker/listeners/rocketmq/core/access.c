@@ -18,8 +18,8 @@ struct broker_access rocketmq_topic_access(struct rocketmq_request *request,
                       : broker_topic_access(topic, operation);
 }
 
-void rocketmq_cluster_permit(struct rocketmq_request *request, enum broker_operation operation,
-                             rocketmq_step_fn *permitted) {
+void rocketmq_cluster_authorize(struct rocketmq_request *request, enum broker_operation operation,
+                                rocketmq_step_fn *permitted) {
     const struct rt_bytes name = RT_BYTES_LITERAL(BROKER_ACL_CLUSTER_NAME);
     rocketmq_request_permit(
         request, broker_namespace_access(request->conn->space, BROKER_ON_CLUSTER, name, operation),
@@ -28,22 +28,22 @@ void rocketmq_cluster_permit(struct rocketmq_request *request, enum broker_opera
 
 // CHECKING
 
-static struct rocketmq_request *first_check(const struct rocketmq_conn *conn) {
+static struct rocketmq_request *first_request_awaiting_check(const struct rocketmq_conn *conn) {
     return rt_container_of(conn->checks.next, struct rocketmq_request, check_link);
 }
 
 // Whether the request joins a group: as a member, or as the sender of a half message.
-static bool counts_as_join(const struct rocketmq_request *request,
-                           const struct broker_access *access) {
+static bool request_joins_group(const struct rocketmq_request *request,
+                                const struct broker_access *access) {
     return request->header.code == PROTO_ROCKETMQ_HEARTBEAT ||
            (access->topic && request->header.code != PROTO_ROCKETMQ_END_TRANSACTION);
 }
 
 // A role that only views a group's retries or dead letters does not claim the group's name.
-static bool needs_claim(const struct rocketmq_request *request,
-                        const struct broker_access *access) {
+static bool needs_ownership_claim(const struct rocketmq_request *request,
+                                  const struct broker_access *access) {
     return broker_access_lacks_owner(&request->conn->principal, access) &&
-           (counts_as_join(request, access) ||
+           (request_joins_group(request, access) ||
             rt_bytes_equal(rocketmq_field(request, "consumerGroup"), access->query.name));
 }
 
@@ -52,7 +52,7 @@ static bool needs_no_check(const struct rocketmq_request *request,
     struct rocketmq_conn *conn = request->conn;
     return (broker_principal_is_superuser(&conn->principal) ||
             broker_access_is_known(&conn->permitted, access)) &&
-           !needs_claim(request, access);
+           !needs_ownership_claim(request, access);
 }
 
 // Admits the request, or closes the connection if its tenant has no connections left. Also sets the
@@ -73,8 +73,8 @@ static void request_admit(struct rocketmq_request *request, rocketmq_step_fn *pe
 
 // The request stays in the queue while its callback runs, so a further check from that callback
 // keeps its place.
-static void first_check_end(struct rocketmq_conn *conn, rt_err err) {
-    struct rocketmq_request *request = first_check(conn);
+static void first_request_check_end(struct rocketmq_conn *conn, rt_err err) {
+    struct rocketmq_request *request = first_request_awaiting_check(conn);
     const struct broker_access *access = request->access;
     const struct rt_bytes name = request->hides_name ? RT_BYTES_LITERAL("the message's topic")
                                  : access->topic     ? access->topic->local
@@ -101,39 +101,41 @@ static void first_check_end(struct rocketmq_conn *conn, rt_err err) {
     if (!request->access) rt_list_remove(&request->check_link);
 }
 
-static void on_permission(struct broker_permission *permission, rt_err err);
+static void on_permission_checked(struct broker_permission *permission, rt_err err);
 
 // After a failure, the waiting checks fail without reading the records again. Otherwise each would
 // wait for its own timeout.
 static void checks_continue(struct rocketmq_conn *conn, rt_err failure) {
     while (!rt_list_is_empty(&conn->checks)) {
-        const struct broker_access *access = first_check(conn)->access;
-        if (needs_no_check(first_check(conn), access))
-            first_check_end(conn, RT_OK);
+        const struct broker_access *access = first_request_awaiting_check(conn)->access;
+        if (needs_no_check(first_request_awaiting_check(conn), access))
+            first_request_check_end(conn, RT_OK);
         else if (failure || conn->server->is_stopping)
-            first_check_end(conn, RT_EUNREACHABLE);
+            first_request_check_end(conn, RT_EUNREACHABLE);
         else
             return broker_permission_check(&conn->permission, &conn->principal, access,
-                                           on_permission);
+                                           on_permission_checked);
     }
 }
 
-static void on_decided(void *context, rt_err err) {
+static void on_access_decided(void *context, rt_err err) {
     struct rocketmq_conn *conn = context;
-    if (!err) broker_access_remember(&conn->permitted, &conn->principal, first_check(conn)->access);
-    first_check_end(conn, err);
+    if (!err)
+        broker_access_remember(&conn->permitted, &conn->principal,
+                               first_request_awaiting_check(conn)->access);
+    first_request_check_end(conn, err);
     const bool is_refused = err == RT_EACCESS || err == RT_ENOTFOUND || err == RT_ETOOBIG;
     checks_continue(conn, is_refused ? RT_OK : err);
     rocketmq_conn_advance_later(conn);  // a step may have begun a wait that has to be hurried
 }
 
-static void on_permission(struct broker_permission *permission, rt_err err) {
+static void on_permission_checked(struct broker_permission *permission, rt_err err) {
     struct rocketmq_conn *conn = rt_container_of(permission, struct rocketmq_conn, permission);
-    const struct rocketmq_request *request = first_check(conn);
-    if (err || !needs_claim(request, request->access) ||
+    const struct rocketmq_request *request = first_request_awaiting_check(conn);
+    if (err || !needs_ownership_claim(request, request->access) ||
         !broker_owner_claim(permission, &conn->principal, request->access,
-                            counts_as_join(request, request->access), on_decided, conn))
-        on_decided(conn, err);
+                            request_joins_group(request, request->access), on_access_decided, conn))
+        on_access_decided(conn, err);
 }
 
 static void check_start(struct rocketmq_request *request, struct broker_access access,
@@ -149,7 +151,7 @@ static void check_start(struct rocketmq_request *request, struct broker_access a
         rt_list_push_back(&conn->checks, &request->check_link);
     if (is_first)
         broker_permission_check(&conn->permission, &conn->principal, request->access,
-                                on_permission);
+                                on_permission_checked);
 }
 
 void rocketmq_request_permit(struct rocketmq_request *request, struct broker_access access,
@@ -157,8 +159,8 @@ void rocketmq_request_permit(struct rocketmq_request *request, struct broker_acc
     check_start(request, access, false, permitted);
 }
 
-void rocketmq_request_permit_unnamed(struct rocketmq_request *request, struct broker_access access,
-                                     rocketmq_step_fn *permitted) {
+void rocketmq_request_permit_hiding_name(struct rocketmq_request *request,
+                                         struct broker_access access, rocketmq_step_fn *permitted) {
     check_start(request, access, true, permitted);
 }
 

@@ -13,8 +13,8 @@ void rocketmq_request_permit(struct rocketmq_request *request, struct broker_acc
                              rocketmq_step_fn *permitted);
 // Like rocketmq_request_permit, for a topic that the client has not named. A refusal does not name
 // it either.
-void rocketmq_request_permit_unnamed(struct rocketmq_request *request, struct broker_access access,
-                                     rocketmq_step_fn *permitted);
+void rocketmq_request_permit_hiding_name(struct rocketmq_request *request,
+                                         struct broker_access access, rocketmq_step_fn *permitted);
 
 // `group` is the reader's group, or empty. Writing, reading and describing the retries or dead
 // letters of a group needs the right to read as that group.
@@ -38,8 +38,8 @@ static inline void rocketmq_group_permit(struct rocketmq_request *request, struc
                                 permitted);
 }
 // RocketMQ's cluster is the connection's namespace.
-void rocketmq_cluster_permit(struct rocketmq_request *request, enum broker_operation operation,
-                             rocketmq_step_fn *permitted);
+void rocketmq_cluster_authorize(struct rocketmq_request *request, enum broker_operation operation,
+                                rocketmq_step_fn *permitted);
 
 // Writes an administrative change to the audit log. `action` is mqadmin's command, `kind` is
 // "topic" or "group". `failure` is NULL if the change was made.

@@ -7,7 +7,7 @@ enum { DEADLINE_MS = 2500 };
 
 // VISITS
 
-static void on_loop(struct rt_task *task) {
+static void on_visit_arrived_at_loop(struct rt_task *task) {
     struct rocketmq_visit *visit = rt_container_of(task, struct rocketmq_visit, task);
     if (visit->server != visit->home) return visit->visitor(visit);
     broker_remote_answer(visit->request, NULL, rt_buf_bytes(&visit->answer));
@@ -19,7 +19,7 @@ static void on_loop(struct rt_task *task) {
 void rocketmq_visit_end(struct rocketmq_visit *visit) {
     const struct broker_service *service = visit->server->service;
     visit->server = &visit->server->all[(service->index + 1) % service->count];
-    rt_task_init(&visit->task, on_loop, "rocketmq.visit");
+    rt_task_init(&visit->task, on_visit_arrived_at_loop, "rocketmq.visit");
     rt_post(visit->server->loop, &visit->task);
 }
 
@@ -36,7 +36,8 @@ static void visit_start(struct broker_remote_request *request) {
     visit->visitor(visit);
 }
 
-void rocketmq_fanouts_serve(struct rocketmq_server *server, rocketmq_visitor_fn *const *visitors) {
+void rocketmq_fanout_handler_register(struct rocketmq_server *server,
+                                      rocketmq_visitor_fn *const *visitors) {
     server->visitors = visitors;
     broker_remote_handler_add(
         server->service,

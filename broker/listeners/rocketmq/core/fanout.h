@@ -38,7 +38,8 @@ struct rocketmq_visit {
 typedef void rocketmq_visitor_fn(struct rocketmq_visit *visit);
 void rocketmq_visit_end(struct rocketmq_visit *visit);
 // `visitors` is static, and has one for each subject.
-void rocketmq_fanouts_serve(struct rocketmq_server *server, rocketmq_visitor_fn *const *visitors);
+void rocketmq_fanout_handler_register(struct rocketmq_server *server,
+                                      rocketmq_visitor_fn *const *visitors);
 
 // THE SIDE THAT ASKS
 

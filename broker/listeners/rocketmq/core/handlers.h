@@ -9,7 +9,7 @@ void rocketmq_route_get(struct rocketmq_request *request);
 void rocketmq_cluster_get(struct rocketmq_request *request);
 void rocketmq_topic_update(struct rocketmq_request *request);
 void rocketmq_topic_delete(struct rocketmq_request *request);
-void rocketmq_order_change(struct rocketmq_request *request);
+void rocketmq_order_topic_config_accept(struct rocketmq_request *request);
 
 // ../clients
 void rocketmq_heartbeat_handle(struct rocketmq_request *request);
@@ -45,7 +45,8 @@ void rocketmq_on_pull(struct rocketmq_request *request);
 void rocketmq_on_check_filter(struct rocketmq_request *request);
 void rocketmq_on_query_by_key(struct rocketmq_request *request);
 void rocketmq_on_query_by_id(struct rocketmq_request *request);
-void rocketmq_on_bound(struct rocketmq_request *request);  // of a queue, or its offset at a time
+void rocketmq_on_queue_offset_query(
+    struct rocketmq_request *request);  // of a queue, or its offset at a time
 
 // ../pop
 void rocketmq_on_pop(struct rocketmq_request *request);

@@ -137,7 +137,7 @@ void rocketmq_answer_json(struct rocketmq_request *request, json_t *body) {
     rt_buf_fini(&text);
 }
 
-static void refusal_withhold(struct rocketmq_request *request, const char *why) {
+static void refusal_leave_unanswered(struct rocketmq_request *request, const char *why) {
     if (rt_log_allows(&request->server->log_limit, ROCKETMQ_LISTENER))
         rt_log_warn(ROCKETMQ_LISTENER,
                     "left a refused request unanswered, so that the client repeats it peer=%s "
@@ -158,7 +158,7 @@ void rocketmq_refuse(struct rocketmq_request *request, enum proto_rocketmq_resul
     va_end(arguments);
     if (request->handler && request->handler->answers_only_success &&
         strcmp(request->header.language, "JAVA") != 0)
-        return refusal_withhold(request, remark);
+        return refusal_leave_unanswered(request, remark);
     request->field_count = 0;
     rocketmq_answer_remark(request, code, rt_bytes_of(remark), RT_BYTES(NULL, 0));
 }

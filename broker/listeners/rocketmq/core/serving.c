@@ -33,7 +33,7 @@ static struct rocketmq_request *request_of(struct rt_list *node) {
     return rt_container_of(node, struct rocketmq_request, link);
 }
 
-static void reading_update(struct rocketmq_conn *conn) {
+static void conn_pause_or_resume_reading(struct rocketmq_conn *conn) {
     const bool is_full = broker_principal_is_logging_in(&conn->principal) || conn->postponed ||
                          conn->request_count >= RUNNING_MAX ||
                          conn->request_bytes > RUNNING_BYTES_MAX ||
@@ -53,7 +53,8 @@ static const struct rocketmq_handler *handler_find(const struct rocketmq_server 
 static void request_handle(struct rocketmq_request *request) {
     const struct rocketmq_handler *handler = request->handler;
     if (!handler->needs) return handler->handle(request);
-    if (!handler->group) return rocketmq_cluster_permit(request, handler->needs, handler->handle);
+    if (!handler->group)
+        return rocketmq_cluster_authorize(request, handler->needs, handler->handle);
     rocketmq_group_permit(request, rocketmq_field(request, handler->group), handler->needs,
                           handler->handle);
 }
@@ -189,7 +190,7 @@ static void body_receive(struct rocketmq_conn *conn, const struct rt_frame *fram
     request->frame_size += frame->size;
     conn->request_bytes += frame->size;
     request_start(request);
-    reading_update(conn);
+    conn_pause_or_resume_reading(conn);
 }
 
 static void on_frame(struct rt_conn *stream, const struct rt_frame *frame) {
@@ -216,14 +217,14 @@ static void on_frame(struct rt_conn *stream, const struct rt_frame *frame) {
     } else {
         request_accept(request);
     }
-    reading_update(conn);
+    conn_pause_or_resume_reading(conn);
 }
 
 // ENDING
 
 // Takes the requests off the list one by one, since a handler may end any request of its
 // connection.
-static void requests_hurry(struct rocketmq_conn *conn) {
+static void running_requests_cut_waits(struct rocketmq_conn *conn) {
     struct rt_list left;
     rt_list_init(&left);
     rt_list_splice(&left, &conn->running);
@@ -261,9 +262,9 @@ static void conn_advance(struct rt_task *task) {
             request_start(request);
     }
     while (!rt_list_is_empty(&conn->ended)) rocketmq_request_free(request_of(conn->ended.next));
-    reading_update(conn);
+    conn_pause_or_resume_reading(conn);
     if (!conn->is_closed && !conn->server->is_stopping) return;
-    requests_hurry(conn);
+    running_requests_cut_waits(conn);
     if (rt_list_is_empty(&conn->running)) rocketmq_conn_close(conn, NULL);
     if (conn->is_closed) rocketmq_conn_end_calls(conn, NULL, RT_BYTES(NULL, 0));
     if (conn->net.is_closed && !conn->request_count && !conn->is_advance_queued) conn_free(conn);
@@ -293,14 +294,14 @@ static void on_access_lost(struct broker_principal *principal, enum broker_acces
                                                       : broker_expiry_reason(&principal->expiry));
 }
 
-static bool is_busy(const struct broker_net_conn *net) {
+static bool conn_has_requests(const struct broker_net_conn *net) {
     const struct rocketmq_conn *conn = conn_of_net(net);
     return net->is_logged_in && conn->request_count && !conn->body_size;
 }
 
 // Closes each connection when its requests have ended. Each call also hurries the requests that
 // have begun to wait since the last one.
-static bool stop_poll(struct broker_net_loop *home, bool is_graceful) {
+static bool conns_stop_and_check_open(struct broker_net_loop *home, bool is_graceful) {
     struct rocketmq_server *server = home->owner;
     (void)is_graceful;
     server->is_stopping = true;
@@ -319,15 +320,15 @@ static void on_drained(struct rt_conn *stream) {
     rocketmq_conn_advance_later(conn_of(stream));
 }
 
-static void on_admission(struct broker_net_conn *net) {
+static void on_admission_decided(struct broker_net_conn *net) {
     if (net->admission.refusal) rocketmq_conn_close(conn_of_net(net), net->admission.refusal);
 }
 
-static void on_dismissed(struct broker_net_conn *net) {
+static void on_conn_dismissed(struct broker_net_conn *net) {
     rocketmq_conn_close(conn_of_net(net), NULL);
 }
 
-static void on_incoming(const struct broker_net_incoming *incoming) {
+static void on_incoming_conn(const struct broker_net_incoming *incoming) {
     struct rocketmq_server *server = incoming->home->owner;
     const struct broker_endpoint *endpoint = &server->endpoints[incoming->endpoint];
     struct rocketmq_conn *conn = RT_NEW(struct rocketmq_conn);
@@ -351,14 +352,14 @@ static void on_incoming(const struct broker_net_incoming *incoming) {
 
 struct broker_net *rocketmq_net_new(const struct broker_listener *listener) {
     static const struct broker_net_protocol protocol = {.key = "rocketmqListeners",
-                                                        .on_incoming = on_incoming,
+                                                        .on_incoming = on_incoming_conn,
                                                         .on_frame = on_frame,
                                                         .on_drained = on_drained,
                                                         .on_closed = on_closed,
-                                                        .on_admission = on_admission,
-                                                        .on_dismissed = on_dismissed,
-                                                        .is_busy = is_busy,
-                                                        .stop_poll = stop_poll};
+                                                        .on_admission = on_admission_decided,
+                                                        .on_dismissed = on_conn_dismissed,
+                                                        .is_busy = conn_has_requests,
+                                                        .stop_poll = conns_stop_and_check_open};
     const struct rt_stream_options stream = {.framing = RT_FRAMES_MEASURED,
                                              .measure = frame_measure,
                                              .frame_size_max =

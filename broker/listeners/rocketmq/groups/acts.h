@@ -33,7 +33,7 @@ extern const struct coord_group_kind rocketmq_locks_kind;
 void rocketmq_locks_acquire(struct rocketmq_act *act);
 void rocketmq_locks_report(struct rocketmq_act *act);
 void rocketmq_locks_release(struct rocketmq_act *act);
-void rocketmq_locks_review(struct coord_group *group);
+void rocketmq_locks_remove_expired(struct coord_group *group);
 bool rocketmq_group_has_locks(const struct coord_group *group);
 
 #endif

@@ -38,7 +38,7 @@ struct rt_bytes rocketmq_queue_key(struct rt_bytes topic, uint32_t queue,
     return RT_BYTES(key, writer.written);
 }
 
-uint64_t rocketmq_stamp_next(struct rocketmq_server *server) {
+uint64_t rocketmq_timestamp_next(struct rocketmq_server *server) {
     struct rocketmq_groups *groups = rocketmq_groups_of(server);
     const uint64_t now_ns = rt_machine_wall_ns(rt_loop_machine(server->loop));
     groups->stamp_ns = now_ns > groups->stamp_ns ? now_ns : groups->stamp_ns + 1;
@@ -51,8 +51,8 @@ struct asking {
     rocketmq_asked_fn *done;
 };
 
-static void on_answer(struct broker_retried_call *call, const struct broker_refusal *refusal,
-                      struct rt_bytes answer) {
+static void on_coordinator_answered(struct broker_retried_call *call,
+                                    const struct broker_refusal *refusal, struct rt_bytes answer) {
     const struct asking *self = rt_container_of(call, struct asking, call);
     rocketmq_conn_advance_later(self->request->conn);  // `done` may begin a wait
     self->done(self->request, refusal, answer);
@@ -71,7 +71,7 @@ void rocketmq_coordinator_ask(struct rocketmq_request *request, struct rt_bytes 
                             .key = coord_group_key(request->conn->space, group, &request->arena),
                             .bytes = rt_buf_bytes(&whole)},
                  .retry_ms = CALL_TIMEOUT_MS,
-                 .done = on_answer},
+                 .done = on_coordinator_answered},
         .request = request,
         .done = done};
     rocketmq_request_charge(request, 2 * whole.size);

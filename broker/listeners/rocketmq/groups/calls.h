@@ -82,7 +82,7 @@ void rocketmq_groups_open(struct rocketmq_server *server);
 void rocketmq_groups_destroy(struct rocketmq_server *server);
 
 // Returns the time since 1970, but higher than each earlier result on this loop.
-uint64_t rocketmq_stamp_next(struct rocketmq_server *server);
+uint64_t rocketmq_timestamp_next(struct rocketmq_server *server);
 
 typedef void rocketmq_asked_fn(struct rocketmq_request *request,
                                const struct broker_refusal *refusal, struct rt_bytes answer);

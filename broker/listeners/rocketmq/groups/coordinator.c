@@ -25,7 +25,8 @@ static bool offset_find(struct coord_group *group, const struct rocketmq_mark *m
     return coord_group_offset(group, &wanted, found);
 }
 
-static bool is_of_topic(const struct coord_offset *offset, const struct rocketmq_mark *mark) {
+static bool offset_has_same_topic_id(const struct coord_offset *offset,
+                                     const struct rocketmq_mark *mark) {
     return memcmp(&offset->topic_id, &mark->topic_id, sizeof(mark->topic_id)) == 0;
 }
 
@@ -35,7 +36,7 @@ static bool offset_find_valid(struct coord_group *group, const struct rocketmq_m
                               struct coord_offset *found) {
     const uint8_t *end = (const uint8_t *)&mark->topic_id + BROKER_RESTORED_ID_AT;
     return offset_find(group, mark, found) &&
-           (is_of_topic(found, mark) ||
+           (offset_has_same_topic_id(found, mark) ||
             memcmp(end, BROKER_RESTORED_ID_END, BROKER_RESTORED_ID_SIZE) != 0);
 }
 
@@ -72,7 +73,7 @@ static void offset_put(struct rocketmq_act *act, const struct rocketmq_mark *mar
         .leader_epoch = -1,
         .committed_ms =
             former_commit_ms(act, former) > at_ms ? former_commit_ms(act, former) : at_ms,
-        .order = coord_group_next_order(group, coord_wall_ms(group->groups)),
+        .order = coord_group_next_commit_order(group, coord_wall_ms(group->groups)),
         .metadata = rt_bytes_of(is_reset ? "reset" : "")};
     coord_changes_put_offset(rocketmq_act_changes(act), COORD_SECTION_OFFSETS, &offset);
     coord_changes_flush_if_large(act->changes);
@@ -87,7 +88,7 @@ static void commit_decide(struct rocketmq_act *act, struct rocketmq_mark mark, s
         return;
     }
     const bool is_late = mark.stamp_ns / RT_NS_PER_MS < former_commit_ms(act, &former);
-    if (!is_of_topic(&former, &mark)) {
+    if (!offset_has_same_topic_id(&former, &mark)) {
         mark.offset = 0;
         if (!is_late) offset_put(act, &mark, &former, true, added);
         return;
@@ -98,7 +99,7 @@ static void commit_decide(struct rocketmq_act *act, struct rocketmq_mark mark, s
         offset_put(act, &mark, &former, false, added);
 }
 
-static void sync_decide(struct rocketmq_act *act) {
+static void offset_sync_apply_commits(struct rocketmq_act *act) {
     const uint8_t flags = rt_read_u8(&act->input);
     size_t added = 0;
     act->needs_proof = flags & ROCKETMQ_SYNC_READS;
@@ -113,14 +114,14 @@ static uint8_t disabled_flags_of(const struct coord_group *group) {
     return (is_off ? ROCKETMQ_IS_OFF : 0) | (has_no_broadcast ? ROCKETMQ_BROADCAST_IS_OFF : 0);
 }
 
-static void sync_report(struct rocketmq_act *act) {
+static void offset_sync_write_answer(struct rocketmq_act *act) {
     const uint8_t switches = disabled_flags_of(act->group);
     struct coord_offset found;
     rt_read_u8(&act->input);
     rt_buf_append(&act->answer, RT_BYTES(&switches, 1));
     for (struct rocketmq_mark mark; rocketmq_mark_read(&act->input, &mark);) {
         const bool is_found = offset_find_valid(act->group, &mark, &found);
-        const bool counts = is_found && is_of_topic(&found, &mark);
+        const bool counts = is_found && offset_has_same_topic_id(&found, &mark);
         mark.offset = is_found ? 0 : -1;
         if (counts) mark.offset = found.offset;
         mark.reset = counts && found.metadata.size ? found.order : 0;
@@ -137,7 +138,7 @@ static void reset_decide(struct rocketmq_act *act) {
                    &added);
 }
 
-static void owner_proof_require(struct rocketmq_act *act) {
+static void coordinator_proof_require(struct rocketmq_act *act) {
     act->needs_proof = true;
 }
 
@@ -244,7 +245,7 @@ static bool group_is_listed(const struct coord_group *group, struct rt_bytes top
     if (!topic.size) return each || group->records[COORD_SECTION_CONFIGS];
     for (; each; each = each->hh.next) {
         const struct rt_bytes own = coord_stored_offset(each, COORD_SECTION_OFFSETS).topic;
-        if (own.size == topic.size && broker_spelling_starts_with(own, topic)) return true;
+        if (own.size == topic.size && broker_unescaped_name_starts_with(own, topic)) return true;
     }
     return has_config(group, ROCKETMQ_CONFIG_POPPED_PREFIX, topic);
 }
@@ -252,7 +253,7 @@ static bool group_is_listed(const struct coord_group *group, struct rt_bytes top
 static void groups_report(struct rocketmq_act *act) {
     const struct rt_bytes topic = rt_read_rest(&act->input);
     for (struct coord_group *each = act->group->tenancy->groups; each; each = each->hh.next) {
-        if (!group_is_listed(each, topic) || coord_group_is_former(each)) continue;
+        if (!group_is_listed(each, topic) || coord_group_is_of_deleted_namespace(each)) continue;
         rocketmq_part_append(&act->answer, each->name);
         if (!topic.size)
             rocketmq_part_append(&act->answer, coord_group_config(each, ROCKETMQ_CONFIG_JSON));
@@ -264,22 +265,23 @@ static void groups_report(struct rocketmq_act *act) {
 static const struct {
     void (*decide)(struct rocketmq_act *act), (*report)(struct rocketmq_act *act);
 } verbs[ROCKETMQ_VERBS] = {
-    [ROCKETMQ_SYNC] = {sync_decide, sync_report},
+    [ROCKETMQ_SYNC] = {offset_sync_apply_commits, offset_sync_write_answer},
     [ROCKETMQ_RESET] = {reset_decide, NULL},
-    [ROCKETMQ_LIST_OFFSETS] = {owner_proof_require, offsets_report},
+    [ROCKETMQ_LIST_OFFSETS] = {coordinator_proof_require, offsets_report},
     [ROCKETMQ_LOCK] = {rocketmq_locks_acquire, rocketmq_locks_report},
     [ROCKETMQ_UNLOCK] = {rocketmq_locks_release, NULL},
     [ROCKETMQ_DESCRIBE] = {describe_decide, describe_report},
     [ROCKETMQ_CONFIGURE] = {configure_decide, NULL},
     [ROCKETMQ_DELETE] = {delete_decide, NULL},
-    [ROCKETMQ_LIST_GROUPS] = {owner_proof_require, groups_report},
+    [ROCKETMQ_LIST_GROUPS] = {coordinator_proof_require, groups_report},
 };
 
 static const struct broker_refusal malformed = {BROKER_REASON_NOT_ALLOWED, "The call is malformed"};
 static const struct broker_refusal busy = {BROKER_REASON_NOT_READY,
                                            "The group's coordinator cannot store now"};
 
-static void act_end(struct broker_machine_write *write, const struct broker_refusal *refusal) {
+static void call_answer_after_write(struct broker_machine_write *write,
+                                    const struct broker_refusal *refusal) {
     static const struct broker_refusal full = {
         BROKER_REASON_NOT_ALLOWED, "The groups of the namespace have used up their memory"};
     struct rocketmq_act *act = rt_container_of(write, struct rocketmq_act, write);
@@ -299,20 +301,20 @@ static void call_serve(struct broker_remote_request *request) {
     if (!group || !rocketmq_group_is_legal(group->name) || !bytes.size ||
         bytes.data[0] >= ROCKETMQ_VERBS)
         return broker_remote_answer(request, &malformed, RT_BYTES(NULL, 0));
-    if (coord_group_is_former(group)) {
-        coord_group_end_former(group);
+    if (coord_group_is_of_deleted_namespace(group)) {
+        coord_group_purge_former_records(group);
         return broker_remote_answer(request, &busy, RT_BYTES(NULL, 0));
     }
     struct rocketmq_act *act = RT_NEW(struct rocketmq_act);
     *act = (struct rocketmq_act){.group = group,
                                  .input = rt_reader_over(rt_bytes_skip(bytes, 1)),
                                  .request = request,
-                                 .write.done = act_end};
+                                 .write.done = call_answer_after_write};
     verbs[bytes.data[0]].decide(act);
     if (!act->changes && act->needs_proof)
         act->changes = coord_changes_begin(group, COORD_CHANGES_OVERLAPPING);
-    if (!act->changes) return act_end(&act->write, NULL);
-    if (coord_changes_store(act->changes, &act->write)) act_end(&act->write, &busy);
+    if (!act->changes) return call_answer_after_write(&act->write, NULL);
+    if (coord_changes_store(act->changes, &act->write)) call_answer_after_write(&act->write, &busy);
 }
 
 // THE TOPICS OF OFFSETS
@@ -323,7 +325,7 @@ struct search {
     size_t ended;  // of all searches; only the first one counts them
 };
 
-static void on_topic(struct rocketmq_lookup *lookup) {
+static void on_topic_found(struct rocketmq_lookup *lookup) {
     struct search *search = rt_container_of(lookup, struct search, lookup);
     struct search *all = search->asked->search;
     const struct rocketmq_topic *topic = &lookup->topic;
@@ -359,7 +361,7 @@ static void lookup_start(struct coord_groups *groups, struct coord_lookup *asked
             .given = broker_kafka_name_of(asked->keys[i].name, asked->arena),
             .partitions_min = asked->keys[i].partitions_min,
             .arena = asked->arena,
-            .done = on_topic};
+            .done = on_topic_found};
         lookup->is_fresh = cache_has_other_id(groups->context, lookup, &asked->keys[i].id);
         rocketmq_lookup_start(groups->context, lookup);
     }
@@ -381,7 +383,7 @@ void rocketmq_groups_open(struct rocketmq_server *server) {
                                             .is_stopping = &server->is_stopping,
                                             .lookup_start = lookup_start,
                                             .lookup_abandon = lookup_abandon,
-                                            .review = rocketmq_locks_review};
+                                            .review = rocketmq_locks_remove_expired};
     server->states[ROCKETMQ_GROUPS] = RT_NEW(struct rocketmq_groups);
     struct coord_groups *groups = coord_groups_open(server->service, &protocol, server);
     groups->kinds[0] = &rocketmq_locks_kind;

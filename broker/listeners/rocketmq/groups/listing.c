@@ -36,7 +36,7 @@ static struct broker_access access_of(const struct listing *self, const char *gr
     return access;
 }
 
-static void on_permission(struct broker_permission *permission, rt_err err) {
+static void on_permission_checked(struct broker_permission *permission, rt_err err) {
     struct listing *self = rt_container_of(permission, struct listing, permission);
     struct rocketmq_request *request = self->request;
     if (err == RT_EACCESS || err == RT_ENOTFOUND) err = RT_OK;
@@ -57,7 +57,7 @@ static void on_permission(struct broker_permission *permission, rt_err err) {
 static void groups_filter(struct listing *self) {
     const struct broker_access access = access_of(self, "");
     broker_permission_check(&self->permission, &self->request->conn->principal, &access,
-                            on_permission);
+                            on_permission_checked);
 }
 
 static void groups_merge(struct listing *self, struct rt_bytes parts) {
@@ -74,8 +74,8 @@ static void groups_merge(struct listing *self, struct rt_bytes parts) {
 
 // A coordinator is addressed by the name of any of its groups. While the number of coordinators is
 // unknown, the call goes to one that may be asked again later.
-static void on_listed(struct rocketmq_request *request, const struct broker_refusal *refusal,
-                      struct rt_bytes answer) {
+static void on_groups_listed(struct rocketmq_request *request, const struct broker_refusal *refusal,
+                             struct rt_bytes answer) {
     struct listing *self = request->state;
     const struct coord_groups *coordinators = rocketmq_groups_of(request->server)->coordinators;
     const uint32_t count = broker_machines_count(coordinators->machines);
@@ -88,7 +88,7 @@ static void on_listed(struct rocketmq_request *request, const struct broker_refu
     const struct rt_bytes group = coord_group_name_at(request->conn->space, self->partition,
                                                       count ? count : 1, &request->arena);
     self->partition += count > 0;
-    rocketmq_coordinator_ask(request, group, ROCKETMQ_LIST_GROUPS, self->topic, on_listed);
+    rocketmq_coordinator_ask(request, group, ROCKETMQ_LIST_GROUPS, self->topic, on_groups_listed);
 }
 
 // `connected` has the groups whose members subscribe to the topic.
@@ -98,14 +98,14 @@ static void listing_start(struct rocketmq_request *request, struct rt_bytes conn
         self->topic = rocketmq_field(request, "topic");
     self->request = request;
     self->groups = json_object();
-    on_listed(request, NULL, connected);
+    on_groups_listed(request, NULL, connected);
 }
 
 void rocketmq_groups_list_handle(struct rocketmq_request *request) {
     listing_start(request, RT_BYTES(NULL, 0));
 }
 
-static void on_topic(struct rocketmq_request *request, const struct rocketmq_topic *topic) {
+static void on_topic_found(struct rocketmq_request *request, const struct rocketmq_topic *topic) {
     struct rt_buf query = {0};
     rocketmq_part_append(&query, rt_bytes_of(request->conn->space));
     rt_buf_append(&query, topic->given);
@@ -115,5 +115,5 @@ static void on_topic(struct rocketmq_request *request, const struct rocketmq_top
 
 void rocketmq_readers_list_handle(struct rocketmq_request *request) {
     rocketmq_request_find_topic(request, rocketmq_field(request, "topic"), BROKER_OP_DESCRIBE,
-                                on_topic);
+                                on_topic_found);
 }

@@ -115,7 +115,7 @@ bool rocketmq_group_has_locks(const struct coord_group *group) {
 
 // Removes expired locks, but not while an append is under way, which may give one to another
 // client.
-void rocketmq_locks_review(struct coord_group *group) {
+void rocketmq_locks_remove_expired(struct coord_group *group) {
     struct rocketmq_act act = {.group = group};
     for (struct lock *lock = group->appends ? NULL : first_lock(group); lock;
          lock = lock->hh.next) {
@@ -136,7 +136,7 @@ static struct rt_bytes client_read(struct rocketmq_act *act) {
     return client;
 }
 
-static void lock_stamps_raise(struct lock *lock, const struct rocketmq_mark *mark) {
+static void lock_timestamps_advance(struct lock *lock, const struct rocketmq_mark *mark) {
     if (lock->stamp_ns < mark->stamp_ns) lock->stamp_ns = mark->stamp_ns;
     if (lock->conn_ns < mark->reset) lock->conn_ns = mark->reset;
 }
@@ -152,7 +152,7 @@ void rocketmq_locks_acquire(struct rocketmq_act *act) {
         struct lock *lock = lock_find(group, name);
         if (lock && rt_bytes_equal(lock->holder, client)) {
             lock->until_ms = coord_now_ms(group->groups) + LOCK_MS;
-            lock_stamps_raise(lock, &mark);
+            lock_timestamps_advance(lock, &mark);
             act->needs_proof = true;
             continue;
         }
@@ -176,7 +176,7 @@ void rocketmq_locks_report(struct rocketmq_act *act) {
         struct lock *lock =
             lock_find(act->group, rocketmq_queue_key(mark.topic, mark.queue, bytes));
         if (!is_valid(act->group, lock) || !rt_bytes_equal(lock->holder, client)) continue;
-        lock_stamps_raise(lock, &mark);
+        lock_timestamps_advance(lock, &mark);
         rocketmq_mark_append(&act->answer, &mark);
     }
 }
@@ -205,8 +205,8 @@ struct locking {
     bool is_looping, is_permitted;
 };
 
-static void on_locked(struct rocketmq_request *request, const struct broker_refusal *refusal,
-                      struct rt_bytes answer) {
+static void on_lock_call_answered(struct rocketmq_request *request,
+                                  const struct broker_refusal *refusal, struct rt_bytes answer) {
     if (refusal) return rocketmq_fail(request, refusal);
     if (request->header.code == PROTO_ROCKETMQ_UNLOCK) return rocketmq_answer_ok(request);
     json_t *held = json_array();
@@ -237,11 +237,11 @@ static void on_permitted(struct rocketmq_request *request) {
         if (!self->is_permitted) return;
     }
     rocketmq_coordinator_ask(request, self->group, locks ? ROCKETMQ_LOCK : ROCKETMQ_UNLOCK,
-                             self->call, on_locked);
+                             self->call, on_lock_call_answered);
 }
 
 static bool call_encode(const json_t *body, struct rocketmq_conn *conn, struct rt_buf *out) {
-    const uint64_t stamp_ns = rocketmq_stamp_next(conn->server);
+    const uint64_t stamp_ns = rocketmq_timestamp_next(conn->server);
     if (!conn->first_lock_ns) conn->first_lock_ns = stamp_ns;
     const struct rt_bytes client = rt_bytes_of(rt_json_text_of(body, "clientId"));
     const json_t *queues = json_object_get(body, "mqSet");

@@ -53,7 +53,7 @@ static struct rocketmq_exchange *exchange_of(struct rt_list *node) {
 
 // FORGETTING
 
-static void visits_end(struct rt_list *visits) {
+static void waiting_visits_end(struct rt_list *visits) {
     for (struct rt_list *node; (node = rt_list_pop_front(visits));)
         rocketmq_visit_end(rt_container_of(node, struct rocketmq_visit, link));
 }
@@ -73,8 +73,8 @@ static void offset_cache_free(struct rocketmq_offset_cache *self) {
     HASH_ITER (hh, self->places, place, next) {
         queue_entry_free(self, place);
     }
-    visits_end(&self->visits);
-    visits_end(&self->visits_of_call);
+    waiting_visits_end(&self->visits);
+    waiting_visits_end(&self->visits_of_call);
     broker_remote_call_abandon(&self->call);
     rt_timer_cancel(&self->timer);
     rt_charge_end(&self->charge);
@@ -111,7 +111,7 @@ static void call_schedule(struct rocketmq_offset_cache *self, uint64_t delay_ns)
     if (!self->call.route) rt_timer_at(&self->timer, due_ns);
 }
 
-static void queue_entry_enlist(struct rocketmq_offset_cache *self, struct place *place) {
+static void queue_entry_add_to_next_sync(struct rocketmq_offset_cache *self, struct place *place) {
     if (!rt_list_is_linked(&place->next_link)) rt_list_push_back(&self->next, &place->next_link);
 }
 
@@ -126,8 +126,8 @@ static bool is_broadcast(const struct rocketmq_conn *conn, struct rt_bytes group
 
 // Java's client commits its old offset for 10 more seconds after a reset. So a reset counts as
 // applied only when a pull begins at its offset.
-static void pull_decide(struct rocketmq_offset_cache *self, struct place *place,
-                        struct rocketmq_exchange *pull) {
+static void pull_apply_reset_or_disabled(struct rocketmq_offset_cache *self, struct place *place,
+                                         struct rocketmq_exchange *pull) {
     static const struct broker_refusal off = {BROKER_REASON_NOT_AUTHORIZED,
                                               "An operator has switched the group off"};
     const bool is_off =
@@ -136,8 +136,8 @@ static void pull_decide(struct rocketmq_offset_cache *self, struct place *place,
     if (is_held_by_reset(place) && pull->pulled == place->reset_offset) {
         place->next.reset = place->reset;
         place->next.offset = -1;  // a commit that waits is from before the move
-        place->next.stamp_ns = rocketmq_stamp_next(self->server);
-        queue_entry_enlist(self, place);
+        place->next.stamp_ns = rocketmq_timestamp_next(self->server);
+        queue_entry_add_to_next_sync(self, place);
         call_schedule(self, 0);
     }
     pull->done(pull, is_off ? &off : NULL, is_held_by_reset(place) ? place->reset_offset : -1);
@@ -145,8 +145,8 @@ static void pull_decide(struct rocketmq_offset_cache *self, struct place *place,
 
 // The coordinator ignores a higher offset with an earlier stamp. If its answer shows that this
 // broker's clock is behind, the commit is resent with a stamp by the coordinator's clock.
-static bool commit_repeats(struct rocketmq_offset_cache *self, struct place *place,
-                           const struct rocketmq_mark *said) {
+static bool commit_resend_if_clock_behind(struct rocketmq_offset_cache *self, struct place *place,
+                                          const struct rocketmq_mark *said) {
     if (said->reset || said->offset < 0 || said->offset >= place->sent.offset ||
         self->lead_ns <= self->sent_lead_ns + RT_NS_PER_MS ||
         place->sent.reset != place->next.reset ||
@@ -154,7 +154,7 @@ static bool commit_repeats(struct rocketmq_offset_cache *self, struct place *pla
         return false;
     if (place->next.offset < 0) place->next = place->sent;
     rt_list_splice(&place->waiting, &place->asking);
-    queue_entry_enlist(self, place);
+    queue_entry_add_to_next_sync(self, place);
     call_schedule(self, 0);
     return true;
 }
@@ -169,7 +169,7 @@ static void queue_sync_succeed(struct rocketmq_offset_cache *self, struct place 
         BROKER_REASON_NOT_READY,
         "The group was reset: commits count again after a pull at its new offset"};
     const bool is_ignored = said->offset >= 0 && said->offset != place->sent.offset;
-    if (commit_repeats(self, place, said)) return;
+    if (commit_resend_if_clock_behind(self, place, said)) return;
     if (memcmp(&said->topic_id, &place->next.topic_id, sizeof(said->topic_id)) == 0) {
         place->reset = said->reset;
         place->reset_offset = said->offset;
@@ -179,7 +179,7 @@ static void queue_sync_succeed(struct rocketmq_offset_cache *self, struct place 
     for (struct rt_list *node; (node = rt_list_pop_front(&place->asking));) {
         struct rocketmq_exchange *exchange = exchange_of(node);
         if (exchange->is_pull)
-            pull_decide(self, place, exchange);
+            pull_apply_reset_or_disabled(self, place, exchange);
         else if (is_ignored && exchange->commit >= 0 && exchange->commit != said->offset)
             exchange->done(exchange, said->reset ? &moved : &late, -1);
         else
@@ -196,11 +196,11 @@ static void queue_sync_fail(struct rocketmq_offset_cache *self, struct place *pl
     if (is_same_topic && place->next.offset < 0 && place->sent.offset >= 0 &&
         place->sent.reset == place->next.reset)
         place->next = place->sent;
-    queue_entry_enlist(self, place);
+    queue_entry_add_to_next_sync(self, place);
     rt_list_splice(&place->asking, &place->waiting);
     for (struct rt_list *node; (node = rt_list_pop_front(&place->asking));) {
         if (exchange_of(node)->is_pull)
-            pull_decide(self, place, exchange_of(node));
+            pull_apply_reset_or_disabled(self, place, exchange_of(node));
         else if (exchange_of(node)->end_ns > now_ns(self) && !self->server->is_stopping)
             rt_list_push_back(&place->waiting, node);
         else
@@ -208,14 +208,14 @@ static void queue_sync_fail(struct rocketmq_offset_cache *self, struct place *pl
     }
 }
 
-static void on_answer(struct broker_remote_call *call, const struct broker_refusal *refusal,
-                      struct rt_bytes answer) {
+static void on_coordinator_answered(struct broker_remote_call *call,
+                                    const struct broker_refusal *refusal, struct rt_bytes answer) {
     static const struct broker_refusal malformed = {BROKER_REASON_NOT_READY,
                                                     "The coordinator's answer is malformed"};
     struct rocketmq_offset_cache *self = rt_container_of(call, struct rocketmq_offset_cache, call);
     struct rt_reader reader = rt_reader_over(answer);
     const uint8_t switches = rt_read_u8(&reader);
-    const uint64_t wall_ns = rocketmq_stamp_next(self->server);
+    const uint64_t wall_ns = rocketmq_timestamp_next(self->server);
     if (!refusal) self->switches = switches;
     if (!refusal) self->failures = 0;
     for (struct rt_list *node; (node = rt_list_pop_front(&self->sent));) {
@@ -229,7 +229,7 @@ static void on_answer(struct broker_remote_call *call, const struct broker_refus
         self->lead_ns = said.stamp_ns > wall_ns ? said.stamp_ns - wall_ns : 0;
         queue_sync_succeed(self, place, &said);
     }
-    visits_end(&self->visits_of_call);
+    waiting_visits_end(&self->visits_of_call);
     call->place = refusal ? BROKER_MACHINE_ANYWHERE : call->found;
     if (refusal)
         self->due_ns =
@@ -237,7 +237,7 @@ static void on_answer(struct broker_remote_call *call, const struct broker_refus
     rt_timer_at(&self->timer, self->due_ns);
 }
 
-static void call_start(struct rocketmq_offset_cache *self) {
+static void coordinator_sync_start(struct rocketmq_offset_cache *self) {
     const uint8_t head[] = {ROCKETMQ_SYNC, self->has_news ? ROCKETMQ_SYNC_OF_MEMBER : 0};
     struct rt_buf bytes = {0};
     rt_buf_append(&bytes, RT_BYTES(head, sizeof(head)));
@@ -266,12 +266,13 @@ static void call_start(struct rocketmq_offset_cache *self) {
     rt_buf_fini(&bytes);
 }
 
-static void on_due(struct rt_timer *timer) {
+static void on_sync_timer(struct rt_timer *timer) {
     struct rocketmq_offset_cache *self =
         rt_container_of(timer, struct rocketmq_offset_cache, timer);
     if (now_ns(self) - self->used_ns >= UNUSED_MS * RT_NS_PER_MS) queue_entries_prune(self);
     if (!self->places) return offset_cache_free(self);
-    if (!rt_list_is_empty(&self->next) || !rt_list_is_empty(&self->visits)) return call_start(self);
+    if (!rt_list_is_empty(&self->next) || !rt_list_is_empty(&self->visits))
+        return coordinator_sync_start(self);
     self->failures = 0;
     self->due_ns = now_ns(self) + UNUSED_MS * RT_NS_PER_MS;
     rt_timer_at(timer, self->due_ns);
@@ -302,8 +303,9 @@ static struct rocketmq_offset_cache *offset_cache_open(struct rocketmq_request *
     self = rt_alloc_zero(1, sizeof(*self) + key.size);
     memcpy(self->key, key.data, key.size);
     self->server = conn->server;
-    self->call = (struct broker_remote_call){
-        .handler = ROCKETMQ_GROUP_HANDLER, .key = RT_BYTES(self->key, key.size), .done = on_answer};
+    self->call = (struct broker_remote_call){.handler = ROCKETMQ_GROUP_HANDLER,
+                                             .key = RT_BYTES(self->key, key.size),
+                                             .done = on_coordinator_answered};
     self->account = broker_space_account(conn->server->loop, rt_bytes_of(conn->space));
     self->used_ns = now_ns(self);
     self->due_ns = UINT64_MAX;
@@ -311,7 +313,7 @@ static struct rocketmq_offset_cache *offset_cache_open(struct rocketmq_request *
     rt_list_init(&self->sent);
     rt_list_init(&self->visits);
     rt_list_init(&self->visits_of_call);
-    rt_timer_init(&self->timer, conn->server->loop, on_due, "rocketmq.offsets");
+    rt_timer_init(&self->timer, conn->server->loop, on_sync_timer, "rocketmq.offsets");
     HASH_ADD_KEYPTR(hh, rocketmq_groups_of(conn->server)->offset_caches, self->key, key.size, self);
     call_schedule(self, 0);
     if (offset_cache_grow(self, sizeof(*self) + key.size)) return self;
@@ -354,18 +356,18 @@ static struct place *queue_commit_record(struct rocketmq_offset_cache *self,
     }
     if (commit >= 0 || place->next.offset < 0) {
         place->next.offset = commit;
-        place->next.stamp_ns = rocketmq_stamp_next(self->server);
+        place->next.stamp_ns = rocketmq_timestamp_next(self->server);
     }
     place->used_ns = now_ns(self);
     self->has_news = true;
-    queue_entry_enlist(self, place);
+    queue_entry_add_to_next_sync(self, place);
     return place;
 }
 
 // FOR REQUESTS
 
-void rocketmq_exchange_start(struct rocketmq_exchange *exchange, const struct rocketmq_topic *topic,
-                             uint32_t queue) {
+void rocketmq_offset_exchange_start(struct rocketmq_exchange *exchange,
+                                    const struct rocketmq_topic *topic, uint32_t queue) {
     static const struct broker_refusal full = {BROKER_REASON_TOO_MANY_REQUESTS,
                                                "The tenant has used up its share of memory"};
     struct rocketmq_offset_cache *self = offset_cache_open(exchange->request, exchange->group);
@@ -373,7 +375,7 @@ void rocketmq_exchange_start(struct rocketmq_exchange *exchange, const struct ro
     if (!place) return exchange->done(exchange, exchange->is_pull ? NULL : &full, -1);
     if (exchange->is_pull && (place->is_heard || self->failures)) {
         call_schedule(self, PULLS_MS * RT_NS_PER_MS);
-        return pull_decide(self, place, exchange);
+        return pull_apply_reset_or_disabled(self, place, exchange);
     }
     exchange->end_ns = now_ns(self) + TIMEOUT_MS * RT_NS_PER_MS;
     rt_list_push_back(&place->waiting, &exchange->link);
@@ -385,6 +387,6 @@ void rocketmq_offset_cache_visit(struct rocketmq_visit *visit) {
     if (!self) return rocketmq_visit_end(visit);
     rt_list_push_back(&self->visits, &visit->link);
     for (struct place *place = self->places; place; place = place->hh.next)
-        queue_entry_enlist(self, place);
+        queue_entry_add_to_next_sync(self, place);
     call_schedule(self, 0);
 }

@@ -27,8 +27,8 @@ struct rocketmq_exchange {
     struct rt_list link;  // private from here
     uint64_t end_ns;
 };
-void rocketmq_exchange_start(struct rocketmq_exchange *exchange, const struct rocketmq_topic *topic,
-                             uint32_t queue);
+void rocketmq_offset_exchange_start(struct rocketmq_exchange *exchange,
+                                    const struct rocketmq_topic *topic, uint32_t queue);
 
 // The visit's query is a group's key. The visit ends when this loop has asked the coordinator
 // again.

@@ -46,7 +46,7 @@ static void progress_answer(const struct progress *self) {
 }
 
 // Finds the time of the last consumed message, which is in the entry after the position found.
-static bool time_find(struct rocketmq_row *row) {
+static bool consumed_time_query_continue(struct rocketmq_row *row) {
     struct broker_offset_request *query = &row->lookup.query;
     const struct broker_offset_answer *answer = &row->lookup.answer;
     if (query->subject == BROKER_OFFSET_BEHIND_POSITION && answer->timestamp > 0)
@@ -60,14 +60,14 @@ static bool time_find(struct rocketmq_row *row) {
     return true;
 }
 
-static void topic_next(struct progress *self);
+static void next_topic_describe(struct progress *self);
 
 static void on_offsets_filled(struct rocketmq_sheet *sheet) {
-    topic_next(sheet->request->state);
+    next_topic_describe(sheet->request->state);
 }
 
 // A group that has both pulled and popped is at the later of its positions.
-static void times_find(struct rocketmq_sheet *sheet) {
+static void last_consumed_times_find(struct rocketmq_sheet *sheet) {
     for (size_t i = 0; i < sheet->count; i++) {
         struct rocketmq_row *row = &sheet->rows[i];
         if (row->offset > 0)
@@ -75,10 +75,10 @@ static void times_find(struct rocketmq_sheet *sheet) {
                                                                .value = row->offset - 1,
                                                                .avoids_store = true};
     }
-    rocketmq_sheet_fill(sheet, time_find, on_offsets_filled);
+    rocketmq_sheet_fill(sheet, consumed_time_query_continue, on_offsets_filled);
 }
 
-static void on_topic(struct rocketmq_lookup *lookup) {
+static void on_topic_found(struct rocketmq_lookup *lookup) {
     struct progress *self = rt_container_of(lookup, struct progress, lookup);
     const struct rocketmq_topic *topic = &lookup->topic;
     const size_t first = self->at;
@@ -86,7 +86,7 @@ static void on_topic(struct rocketmq_lookup *lookup) {
         self->at++;
     if (topic->presence == ROCKETMQ_TOPIC_UNDECIDED)
         return rocketmq_fail_for_now(self->request, topic->why);
-    if (topic->presence != ROCKETMQ_TOPIC_EXISTS) return topic_next(self);
+    if (topic->presence != ROCKETMQ_TOPIC_EXISTS) return next_topic_describe(self);
     self->queues += topic->partitions;
     if (self->queues > QUEUES_MAX)
         return rocketmq_refuse(self->request, PROTO_ROCKETMQ_ERROR,
@@ -103,17 +103,18 @@ static void on_topic(struct rocketmq_lookup *lookup) {
             continue;
         sheet->rows[mark->queue].offset = mark->offset;
     }
-    if (!may_pop) return times_find(sheet);
-    rocketmq_pop_fanout_start(sheet, self->group, BROKER_LEASE_DESCRIBE, false, times_find);
+    if (!may_pop) return last_consumed_times_find(sheet);
+    rocketmq_pop_fanout_start(sheet, self->group, BROKER_LEASE_DESCRIBE, false,
+                              last_consumed_times_find);
 }
 
-static void on_may_see_topic(struct rocketmq_request *request) {
+static void on_topic_access_permitted(struct rocketmq_request *request) {
     struct progress *self = request->state;
-    self->lookup = rocketmq_lookup_of(request, self->marks[self->at].topic, on_topic);
+    self->lookup = rocketmq_lookup_of(request, self->marks[self->at].topic, on_topic_found);
     rocketmq_lookup_start(request->server, &self->lookup);
 }
 
-static void topic_next(struct progress *self) {
+static void next_topic_describe(struct progress *self) {
     struct rocketmq_request *request = self->request;
     if (request->conn->is_closed || request->server->is_stopping)
         return rocketmq_fail_for_now(request, "The broker is stopping");
@@ -124,7 +125,7 @@ static void topic_next(struct progress *self) {
     if (self->at == self->count) return progress_answer(self);
     rocketmq_request_permit(
         request, rocketmq_topic_access(request, &self->name, RT_BYTES(NULL, 0), BROKER_OP_DESCRIBE),
-        on_may_see_topic);
+        on_topic_access_permitted);
 }
 
 static int mark_compare(const void *a, const void *b) {
@@ -133,8 +134,8 @@ static int mark_compare(const void *a, const void *b) {
 }
 
 // A topic that the request names is shown also without offsets.
-static void on_offsets(struct rocketmq_request *request, const struct broker_refusal *refusal,
-                       struct rt_bytes answer) {
+static void on_group_offsets_listed(struct rocketmq_request *request,
+                                    const struct broker_refusal *refusal, struct rt_bytes answer) {
     if (refusal) return rocketmq_fail(request, refusal);
     struct progress *self = request->state;
     struct rocketmq_mark mark = {.topic = rocketmq_field(request, "topic"), .offset = -1};
@@ -152,7 +153,7 @@ static void on_offsets(struct rocketmq_request *request, const struct broker_ref
     if (marks.size) memcpy(self->marks, marks.data, marks.size);
     rt_buf_fini(&marks);
     qsort(self->marks, self->count, sizeof(mark), mark_compare);
-    topic_next(self);
+    next_topic_describe(self);
 }
 
 void rocketmq_progress_handle(struct rocketmq_request *request) {
@@ -161,12 +162,12 @@ void rocketmq_progress_handle(struct rocketmq_request *request) {
     self->group = rocketmq_field(request, "consumerGroup");
     self->last = &self->first;
     rocketmq_coordinator_ask(request, self->group, ROCKETMQ_LIST_OFFSETS, RT_BYTES(NULL, 0),
-                             on_offsets);
+                             on_group_offsets_listed);
 }
 
 // RESETS. A row's `offset` is its target.
 
-static bool reset_target_record(struct rocketmq_row *row) {
+static bool reset_target_offset_set(struct rocketmq_row *row) {
     const struct broker_offset_answer *answer = &row->lookup.answer;
     if (row->offset < 0) row->offset = answer->offset < 0 ? answer->bounds.stable : answer->offset;
     return false;
@@ -176,7 +177,7 @@ static bool reset_target_record(struct rocketmq_row *row) {
 static void offsets_reset(struct rocketmq_sheet *sheet) {
     struct rocketmq_request *request = sheet->request;
     struct rocketmq_mark mark = {.topic = sheet->topic.name.local,
-                                 .stamp_ns = rocketmq_stamp_next(request->server)};
+                                 .stamp_ns = rocketmq_timestamp_next(request->server)};
     struct rt_buf bytes = {0}, body = {0};
     memcpy(&mark.topic_id, sheet->topic.id, sizeof(mark.topic_id));
     for (const struct rocketmq_row *row = sheet->rows; row < sheet->rows + sheet->count; row++) {
@@ -207,7 +208,7 @@ static void on_offsets_listed(struct rocketmq_request *request,
                               offsets_reset);
 }
 
-static void on_targets(struct rocketmq_sheet *sheet) {
+static void on_reset_targets_found(struct rocketmq_sheet *sheet) {
     struct rocketmq_request *request = sheet->request;
     const struct broker_offset_bounds *bounds = &sheet->rows->lookup.answer.bounds;
     if (sheet->rows->offset < bounds->start || sheet->rows->offset > bounds->end)
@@ -220,7 +221,8 @@ static void on_targets(struct rocketmq_sheet *sheet) {
 }
 
 // A negative time means the end.
-static void on_reset_topic(struct rocketmq_request *request, const struct rocketmq_topic *topic) {
+static void on_reset_topic_found(struct rocketmq_request *request,
+                                 const struct rocketmq_topic *topic) {
     const int64_t queue = rocketmq_number(request, "queueId", -1);
     int64_t time_ms;
     if (!rocketmq_need_number(request, "timestamp", INT64_MIN, INT64_MAX, &time_ms)) return;
@@ -231,11 +233,11 @@ static void on_reset_topic(struct rocketmq_request *request, const struct rocket
     for (size_t i = 0; time_ms >= 0 && sheet->rows->offset < 0 && i < sheet->count; i++)
         sheet->rows[i].lookup.query = (struct broker_offset_request){
             .subject = BROKER_OFFSET_AT_TIME, .value = time_ms, .by_publish_time = true};
-    rocketmq_sheet_fill(sheet, reset_target_record, on_targets);
+    rocketmq_sheet_fill(sheet, reset_target_offset_set, on_reset_targets_found);
 }
 
 void rocketmq_reset_handle(struct rocketmq_request *request) {
-    rocketmq_request_find_consumed(request, rocketmq_field(request, "topic"),
-                                   rocketmq_number(request, "queueId", -1),
-                                   rocketmq_field(request, "group"), on_reset_topic);
+    rocketmq_request_find_queue_for_group(request, rocketmq_field(request, "topic"),
+                                          rocketmq_number(request, "queueId", -1),
+                                          rocketmq_field(request, "group"), on_reset_topic_found);
 }

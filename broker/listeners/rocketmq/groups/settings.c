@@ -19,8 +19,8 @@ struct reading {
     void (*done)(struct rocketmq_request *request, const struct rocketmq_group_settings *settings);
 };
 
-static void on_settings(struct rocketmq_request *request, const struct broker_refusal *refusal,
-                        struct rt_bytes answer) {
+static void on_settings_answered(struct rocketmq_request *request,
+                                 const struct broker_refusal *refusal, struct rt_bytes answer) {
     const struct reading *self = request->state;
     struct rt_reader reader = rt_reader_over(answer);
     const uint8_t switches = rt_read_u8(&reader);
@@ -46,7 +46,8 @@ void rocketmq_request_group_settings(struct rocketmq_request *request, struct rt
     struct rt_buf bytes = {0};
     rt_buf_append(&bytes, RT_BYTES(&pops, 1));
     rt_buf_append(&bytes, topic);
-    rocketmq_coordinator_ask(request, group, ROCKETMQ_DESCRIBE, rt_buf_bytes(&bytes), on_settings);
+    rocketmq_coordinator_ask(request, group, ROCKETMQ_DESCRIBE, rt_buf_bytes(&bytes),
+                             on_settings_answered);
     rt_buf_fini(&bytes);
 }
 
@@ -64,15 +65,15 @@ json_t *rocketmq_settings_json(struct rt_bytes group, struct rt_bytes stored) {
     return all;
 }
 
-static void on_described(struct rocketmq_request *request,
-                         const struct rocketmq_group_settings *settings) {
+static void on_group_settings_read(struct rocketmq_request *request,
+                                   const struct rocketmq_group_settings *settings) {
     rocketmq_answer_json(request,
                          rocketmq_settings_json(rocketmq_field(request, "group"), settings->json));
 }
 
 void rocketmq_group_get_handle(struct rocketmq_request *request) {
     rocketmq_request_group_settings(request, rocketmq_field(request, "group"), RT_BYTES(NULL, 0),
-                                    on_described);
+                                    on_group_settings_read);
 }
 
 // CHANGING
@@ -88,21 +89,22 @@ struct change {
 };
 
 // Failures are ignored: a loop that was not reached learns of the change with its next call.
-static void on_notified(struct broker_broadcast *fanout, const char *why, struct rt_bytes answers) {
+static void on_brokers_notified(struct broker_broadcast *fanout, const char *why,
+                                struct rt_bytes answers) {
     const struct change *self = rt_container_of(fanout, struct change, fanout);
     (void)why;
     (void)answers;
     rocketmq_answer(self->request, PROTO_ROCKETMQ_OK, self->body);
 }
 
-static void on_changed(struct rocketmq_request *request, const struct broker_refusal *refusal,
-                       struct rt_bytes answer) {
+static void on_group_changed(struct rocketmq_request *request, const struct broker_refusal *refusal,
+                             struct rt_bytes answer) {
     struct change *self = request->state;
     (void)answer;
     rocketmq_change_audit(request, self->action, "group", self->group,
                           refusal ? refusal->why : NULL);
     if (refusal) return rocketmq_fail(request, refusal);
-    self->fanout = (struct broker_broadcast){.done = on_notified};
+    self->fanout = (struct broker_broadcast){.done = on_brokers_notified};
     rocketmq_fanout_start(request->server, &self->fanout, ROCKETMQ_TELL_GROUP,
                           coord_group_key(request->conn->space, self->group, &request->arena));
 }
@@ -123,7 +125,7 @@ static struct change *change_new(struct rocketmq_request *request, const char *a
 
 static void change_send(struct rocketmq_request *request) {
     const struct change *self = request->state;
-    rocketmq_coordinator_ask(request, self->group, self->verb, self->call, on_changed);
+    rocketmq_coordinator_ask(request, self->group, self->verb, self->call, on_group_changed);
 }
 
 void rocketmq_group_change(struct rocketmq_request *request, const char *action,
@@ -133,50 +135,51 @@ void rocketmq_group_change(struct rocketmq_request *request, const char *action,
     change_send(request);
 }
 
-static void popped_topic_leave(struct rocketmq_request *request);
+static void next_pop_subscription_delete(struct rocketmq_request *request);
 
 static void on_leases_deleted(struct rocketmq_sheet *sheet) {
-    popped_topic_leave(sheet->request);
+    next_pop_subscription_delete(sheet->request);
 }
 
-static void on_topic(struct rocketmq_lookup *lookup) {
+static void on_topic_found(struct rocketmq_lookup *lookup) {
     const struct change *self = rt_container_of(lookup, struct change, lookup);
     const struct rocketmq_topic *topic = &lookup->topic;
     if (topic->presence == ROCKETMQ_TOPIC_UNDECIDED)
         return rocketmq_fail_for_now(self->request, topic->why);
-    if (topic->presence != ROCKETMQ_TOPIC_EXISTS) return popped_topic_leave(self->request);
+    if (topic->presence != ROCKETMQ_TOPIC_EXISTS)
+        return next_pop_subscription_delete(self->request);
     rocketmq_pop_fanout_start(rocketmq_sheet_new(self->request, topic, 0, topic->partitions),
                               self->group, BROKER_LEASE_DELETE, false, on_leases_deleted);
 }
 
-static void popped_topic_leave(struct rocketmq_request *request) {
+static void next_pop_subscription_delete(struct rocketmq_request *request) {
     struct change *self = request->state;
     if (request->server->is_stopping)
         return rocketmq_fail_for_now(request, "The broker is stopping");
     for (struct rocketmq_mark mark; rocketmq_mark_read(&self->marks, &mark);) {
         if (mark.offset >= 0) continue;
-        self->lookup = rocketmq_lookup_of(request, mark.topic, on_topic);
+        self->lookup = rocketmq_lookup_of(request, mark.topic, on_topic_found);
         self->lookup.is_fresh = true;
         return rocketmq_lookup_start(request->server, &self->lookup);
     }
     change_send(request);
 }
 
-static void on_listed(struct rocketmq_request *request, const struct broker_refusal *refusal,
-                      struct rt_bytes answer) {
+static void on_offsets_listed(struct rocketmq_request *request,
+                              const struct broker_refusal *refusal, struct rt_bytes answer) {
     struct change *self = request->state;
     if (refusal) return rocketmq_fail(request, refusal);
     self->marks = rt_reader_over(rt_arena_copy(&request->arena, answer));
-    popped_topic_leave(request);
+    next_pop_subscription_delete(request);
 }
 
 // The coordinator forgets the topics that a group has popped together with its offsets, so its
 // subscriptions on them are deleted first.
-static void on_may_change(struct rocketmq_request *request) {
+static void on_change_permitted(struct rocketmq_request *request) {
     const struct change *self = request->state;
     if (self->verb == ROCKETMQ_DELETE && self->call.data[0])
         return rocketmq_coordinator_ask(request, self->group, ROCKETMQ_LIST_OFFSETS,
-                                        RT_BYTES(NULL, 0), on_listed);
+                                        RT_BYTES(NULL, 0), on_offsets_listed);
     change_send(request);
 }
 
@@ -189,7 +192,7 @@ static void change_start(struct rocketmq_request *request, const char *action,
                               verb == ROCKETMQ_DELETE ? BROKER_OP_DELETE : BROKER_OP_ALTER_CONFIGS);
     access.action = BROKER_MANAGE;
     if (rocketmq_need_group(request, group))
-        rocketmq_request_permit(request, access, on_may_change);
+        rocketmq_request_permit(request, access, on_change_permitted);
 }
 
 static void config_append(struct rt_buf *out, const char *name, struct rt_bytes value) {

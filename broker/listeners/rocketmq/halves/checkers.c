@@ -113,19 +113,19 @@ static void checks_forward(struct broker_subscriber_owner *owner) {
 
 // SUBSCRIBING
 
-static void on_ended(struct broker_subscriber_owner *owner,
-                     const struct broker_handle_result *result) {
+static void on_subscriber_ended(struct broker_subscriber_owner *owner,
+                                const struct broker_handle_result *result) {
     (void)result;
     checker_free(checker_of(owner));
 }
 
-static void on_opened(struct broker_subscriber_owner *owner,
-                      const struct broker_handle_result *result) {
-    if (result->status) return on_ended(owner, result);
+static void on_subscriber_opened(struct broker_subscriber_owner *owner,
+                                 const struct broker_handle_result *result) {
+    if (result->status) return on_subscriber_ended(owner, result);
     checker_of(owner)->is_open = true;
 }
 
-static void on_revoked(struct broker_grant *grant) {
+static void on_grant_revoked(struct broker_grant *grant) {
     checker_free(rt_container_of(grant, struct checker, grant));
 }
 
@@ -135,7 +135,7 @@ static struct broker_access access_of(const struct checker *self) {
     return access;
 }
 
-static void on_permission(struct broker_permission *permission, rt_err err) {
+static void on_permission_checked(struct broker_permission *permission, rt_err err) {
     static const struct broker_handle_user user = {
         .is_permitted = true, .is_broker = true, .client = ROCKETMQ_LISTENER};
     struct checker *self = rt_container_of(permission, struct checker, permission);
@@ -150,16 +150,16 @@ static void on_permission(struct broker_permission *permission, rt_err err) {
                                                       .name = rt_conn_peer(&conn->net.stream),
                                                       .expects_topic = true,
                                                       .credits = CREDITS};
-    self->grant.revoked = on_revoked;
+    self->grant.revoked = on_grant_revoked;
     broker_grant_watch(&self->grant, &conn->principal, &access);
     self->owner = (struct broker_subscriber_owner){
-        .opened = on_opened, .arrived = checks_forward, .ended = on_ended};
+        .opened = on_subscriber_opened, .arrived = checks_forward, .ended = on_subscriber_ended};
     self->subscriber = broker_subscriber_open(conn->server->service, &user, &options, &self->owner);
 }
 
 // ROUNDS
 
-static void producer_visit(struct rocketmq_conn *conn, struct rocketmq_staging *staging) {
+static void producer_checker_ensure(struct rocketmq_conn *conn, struct rocketmq_staging *staging) {
     if (conn->is_closed) return;
     struct checker *all = conn->states[ROCKETMQ_HALVES], *self = NULL;
     HASH_FIND_PTR(all, (const void *)&staging, self);
@@ -171,7 +171,8 @@ static void producer_visit(struct rocketmq_conn *conn, struct rocketmq_staging *
         HASH_ADD_KEYPTR(hh, all, (const void *)&self->staging, sizeof(void *), self);
         conn->states[ROCKETMQ_HALVES] = all;
         const struct broker_access access = access_of(self);
-        broker_permission_check(&self->permission, &conn->principal, &access, on_permission);
+        broker_permission_check(&self->permission, &conn->principal, &access,
+                                on_permission_checked);
     }
     self->round = rocketmq_halves_of(conn->server)->round;
 }
@@ -182,7 +183,7 @@ void rocketmq_checkers_update(struct rocketmq_halves *self, struct rocketmq_stag
                                                                ROCKETMQ_PRODUCER, staging->group));
     if (roster) {
         rt_list_each (node, &roster->members)
-            producer_visit(rocketmq_member_of(node)->conn, staging);
+            producer_checker_ensure(rocketmq_member_of(node)->conn, staging);
     }
     rt_list_each_safe (node, &staging->checkers) {
         struct checker *checker = rt_container_of(node, struct checker, link);

@@ -32,7 +32,7 @@ struct preparing {
     bool has_created;
 };
 
-static void on_created(struct broker_manage_request *creation) {
+static void on_staging_topic_created(struct broker_manage_request *creation) {
     struct preparing *self = rt_container_of(creation, struct preparing, creation);
     if (creation->result.error && creation->result.error != BROKER_MANAGE_EXISTS)
         rocketmq_fail_for_now(self->request, creation->result.why);
@@ -49,12 +49,12 @@ static void staging_create(struct preparing *self) {
                                                     .topic = self->staging.full,
                                                     .is_vouched = true,
                                                     .is_local = true,
-                                                    .done = on_created};
+                                                    .done = on_staging_topic_created};
     broker_manage_start(&self->creation, &self->request->conn->principal);
 }
 
-static void on_prepared(struct rocketmq_append *append, const struct broker_refusal *refusal,
-                        int64_t offset) {
+static void on_half_message_stored(struct rocketmq_append *append,
+                                   const struct broker_refusal *refusal, int64_t offset) {
     struct preparing *self = rt_container_of(append, struct preparing, append);
     (void)offset;
     if (refusal && refusal->reason == BROKER_REASON_NO_TOPIC && !self->has_created)
@@ -73,7 +73,7 @@ static bool staging_name_build(struct rocketmq_request *request, const struct ro
     return !broker_name_parse(rt_bytes_of(full), name) && broker_name_is_staging(name);
 }
 
-static struct rocketmq_half_id id_draw(struct rt_loop *loop, struct rt_bytes topic) {
+static struct rocketmq_half_id half_id_generate(struct rt_loop *loop, struct rt_bytes topic) {
     struct rt_random *random = rt_loop_random(loop);
     const uint64_t number = rt_random_below(random, INT64_MAX);
     const uint64_t tagged = rocketmq_half_tag(topic) << ROCKETMQ_HALF_TAG_SHIFT |
@@ -106,8 +106,8 @@ void rocketmq_half_prepare(struct rocketmq_request *request, const struct rocket
     self->request = request;
     self->message = message;
     self->stored = stored;
-    self->id = id_draw(request->server->loop, topic->given);
-    self->append.done = on_prepared;
+    self->id = half_id_generate(request->server->loop, topic->given);
+    self->append.done = on_half_message_stored;
     if (!named.size) rocketmq_message_add_property(message, "PGROUP", group);
     rocketmq_message_add_property(message, HALF_ID, id_print(self->id, arena));
     rocketmq_message_add_property(message, HALF_PARTITION,
@@ -136,8 +136,8 @@ struct verdict {
     struct rocketmq_append append;
 };
 
-static void on_decided(struct rocketmq_append *append, const struct broker_refusal *refusal,
-                       int64_t offset) {
+static void on_verdict_stored(struct rocketmq_append *append, const struct broker_refusal *refusal,
+                              int64_t offset) {
     struct rocketmq_request *request = rt_container_of(append, struct verdict, append)->request;
     (void)offset;
     if (refusal) return rocketmq_fail(request, refusal);
@@ -146,13 +146,13 @@ static void on_decided(struct rocketmq_append *append, const struct broker_refus
 
 static void verdict_store(struct rocketmq_request *request) {
     struct verdict *self = request->state;
-    self->append = (struct rocketmq_append){.done = on_decided, .is_verdict = true};
+    self->append = (struct rocketmq_append){.done = on_verdict_stored, .is_verdict = true};
     self->message = (struct broker_message){.properties = self->properties, .properties_count = 2};
     rocketmq_append_start(request->server, self->staging.full, &self->message, 1, &self->append);
 }
 
 // Returns false if no staging topic is known. Otherwise the request goes on.
-static bool verdict_route(struct verdict *self) {
+static bool verdict_route_to_staging_topic(struct verdict *self) {
     struct rocketmq_request *request = self->request;
     const struct rocketmq_staging *found = rocketmq_staging_find(
         rocketmq_halves_of(request->server), rt_bytes_of(request->conn->space),
@@ -165,9 +165,9 @@ static bool verdict_route(struct verdict *self) {
     return true;
 }
 
-static void on_round(struct rocketmq_round_wait *wait) {
+static void on_staging_topics_relisted(struct rocketmq_round_wait *wait) {
     struct verdict *self = rt_container_of(wait, struct verdict, wait);
-    if (!verdict_route(self))
+    if (!verdict_route_to_staging_topic(self))
         rocketmq_refuse(self->request, PROTO_ROCKETMQ_ERROR,
                         "No half message of this group is known with this commitLogOffset");
 }
@@ -188,7 +188,7 @@ void rocketmq_handle_verdict(struct rocketmq_request *request) {
                                                          id_print(self->id, &request->arena)};
     self->properties[1] = (struct proto_pulsar_property){
         RT_BYTES_LITERAL("half.end"), rt_bytes_of(outcome == COMMIT ? "commit" : "rollback")};
-    self->wait.done = on_round;
-    if (!verdict_route(self))
-        rocketmq_round_await(rocketmq_halves_of(request->server), &self->wait);
+    self->wait.done = on_staging_topics_relisted;
+    if (!verdict_route_to_staging_topic(self))
+        rocketmq_staging_await_next_listing(rocketmq_halves_of(request->server), &self->wait);
 }

@@ -91,12 +91,14 @@ static void listing_schedule(struct rocketmq_halves *self) {
     if (!self->is_listing && !self->is_closed) rt_timer_at(&self->timer, self->next_round_ns);
 }
 
-void rocketmq_round_await(struct rocketmq_halves *self, struct rocketmq_round_wait *wait) {
+void rocketmq_staging_await_next_listing(struct rocketmq_halves *self,
+                                         struct rocketmq_round_wait *wait) {
     rt_list_push_back(&self->waits, &wait->link);
     listing_schedule(self);
 }
 
-static void on_found(struct broker_staging_list *list, const struct broker_name *name) {
+static void on_staging_topic_found(struct broker_staging_list *list,
+                                   const struct broker_name *name) {
     rocketmq_staging_register(rt_container_of(list, struct rocketmq_halves, list), name);
 }
 
@@ -113,7 +115,7 @@ static enum broker_name_state staging_state_of(void *context, const char *space,
 
 // A staging topic is dropped only if two listings in a row lack it, since a new topic may be
 // missing from the first.
-static void on_listed(struct broker_staging_list *list, rt_err err) {
+static void on_staging_topics_listed(struct broker_staging_list *list, rt_err err) {
     struct rocketmq_halves *self = rt_container_of(list, struct rocketmq_halves, list);
     struct rocketmq_staging *staging, *next;
     self->is_listing = false;
@@ -144,7 +146,7 @@ static void listing_begin(struct rt_timer *timer) {
     broker_staging_list_start(&self->list, self->server->service);
 }
 
-static void on_producers(struct rocketmq_server *server, bool has_producers) {
+static void on_producer_group_changed(struct rocketmq_server *server, bool has_producers) {
     struct rocketmq_halves *self = rocketmq_halves_of(server);
     self->group_count = has_producers ? self->group_count + 1 : self->group_count - 1;
     listing_schedule(self);
@@ -153,7 +155,8 @@ static void on_producers(struct rocketmq_server *server, bool has_producers) {
 void rocketmq_staging_topics_open(struct rocketmq_server *server) {
     struct rocketmq_halves *self = server->states[ROCKETMQ_HALVES] = RT_NEW(struct rocketmq_halves);
     self->server = server;
-    self->list = (struct broker_staging_list){.found = on_found, .done = on_listed};
+    self->list = (struct broker_staging_list){.found = on_staging_topic_found,
+                                              .done = on_staging_topics_listed};
     self->owners = (struct broker_owner_sweep){.kind = BROKER_OWNED_STAGING,
                                                .grace_ms = BROKER_OWNER_GRACE_MS,
                                                .state_of = staging_state_of,
@@ -161,7 +164,7 @@ void rocketmq_staging_topics_open(struct rocketmq_server *server) {
     rt_list_init(&self->waits);
     rt_list_init(&self->served_waits);
     rt_timer_init(&self->timer, server->loop, listing_begin, "rocketmq.companions");
-    rocketmq_clients_of(server)->producers_changed = on_producers;
+    rocketmq_clients_of(server)->producers_changed = on_producer_group_changed;
 }
 
 void rocketmq_staging_topics_close(struct rocketmq_server *server) {

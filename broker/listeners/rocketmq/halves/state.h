@@ -66,7 +66,8 @@ struct rocketmq_round_wait {
     void (*done)(struct rocketmq_round_wait *wait);  // also if the list could not be read
     struct rt_list link;
 };
-void rocketmq_round_await(struct rocketmq_halves *self, struct rocketmq_round_wait *wait);
+void rocketmq_staging_await_next_listing(struct rocketmq_halves *self,
+                                         struct rocketmq_round_wait *wait);
 
 // CHECKERS (checkers.c)
 

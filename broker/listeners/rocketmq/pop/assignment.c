@@ -26,7 +26,7 @@ static void list_answer(const struct assignment *self, json_t *list) {
 }
 
 // Divides the queues as Java's clients do, since members of both kinds may be in one group.
-static void share_answer(const struct assignment *self, size_t rank, size_t members) {
+static void member_queues_answer(const struct assignment *self, size_t rank, size_t members) {
     const bool is_circle = rt_bytes_equal(self->strategy, RT_BYTES_LITERAL("AVG_BY_CIRCLE"));
     const size_t each = self->queues / members, rest = self->queues % members;
     const size_t first = rank * each + (rank < rest ? rank : rest);
@@ -37,7 +37,7 @@ static void share_answer(const struct assignment *self, size_t rank, size_t memb
 }
 
 // After an error a client keeps its queues.
-static void on_members(struct rocketmq_request *request, struct rt_bytes answers) {
+static void on_member_ids_collected(struct rocketmq_request *request, struct rt_bytes answers) {
     const struct assignment *self = request->state;
     struct rt_buf list = {0};
     const size_t members = rocketmq_ids_sort(answers, &list);
@@ -45,14 +45,14 @@ static void on_members(struct rocketmq_request *request, struct rt_bytes answers
     size_t rank = 0;
     while (rank < members && !rt_bytes_equal(ids[rank], self->client)) rank++;
     rt_buf_fini(&list);
-    if (rank < members) return share_answer(self, rank, members);
+    if (rank < members) return member_queues_answer(self, rank, members);
     rocketmq_fail_for_now(self->request, "No heartbeat has made this client a member yet");
 }
 
-static void on_settings(struct rocketmq_request *request,
-                        const struct rocketmq_group_settings *settings) {
+static void on_group_settings_read(struct rocketmq_request *request,
+                                   const struct rocketmq_group_settings *settings) {
     struct assignment *self = request->state;
-    if (self->is_broadcast) return share_answer(self, 0, 1);
+    if (self->is_broadcast) return member_queues_answer(self, 0, 1);
     if (settings->pops && !rocketmq_topic_holds_retries(self->topic)) {
         json_t *list = json_array();
         queue_add(self, list, -1);
@@ -65,13 +65,13 @@ static void on_settings(struct rocketmq_request *request,
     rocketmq_request_fanout(
         request, ROCKETMQ_ASK_IDS,
         rocketmq_roster_key(request->server, request->conn->space, ROCKETMQ_CONSUMER, self->group),
-        on_members);
+        on_member_ids_collected);
 }
 
-static void on_topic(struct rocketmq_request *request, const struct rocketmq_topic *topic) {
+static void on_topic_found(struct rocketmq_request *request, const struct rocketmq_topic *topic) {
     struct assignment *self = request->state;
     self->queues = topic->permissions & ROCKETMQ_MAY_READ ? topic->read_queues : 0;
-    rocketmq_request_group_settings(request, self->group, self->topic, on_settings);
+    rocketmq_request_group_settings(request, self->group, self->topic, on_group_settings_read);
 }
 
 void rocketmq_on_assignment(struct rocketmq_request *request) {
@@ -86,5 +86,5 @@ void rocketmq_on_assignment(struct rocketmq_request *request) {
         .strategy = rocketmq_json_text(body, "strategyName", &request->arena),
         .is_broadcast = strcmp(rt_json_text_of(body, "messageModel"), "BROADCASTING") == 0};
     json_decref(body);
-    rocketmq_request_find_consumed(request, self->topic, -1, self->group, on_topic);
+    rocketmq_request_find_queue_for_group(request, self->topic, -1, self->group, on_topic_found);
 }

@@ -42,7 +42,7 @@ const struct broker_message *rocketmq_loan_render(const struct rocketmq_popper *
 
 // Whether the dead letter replaces this property. A dead letter made from another one keeps its
 // origin, which decides who may read it.
-static bool is_replaced(struct rt_bytes name, bool is_from_letters) {
+static bool is_property_replaced(struct rt_bytes name, bool is_from_letters) {
     return rt_bytes_equal(name, RT_BYTES_LITERAL(ROCKETMQ_RETRIES_PROPERTY)) ||
            (!is_from_letters && (rt_bytes_equal(name, RT_BYTES_LITERAL("RETRY_TOPIC")) ||
                                  rt_bytes_equal(name, RT_BYTES_LITERAL("ORIGIN_MESSAGE_ID")))) ||
@@ -79,7 +79,7 @@ static void dead_letter_build(struct burial *self, const struct broker_message *
                                       rt_arena_copy(arena, RT_BYTES(id, sizeof(id))));
     }
     for (size_t i = 0; i < stored->properties_count; i++) {
-        if (!is_replaced(stored->properties[i].key, is_from_letters))
+        if (!is_property_replaced(stored->properties[i].key, is_from_letters))
             properties[self->letter.properties_count++] = stored->properties[i];
     }
 }
@@ -103,8 +103,8 @@ static void dead_letter_next(struct burial *self) {
     self->popper->next(self->popper);
 }
 
-static void on_acknowledged(struct broker_retried_call *call, const struct broker_refusal *refusal,
-                            struct rt_bytes answer) {
+static void on_original_acknowledged(struct broker_retried_call *call,
+                                     const struct broker_refusal *refusal, struct rt_bytes answer) {
     (void)answer;
     struct burial *self = rt_container_of(call, struct burial, call);
     if (refusal && refusal->reason != BROKER_REASON_NO_CONSUMER)
@@ -112,8 +112,8 @@ static void on_acknowledged(struct broker_retried_call *call, const struct broke
     dead_letter_next(self);
 }
 
-static void on_stored(struct rocketmq_append *append, const struct broker_refusal *refusal,
-                      int64_t offset) {
+static void on_dead_letter_stored(struct rocketmq_append *append,
+                                  const struct broker_refusal *refusal, int64_t offset) {
     (void)offset;
     struct burial *self = rt_container_of(append, struct burial, append);
     if (refusal && broker_reason_is_temporary(refusal->reason))
@@ -122,7 +122,7 @@ static void on_stored(struct rocketmq_append *append, const struct broker_refusa
         self->failure = rt_arena_text(&self->popper->request->arena, rt_bytes_of(refusal->why));
         return dead_letter_next(self);
     }
-    self->call = (struct broker_retried_call){.done = on_acknowledged};
+    self->call = (struct broker_retried_call){.done = on_original_acknowledged};
     rocketmq_popper_ack_or_hide(self->popper, rocketmq_loan_queue(self->popper, self->loan),
                                 self->loan->offset, self->borrowing->order.holder, -1, &self->call);
 }
@@ -141,11 +141,11 @@ static void dead_letter_store(struct burial *self) {
         self->failure = "It is too large";
         return dead_letter_next(self);
     }
-    self->append = (struct rocketmq_append){.done = on_stored};
+    self->append = (struct rocketmq_append){.done = on_dead_letter_stored};
     rocketmq_queue_append(request, &self->lookup.topic, 0, &self->letter, 1, 0, &self->append);
 }
 
-static void on_topic(struct rocketmq_lookup *lookup) {
+static void on_dead_letter_topic_found(struct rocketmq_lookup *lookup) {
     struct burial *self = rt_container_of(lookup, struct burial, lookup);
     if (lookup->topic.presence != ROCKETMQ_TOPIC_EXISTS)
         return dead_lettering_fail(self, lookup->topic.why);
@@ -160,12 +160,12 @@ void rocketmq_dead_letters_start(struct rocketmq_popper *popper,
     struct burial *self = rt_arena_alloc(&request->arena, sizeof(*self));
     const struct rt_bytes topic =
         rocketmq_prefixed_name(ROCKETMQ_LETTERS_PREFIX, popper->group, &request->arena);
-    *self = (struct burial){.popper = popper,
-                            .borrowing = borrowing,
-                            .loan = borrowing->loans,
-                            .lookup = rocketmq_lookup_of(request, topic, on_topic),
-                            .decoder =
-                                broker_entry_decoder_new(rt_loop_slabs(request->server->loop), 0)};
+    *self = (struct burial){
+        .popper = popper,
+        .borrowing = borrowing,
+        .loan = borrowing->loans,
+        .lookup = rocketmq_lookup_of(request, topic, on_dead_letter_topic_found),
+        .decoder = broker_entry_decoder_new(rt_loop_slabs(request->server->loop), 0)};
     self->lookup.creates = 1;
     rocketmq_lookup_start(request->server, &self->lookup);
 }

@@ -51,14 +51,14 @@ static void pop_answer(struct pop *self, const struct places *places, struct rt_
     struct rocketmq_request *request = self->popper.request;
     rocketmq_answer_number(request, "popTime", (int64_t)self->borrowing.order.holder);
     rocketmq_answer_number(request, "invisibleTime", self->hides_ms);
-    rocketmq_answer_number(request, "reviveQid", rocketmq_popper_mark(&self->popper));
+    rocketmq_answer_number(request, "reviveQid", rocketmq_popper_identity_checksum(&self->popper));
     rocketmq_answer_number(request, "restNum", self->borrowing.rest);
     rocketmq_answer_field(request, "startOffsetInfo", rt_buf_bytes(&places->starts));
     rocketmq_answer_field(request, "msgOffsetInfo", rt_buf_bytes(&places->offsets));
     rocketmq_answer(request, body.size ? PROTO_ROCKETMQ_OK : PROTO_ROCKETMQ_POP_TIMED_OUT, body);
 }
 
-static void pop_hurry(struct rocketmq_request *request) {
+static void pop_cut_wait_short(struct rocketmq_request *request) {
     struct pop *self = pop_of(request->state);
     broker_borrowing_abandon(&self->borrowing);
     pop_answer(self, &(struct places){0}, RT_BYTES(NULL, 0));
@@ -94,7 +94,7 @@ static void loans_deliver(struct rocketmq_request *request) {
         queue = message.queue;
     }
     if (needs_check)
-        rocketmq_request_permit_unnamed(request, access, loans_deliver);
+        rocketmq_request_permit_hiding_name(request, access, loans_deliver);
     else if (oversized && !body.size)
         rocketmq_refuse(
             request, PROTO_ROCKETMQ_UNAVAILABLE,
@@ -112,7 +112,8 @@ static void loans_deliver(struct rocketmq_request *request) {
 
 // BORROWING
 
-static void on_borrowed(struct broker_borrowing *borrowing, const struct broker_refusal *refusal) {
+static void on_messages_leased(struct broker_borrowing *borrowing,
+                               const struct broker_refusal *refusal) {
     struct pop *self = rt_container_of(borrowing, struct pop, borrowing);
     struct rocketmq_request *request = self->popper.request;
     request->hurry = NULL;
@@ -132,17 +133,17 @@ static void borrowing_start(struct rocketmq_popper *popper) {
     const uint64_t now_ns = rt_loop_now(request->server->loop);
     if (request->conn->is_closed || request->server->is_stopping ||
         (borrowing->loan_count && request->arena.used_bytes > BYTES_MAX))
-        return pop_hurry(request);
+        return pop_cut_wait_short(request);
     borrowing->order.appetite =
         (struct broker_lease_appetite){.messages = self->count_max, .bytes = BYTES_MAX};
     borrowing->wait_ms = self->end_ns > now_ns ? (self->end_ns - now_ns) / RT_NS_PER_MS : 0;
-    request->hurry = pop_hurry;
+    request->hurry = pop_cut_wait_short;
     rocketmq_request_charge(request, borrowing->topic_count * BROKER_BORROWING_PART_BYTES);
     broker_borrowing_start(request->server->service, borrowing);
 }
 
 // A group that has used pulls continues from its committed offsets.
-static void on_settings(struct rocketmq_popper *popper) {
+static void on_group_settings_found(struct rocketmq_popper *popper) {
     struct pop *self = pop_of(popper);
     struct rocketmq_request *request = popper->request;
     struct rt_arena *arena = &request->arena;
@@ -152,7 +153,7 @@ static void on_settings(struct rocketmq_popper *popper) {
         return rocketmq_refuse(request, PROTO_ROCKETMQ_NOT_PERMITTED,
                                "An operator has switched the group off");
     borrowing->topic_count = popper->queue < 0 ? popper->topic->read_queues : 1;
-    if (!borrowing->topic_count) return pop_hurry(request);
+    if (!borrowing->topic_count) return pop_cut_wait_short(request);
     struct rt_bytes *topics = rt_arena_zero(arena, borrowing->topic_count, sizeof(*topics));
     for (size_t i = 0; i < borrowing->topic_count; i++) {
         const uint32_t queue = rocketmq_loan_queue(popper, &(struct broker_loan){.topic = i});
@@ -189,12 +190,12 @@ static bool filter_read(struct rocketmq_request *request, struct broker_lease_fi
     return is_valid;
 }
 
-static void on_opened(struct rocketmq_popper *popper) {
+static void on_popper_opened(struct rocketmq_popper *popper) {
     if (!(popper->topic->permissions & ROCKETMQ_MAY_READ))
         return rocketmq_refuse(popper->request, PROTO_ROCKETMQ_NOT_PERMITTED,
                                "The topic's perm does not permit reading");
     if (!filter_read(popper->request, &pop_of(popper)->borrowing.order.filter)) return;
-    popper->next = on_settings;
+    popper->next = on_group_settings_found;
     rocketmq_popper_find_settings(popper);
 }
 
@@ -202,8 +203,9 @@ void rocketmq_on_pop(struct rocketmq_request *request) {
     struct pop *self = rt_arena_zero(&request->arena, 1, sizeof(*self));
     int64_t wait_ms = rocketmq_number(request, "pollTime", 0);
     wait_ms = wait_ms < 0 ? 0 : wait_ms > WAIT_MAX_MS ? WAIT_MAX_MS : wait_ms;
-    self->popper = (struct rocketmq_popper){.request = request, .next = on_opened};
-    self->borrowing = (struct broker_borrowing){.arena = &request->arena, .done = on_borrowed};
+    self->popper = (struct rocketmq_popper){.request = request, .next = on_popper_opened};
+    self->borrowing =
+        (struct broker_borrowing){.arena = &request->arena, .done = on_messages_leased};
     self->end_ns = rt_loop_now(request->server->loop) + (uint64_t)wait_ms * RT_NS_PER_MS;
     self->is_ordered = rt_bytes_equal(rocketmq_field(request, "order"), RT_BYTES_LITERAL("true"));
     if (rocketmq_need_number(request, "queueId", -1, INT32_MAX, &self->popper.queue) &&

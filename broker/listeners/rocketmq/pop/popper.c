@@ -10,7 +10,7 @@ enum { MEMOS = 64, MEMO_MS = 5000, SETTLE_TIMEOUT_MS = 10000 };
 
 // PERMISSIONS
 
-static void on_topic(struct rocketmq_request *request, const struct rocketmq_topic *topic) {
+static void on_topic_found(struct rocketmq_request *request, const struct rocketmq_topic *topic) {
     struct rocketmq_popper *self = request->state;
     self->topic = topic;
     self->subscription =
@@ -28,7 +28,7 @@ void rocketmq_popper_open(struct rocketmq_popper *popper) {
         return rocketmq_refuse(request, PROTO_ROCKETMQ_BAD_ARGUMENT,
                                "A retry topic can only be pulled");
     request->state = popper;
-    rocketmq_request_find_consumed(request, topic, popper->queue, group, on_topic);
+    rocketmq_request_find_queue_for_group(request, topic, popper->queue, group, on_topic_found);
 }
 
 // SETTINGS
@@ -55,8 +55,8 @@ static void cache_entry_free(struct memo *memo) {
     rt_free(memo);
 }
 
-static void on_settings(struct rocketmq_request *request,
-                        const struct rocketmq_group_settings *settings) {
+static void on_group_settings_read(struct rocketmq_request *request,
+                                   const struct rocketmq_group_settings *settings) {
     struct rocketmq_popper *self = request->state;
     struct rt_loop *loop = request->server->loop;
     const char *key;
@@ -84,7 +84,7 @@ void rocketmq_popper_find_settings(struct rocketmq_popper *popper) {
         memo->asked_ns = now_ns;
     }
     rocketmq_request_group_settings(popper->request, popper->group, popper->topic->given,
-                                    on_settings);
+                                    on_group_settings_read);
 }
 
 void rocketmq_poppers_forget(struct rocketmq_conn *conn) {
@@ -95,7 +95,7 @@ void rocketmq_poppers_forget(struct rocketmq_conn *conn) {
 
 // SETTLING
 
-int64_t rocketmq_popper_mark(const struct rocketmq_popper *popper) {
+int64_t rocketmq_popper_identity_checksum(const struct rocketmq_popper *popper) {
     const char *cluster = broker_service_cluster(popper->request->server->service);
     const struct rocketmq_topic *topic = popper->topic;
     const uint32_t crc = rt_crc32c(rt_crc32c(0, rt_bytes_of(cluster)), topic->name.full);

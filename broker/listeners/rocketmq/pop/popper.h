@@ -28,7 +28,7 @@ void rocketmq_popper_find_settings(struct rocketmq_popper *popper);
 
 // Returns the `reviveQid` of the topic's handles. It tells them apart from those of another group,
 // topic or cluster, and of an earlier topic of that name.
-int64_t rocketmq_popper_mark(const struct rocketmq_popper *popper);
+int64_t rocketmq_popper_identity_checksum(const struct rocketmq_popper *popper);
 
 // Acknowledges a message, or hides it for `hides_ms` if that is not negative. The caller has set
 // the `done` of `call`.

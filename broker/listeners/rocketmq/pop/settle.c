@@ -36,7 +36,7 @@ static void ack_or_hide_start(struct rocketmq_popper *popper) {
     static const struct broker_refusal foreign = {BROKER_REASON_NO_CONSUMER, "It is not from here"};
     struct settle *self = rt_container_of(popper, struct settle, popper);
     self->asked_ms = (int64_t)rocketmq_wall_ms(popper->request->server);
-    if (self->revive_queue != rocketmq_popper_mark(popper))
+    if (self->revive_queue != rocketmq_popper_identity_checksum(popper))
         return on_ack_or_hide_done(&self->call, &foreign, RT_BYTES(NULL, 0));
     self->call.done = on_ack_or_hide_done;
     rocketmq_request_charge(popper->request, 0);

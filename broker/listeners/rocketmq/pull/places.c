@@ -100,14 +100,15 @@ void rocketmq_place_free(struct rocketmq_place *place) {
     rt_free(place);
 }
 
-static struct rocketmq_place *place_unlist(struct rocketmq_place *place) {
+static struct rocketmq_place *place_remove_from_cache(struct rocketmq_place *place) {
     HASH_DEL(places_of(place->conn)->kept, place);
     rt_timer_cancel(&place->idle);
     return place;
 }
 
-static void on_idle(struct rt_timer *timer) {
-    rocketmq_place_free(place_unlist(rt_container_of(timer, struct rocketmq_place, idle)));
+static void on_place_idle_timeout(struct rt_timer *timer) {
+    rocketmq_place_free(
+        place_remove_from_cache(rt_container_of(timer, struct rocketmq_place, idle)));
 }
 
 static struct rocketmq_place *place_new(struct rocketmq_request *request, struct rt_bytes key,
@@ -121,7 +122,7 @@ static struct rocketmq_place *place_new(struct rocketmq_request *request, struct
     place->charge = charge;
     place->key_size = key.size;
     memcpy(place->key, key.data, key.size);
-    rt_timer_init(&place->idle, request->server->loop, on_idle, "rocketmq.place");
+    rt_timer_init(&place->idle, request->server->loop, on_place_idle_timeout, "rocketmq.place");
     places_of(request->conn)->count++;
     return place;
 }
@@ -139,8 +140,8 @@ struct rocketmq_place *rocketmq_place_acquire(struct rocketmq_request *request,
     rt_write_u8(&w, '/');
     rt_write_bytes(&w, group);
     HASH_FIND(hh, places_of(request->conn)->kept, key, w.written, place);
-    place =
-        place ? place_unlist(place) : place_new(request, RT_BYTES(key, w.written), topic, queue);
+    place = place ? place_remove_from_cache(place)
+                  : place_new(request, RT_BYTES(key, w.written), topic, queue);
     if (!place || filter_set(place, request, subscription->is_sql, subscription->expression))
         return place;
     rocketmq_place_free(place);
@@ -151,7 +152,7 @@ void rocketmq_place_cache(struct rocketmq_place *place) {
     struct places *places = places_of(place->conn);
     struct rocketmq_place *other;
     HASH_FIND(hh, places->kept, place->key, place->key_size, other);
-    if (other) rocketmq_place_free(place_unlist(other));
+    if (other) rocketmq_place_free(place_remove_from_cache(other));
     HASH_ADD(hh, places->kept, key, place->key_size, place);
     broker_scan_idle(place->scan);
     rt_timer_after(&place->idle, IDLE_MS * RT_NS_PER_MS);
@@ -166,6 +167,6 @@ size_t rocketmq_place_read_bytes(const struct rocketmq_place *place) {
 
 void rocketmq_places_forget(struct rocketmq_conn *conn) {
     struct places *places = conn->states[ROCKETMQ_PULL];
-    while (places && places->kept) rocketmq_place_free(place_unlist(places->kept));
+    while (places && places->kept) rocketmq_place_free(place_remove_from_cache(places->kept));
     rt_free(places);
 }

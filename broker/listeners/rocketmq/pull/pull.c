@@ -59,7 +59,7 @@ static void offset_moved_answer(struct pull *self, int64_t offset) {
     rocketmq_place_free(self->place);
 }
 
-static void pull_hurry(struct rocketmq_request *request) {
+static void pull_cut_wait_short(struct rocketmq_request *request) {
     struct pull *self = request->state;
     rt_account_wait_cancel(&self->turn);
     pull_answer(self, PROTO_ROCKETMQ_PULL_AGAIN, self->first, RT_BYTES(NULL, 0));
@@ -98,7 +98,7 @@ static enum stop messages_add(struct pull *self, struct rt_buf *body,
 static void pull_continue(struct pull *self);
 static void on_origin_permitted(struct rocketmq_request *request);
 
-static void on_read(void *context, enum broker_offset_outcome outcome) {
+static void on_scan_read(void *context, enum broker_offset_outcome outcome) {
     struct pull *self = context;
     const struct broker_offset_bounds bounds = broker_scan_bounds(self->place->scan);
     const int64_t offset = broker_scan_offset(self->place->scan);
@@ -113,7 +113,7 @@ static void on_read(void *context, enum broker_offset_outcome outcome) {
 }
 
 // Reads on over gaps and rejected messages, until the time or the work is used up.
-static void more_read(struct pull *self) {
+static void scan_read_more_or_end(struct pull *self) {
     struct broker_scan *scan = self->place->scan;
     const uint64_t now_ns = rt_loop_now(self->request->server->loop);
     const uint64_t wait_ms =
@@ -131,18 +131,18 @@ static void more_read(struct pull *self) {
     broker_scan_read(scan,
                      &(struct broker_scan_read){.wait_ms = wait_ms,
                                                 .bytes_max = rocketmq_place_read_bytes(self->place),
-                                                .done = on_read,
+                                                .done = on_scan_read,
                                                 .context = self});
 }
 
 // Releases the pull's place first, since a refusal ends the request without calling back into this
 // file.
-static void origin_check(struct pull *self, struct broker_access access) {
+static void origin_topic_access_check(struct pull *self, struct broker_access access) {
     self->checked = broker_scan_offset(self->place->scan);
     self->request->hurry = NULL;
     rocketmq_place_cache(self->place);
     self->place = NULL;
-    rocketmq_request_permit_unnamed(self->request, access, on_origin_permitted);
+    rocketmq_request_permit_hiding_name(self->request, access, on_origin_permitted);
 }
 
 static void too_large_refuse(struct pull *self) {
@@ -166,11 +166,11 @@ static void pull_advance(struct rt_account_wait *turn) {
     if (body->size)
         pull_end(self, PROTO_ROCKETMQ_OK, rt_buf_bytes(body));
     else if (stop == STOP_UNCHECKED)
-        origin_check(self, access);
+        origin_topic_access_check(self, access);
     else if (stop == STOP_TOO_LARGE)
         too_large_refuse(self);
     else
-        more_read(self);
+        scan_read_more_or_end(self);
     if (body->size > BYTES_MAX) rt_buf_fini(body);
 }
 
@@ -199,7 +199,7 @@ static bool subscription_find(struct pull *self, struct rocketmq_subscription *f
         *found = *known;
         return true;
     }
-    rocketmq_conn_remind(request->conn, self->group);
+    rocketmq_conn_prompt_heartbeat(request->conn, self->group);
     rocketmq_refuse(request,
                     known ? PROTO_ROCKETMQ_OLD_SUBSCRIPTION : PROTO_ROCKETMQ_NO_SUBSCRIPTION,
                     "No heartbeat of this connection has named this subscription yet");
@@ -217,9 +217,9 @@ static bool place_find(struct pull *self) {
 static void pull_begin(struct pull *self, int64_t offset) {
     broker_scan_seek(self->place->scan, offset);
     self->has_read = false;
-    self->request->hurry = pull_hurry;
+    self->request->hurry = pull_cut_wait_short;
     if (self->request->conn->is_closed || self->request->server->is_stopping)
-        return pull_hurry(self->request);
+        return pull_cut_wait_short(self->request);
     pull_continue(self);
 }
 
@@ -228,8 +228,8 @@ static void on_origin_permitted(struct rocketmq_request *request) {
     if (place_find(self)) pull_begin(self, self->checked);
 }
 
-static void on_pull_decided(struct rocketmq_exchange *exchange,
-                            const struct broker_refusal *refusal, int64_t moves_to) {
+static void on_offset_cache_answered(struct rocketmq_exchange *exchange,
+                                     const struct broker_refusal *refusal, int64_t moves_to) {
     struct pull *self = rt_container_of(exchange, struct pull, exchange);
     if (refusal) return rocketmq_fail(self->request, refusal);
     if (!place_find(self)) return;
@@ -237,7 +237,7 @@ static void on_pull_decided(struct rocketmq_exchange *exchange,
     pull_begin(self, self->first);
 }
 
-static void on_topic(struct rocketmq_request *request, const struct rocketmq_topic *topic) {
+static void on_topic_found(struct rocketmq_request *request, const struct rocketmq_topic *topic) {
     struct pull *self = request->state;
     self->topic = topic;
     if (!(topic->permissions & ROCKETMQ_MAY_READ))
@@ -250,8 +250,8 @@ static void on_topic(struct rocketmq_request *request, const struct rocketmq_top
                                                 .commit = commit < 0 ? -1 : commit,
                                                 .is_pull = true,
                                                 .pulled = self->first,
-                                                .done = on_pull_decided};
-    rocketmq_exchange_start(&self->exchange, topic, self->queue);
+                                                .done = on_offset_cache_answered};
+    rocketmq_offset_exchange_start(&self->exchange, topic, self->queue);
 }
 
 void rocketmq_on_pull(struct rocketmq_request *request) {
@@ -277,8 +277,8 @@ void rocketmq_on_pull(struct rocketmq_request *request) {
     self->queue = (uint32_t)queue;
     self->work = WORK_MAX;
     self->checked = -1;
-    rocketmq_request_find_consumed(request, rocketmq_field(request, "topic"), queue, self->group,
-                                   on_topic);
+    rocketmq_request_find_queue_for_group(request, rocketmq_field(request, "topic"), queue,
+                                          self->group, on_topic_found);
 }
 
 // CHECKING A FILTER

@@ -59,7 +59,7 @@ static void messages_answer(struct rocketmq_request *request) {
     struct rt_buf body = {0};
     while (self->checked < self->count) {
         if (rocketmq_origin_needs_check(request, self->messages[self->checked++], &access))
-            return rocketmq_request_permit_unnamed(request, access, messages_answer);
+            return rocketmq_request_permit_hiding_name(request, access, messages_answer);
     }
     if (rt_conn_is_full(&request->conn->net.stream))
         return rocketmq_fail_for_now(request, "The client has not read its earlier answers");
@@ -87,7 +87,7 @@ static void hits_answer(struct query *self) {
                            RT_BYTES(NULL, 0));
 }
 
-static void hits_read(struct broker_key_query *keys) {
+static void next_key_hit_read(struct broker_key_query *keys) {
     struct query *self = rt_container_of(keys, struct query, keys);
     if (self->next == keys->count || self->count == self->count_max ||
         self->bytes >= ANSWER_BYTES_MAX || self->request->conn->is_closed)
@@ -108,17 +108,18 @@ static void on_hit_read(struct rocketmq_finding *finding, const struct broker_re
         self->messages[self->count++] = message;
         self->bytes += message->body.size + message->properties.size;
     }
-    hits_read(&self->keys);
+    next_key_hit_read(&self->keys);
 }
 
-static void on_keyed_topic(struct rocketmq_request *request, const struct rocketmq_topic *topic) {
+static void on_key_query_topic_found(struct rocketmq_request *request,
+                                     const struct rocketmq_topic *topic) {
     struct query *self = request->state;
     if (!search_begin(self)) return;
     self->finding.topic = topic;
     self->finding.done = on_hit_read;
     self->keys.topic = &topic->name;
     self->keys.partitions = topic->is_partitioned ? topic->partitions : 0;
-    self->keys.done = hits_read;
+    self->keys.done = next_key_hit_read;
     broker_key_query_start(request->server->service, &self->keys);
 }
 
@@ -139,7 +140,7 @@ void rocketmq_on_query_by_key(struct rocketmq_request *request) {
         rt_bytes_equal(rocketmq_field(request, "indexType"), RT_BYTES_LITERAL("U")))
         self->keys.property = RT_BYTES_LITERAL("UNIQ_KEY");
     rocketmq_request_find_topic(request, rocketmq_field(request, "topic"), BROKER_OP_READ,
-                                on_keyed_topic);
+                                on_key_query_topic_found);
 }
 
 // BY ID. The topics that fit the locator are searched in turn. The permission is checked on the
@@ -152,7 +153,7 @@ static void candidates_search(struct query *self) {
     search_end(self);
     if (!self->count)
         return rocketmq_refuse(request, PROTO_ROCKETMQ_ERROR, "No message has this id");
-    rocketmq_request_permit_unnamed(
+    rocketmq_request_permit_hiding_name(
         request,
         rocketmq_topic_access(request, &self->holder->name, RT_BYTES(NULL, 0), BROKER_OP_READ),
         messages_answer);
@@ -179,7 +180,7 @@ static void candidate_read(struct query *self, const struct rocketmq_topic *topi
     rocketmq_finding_start(&self->finding);
 }
 
-static void on_candidate(struct rocketmq_lookup *lookup) {
+static void on_candidate_topic_found(struct rocketmq_lookup *lookup) {
     struct query *self = lookup->request->state;
     if (lookup->topic.presence == ROCKETMQ_TOPIC_UNDECIDED)
         return search_fail(self, BROKER_REASON_NOT_READY, lookup->topic.why);
@@ -197,12 +198,13 @@ static bool candidate_add(struct query *self, struct rt_bytes full, struct rt_ar
     if (!rocketmq_locator_fits(self->finding.locator, given, queue)) return true;
     if (self->candidate_count == CANDIDATES_MAX) return false;
     struct rocketmq_lookup *lookup = &self->candidates[self->candidate_count++];
-    *lookup = rocketmq_lookup_of(request, rt_arena_copy(&request->arena, given), on_candidate);
+    *lookup = rocketmq_lookup_of(request, rt_arena_copy(&request->arena, given),
+                                 on_candidate_topic_found);
     lookup->partitions_min = queue + 1;
     return true;
 }
 
-static void on_listed(struct broker_list_query *list, rt_err err) {
+static void on_topics_listed(struct broker_list_query *list, rt_err err) {
     struct query *self = rt_container_of(list, struct query, list);
     struct rt_arena scratch = {0};
     bool is_whole = true;
@@ -218,16 +220,18 @@ static void on_listed(struct broker_list_query *list, rt_err err) {
 static void topics_list(struct rocketmq_request *request) {
     struct query *self = request->state;
     if (!search_begin(self)) return;
-    self->list = (struct broker_list_query){.kinds = BROKER_LIST_PERSISTENT, .done = on_listed};
+    self->list =
+        (struct broker_list_query){.kinds = BROKER_LIST_PERSISTENT, .done = on_topics_listed};
     broker_resolve_list(request->server->service, rt_bytes_of(request->conn->space), &self->list);
 }
 
 static void namespace_search(struct rocketmq_request *request) {
-    rocketmq_cluster_permit(request, BROKER_OP_DESCRIBE, topics_list);
+    rocketmq_cluster_authorize(request, BROKER_OP_DESCRIBE, topics_list);
 }
 
 // The id may be that of a retry, which the user knows under the name of its first topic.
-static void on_named_topic(struct rocketmq_request *request, const struct rocketmq_topic *topic) {
+static void on_named_topic_found(struct rocketmq_request *request,
+                                 const struct rocketmq_topic *topic) {
     struct query *self = request->state;
     if (rocketmq_queue_of_locator(topic, self->finding.locator) < 0)
         return namespace_search(request);
@@ -239,5 +243,5 @@ void rocketmq_on_query_by_id(struct rocketmq_request *request) {
     const struct rt_bytes topic = rocketmq_field(request, "topic");
     if (!rocketmq_need_number(request, "offset", 0, INT64_MAX, &self->finding.locator)) return;
     if (!topic.size) return namespace_search(request);
-    rocketmq_request_find_topic(request, topic, BROKER_OP_READ, on_named_topic);
+    rocketmq_request_find_topic(request, topic, BROKER_OP_READ, on_named_topic_found);
 }

@@ -50,7 +50,7 @@ static bool has_id(const struct proto_rocketmq_message *message, struct rt_bytes
 }
 
 // Keeps the message if it matches. Returns false if it is the second match.
-static bool match_record(struct search *self, const struct broker_message *stored) {
+static bool message_keep_if_id_matches(struct search *self, const struct broker_message *stored) {
     struct rocketmq_request *request = self->finding->request;
     struct proto_rocketmq_message message;
     struct rt_buf scratch = {0};
@@ -68,12 +68,12 @@ static bool match_record(struct search *self, const struct broker_message *store
     return !is_second;
 }
 
-static void on_read(void *context, enum broker_offset_outcome outcome);
+static void on_scan_read(void *context, enum broker_offset_outcome outcome);
 
-static void wanted_read(struct search *self) {
+static void wanted_offset_read(struct search *self) {
     broker_scan_seek(self->scan, self->wanted);
-    broker_scan_read(self->scan,
-                     &(struct broker_scan_read){.bytes_max = 1, .done = on_read, .context = self});
+    broker_scan_read(self->scan, &(struct broker_scan_read){
+                                     .bytes_max = 1, .done = on_scan_read, .context = self});
 }
 
 static void on_end_confirmed(struct broker_offset_lookup *lookup,
@@ -82,15 +82,15 @@ static void on_end_confirmed(struct broker_offset_lookup *lookup,
     if (outcome) return search_end(self, broker_offset_refusal(outcome));
     self->has_confirmed_end = true;
     if (self->wanted >= lookup->answer.bounds.stable) return search_end(self, NULL);
-    wanted_read(self);
+    wanted_offset_read(self);
 }
 
 // Confirms the log's end before giving up, since a broker that has lost the topic would not know
 // its last messages.
-static void search_from(struct search *self, int64_t least) {
+static void search_continue_from_offset(struct search *self, int64_t least) {
     if (self->finding->has_offset) return search_end(self, NULL);
     self->wanted = rocketmq_locator_offset(self->finding->locator, least);
-    if (self->wanted < broker_scan_bounds(self->scan).stable) return wanted_read(self);
+    if (self->wanted < broker_scan_bounds(self->scan).stable) return wanted_offset_read(self);
     if (self->found || self->has_confirmed_end) return search_end(self, NULL);
     self->lookup = (struct broker_offset_lookup){.query = {.subject = BROKER_OFFSET_CONFIRMED_END},
                                                  .done = on_end_confirmed};
@@ -98,7 +98,7 @@ static void search_from(struct search *self, int64_t least) {
                                   &self->lookup);
 }
 
-static void on_read(void *context, enum broker_offset_outcome outcome) {
+static void on_scan_read(void *context, enum broker_offset_outcome outcome) {
     static const struct broker_refusal ambiguous = {BROKER_REASON_NOT_ALLOWED,
                                                     "Several messages of the queue have this id"};
     static const struct broker_refusal held_back = {
@@ -107,21 +107,21 @@ static void on_read(void *context, enum broker_offset_outcome outcome) {
     const struct broker_offset_bounds bounds = broker_scan_bounds(self->scan);
     int64_t work = INT64_MAX;
     if (outcome == BROKER_OFFSETS_OUT_OF_RANGE)
-        return self->wanted < bounds.start ? search_from(self, bounds.start)
+        return self->wanted < bounds.start ? search_continue_from_offset(self, bounds.start)
                                            : search_end(self, NULL);
     if (outcome) return search_end(self, broker_offset_refusal(outcome));
     const struct broker_message *stored = broker_scan_peek(self->scan, NULL, &work);
     const int64_t offset = broker_scan_offset(self->scan);
     if (offset > self->wanted || (!stored && offset >= bounds.stable))
-        return search_from(self, offset);
-    if (broker_scan_lacks_memory(self->scan)) return wanted_read(self);
+        return search_continue_from_offset(self, offset);
+    if (broker_scan_lacks_memory(self->scan)) return wanted_offset_read(self);
     if (!stored) return search_end(self, &held_back);
-    if (!match_record(self, stored)) return search_end(self, &ambiguous);
+    if (!message_keep_if_id_matches(self, stored)) return search_end(self, &ambiguous);
     if (self->found && self->finding->id.size) return search_end(self, NULL);
-    search_from(self, offset + 1);
+    search_continue_from_offset(self, offset + 1);
 }
 
-static void on_absent(struct rt_task *task) {
+static void on_message_absent(struct rt_task *task) {
     search_end(rt_container_of(task, struct search, absent), NULL);
 }
 
@@ -138,7 +138,7 @@ void rocketmq_finding_start(struct rocketmq_finding *finding) {
     self->finding = finding;
     const int64_t queue = rocketmq_queue_of_locator(topic, finding->locator);
     if (queue < 0) {
-        rt_task_init(&self->absent, on_absent, "rocketmq.finding");
+        rt_task_init(&self->absent, on_message_absent, "rocketmq.finding");
         return rt_defer(request->server->loop, &self->absent);
     }
     self->queue = (uint32_t)queue;
@@ -146,7 +146,7 @@ void rocketmq_finding_start(struct rocketmq_finding *finding) {
     self->scan = broker_scan_open(request->server->service, &self->name);
     self->wanted =
         finding->has_offset ? finding->offset : rocketmq_locator_offset(finding->locator, 0);
-    wanted_read(self);
+    wanted_offset_read(self);
 }
 
 // FILTERS

@@ -34,9 +34,9 @@ void rocketmq_finding_start(struct rocketmq_finding *finding);
 int64_t rocketmq_queue_of_locator(const struct rocketmq_topic *topic, int64_t locator);
 
 // Returns true if the permission to consume the message's original topic is still unchecked, and
-// sets `access` for rocketmq_request_permit_unnamed(). Retries and dead letters need that check,
-// since otherwise the easily obtained group permission would expose them. `access` borrows from the
-// request.
+// sets `access` for rocketmq_request_permit_hiding_name(). Retries and dead letters need that
+// check, since otherwise the easily obtained group permission would expose them. `access` borrows
+// from the request.
 bool rocketmq_origin_needs_check(struct rocketmq_request *request,
                                  const struct proto_rocketmq_message *message,
                                  struct broker_access *access);

@@ -16,11 +16,11 @@ static int32_t int32_parse(struct rt_bytes text) {
 
 // These properties are written first, so that no other takes their space: clients drop a message
 // without its tag, and a retry needs its topic.
-static bool comes_first(struct rt_bytes name) {
+static bool is_property_written_first(struct rt_bytes name) {
     return IS(name, "TAGS") || IS(name, "RETRY_TOPIC") || IS(name, "UNIQ_KEY");
 }
 
-static bool is_hidden(struct rt_bytes name) {
+static bool is_hidden_property(struct rt_bytes name) {
     return BEGINS(name, ROCKETMQ_OWN_PREFIX) || BEGINS(name, "queue.") || BEGINS(name, "half.") ||
            IS(name, "CLUSTER") || IS(name, "POP_CK") || IS(name, "__MSG_PROP_REPL_SOURCE_POSITION");
 }
@@ -31,7 +31,7 @@ static void properties_render(const struct rocketmq_conn *conn, const struct bro
     bool shows_key = false;
     for (size_t i = 0; i < stored->properties_count; i++) {
         const struct rt_bytes name = first[i].key, value = first[i].value;
-        if (comes_first(name)) proto_rocketmq_property_append(text, name, value);
+        if (is_property_written_first(name)) proto_rocketmq_property_append(text, name, value);
         if (IS(name, ROCKETMQ_FLAG_PROPERTY)) out->flag = int32_parse(value);
         if (IS(name, ROCKETMQ_RETRIES_PROPERTY)) out->retries = int32_parse(value);
         if (IS(name, ROCKETMQ_BORN_HOST_PROPERTY)) out->born_host = proto_rocketmq_host_of(value);
@@ -48,7 +48,8 @@ static void properties_render(const struct rocketmq_conn *conn, const struct bro
             stored->key);
     for (size_t i = 0; i < stored->properties_count; i++) {
         struct rt_bytes name = first[i].key;
-        if (rt_bytes_strip(&name, ROCKETMQ_USER_PREFIX) || (!comes_first(name) && !is_hidden(name)))
+        if (rt_bytes_strip(&name, ROCKETMQ_USER_PREFIX) ||
+            (!is_property_written_first(name) && !is_hidden_property(name)))
             proto_rocketmq_property_append(text, name, first[i].value);
     }
 }

@@ -10,7 +10,8 @@ static void row_lookup_start(struct rocketmq_row *row) {
 }
 
 // A partition that was never used is empty.
-static void on_row(struct broker_offset_lookup *lookup, enum broker_offset_outcome outcome) {
+static void on_row_offset_found(struct broker_offset_lookup *lookup,
+                                enum broker_offset_outcome outcome) {
     struct rocketmq_row *row = rt_container_of(lookup, struct rocketmq_row, lookup);
     struct rocketmq_sheet *sheet = row->sheet;
     if (outcome == BROKER_OFFSETS_NO_TOPIC)
@@ -32,11 +33,11 @@ struct rocketmq_sheet *rocketmq_sheet_new(struct rocketmq_request *request,
                                 .rows = rt_arena_zero(&request->arena, count, sizeof(*sheet->rows)),
                                 .count = count};
     for (uint32_t i = 0; i < count; i++)
-        sheet->rows[i] =
-            (struct rocketmq_row){.lookup = {.query.subject = BROKER_OFFSET_END, .done = on_row},
-                                  .sheet = sheet,
-                                  .queue = first + i,
-                                  .offset = -1};
+        sheet->rows[i] = (struct rocketmq_row){
+            .lookup = {.query.subject = BROKER_OFFSET_END, .done = on_row_offset_found},
+            .sheet = sheet,
+            .queue = first + i,
+            .offset = -1};
     rocketmq_request_charge(request, 0);
     return sheet;
 }

@@ -11,20 +11,20 @@
 // COPIES
 
 // Keeps the value that the message has, if any.
-static void property_keep(struct rt_buf *copy, struct rt_bytes properties, const char *name,
-                          struct rt_bytes fallback) {
+static void property_copy_or_default(struct rt_buf *copy, struct rt_bytes properties,
+                                     const char *name, struct rt_bytes fallback) {
     const struct rt_bytes own = proto_rocketmq_property(properties, name);
     if (own.size || fallback.size)
         (void)proto_rocketmq_property_append(copy, rt_bytes_of(name), own.size ? own : fallback);
 }
 
-static bool is_rewritten(struct rt_bytes name) {
+static bool is_property_rewritten(struct rt_bytes name) {
     return rt_comma_list_has("DELAY,RETRY_TOPIC,ORIGIN_MESSAGE_ID,TAGS,UNIQ_KEY,CLUSTER", name);
 }
 
 // What a consumer needs comes first, since other properties may not fit any more.
-struct proto_rocketmq_message rocketmq_failed_copy(const struct proto_rocketmq_message *message,
-                                                   int64_t level, struct rt_arena *arena) {
+struct proto_rocketmq_message rocketmq_message_copy_for_retry(
+    const struct proto_rocketmq_message *message, int64_t level, struct rt_arena *arena) {
     struct proto_rocketmq_message copy = *message;
     struct rt_bytes rest = message->properties, name, value;
     struct rt_buf text = {0};
@@ -35,12 +35,13 @@ struct proto_rocketmq_message rocketmq_failed_copy(const struct proto_rocketmq_m
     // Ignores a RETRY_TOPIC set by the producer: that property decides which topic's permission the
     // retries need.
     const bool is_first = !rocketmq_group_of_topic(message->topic).size;
-    property_keep(&text, is_first ? RT_BYTES(NULL, 0) : rest, "RETRY_TOPIC", message->topic);
-    property_keep(&text, rest, "ORIGIN_MESSAGE_ID", RT_BYTES(id, sizeof(id)));
-    property_keep(&text, rest, "TAGS", RT_BYTES(NULL, 0));
-    property_keep(&text, rest, "UNIQ_KEY", RT_BYTES(NULL, 0));
+    property_copy_or_default(&text, is_first ? RT_BYTES(NULL, 0) : rest, "RETRY_TOPIC",
+                             message->topic);
+    property_copy_or_default(&text, rest, "ORIGIN_MESSAGE_ID", RT_BYTES(id, sizeof(id)));
+    property_copy_or_default(&text, rest, "TAGS", RT_BYTES(NULL, 0));
+    property_copy_or_default(&text, rest, "UNIQ_KEY", RT_BYTES(NULL, 0));
     while (proto_rocketmq_property_next(&rest, &name, &value)) {
-        if (!is_rewritten(name)) (void)proto_rocketmq_property_append(&text, name, value);
+        if (!is_property_rewritten(name)) (void)proto_rocketmq_property_append(&text, name, value);
     }
     copy.properties = rt_arena_copy(arena, rt_buf_bytes(&text));
     if (copy.retries < INT32_MAX) copy.retries++;
@@ -66,7 +67,7 @@ static void on_appended(struct rocketmq_append *append, const struct broker_refu
     self->stored(self->lookup.request, offset);
 }
 
-static void on_topic(struct rocketmq_lookup *lookup) {
+static void on_topic_found(struct rocketmq_lookup *lookup) {
     struct letter *self = rt_container_of(lookup, struct letter, lookup);
     struct rocketmq_request *request = lookup->request;
     const struct rocketmq_topic *topic = &lookup->topic;
@@ -91,7 +92,7 @@ void rocketmq_letter_store(struct rocketmq_request *request, struct rt_bytes gro
     struct letter *self = rt_arena_alloc(&request->arena, sizeof(*self));
     const struct rt_bytes topic = rocketmq_prefixed_name(
         is_dead ? ROCKETMQ_LETTERS_PREFIX : ROCKETMQ_RETRY_PREFIX, group, &request->arena);
-    *self = (struct letter){.lookup = rocketmq_lookup_of(request, topic, on_topic),
+    *self = (struct letter){.lookup = rocketmq_lookup_of(request, topic, on_topic_found),
                             .message = message,
                             .is_dead = is_dead,
                             .stored = stored};
@@ -109,7 +110,7 @@ struct retry_send {
 };
 
 // Clears the delay level, or a program that resends a dead letter would delay it.
-static void level_clear(struct proto_rocketmq_message *message, struct rt_arena *arena) {
+static void delay_level_clear(struct proto_rocketmq_message *message, struct rt_arena *arena) {
     struct rt_bytes rest = message->properties, name, value;
     struct rt_buf text = {0};
     while (proto_rocketmq_property_next(&rest, &name, &value)) {
@@ -122,12 +123,12 @@ static void level_clear(struct proto_rocketmq_message *message, struct rt_arena 
 }
 
 // In a group with locks the message is dead at once, since a retry would break the order.
-static void on_settings(struct rocketmq_request *request,
-                        const struct rocketmq_group_settings *settings) {
+static void on_group_settings_read(struct rocketmq_request *request,
+                                   const struct rocketmq_group_settings *settings) {
     const struct retry_send *self = request->state;
     const int64_t most = self->retries_max < 0 ? settings->retries_max : self->retries_max;
     const bool is_dead = settings->has_locks || self->message->retries > most;
-    if (is_dead) level_clear(self->message, &request->arena);
+    if (is_dead) delay_level_clear(self->message, &request->arena);
     request->state = self->state;
     rocketmq_letter_store(request, rocketmq_group_of_topic(self->message->topic), *self->message,
                           is_dead, self->stored);
@@ -136,7 +137,7 @@ static void on_settings(struct rocketmq_request *request,
 static void on_permitted(struct rocketmq_request *request) {
     const struct retry_send *self = request->state;
     rocketmq_request_group_settings(request, rocketmq_group_of_topic(self->message->topic),
-                                    RT_BYTES(NULL, 0), on_settings);
+                                    RT_BYTES(NULL, 0), on_group_settings_read);
 }
 
 void rocketmq_retry_store(struct rocketmq_request *request, struct proto_rocketmq_message *message,

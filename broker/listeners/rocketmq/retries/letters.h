@@ -9,8 +9,8 @@
 
 // Returns the copy of a delivered message (../read/reading.h) that has failed: it has one more
 // retry, this delay level, and names its origin. It borrows from `message` and `arena`.
-struct proto_rocketmq_message rocketmq_failed_copy(const struct proto_rocketmq_message *message,
-                                                   int64_t level, struct rt_arena *arena);
+struct proto_rocketmq_message rocketmq_message_copy_for_retry(
+    const struct proto_rocketmq_message *message, int64_t level, struct rt_arena *arena);
 
 // `offset` is -1 if the message is delayed.
 typedef void rocketmq_stored_fn(struct rocketmq_request *request, int64_t offset);

@@ -20,7 +20,7 @@ struct send_back {
 
 // THE COPY
 
-static void on_stored(struct rocketmq_request *request, int64_t offset) {
+static void on_copy_stored(struct rocketmq_request *request, int64_t offset) {
     (void)offset;
     rocketmq_answer_ok(request);
 }
@@ -32,14 +32,15 @@ static void copy_store(struct send_back *self, int64_t retries_max) {
     const bool is_dead = level < 0 || retries >= retries_max;
     if (!level) level = FIRST_LEVEL + retries;
     if (level > ROCKETMQ_LEVEL_MAX) level = ROCKETMQ_LEVEL_MAX;
-    rocketmq_letter_store(request, self->group,
-                          rocketmq_failed_copy(self->message, is_dead ? 0 : level, &request->arena),
-                          is_dead, on_stored);
+    rocketmq_letter_store(
+        request, self->group,
+        rocketmq_message_copy_for_retry(self->message, is_dead ? 0 : level, &request->arena),
+        is_dead, on_copy_stored);
     rocketmq_request_charge(request, 0);
 }
 
-static void on_settings(struct rocketmq_request *request,
-                        const struct rocketmq_group_settings *settings) {
+static void on_group_settings_read(struct rocketmq_request *request,
+                                   const struct rocketmq_group_settings *settings) {
     copy_store(request->state, settings->retries_max);
 }
 
@@ -47,7 +48,8 @@ static void on_permitted(struct rocketmq_request *request) {
     struct send_back *self = request->state;
     const int64_t retries_max = rocketmq_number(request, "maxReconsumeTimes", INT64_MIN);
     if (retries_max != INT64_MIN) return copy_store(self, retries_max);
-    rocketmq_request_group_settings(request, self->group, RT_BYTES(NULL, 0), on_settings);
+    rocketmq_request_group_settings(request, self->group, RT_BYTES(NULL, 0),
+                                    on_group_settings_read);
 }
 
 // THE MESSAGE. A client shows a retry under its original topic, so `originTopic` does not tell
@@ -60,8 +62,8 @@ static void message_search(struct rocketmq_request *request, const struct rocket
     rocketmq_finding_start(&self->finding);
 }
 
-static void on_found(struct rocketmq_finding *finding, const struct broker_refusal *refusal,
-                     const struct proto_rocketmq_message *message) {
+static void on_message_found(struct rocketmq_finding *finding, const struct broker_refusal *refusal,
+                             const struct proto_rocketmq_message *message) {
     struct send_back *self = rt_container_of(finding, struct send_back, finding);
     struct rocketmq_request *request = finding->request;
     const struct rt_bytes origin = rocketmq_field(request, "originTopic");
@@ -71,11 +73,12 @@ static void on_found(struct rocketmq_finding *finding, const struct broker_refus
                                "Neither the topic nor the group's retries have this message");
     self->has_tried_origin = true;
     if (!message)
-        return rocketmq_request_find_consumed(request, origin, -1, self->group, message_search);
+        return rocketmq_request_find_queue_for_group(request, origin, -1, self->group,
+                                                     message_search);
     self->message = message;
     struct broker_access access;
     if (!rocketmq_origin_needs_check(request, message, &access)) return on_permitted(request);
-    rocketmq_request_permit_unnamed(request, access, on_permitted);
+    rocketmq_request_permit_hiding_name(request, access, on_permitted);
 }
 
 void rocketmq_send_back_handle(struct rocketmq_request *request) {
@@ -86,10 +89,10 @@ void rocketmq_send_back_handle(struct rocketmq_request *request) {
     self->finding = (struct rocketmq_finding){.request = request,
                                               .locator = locator,
                                               .id = rocketmq_field(request, "originMsgId"),
-                                              .done = on_found};
+                                              .done = on_message_found};
     self->group = group;
     request->state = self;
-    rocketmq_request_find_consumed(
+    rocketmq_request_find_queue_for_group(
         request, rocketmq_prefixed_name(ROCKETMQ_RETRY_PREFIX, group, &request->arena), -1, group,
         message_search);
 }

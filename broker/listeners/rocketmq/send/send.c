@@ -72,7 +72,7 @@ static void receipt_send(struct sending *self, struct rt_bytes ids, int64_t offs
 }
 
 // If the offset is unknown (negative), the locators in the receipt lead to no message.
-static void on_stored(struct rocketmq_request *request, int64_t offset) {
+static void on_messages_stored(struct rocketmq_request *request, int64_t offset) {
     enum { STEP = PROTO_ROCKETMQ_ID_DIGITS + 1 };
     struct sending *self = request->state;
     char *ids = rt_arena_alloc(&request->arena, self->count * STEP);
@@ -90,10 +90,11 @@ static void on_appended(struct rocketmq_append *append, const struct broker_refu
                         int64_t offset) {
     struct sending *self = rt_container_of(append, struct sending, append);
     if (refusal) return rocketmq_fail(self->request, refusal);
-    on_stored(self->request, offset);
+    on_messages_stored(self->request, offset);
 }
 
-static void on_prepared(struct rocketmq_request *request, int64_t locator, int64_t offset) {
+static void on_half_message_stored(struct rocketmq_request *request, int64_t locator,
+                                   int64_t offset) {
     char id[PROTO_ROCKETMQ_ID_DIGITS];
     proto_rocketmq_id_encode(request->conn->host, locator, id);
     receipt_send(request->state, RT_BYTES(id, sizeof(id)), offset);
@@ -102,7 +103,7 @@ static void on_prepared(struct rocketmq_request *request, int64_t locator, int64
 // STORING. As in RocketMQ, a topic's `perm` and `writeQueueNums` act only through its route, so a
 // change fails no send that is under way.
 
-static void on_topic(struct rocketmq_request *request, const struct rocketmq_topic *topic) {
+static void on_topic_found(struct rocketmq_request *request, const struct rocketmq_topic *topic) {
     struct sending *self = request->state;
     const uint32_t queues = topic->write_queues ? topic->write_queues : topic->partitions;
     self->queue = self->message.queue >= 0
@@ -112,12 +113,13 @@ static void on_topic(struct rocketmq_request *request, const struct rocketmq_top
     if (self->is_retry) {
         self->queue = 0;
         return rocketmq_retry_store(request, &self->message, number_of(self, RETRIES_MAX, -1),
-                                    on_stored);
+                                    on_messages_stored);
     }
     for (size_t i = 0; i < self->count; i++) rocketmq_reply_address_put(request, &self->stored[i]);
     if (self->is_half)
         return rocketmq_half_prepare(request, topic, self->queue, self->fields[GROUP],
-                                     self->message.properties, self->stored, on_prepared);
+                                     self->message.properties, self->stored,
+                                     on_half_message_stored);
     rocketmq_queue_append(request, topic, self->queue, self->stored, self->count, self->due_ms,
                           &self->append);
 }
@@ -126,20 +128,20 @@ static void on_topic(struct rocketmq_request *request, const struct rocketmq_top
 
 // A resent copy of a committed message still has TRAN_MSG, but its retry count shows that it is no
 // half message.
-static const char *kind_read(const struct proto_rocketmq_message *message, uint64_t now_ms,
-                             bool *is_half, uint64_t *due_ms) {
+static const char *txn_flag_and_delay_read(const struct proto_rocketmq_message *message,
+                                           uint64_t now_ms, bool *is_half, uint64_t *due_ms) {
     *is_half =
         message->retries <= 0 && is_true(proto_rocketmq_property(message->properties, "TRAN_MSG"));
     return rocketmq_delay_of(message->properties, now_ms, due_ms);
 }
 
-static const char *single_read(struct sending *self) {
+static const char *single_message_read(struct sending *self) {
     struct rocketmq_request *request = self->request;
     self->count = 1;
     if (self->is_retry)
         return rocketmq_body_expand(request->server, &self->message, &request->arena);
-    const char *why =
-        kind_read(&self->message, rocketmq_wall_ms(request->server), &self->is_half, &self->due_ms);
+    const char *why = txn_flag_and_delay_read(&self->message, rocketmq_wall_ms(request->server),
+                                              &self->is_half, &self->due_ms);
     if (why) return why;
     if (self->is_half && self->due_ms) return "A transactional message cannot be delayed";
     self->stored = rt_arena_alloc(&request->arena, sizeof(*self->stored));
@@ -152,7 +154,7 @@ static const char *batch_member_check(const struct proto_rocketmq_message *messa
                                       uint64_t now_ms) {
     bool is_half;
     uint64_t due_ms = 0;
-    const char *why = kind_read(message, now_ms, &is_half, &due_ms);
+    const char *why = txn_flag_and_delay_read(message, now_ms, &is_half, &due_ms);
     if (!why && (is_half || due_ms || message->system_flags & PROTO_ROCKETMQ_HALF))
         return "A batch has no transactional or delayed messages";
     return why;
@@ -203,7 +205,7 @@ static void fields_read(struct sending *self) {
         .born_host = proto_rocketmq_host_of(rt_bytes_of(rt_conn_peer(&request->conn->net.stream)))};
 }
 
-static uint32_t created_queues(const struct sending *self) {
+static uint32_t auto_created_queue_count(const struct sending *self) {
     const int64_t queues = number_of(self, TEMPLATE_QUEUES, 0);
     if (rocketmq_group_of_topic(self->fields[TOPIC]).size) return 1;
     if (!self->fields[TEMPLATE].size || queues <= 0) return 0;
@@ -226,12 +228,12 @@ void rocketmq_send_handle(struct rocketmq_request *request) {
     const char *why = request->body.size > PROTO_ROCKETMQ_BODY_BYTES_MAX
                           ? "The body has more than 4 MiB"
                       : self->is_batch ? batch_read(self)
-                                       : single_read(self);
+                                       : single_message_read(self);
     // A body that is refused after its expansion is charged too, or one turn could expand hundreds.
     const bool was_wasted = why && self->message.system_flags & PROTO_ROCKETMQ_COMPRESSED;
     rocketmq_request_grow(request, request->arena.used_bytes - before +
                                        (was_wasted ? PROTO_ROCKETMQ_BODY_BYTES_MAX : 0));
     if (why) return rocketmq_refuse(request, PROTO_ROCKETMQ_ILLEGAL_MESSAGE, "%s", why);
     rocketmq_request_find_queue(request, self->fields[TOPIC], self->message.queue, BROKER_OP_WRITE,
-                                created_queues(self), on_topic);
+                                auto_created_queue_count(self), on_topic_found);
 }

@@ -32,7 +32,7 @@ static void topic_find(struct rocketmq_request *request) {
     rocketmq_lookup_start(request->server, &self->lookup);
 }
 
-static void on_managed(struct broker_manage_request *managing) {
+static void on_manage_request_done(struct broker_manage_request *managing) {
     struct change *self = rt_container_of(managing, struct change, managing);
     struct rocketmq_request *request = self->lookup.request;
     const enum broker_manage_error error = managing->result.error;
@@ -57,7 +57,7 @@ static void manage_start(struct change *self, struct broker_manage_request manag
     self->managing = managing;
     if (!managing.topic.size) self->managing.topic = self->lookup.topic.name.full;
     self->managing.is_vouched = true;
-    self->managing.done = on_managed;
+    self->managing.done = on_manage_request_done;
     self->next = next;
     broker_manage_start(&self->managing, &self->lookup.request->conn->principal);
 }
@@ -88,8 +88,8 @@ static uint32_t partitions_wanted(const struct change *self) {
 }
 
 // A limit that covers all queues is not stored, so that it hides no partition that is added later.
-static void limit_put(json_t *properties, const char *key, int64_t value, uint32_t most,
-                      bool is_new) {
+static void limit_property_put(json_t *properties, const char *key, int64_t value, uint32_t most,
+                               bool is_new) {
     if (value < most)
         json_object_set_new(properties, key, json_sprintf("%d", (int)value));
     else if (!is_new)
@@ -99,10 +99,12 @@ static void limit_put(json_t *properties, const char *key, int64_t value, uint32
 static json_t *properties_put(const struct change *self, json_t *properties) {
     const bool is_new = self->lookup.topic.presence != ROCKETMQ_TOPIC_EXISTS;
     const uint32_t partitions = partitions_wanted(self);
-    limit_put(properties, ROCKETMQ_READ_QUEUES_PROPERTY, self->read_queues, partitions, is_new);
-    limit_put(properties, ROCKETMQ_WRITE_QUEUES_PROPERTY, self->write_queues, partitions, is_new);
-    limit_put(properties, ROCKETMQ_PERMISSIONS_PROPERTY, self->permissions & MAY_USE, MAY_USE,
-              is_new);
+    limit_property_put(properties, ROCKETMQ_READ_QUEUES_PROPERTY, self->read_queues, partitions,
+                       is_new);
+    limit_property_put(properties, ROCKETMQ_WRITE_QUEUES_PROPERTY, self->write_queues, partitions,
+                       is_new);
+    limit_property_put(properties, ROCKETMQ_PERMISSIONS_PROPERTY, self->permissions & MAY_USE,
+                       MAY_USE, is_new);
     if (self->message_type)
         json_object_set_new(properties, ROCKETMQ_MESSAGE_TYPE_PROPERTY,
                             json_string(self->message_type));
@@ -201,7 +203,8 @@ static void next_staging_remove(struct rocketmq_request *request) {
     topic_remove(self, staging->full, next_staging_remove);
 }
 
-static void on_staging(struct broker_staging_list *listing, const struct broker_name *name) {
+static void on_staging_topic_found(struct broker_staging_list *listing,
+                                   const struct broker_name *name) {
     struct change *self = rt_container_of(listing, struct change, listing);
     struct rt_arena *arena = self->lookup.arena;
     struct rt_bytes topic;
@@ -228,7 +231,7 @@ static void on_staging_topics_listed(struct broker_staging_list *listing, rt_err
 // topic with this name.
 static void staging_topics_remove(struct rocketmq_request *request) {
     struct change *self = request->state;
-    self->listing = (struct broker_staging_list){on_staging, on_staging_topics_listed};
+    self->listing = (struct broker_staging_list){on_staging_topic_found, on_staging_topics_listed};
     broker_staging_list_start(&self->listing, request->server->service);
 }
 
@@ -255,7 +258,7 @@ void rocketmq_topic_delete(struct rocketmq_request *request) {
 
 // Accepts ORDER_TOPIC_CONFIG and stores nothing. A name server uses it to keep an ordered topic's
 // route the same while brokers are away, which holds for every route here.
-void rocketmq_order_change(struct rocketmq_request *request) {
+void rocketmq_order_topic_config_accept(struct rocketmq_request *request) {
     if (rt_bytes_equal(rocketmq_field(request, "namespace"),
                        RT_BYTES_LITERAL("ORDER_TOPIC_CONFIG")))
         return rocketmq_answer_ok(request);

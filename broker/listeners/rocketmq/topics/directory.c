@@ -177,7 +177,7 @@ static void manage_start(struct line *line) {
 // EXEMPTING. Before its first use, a topic of another protocol is exempted from Kafka's defaults
 // that would shorten its retention. It is undecided until then.
 
-static void exemption_end(struct line *line, bool is_safe) {
+static void retention_exemption_end(struct line *line, bool is_safe) {
     json_decref(line->properties);
     line->properties = NULL;
     line->needs_no_exemption = is_safe;
@@ -185,42 +185,42 @@ static void exemption_end(struct line *line, bool is_safe) {
     lookup_queue_advance(line);
 }
 
-static void on_exempted(struct broker_manage_request *managing) {
+static void on_retention_exemption_stored(struct broker_manage_request *managing) {
     struct line *line = rt_container_of(managing, struct line, managing);
     const bool is_safe = !managing->result.error;
     broker_manage_fini(managing);
     *managing = (struct broker_manage_request){0};
-    exemption_end(line, is_safe);
+    retention_exemption_end(line, is_safe);
 }
 
-static bool needs_exemption(const struct line *line, const json_t *properties,
-                            struct broker_retention inherited) {
-    return broker_log_needs_exemption(
+static bool needs_retention_exemption(const struct line *line, const json_t *properties,
+                                      struct broker_retention inherited) {
+    return broker_log_needs_retention_exemption(
         properties, broker_survey_namespace_properties(line->server->service, &line->topic.name),
         inherited);
 }
 
-static void on_retention(struct broker_defaults_query *defaults, rt_err err) {
+static void on_retention_defaults_read(struct broker_defaults_query *defaults, rt_err err) {
     struct line *line = rt_container_of(defaults, struct line, defaults);
-    if (err || !needs_exemption(line, line->properties, defaults->retention))
-        return exemption_end(line, !err);
+    if (err || !needs_retention_exemption(line, line->properties, defaults->retention))
+        return retention_exemption_end(line, !err);
     line->managing =
         (struct broker_manage_request){.action = BROKER_MANAGE_SET_PROPERTIES,
                                        .topic = line->topic.name.full,
                                        .value = json_pack("{s:s}", BROKER_LOG_EXEMPTION, "true"),
                                        .is_vouched = true,
-                                       .done = on_exempted};
+                                       .done = on_retention_exemption_stored};
     manage_start(line);
 }
 
 // Returns false if the topic needs no exemption, whatever the retention of its namespace is.
-static bool exemption_start(struct line *line, json_t *properties) {
+static bool retention_exemption_start(struct line *line, json_t *properties) {
     const bool is_known = line->needs_no_exemption;
     line->needs_no_exemption = false;
-    if (is_known || !needs_exemption(line, properties, (struct broker_retention){-1, -1}))
+    if (is_known || !needs_retention_exemption(line, properties, (struct broker_retention){-1, -1}))
         return false;
     line->properties = json_incref(properties);
-    line->defaults = (struct broker_defaults_query){.done = on_retention};
+    line->defaults = (struct broker_defaults_query){.done = on_retention_defaults_read};
     broker_survey_defaults(line->server->service, &line->topic.name, &line->defaults);
     return true;
 }
@@ -246,8 +246,8 @@ void rocketmq_directory_visit(struct rocketmq_visit *visit) {
     rocketmq_visit_end(visit);
 }
 
-static void on_peer_answer(struct broker_broadcast *borrowing, const char *why,
-                           struct rt_bytes answer) {
+static void on_peer_described_topic(struct broker_broadcast *borrowing, const char *why,
+                                    struct rt_bytes answer) {
     struct line *line = rt_container_of(borrowing, struct line, borrowing);
     struct item *item = item_new(line);
     struct rocketmq_topic *topic = &item->topic;
@@ -272,13 +272,13 @@ static void on_peer_answer(struct broker_broadcast *borrowing, const char *why,
 
 // READING
 
-static void on_read(struct broker_record_watch *watch, rt_err err,
-                    const struct broker_topic_record *record) {
+static void on_topic_record_read(struct broker_record_watch *watch, rt_err err,
+                                 const struct broker_topic_record *record) {
     struct item *item = rt_container_of(watch, struct item, cached.watch);
     struct line *line = item->line;
     const struct rocketmq_search *first = first_search(line);
     const bool only_looks = !first || first->lookup->only_looks;
-    if (!err && !only_looks && exemption_start(line, record->properties))
+    if (!err && !only_looks && retention_exemption_start(line, record->properties))
         return broker_cached_topic_discard(&item->cached);
     if (err == RT_ENOTFOUND) {
         line->topic.presence = ROCKETMQ_TOPIC_ABSENT;
@@ -307,12 +307,12 @@ static bool read_start(struct line *line) {
     if (server->is_stopping) return false;
     if (broker_service_lacks_metadata(server->service)) {
         if (cached_find(directory_of(server), line->key)) return false;
-        line->borrowing = (struct broker_broadcast){.done = on_peer_answer};
+        line->borrowing = (struct broker_broadcast){.done = on_peer_described_topic};
         rocketmq_fanout_start(server, &line->borrowing, ROCKETMQ_ASK_TOPIC, line->key);
         return true;
     }
     struct item *item = item_new(line);
-    item->cached.watch.read = on_read;
+    item->cached.watch.read = on_topic_record_read;
     item->cached.watch.awaits_space = true;
     broker_record_watch_start(&item->cached.watch, server->service, &item->topic.name);
     return true;
@@ -330,7 +330,7 @@ static void creation_end(struct line *line, enum rocketmq_presence if_missing, c
     lookup_queue_advance(line);
 }
 
-static void on_created(struct broker_manage_request *creation) {
+static void on_topic_created(struct broker_manage_request *creation) {
     struct line *line = rt_container_of(creation, struct line, managing);
     const struct rocketmq_search *search = first_search(line);
     const enum broker_manage_error error = creation->result.error;
@@ -344,7 +344,7 @@ static void on_created(struct broker_manage_request *creation) {
                  why ? why : "The topic is being deleted");
 }
 
-static void on_defaults(struct broker_defaults_query *defaults, rt_err err) {
+static void on_namespace_defaults_read(struct broker_defaults_query *defaults, rt_err err) {
     struct line *line = rt_container_of(defaults, struct line, defaults);
     const struct rocketmq_search *search = first_search(line);
     const struct rt_bytes given = line->topic.given;
@@ -361,8 +361,8 @@ static void on_defaults(struct broker_defaults_query *defaults, rt_err err) {
         is_of_group || rt_bytes_equal(given, RT_BYTES_LITERAL(ROCKETMQ_TRACE_TOPIC));
     line->managing = rocketmq_topic_creation(
         line->server, &line->topic.name,
-        has_one_queue ? 1 : rocketmq_first_queues(defaults, search->lookup->creates));
-    line->managing.done = on_created;
+        has_one_queue ? 1 : rocketmq_initial_queue_count(defaults, search->lookup->creates));
+    line->managing.done = on_topic_created;
     manage_start(line);
 }
 
@@ -399,7 +399,7 @@ static void lookup_queue_advance(struct line *line) {
                                                            .why = line->why_missing});
         } else {
             line->created_for = line->last;
-            line->defaults = (struct broker_defaults_query){.done = on_defaults};
+            line->defaults = (struct broker_defaults_query){.done = on_namespace_defaults_read};
             return broker_survey_defaults(line->server->service, &line->topic.name,
                                           &line->defaults);
         }

@@ -36,7 +36,8 @@ struct broker_name rocketmq_queue_name(const struct rocketmq_topic *topic, uint3
 
 struct broker_defaults_query;
 // The queues of a topic that is created on first use, for a producer that wants this many.
-uint32_t rocketmq_first_queues(const struct broker_defaults_query *defaults, uint32_t wanted);
+uint32_t rocketmq_initial_queue_count(const struct broker_defaults_query *defaults,
+                                      uint32_t wanted);
 
 // LOOKUPS, which check no permission
 
@@ -97,7 +98,8 @@ static inline void rocketmq_request_find_topic(struct rocketmq_request *request,
 // A consumer commits for its group and follows its resets, so it also needs the permission for the
 // group. The group's retry topic is created if missing, since clients get its route before it
 // exists.
-void rocketmq_request_find_consumed(struct rocketmq_request *request, struct rt_bytes given,
-                                    int64_t queue, struct rt_bytes group, rocketmq_found_fn *found);
+void rocketmq_request_find_queue_for_group(struct rocketmq_request *request, struct rt_bytes given,
+                                           int64_t queue, struct rt_bytes group,
+                                           rocketmq_found_fn *found);
 
 #endif

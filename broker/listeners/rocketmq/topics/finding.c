@@ -41,7 +41,7 @@ bool rocketmq_need_existing(struct rocketmq_request *request, const struct rocke
     return topic->presence == ROCKETMQ_TOPIC_EXISTS;
 }
 
-static void on_found(struct rocketmq_lookup *lookup) {
+static void on_topic_found(struct rocketmq_lookup *lookup) {
     struct finding *self = rt_container_of(lookup, struct finding, lookup);
     struct rocketmq_request *request = lookup->request;
     rocketmq_conn_advance_later(request->conn);  // `found` may begin a wait that has to be hurried
@@ -81,7 +81,7 @@ static struct broker_name name_copy(struct broker_name name, struct rt_arena *ar
     return name;
 }
 
-static void topic_permit(struct rocketmq_request *request) {
+static void topic_access_check(struct rocketmq_request *request) {
     struct finding *self = request->state;
     const struct rocketmq_topic *cached =
         rocketmq_directory_peek(request->server, self->lookup.space, self->lookup.given);
@@ -96,12 +96,12 @@ static struct finding *finding_new(struct rocketmq_request *request, struct rt_b
                                    int64_t queue, enum broker_operation operation,
                                    rocketmq_found_fn *found) {
     struct finding *self = rt_arena_alloc(&request->arena, sizeof(*self));
-    *self = (struct finding){
-        .operation = operation,
-        .queue = queue,
-        .found = found,
-        .lookup = rocketmq_lookup_of(request, rt_arena_copy(&request->arena, given), on_found),
-        .state = request->state};
+    *self = (struct finding){.operation = operation,
+                             .queue = queue,
+                             .found = found,
+                             .lookup = rocketmq_lookup_of(
+                                 request, rt_arena_copy(&request->arena, given), on_topic_found),
+                             .state = request->state};
     return request->state = self;
 }
 
@@ -109,15 +109,15 @@ void rocketmq_request_find_queue(struct rocketmq_request *request, struct rt_byt
                                  int64_t queue, enum broker_operation operation, uint32_t creates,
                                  rocketmq_found_fn *found) {
     finding_new(request, given, queue, operation, found)->lookup.creates = creates;
-    topic_permit(request);
+    topic_access_check(request);
 }
 
-void rocketmq_request_find_consumed(struct rocketmq_request *request, struct rt_bytes given,
-                                    int64_t queue, struct rt_bytes group,
-                                    rocketmq_found_fn *found) {
+void rocketmq_request_find_queue_for_group(struct rocketmq_request *request, struct rt_bytes given,
+                                           int64_t queue, struct rt_bytes group,
+                                           rocketmq_found_fn *found) {
     struct finding *self = finding_new(request, given, queue, BROKER_OP_READ, found);
     self->group = group;
     self->lookup.creates =
         rt_bytes_strip(&given, ROCKETMQ_RETRY_PREFIX) && rt_bytes_equal(given, group);
-    rocketmq_group_permit(request, group, BROKER_OP_READ, topic_permit);
+    rocketmq_group_permit(request, group, BROKER_OP_READ, topic_access_check);
 }

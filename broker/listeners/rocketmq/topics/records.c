@@ -70,7 +70,8 @@ bool rocketmq_topic_is_of_cluster(const struct rocketmq_server *server, struct r
            (!given.size || rt_bytes_equal(given, RT_BYTES_LITERAL("_REPLY_TOPIC")));
 }
 
-uint32_t rocketmq_first_queues(const struct broker_defaults_query *defaults, uint32_t wanted) {
+uint32_t rocketmq_initial_queue_count(const struct broker_defaults_query *defaults,
+                                      uint32_t wanted) {
     if (wanted > TEMPLATE_QUEUES) wanted = TEMPLATE_QUEUES;
     if (defaults->partitions > 1) wanted = defaults->partitions;
     return wanted < defaults->partitions_max ? wanted : defaults->partitions_max;

@@ -41,18 +41,18 @@ static void topic_answer(struct rocketmq_request *request, const struct rocketmq
                                             "queueDatas", queues));
 }
 
-static void expected_answer(struct rocketmq_request *request, uint32_t queues,
-                            unsigned permissions) {
+static void uncreated_topic_answer(struct rocketmq_request *request, uint32_t queues,
+                                   unsigned permissions) {
     topic_answer(request, &(struct rocketmq_topic){.read_queues = queues,
                                                    .write_queues = queues,
                                                    .permissions = permissions});
 }
 
-static bool asks_for(const struct routing *self, const char *topic) {
+static bool request_names_topic(const struct routing *self, const char *topic) {
     return rt_bytes_equal(self->lookup.given, rt_bytes_of(topic));
 }
 
-static void on_defaults(struct broker_defaults_query *defaults, rt_err err) {
+static void on_namespace_defaults_read(struct broker_defaults_query *defaults, rt_err err) {
     struct routing *self = rt_container_of(defaults, struct routing, defaults);
     struct rocketmq_request *request = self->lookup.request;
     if (err && err != RT_ENOTFOUND)
@@ -61,23 +61,25 @@ static void on_defaults(struct broker_defaults_query *defaults, rt_err err) {
         return rocketmq_refuse(request, PROTO_ROCKETMQ_NO_TOPIC,
                                "The namespace %s creates no topics on first use",
                                request->conn->space);
-    if (asks_for(self, ROCKETMQ_TRACE_TOPIC)) return expected_answer(request, 1, MAY_USE);
-    expected_answer(request, rocketmq_first_queues(defaults, UINT32_MAX), MAY_USE | MAY_INHERIT);
+    if (request_names_topic(self, ROCKETMQ_TRACE_TOPIC))
+        return uncreated_topic_answer(request, 1, MAY_USE);
+    uncreated_topic_answer(request, rocketmq_initial_queue_count(defaults, UINT32_MAX),
+                           MAY_USE | MAY_INHERIT);
 }
 
 static void defaults_read(struct routing *self) {
-    self->defaults.done = on_defaults;
+    self->defaults.done = on_namespace_defaults_read;
     broker_survey_defaults(self->lookup.request->server->service, &self->name, &self->defaults);
 }
 
-static void on_found(struct rocketmq_lookup *lookup) {
+static void on_topic_found(struct rocketmq_lookup *lookup) {
     struct routing *self = rt_container_of(lookup, struct routing, lookup);
     const struct rocketmq_topic *topic = &lookup->topic;
     if (topic->presence == ROCKETMQ_TOPIC_ABSENT) {
-        if (asks_for(self, ROCKETMQ_TRACE_TOPIC)) return defaults_read(self);
+        if (request_names_topic(self, ROCKETMQ_TRACE_TOPIC)) return defaults_read(self);
         if (rocketmq_topic_holds_retries(topic->given) &&
             rocketmq_group_of_topic(topic->given).size)
-            return expected_answer(lookup->request, 1, MAY_USE);
+            return uncreated_topic_answer(lookup->request, 1, MAY_USE);
     }
     if (rocketmq_need_existing(lookup->request, topic)) topic_answer(lookup->request, topic);
 }
@@ -90,12 +92,12 @@ static void on_permitted(struct rocketmq_request *request) {
 void rocketmq_route_get(struct rocketmq_request *request) {
     const struct rt_bytes given = rocketmq_field(request, "topic");
     if (rocketmq_topic_is_of_cluster(request->server, given))
-        return expected_answer(request, 1, MAY_USE);
+        return uncreated_topic_answer(request, 1, MAY_USE);
     struct routing *self = request->state = rt_arena_zero(&request->arena, 1, sizeof(*self));
     if (!rocketmq_topic_resolve(request->conn->space, given, &request->arena, &self->name))
         return rocketmq_refuse(request, PROTO_ROCKETMQ_NO_TOPIC, "%s", rocketmq_illegal_topic);
-    self->lookup = rocketmq_lookup_of(request, given, on_found);
-    if (asks_for(self, ROCKETMQ_TEMPLATE_TOPIC)) return defaults_read(self);
+    self->lookup = rocketmq_lookup_of(request, given, on_topic_found);
+    if (request_names_topic(self, ROCKETMQ_TEMPLATE_TOPIC)) return defaults_read(self);
     struct broker_access access =
         rocketmq_topic_access(request, &self->name, RT_BYTES(NULL, 0), BROKER_OP_DESCRIBE);
     // A denial is quiet here: Java 5 keeps asking for %RETRY%GROUP_TOPIC by itself, which looks

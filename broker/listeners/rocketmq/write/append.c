@@ -90,7 +90,7 @@ static void appends_end(struct rt_list *appends, enum broker_handle_status statu
 }
 
 // Moves the appends of the entry that `first` begins to the end of `to`.
-static void entry_move(struct rocketmq_append *first, struct rt_list *to) {
+static void entry_appends_move(struct rocketmq_append *first, struct rt_list *to) {
     struct rt_list *node = &first->link;
     for (size_t i = first->sharers; i > 0; i--) {
         struct rt_list *next = node->next;
@@ -102,7 +102,8 @@ static void entry_move(struct rocketmq_append *first, struct rt_list *to) {
 
 // If a shared entry is refused, its appends are retried singly: a policy may limit the entry size
 // so that only single messages fit.
-static void on_written(struct broker_write *write, const struct broker_write_result *written) {
+static void on_entry_written(struct broker_write *write,
+                             const struct broker_write_result *written) {
     struct rocketmq_append *first = rt_container_of(write, struct rocketmq_append, write);
     struct rocketmq_line *line = first->line;
     const enum broker_handle_status status = written->result.status;
@@ -110,11 +111,11 @@ static void on_written(struct broker_write *write, const struct broker_write_res
     advance_later(line);
     if (status == BROKER_HANDLE_NOT_ALLOWED && first->sharers > 1 && !written->may_be_stored) {
         line->shares = false;
-        return entry_move(first, &line->returned);
+        return entry_appends_move(first, &line->returned);
     }
     struct rt_list ended;
     rt_list_init(&ended);
-    entry_move(first, &ended);
+    entry_appends_move(first, &ended);
     if (!status && !line->failure) line->why[0] = '\0';
     if (!status) line->stored_ns = rt_loop_now(line->server->loop);
     appends_end(&ended, status, line->failure ? line->why : written->result.why,
@@ -153,19 +154,19 @@ static enum broker_handle_status entry_publish(struct rocketmq_line *line,
                                                struct rocketmq_append *first) {
     if (first->sharers == 1)
         return broker_writer_publish_batch(line->writer, first->messages, first->count,
-                                           &first->write, on_written);
+                                           &first->write, on_entry_written);
     struct rt_buf *gathered = &rocketmq_writing_of(line->server)->gathered;
     struct rt_list *node = &first->link;
     rt_buf_clear(gathered);
     for (size_t i = 0; i < first->sharers; i++, node = node->next)
         rt_buf_append(gathered, RT_BYTES(append_of(node)->messages, sizeof(*first->messages)));
     return broker_writer_publish_batch(line->writer, (const void *)gathered->data, first->sharers,
-                                       &first->write, on_written);
+                                       &first->write, on_entry_written);
 }
 
 // Stops if the writer is full. It then has entries under way, and each of their results resumes
 // sending.
-static void waiting_send(struct rocketmq_line *line) {
+static void waiting_appends_send(struct rocketmq_line *line) {
     for (size_t sharers; (sharers = entry_appends_count(line));) {
         struct rocketmq_append *first = append_of(line->waiting.next);
         first->sharers = sharers;
@@ -173,7 +174,7 @@ static void waiting_send(struct rocketmq_line *line) {
         if (status == BROKER_HANDLE_FULL) return;
         if (!status) {
             line->entries++;
-            entry_move(first, &line->sent);
+            entry_appends_move(first, &line->sent);
         } else if (status != BROKER_HANDLE_TOO_BIG) {
             return failure_record(line, status, broker_handle_status_text(status));
         } else if (sharers > 1) {
@@ -189,18 +190,19 @@ static void waiting_send(struct rocketmq_line *line) {
 
 // THE WRITER
 
-static void on_ended(struct broker_writer_owner *owner, const struct broker_handle_result *result) {
+static void on_writer_ended(struct broker_writer_owner *owner,
+                            const struct broker_handle_result *result) {
     failure_record(line_of(owner), result->status, result->why);
 }
 
-static void on_opened(struct broker_writer_owner *owner,
-                      const struct broker_handle_result *result) {
-    if (result->status) return on_ended(owner, result);
+static void on_writer_opened(struct broker_writer_owner *owner,
+                             const struct broker_handle_result *result) {
+    if (result->status) return on_writer_ended(owner, result);
     line_of(owner)->is_open = true;
     advance_later(line_of(owner));
 }
 
-static struct rocketmq_append *oldest_of(const struct rocketmq_line *line) {
+static struct rocketmq_append *oldest_append_of(const struct rocketmq_line *line) {
     const struct rt_list *const lists[] = {&line->returned, &line->sent, &line->waiting};
     for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++)
         if (!rt_list_is_empty(lists[i])) return append_of(lists[i]->next);
@@ -208,11 +210,11 @@ static struct rocketmq_append *oldest_of(const struct rocketmq_line *line) {
 }
 
 // Closes the writer if it is idle, since reconnecting would load the topic again.
-static void on_interrupted(struct broker_writer_owner *owner, const char *why) {
+static void on_writer_interrupted(struct broker_writer_owner *owner, const char *why) {
     struct rocketmq_line *line = line_of(owner);
     if (line->failure) return;
     snprintf(line->why, sizeof(line->why), "%s", why);
-    if (oldest_of(line)) return;
+    if (oldest_append_of(line)) return;
     broker_writer_close(line->writer, NULL);
     line->writer = NULL;
     line->is_open = false;
@@ -272,11 +274,11 @@ static void line_advance(struct rt_flush *flush) {
     const bool is_closed = rocketmq_writing_of(line->server)->is_closed;
     if (is_closed) failure_record(line, BROKER_HANDLE_CLOSED, "The broker is stopping");
     if (line->failure) failure_handle(line);
-    if (is_closed) return oldest_of(line) ? advance_later(line) : line_free(line);
+    if (is_closed) return oldest_append_of(line) ? advance_later(line) : line_free(line);
     rt_list_splice(&line->returned, &line->waiting);
     rt_list_splice(&line->waiting, &line->returned);
     if (!line->writer && !rt_list_is_empty(&line->waiting)) writer_open(line);
-    if (line->is_open) waiting_send(line);
+    if (line->is_open) waiting_appends_send(line);
 }
 
 // An append does not time out while the topic still stores other entries, as under a publish rate
@@ -288,9 +290,9 @@ static bool is_overdue(const struct rocketmq_line *line, const struct rocketmq_a
            now_ns - line->stored_ns > TIMEOUT_MS * RT_NS_PER_MS;
 }
 
-static void on_tick(struct rt_timer *timer) {
+static void on_timeout_check_timer(struct rt_timer *timer) {
     struct rocketmq_line *line = rt_container_of(timer, struct rocketmq_line, tick);
-    const struct rocketmq_append *oldest = oldest_of(line);
+    const struct rocketmq_append *oldest = oldest_append_of(line);
     if (!oldest && ++line->idle_ticks > IDLE_TICKS) return line_free(line);
     rt_timer_after(timer, TICK_MS * RT_NS_PER_MS);
     if (oldest && is_overdue(line, oldest))
@@ -309,12 +311,12 @@ static struct rocketmq_line *line_new(struct rocketmq_server *server,
     line->topic = memcpy(rt_alloc_zero(1, topic.size + 1), topic.data, topic.size);
     line->is_staging = broker_name_is_staging(&name) || broker_name_holds_delays(&name);
     line->owner = (struct broker_writer_owner){
-        .opened = on_opened, .ended = on_ended, .interrupted = on_interrupted};
+        .opened = on_writer_opened, .ended = on_writer_ended, .interrupted = on_writer_interrupted};
     rt_list_init(&line->sent);
     rt_list_init(&line->returned);
     rt_list_init(&line->waiting);
     rt_flush_init(&line->step, line_advance, "rocketmq.write");
-    rt_timer_init(&line->tick, server->loop, on_tick, "rocketmq.write_tick");
+    rt_timer_init(&line->tick, server->loop, on_timeout_check_timer, "rocketmq.write_tick");
     rt_timer_after(&line->tick, TICK_MS * RT_NS_PER_MS);
     HASH_ADD_KEYPTR(hh, rocketmq_writing_of(server)->lines[line_kind], line->topic, topic.size,
                     line);

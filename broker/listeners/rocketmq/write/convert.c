@@ -46,7 +46,7 @@ const char *rocketmq_body_expand(struct rocketmq_server *server,
 
 // PROPERTIES
 
-static bool is_reserved(struct rt_bytes name) {
+static bool is_reserved_property(struct rt_bytes name) {
     static const struct rt_bytes prefixes[] = {
         NAME(ROCKETMQ_OWN_PREFIX), NAME("queue."),      NAME("half."),
         NAME("geminga."),          NAME("mqtt."),       NAME("__MSG_PROP"),
@@ -122,7 +122,7 @@ static const char *properties_convert(struct rt_bytes rest, struct rt_arena *are
             name = bytes_join(name, RT_BYTES_LITERAL(BROKER_BASE64_SUFFIX), arena);
             value = base64_of(value, arena);
         }
-        if (is_reserved(name))
+        if (is_reserved_property(name))
             name = bytes_join(RT_BYTES_LITERAL(ROCKETMQ_USER_PREFIX), name, arena);
         property_add(stored, name, value);
     }

@@ -10,7 +10,7 @@ enum { MINUTE_S = 60, TIMER_MAX_MS = 3 * 24 * 3600 * 1000 };
 enum { STAGING_NAME_EXTRA = 32 };  // bytes that it has more than the name of its queue, at most
 
 // A level above the highest counts as the highest.
-static uint64_t level_ms(int64_t level) {
+static uint64_t delay_level_to_ms(int64_t level) {
     static const uint8_t seconds[] = {1, 5, 10, 30};
     static const uint8_t minutes[ROCKETMQ_LEVEL_MAX - sizeof(seconds)] = {
         1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 20, 30, 60, 120};
@@ -21,7 +21,8 @@ static uint64_t level_ms(int64_t level) {
 }
 
 // Of several timers the first one in this table counts.
-static const char *timer_read(struct rt_bytes properties, uint64_t now_ms, uint64_t *due_ms) {
+static const char *timer_properties_read(struct rt_bytes properties, uint64_t now_ms,
+                                         uint64_t *due_ms) {
     static const struct {
         const char *name;
         int64_t unit_ms;
@@ -55,8 +56,8 @@ const char *rocketmq_delay_of(struct rt_bytes properties, uint64_t now_ms, uint6
         if (rt_bytes_equal(name, RT_BYTES_LITERAL("DELAY")) && !proto_decimal_read(value, &level))
             return "The delay level is no number";
     }
-    if (level > 0) *due_ms = now_ms + level_ms(level);
-    return level <= 0 && has_timer ? timer_read(properties, now_ms, due_ms) : NULL;
+    if (level > 0) *due_ms = now_ms + delay_level_to_ms(level);
+    return level <= 0 && has_timer ? timer_properties_read(properties, now_ms, due_ms) : NULL;
 }
 
 void rocketmq_queue_append(struct rocketmq_request *request, const struct rocketmq_topic *topic,
@@ -66,7 +67,7 @@ void rocketmq_queue_append(struct rocketmq_request *request, const struct rocket
     if (!due_ms) return rocketmq_append_start(request->server, name.full, messages, count, append);
     struct rt_buf full = {0};
     rt_buf_reserve(&full, name.full.size + STAGING_NAME_EXTRA);
-    broker_delays_staging(&name, broker_record_tag(topic->id), &full);
+    broker_delays_staging_name(&name, broker_record_tag(topic->id), &full);
     assert(count == 1);
     messages->deliver_at_ms = due_ms;
     rocketmq_append_start(request->server, rt_buf_bytes(&full), messages, count, append);

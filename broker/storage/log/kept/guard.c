@@ -15,7 +15,7 @@ static int hash_compare(const void *one, const void *other) {
     return (a > b) - (a < b);
 }
 
-static bool is_listed(const struct broker_kept_guard *guard) {
+static bool is_path_in_kept_list(const struct broker_kept_guard *guard) {
     const size_t count = guard->counts[guard->of_objects];
     return count && bsearch(&guard->path, guard->paths[guard->of_objects], count,
                             sizeof(guard->path), hash_compare);
@@ -41,7 +41,7 @@ static void kept_paths_index(struct broker_kept_guard *guard) {
     }
 }
 
-static void on_root(struct meta_record_op *op, rt_err err);
+static void on_kept_root_read(struct meta_record_op *op, rt_err err);
 
 static void root_read(struct broker_kept_guard *guard, meta_record_done_fn *done) {
     meta_record_follow(guard->records, &guard->op, RT_BYTES_LITERAL(BROKER_KEPT_ROOT), NULL, NULL,
@@ -49,7 +49,7 @@ static void root_read(struct broker_kept_guard *guard, meta_record_done_fn *done
 }
 
 // Reads the root again, since a deleted log may have been restored during the listing.
-static void on_listed(struct meta_record_op *op, rt_err err) {
+static void on_kept_logs_listed(struct meta_record_op *op, rt_err err) {
     struct broker_kept_guard *guard = guard_of(op);
     if (err) list_forget(guard);
     if (err || guard->is_canceled) {
@@ -58,10 +58,10 @@ static void on_listed(struct meta_record_op *op, rt_err err) {
     }
     kept_paths_index(guard);
     guard->is_listed = true;
-    root_read(guard, on_root);
+    root_read(guard, on_kept_root_read);
 }
 
-static void on_root(struct meta_record_op *op, rt_err err) {
+static void on_kept_root_read(struct meta_record_op *op, rt_err err) {
     struct broker_kept_guard *guard = guard_of(op);
     if (err || guard->is_canceled)
         return guard->done(guard, guard->is_canceled || err != RT_ENOTFOUND);
@@ -69,13 +69,13 @@ static void on_root(struct meta_record_op *op, rt_err err) {
     guard->returns = op->version;
     // A cached list is good enough for sparing a ledger, even if outdated. So deletions do not
     // cause a listing for each ledger.
-    const bool spares = has_returned || is_listed(guard);
+    const bool spares = has_returned || is_path_in_kept_list(guard);
     if (spares || guard->is_listed || op->children_zxid == guard->listed_zxid)
         return guard->done(guard, spares);
     list_forget(guard);
     guard->listed_zxid = op->children_zxid;
     meta_record_list(guard->records, op, RT_BYTES_LITERAL(BROKER_KEPT_ROOT), &guard->arena, NULL,
-                     on_listed);
+                     on_kept_logs_listed);
 }
 
 void broker_kept_guard_check(struct broker_kept_guard *guard, const char *path, bool of_objects,
@@ -85,10 +85,10 @@ void broker_kept_guard_check(struct broker_kept_guard *guard, const char *path, 
     guard->of_objects = of_objects;
     guard->is_listed = guard->is_canceled = false;
     guard->done = done;
-    root_read(guard, on_root);
+    root_read(guard, on_kept_root_read);
 }
 
-static void on_begun(struct meta_record_op *op, rt_err err) {
+static void on_initial_root_read(struct meta_record_op *op, rt_err err) {
     if (!err) guard_of(op)->returns = op->version;
     guard_of(op)->done(guard_of(op), err && err != RT_ENOTFOUND);
 }
@@ -98,7 +98,7 @@ void broker_kept_guard_begin(struct broker_kept_guard *guard, struct meta_record
     list_forget(guard);
     guard->records = records;
     guard->done = done;
-    root_read(guard, on_begun);
+    root_read(guard, on_initial_root_read);
 }
 
 void broker_kept_guard_cancel(struct broker_kept_guard *guard) {

@@ -9,7 +9,7 @@
 // deletions are begun at once as memory permits.
 enum { BEGUN_MAX = 1 << 16, DRAIN_MAX_S = 5 };
 
-static void on_deleted(struct meta_record_op *op, rt_err err) {
+static void on_page_record_deleted(struct meta_record_op *op, rt_err err) {
     (void)err;  // then the collector deletes it
     rt_free(op);
 }
@@ -19,7 +19,7 @@ static void record_delete(const struct managed_ledger *ledger, enum broker_page_
     struct rt_buf path = {0};
     broker_page_path(rt_bytes_of(ledger->name), kind, id, &path);
     meta_record_delete(ledger->context->records, RT_NEW(struct meta_record_op), rt_buf_bytes(&path),
-                       -1, on_deleted);
+                       -1, on_page_record_deleted);
     rt_buf_fini(&path);
 }
 
@@ -47,7 +47,7 @@ void managed_pages_dispose(struct managed_ledger *ledger, const struct broker_di
 // DROPPED PAGES
 
 // Returns NULL if none is left.
-static const struct broker_page *dropped_next(const struct managed_pages *self) {
+static const struct broker_page *next_dropped_page(const struct managed_pages *self) {
     const struct broker_page *pages = (const void *)self->dropped.data;
     return self->disposed < self->dropped.size / sizeof(*pages) ? &pages[self->disposed] : NULL;
 }
@@ -60,10 +60,10 @@ static void drain_end(struct managed_pages *self) {
     drained(self->owner);
 }
 
-static void on_read(struct meta_record_op *op, rt_err err) {
+static void on_dropped_page_read(struct meta_record_op *op, rt_err err) {
     struct managed_pages *self = rt_container_of(op, struct managed_pages, read);
     struct managed_ledger *ledger = self->owner;
-    const struct broker_page *page = dropped_next(self);
+    const struct broker_page *page = next_dropped_page(self);
     struct proto_ml_info rows;
     if (!err && !broker_page_decode(op->data, page, &self->read_arena, &rows)) {
         struct rt_buf path = {0};
@@ -87,7 +87,7 @@ static void on_read(struct meta_record_op *op, rt_err err) {
 void managed_disposal_advance(struct managed_ledger *ledger) {
     struct managed_pages *self = ledger->pages;
     if (!self || !self->dropped.size || self->is_reading) return;
-    const struct broker_page *page = dropped_next(self);
+    const struct broker_page *page = next_dropped_page(self);
     if (!page) {
         rt_buf_fini(&self->dropped);
         self->disposed = 0;
@@ -99,7 +99,7 @@ void managed_disposal_advance(struct managed_ledger *ledger) {
     broker_page_path(rt_bytes_of(ledger->name), BROKER_PAGE_ROWS, page->id, &path);
     self->is_reading = true;
     meta_record_read(ledger->context->records, &self->read, rt_buf_bytes(&path), &self->read_arena,
-                     NULL, on_read);
+                     NULL, on_dropped_page_read);
     rt_buf_fini(&path);
 }
 
@@ -121,7 +121,8 @@ void managed_disposal_drain(struct managed_ledger *ledger,
 bool managed_disposal_end(struct managed_ledger *ledger) {
     struct managed_pages *self = ledger->pages;
     if (!self) return true;
-    if (!self->is_ending && dropped_next(self)) managed_disposal_drain(ledger, managed_run_later);
+    if (!self->is_ending && next_dropped_page(self))
+        managed_disposal_drain(ledger, managed_run_later);
     self->is_ending = true;
     if (self->drained) return false;
     if (!self->is_reading) return true;

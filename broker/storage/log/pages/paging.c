@@ -22,8 +22,8 @@ static struct broker_page *directory_copy(struct managed_draft *draft) {
     return pages;
 }
 
-static void created_add(struct managed_job_state *work, enum broker_page_kind kind, uint64_t id,
-                        struct rt_bytes stored) {
+static void page_queue_for_creation(struct managed_job_state *work, enum broker_page_kind kind,
+                                    uint64_t id, struct rt_bytes stored) {
     assert(work->created_count < sizeof(work->created) / sizeof(work->created[0]));
     work->created[work->created_count++] = (struct broker_built_page){kind, id, stored};
 }
@@ -35,8 +35,8 @@ static struct broker_page page_build(struct managed_draft *draft,
     struct rt_buf stored = {0};
     page.id = id_new(draft->owner);
     broker_page_encode(rows, count, &stored);
-    created_add(draft->owner->work, BROKER_PAGE_ROWS, page.id,
-                rt_arena_copy(draft->arena, rt_buf_bytes(&stored)));
+    page_queue_for_creation(draft->owner->work, BROKER_PAGE_ROWS, page.id,
+                            rt_arena_copy(draft->arena, rt_buf_bytes(&stored)));
     rt_buf_fini(&stored);
     return page;
 }
@@ -72,8 +72,8 @@ static void table_build(struct managed_draft *draft, struct broker_page *pages, 
         blocks[i - first] = i == last ? work->block : *managed_block_of(draft->owner, &pages[i]);
         pages[i].table = id;
     }
-    created_add(work, BROKER_PAGE_TABLE, id,
-                broker_page_table_encode(blocks, count - first, draft->arena));
+    page_queue_for_creation(work, BROKER_PAGE_TABLE, id,
+                            broker_page_table_encode(blocks, count - first, draft->arena));
 }
 
 static bool page_add(struct managed_op *op, struct managed_draft *draft) {
@@ -95,7 +95,7 @@ static bool page_add(struct managed_op *op, struct managed_draft *draft) {
     return true;
 }
 
-static void on_paged(struct managed_op *op, rt_err err) {
+static void on_paging_done(struct managed_op *op, rt_err err) {
     (void)err;  // the page is still due
     rt_free(op);
 }
@@ -109,7 +109,7 @@ struct managed_op *managed_paging_begin(struct managed_ledger *ledger) {
     if (now < self->next_paging_ns) return NULL;
     self->next_paging_ns = now + rt_backoff_max_ns(RT_RETRY_RARE, 1);
     struct managed_op *op = RT_NEW(struct managed_op);
-    *op = (struct managed_op){.edit = page_add, .done = on_paged};
+    *op = (struct managed_op){.edit = page_add, .done = on_paging_done};
     return op;
 }
 
@@ -172,7 +172,7 @@ void managed_draft_page_mark_gap(struct managed_draft *draft) {
 // may have succeeded. The orphan collector deletes the page once the record's version shows
 // otherwise.
 
-static void on_created(struct meta_record_op *op, rt_err err) {
+static void on_page_record_created(struct meta_record_op *op, rt_err err) {
     struct managed_job_state *work = rt_container_of(op, struct managed_job_state, record);
     if (!err) return managed_pages_create(work->owner, work->on_created);
     rt_log_warn("managed", "could not store a page of ledgers topic=%s err=%s", work->owner->name,
@@ -189,6 +189,6 @@ void managed_pages_create(struct managed_ledger *ledger,
     work->on_created = created;
     broker_page_path(rt_bytes_of(ledger->name), page->kind, page->id, &path);
     meta_record_create(ledger->context->records, &work->record, rt_buf_bytes(&path), page->stored,
-                       on_created);
+                       on_page_record_created);
     rt_buf_fini(&path);
 }

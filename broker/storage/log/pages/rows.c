@@ -153,7 +153,7 @@ const struct broker_page *managed_ledger_closed_before(const struct managed_ledg
 
 // READING PAGES
 
-static void on_read(struct meta_record_op *op, rt_err err) {
+static void on_page_read(struct meta_record_op *op, rt_err err) {
     struct cached_page *cached = rt_container_of(op, struct cached_page, read);
     struct managed_ledger *ledger = cached->owner;
     const struct broker_page *page = managed_ledger_page(ledger, cached->last_ledger);
@@ -192,7 +192,7 @@ static struct cached_page *read_start(struct managed_ledger *ledger,
     broker_page_path(rt_bytes_of(managed_ledger_stored_name(ledger)), BROKER_PAGE_ROWS, page->id,
                      &path);
     meta_record_read(ledger->context->records, &cached->read, rt_buf_bytes(&path), &cached->arena,
-                     NULL, on_read);
+                     NULL, on_page_read);
     rt_buf_fini(&path);
     if (ledger->has_left_tiered) meta_record_cancel(&cached->read);
     return cached;

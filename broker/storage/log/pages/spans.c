@@ -47,14 +47,14 @@ const struct broker_table_block *managed_block_of(const struct managed_ledger *l
     return found;
 }
 
-static bool is_new(const struct managed_pages *self, int64_t last_ledger) {
+static bool is_beyond_last_block(const struct managed_pages *self, int64_t last_ledger) {
     return !self->block_count || self->blocks[self->block_count - 1].last_ledger < last_ledger;
 }
 
 void managed_block_add(struct managed_ledger *ledger, const struct broker_table_block *block) {
     struct managed_pages *self = managed_pages_ensure(ledger);
     size_t count = self->block_count;
-    assert(is_new(self, block->last_ledger));
+    assert(is_beyond_last_block(self, block->last_ledger));
     if (!(count & (count - 1)))
         self->blocks = rt_realloc(self->blocks, (2 * count + 1) * sizeof(*self->blocks));
     struct broker_table_block *added = &self->blocks[self->block_count++];
@@ -196,12 +196,13 @@ static void load_end(struct managed_table_load *load, rt_err err) {
     loaded(ledger, err);
 }
 
-static void on_page(struct meta_record_op *op, rt_err err) {
+static void on_page_read(struct meta_record_op *op, rt_err err) {
     struct managed_table_load *load = rt_container_of(op, struct managed_table_load, op);
     struct proto_ml_info rows;
     if (load->is_canceled) return load_end(load, RT_ECANCELED);
     if (!err) err = broker_page_decode(op->data, load->page, &load->arena, &rows);
-    if (!err && !is_new(load->ledger->pages, load->page->last_ledger)) err = RT_ECORRUPT;
+    if (!err && !is_beyond_last_block(load->ledger->pages, load->page->last_ledger))
+        err = RT_ECORRUPT;
     if (err) {
         rt_log_warn("managed", "cannot read a page of ledgers topic=%s page=%016" PRIx64 " err=%s",
                     load->ledger->name, load->page->id, rt_err_name(err));
@@ -213,7 +214,7 @@ static void on_page(struct meta_record_op *op, rt_err err) {
     load_next(load);
 }
 
-static void on_table(struct meta_record_op *op, rt_err err) {
+static void on_table_read(struct meta_record_op *op, rt_err err) {
     struct managed_table_load *load = rt_container_of(op, struct managed_table_load, op);
     if (load->is_canceled) return load_end(load, RT_ECANCELED);
     load->table = broker_page_table_open(err ? RT_BYTES(NULL, 0) : op->data);
@@ -231,7 +232,7 @@ static bool block_load(struct managed_table_load *load) {
         if (block.last_ledger != load->page->last_ledger) continue;
         if (!broker_block_matches(&block, load->page->first_ledger, load->page->count,
                                   load->page->entries) ||
-            !is_new(load->ledger->pages, block.last_ledger))
+            !is_beyond_last_block(load->ledger->pages, block.last_ledger))
             return false;
         managed_block_add(load->ledger, &block);
         return true;
@@ -256,7 +257,7 @@ static void load_next(struct managed_table_load *load) {
     load->table = rt_reader_over(RT_BYTES(NULL, 0));
     rt_arena_clear(&load->arena);
     meta_record_read(ledger->context->records, &load->op, rt_buf_bytes(&path), &load->arena, NULL,
-                     was_tried ? on_page : on_table);
+                     was_tried ? on_page_read : on_table_read);
     rt_buf_fini(&path);
 }
 

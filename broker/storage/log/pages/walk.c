@@ -39,19 +39,19 @@ static void page_next(struct broker_ledger_walk *walk);
 
 // Rereads the record when a page is missing. An owner deletes a page only after removing it from
 // the record. So the page is lost only if the reread record names it and it is still missing.
-static void page_missed(struct broker_ledger_walk *walk, const struct broker_page *page) {
+static void missing_page_handle(struct broker_ledger_walk *walk, const struct broker_page *page) {
     if (walk->has_missed && walk->missed == page->id) return walk_end(walk, RT_ECORRUPT);
     walk->has_missed = true;
     walk->missed = page->id;
     record_read(walk);
 }
 
-static void on_page(struct meta_record_op *op, rt_err err) {
+static void on_page_read(struct meta_record_op *op, rt_err err) {
     struct broker_ledger_walk *walk = rt_container_of(op, struct broker_ledger_walk, op);
     const struct broker_page *page = &walk->record.directory.pages[walk->at++];
     struct proto_ml_info rows;
     if (walk->is_canceled) err = RT_ECANCELED;
-    if (err == RT_ENOTFOUND) return page_missed(walk, page);
+    if (err == RT_ENOTFOUND) return missing_page_handle(walk, page);
     if (!err) err = broker_page_decode(op->data, page, &walk->page_arena, &rows);
     if (err) return walk_end(walk, err);
     walk->visit(walk, &rows);
@@ -69,14 +69,14 @@ static void page_next(struct broker_ledger_walk *walk) {
         broker_page_path(broker_record_name(rt_bytes_of(walk->path)), BROKER_PAGE_ROWS, page->id,
                          &path);
         meta_record_read(walk->records, &walk->op, rt_buf_bytes(&path), &walk->page_arena, NULL,
-                         on_page);
+                         on_page_read);
         return rt_buf_fini(&path);
     }
     walk->visit(walk, &walk->record.info);
     walk_end(walk, RT_OK);
 }
 
-static void on_record(struct meta_record_op *op, rt_err err) {
+static void on_topic_record_read(struct meta_record_op *op, rt_err err) {
     struct broker_ledger_walk *walk = rt_container_of(op, struct broker_ledger_walk, op);
     if (walk->is_canceled) err = RT_ECANCELED;
     if (!err) err = broker_record_decode(op->data, &walk->record_arena, &walk->record);
@@ -92,7 +92,7 @@ static void on_record(struct meta_record_op *op, rt_err err) {
 static void record_read(struct broker_ledger_walk *walk) {
     rt_arena_clear(&walk->record_arena);
     meta_record_follow(walk->records, &walk->op, rt_bytes_of(walk->path), &walk->record_arena, NULL,
-                       on_record);
+                       on_topic_record_read);
 }
 
 void broker_ledger_walk_start(struct broker_ledger_walk *walk) {

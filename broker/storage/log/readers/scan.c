@@ -14,7 +14,7 @@ static enum managed_outcome outcome_of(const struct managed_read *read, rt_err e
     return err == RT_ECORRUPT || err == RT_EUNSUPPORTED ? MANAGED_DAMAGED : MANAGED_FAILED;
 }
 
-static void on_read(struct managed_read *read, rt_err err);
+static void on_entries_read(struct managed_read *read, rt_err err);
 
 static bool is_canceled(struct managed_scan *scan) {
     return scan->calls->is_canceled && scan->calls->is_canceled(scan);
@@ -36,7 +36,7 @@ static void read_send(struct managed_scan *scan, unsigned count) {
                                        .size_max = calls->size_max ? calls->size_max : READ_BYTES,
                                        .is_shared = calls->is_shared,
                                        .suffices = calls->on_outline ? outline_suffices : NULL};
-    managed_ledger_read(scan->log, &scan->read, on_read);
+    managed_ledger_read(scan->log, &scan->read, on_entries_read);
 }
 
 // Returns false if the scan is canceled or has reached the end of its range.
@@ -93,7 +93,7 @@ static void failure_handle(struct managed_scan *scan, rt_err err) {
     gap_deliver(scan, (struct managed_gap){scan->next, last < scan->last ? last : scan->last, err});
 }
 
-static void on_read(struct managed_read *read, rt_err err) {
+static void on_entries_read(struct managed_read *read, rt_err err) {
     struct managed_scan *scan = rt_container_of(read, struct managed_scan, read);
     if (!err) entries_deliver(scan);
     if (!err && scan->calls->keeps_entries && read->count && !is_canceled(scan))
@@ -154,7 +154,7 @@ bool managed_gap_refuse(struct managed_scan *scan, struct managed_gap gap) {
 
 // A SINGLE ENTRY
 
-static void on_looked_up(struct managed_read *read, rt_err err) {
+static void on_lookup_read_done(struct managed_read *read, rt_err err) {
     struct managed_lookup *lookup = rt_container_of(read, struct managed_lookup, read);
     struct managed_read held = *read;  // `done` may free the lookup
     const struct managed_answer answer = {.outcome = outcome_of(read, err),
@@ -169,5 +169,5 @@ static void on_looked_up(struct managed_read *read, rt_err err) {
 void managed_lookup_start(struct managed_lookup *lookup, struct managed_ledger *log,
                           uint64_t ordinal, managed_lookup_done_fn *done) {
     *lookup = (struct managed_lookup){.read = {.first = ordinal, .count_max = 1}, .done = done};
-    managed_ledger_read(log, &lookup->read, on_looked_up);
+    managed_ledger_read(log, &lookup->read, on_lookup_read_done);
 }

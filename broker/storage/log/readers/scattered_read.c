@@ -25,7 +25,7 @@ struct gather {
     struct piece pieces[];
 };
 
-static void finish(struct gather *gather) {
+static void pieces_merge_and_finish(struct gather *gather) {
     struct managed_read *into = gather->into;
     unsigned whole = 0, count = 0;
     // Stops after a short read, as at the end of a ledger, since later entries must not overtake
@@ -59,16 +59,16 @@ static void finish(struct gather *gather) {
     done(into, err);
 }
 
-static void on_piece(struct managed_read *read, rt_err err);
+static void on_piece_read(struct managed_read *read, rt_err err);
 
-static void begin(struct gather *gather, unsigned end) {
+static void piece_reads_start(struct gather *gather, unsigned end) {
     for (; gather->begun < end; gather->begun++)
-        managed_ledger_read(gather->ledger, &gather->pieces[gather->begun].read, on_piece);
+        managed_ledger_read(gather->ledger, &gather->pieces[gather->begun].read, on_piece_read);
 }
 
 // Returns how many pieces to read: up to the one that exceeds size_max, if their entries are as
 // large as those of the first piece.
-static unsigned limit(const struct gather *gather) {
+static unsigned piece_count_to_read(const struct gather *gather) {
     const struct piece *first = &gather->pieces[0];
     size_t size = 0, size_max = gather->into->size_max;
     if (first->err || first->read.count < first->read.count_max) return 1;
@@ -81,12 +81,12 @@ static unsigned limit(const struct gather *gather) {
     return count;
 }
 
-static void on_piece(struct managed_read *read, rt_err err) {
+static void on_piece_read(struct managed_read *read, rt_err err) {
     struct piece *piece = rt_container_of(read, struct piece, read);
     struct gather *gather = piece->gather;
     piece->err = err;
-    if (gather->ended++ == 0) begin(gather, limit(gather));
-    if (gather->ended == gather->begun) finish(gather);
+    if (gather->ended++ == 0) piece_reads_start(gather, piece_count_to_read(gather));
+    if (gather->ended == gather->begun) pieces_merge_and_finish(gather);
 }
 
 void managed_ledger_read_scattered(struct managed_ledger *ledger, struct managed_read *read,
@@ -112,5 +112,5 @@ void managed_ledger_read_scattered(struct managed_ledger *ledger, struct managed
         piece->read =
             (struct managed_read){.first = ordinals[i], .count_max = 1, .size_max = read->size_max};
     }
-    begin(gather, 1);
+    piece_reads_start(gather, 1);
 }

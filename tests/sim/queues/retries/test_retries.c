@@ -68,7 +68,7 @@ Test(retries, count_and_time_survive_an_unload_and_a_kill) {
     driver_unload();
     worker_join(one, BROKER_SUB_SHARED, 10);
     expect_and_ack(one, 1, 0);
-    cr_assert(broker_retries_of(workers_subscription(), 1, &status));
+    cr_assert(broker_retries_get_status(workers_subscription(), 1, &status));
     cr_assert(status.failures == 1 && status.due_ms && strcmp(status.cause, "refused") == 0);
     cr_assert_geq(expect(one, 0, 1).at_ms, failed_ms + 60000);
     workers_kill_broker();
@@ -265,7 +265,8 @@ Test(retries, a_snapshot_lets_old_records_go_and_keeps_the_counts) {
 
 static void first_entry_abort(void *argument) {
     struct broker_subscription *subscription = argument;
-    broker_subscription_return(subscription, broker_subscription_acks(subscription)->done + 1);
+    broker_subscription_return_withheld(subscription,
+                                        broker_subscription_acks(subscription)->done + 1);
 }
 
 Test(retries, a_consumer_sees_no_count_that_is_not_stored) {

@@ -165,8 +165,8 @@ static void give_up(void *argument) {
     struct broker_subscription *subscription = step->worker->core.subscription;
     uint64_t ordinal =
         broker_ordinal_of(managed_ledger_spans(subscription->topic->log), step->job->position);
-    broker_subscription_release(subscription, ordinal);
-    broker_subscription_return(subscription, ordinal);
+    broker_subscription_drop_pending(subscription, ordinal);
+    broker_subscription_return_withheld(subscription, ordinal);
     broker_consumer_flow(&step->worker->core, 1);
 }
 

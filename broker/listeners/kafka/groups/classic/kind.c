@@ -30,7 +30,7 @@ struct kafka_classic *kafka_classic_of(const struct coord_group *group) {
     return group->kind == &kafka_classic_kind ? &self->classic : NULL;
 }
 
-void kafka_classic_changed(struct coord_group *group) {
+void kafka_classic_update_timer_and_memory(struct coord_group *group) {
     struct classic_state *self = group->state;
     const struct kafka_classic *classic = &self->classic;
     if (classic->invitations && !self->holds_group) coord_group_hold(group);
@@ -46,13 +46,13 @@ void kafka_classic_changed(struct coord_group *group) {
 
 void kafka_classic_pause(struct coord_group *group, bool is_paused) {
     kafka_classic_of(group)->is_storing = is_paused;
-    kafka_classic_changed(group);
+    kafka_classic_update_timer_and_memory(group);
 }
 
-static void timer_fire(struct rt_timer *timer) {
+static void on_group_timer(struct rt_timer *timer) {
     struct classic_state *self = rt_container_of(timer, struct classic_state, timer);
     kafka_classic_advance(&self->classic, coord_now_ms(self->group->groups));
-    kafka_classic_changed(self->group);
+    kafka_classic_update_timer_and_memory(self->group);
 }
 
 // EVENTS OF THE RULES
@@ -73,14 +73,14 @@ static void members_list(const struct kafka_classic *classic, struct kafka_reque
             (struct proto_kafka_join_group_response_member){
                 .member_id = rt_arena_copy(arena, each->profile.id),
                 .group_instance_id = kafka_classic_instance_id(each, arena),
-                .metadata = rt_arena_copy(arena, kafka_classic_metadata(classic, each))};
+                .metadata = rt_arena_copy(arena, kafka_classic_member_metadata(classic, each))};
     }
 }
 
 // A returning static leader must not compute an assignment, which a stable group would ignore.
 // Clients without `skip_assignment` are told that its former member id is the leader.
-static void on_joined(struct kafka_classic *classic, void *request, int16_t error,
-                      const struct kafka_classic_member *member) {
+static void on_join_completed(struct kafka_classic *classic, void *request, int16_t error,
+                              const struct kafka_classic_member *member) {
     struct kafka_group_call *call = request;
     struct proto_kafka_join_group_response *response = call->request->response;
     struct rt_arena *arena = &call->request->arena;
@@ -100,8 +100,8 @@ static void on_joined(struct kafka_classic *classic, void *request, int16_t erro
     kafka_group_call_end(call);
 }
 
-static void on_synced(struct kafka_classic *classic, void *request, int16_t error,
-                      const struct kafka_classic_member *member) {
+static void on_sync_completed(struct kafka_classic *classic, void *request, int16_t error,
+                              const struct kafka_classic_member *member) {
     struct kafka_group_call *call = request;
     struct proto_kafka_sync_group_response *response = call->request->response;
     struct rt_arena *arena = &call->request->arena;
@@ -112,11 +112,12 @@ static void on_synced(struct kafka_classic *classic, void *request, int16_t erro
     kafka_group_call_end(call);
 }
 
-static void on_stored(struct broker_machine_write *write, const struct broker_refusal *refusal) {
+static void on_group_stored(struct broker_machine_write *write,
+                            const struct broker_refusal *refusal) {
     struct classic_state *self = rt_container_of(write, struct classic_state, write);
-    kafka_classic_stored(&self->classic, kafka_coordinator_error(refusal, NULL),
-                         coord_now_ms(self->group->groups));
-    kafka_classic_changed(self->group);
+    kafka_classic_on_stored(&self->classic, kafka_coordinator_error(refusal, NULL),
+                            coord_now_ms(self->group->groups));
+    kafka_classic_update_timer_and_memory(self->group);
 }
 
 static int16_t classic_store(struct kafka_classic *classic) {
@@ -132,20 +133,21 @@ static int16_t classic_store(struct kafka_classic *classic) {
 // THE KIND
 
 static void *classic_open(struct coord_group *group) {
-    static const struct kafka_classic_events events = {on_joined, on_synced, classic_store};
+    static const struct kafka_classic_events events = {on_join_completed, on_sync_completed,
+                                                       classic_store};
     struct classic_state *self = RT_NEW(struct classic_state);
     self->classic.events = &events;
     self->classic.initial_delay_ms =
         (uint32_t)kafka_server_of(group)->settings->initial_rebalance_delay_ms;
     self->group = group;
-    self->write.done = on_stored;
-    rt_timer_init(&self->timer, group->groups->loop, timer_fire, "kafka.classic_group");
+    self->write.done = on_group_stored;
+    rt_timer_init(&self->timer, group->groups->loop, on_group_timer, "kafka.classic_group");
     return self;
 }
 
 static void classic_start(struct coord_group *group) {
     kafka_classic_resume(kafka_classic_of(group), coord_now_ms(group->groups));
-    kafka_classic_changed(group);
+    kafka_classic_update_timer_and_memory(group);
 }
 
 // A running coordinator skips the records that it wrote, since it has their state, except after a
@@ -161,7 +163,7 @@ static rt_err classic_apply(struct coord_group *group, const struct broker_recor
         return RT_OK;
     }
     kafka_classic_clear(&self->classic);
-    kafka_classic_changed(group);
+    kafka_classic_update_timer_and_memory(group);
     return RT_OK;
 }
 
@@ -217,22 +219,22 @@ static bool classic_subscribes_to(struct coord_group *group, struct rt_bytes top
            (count && bsearch(&topic, self->topics.data, count, sizeof(topic), rt_order_bytes));
 }
 
-static void classic_list_assigned(const struct coord_group *group, coord_assigned_fn *each,
-                                  void *context) {
+static void classic_visit_assignments(const struct coord_group *group, coord_assigned_fn *each,
+                                      void *context) {
     const struct kafka_classic *classic = kafka_classic_of(group);
     if (!rt_bytes_equal(rt_buf_bytes(&classic->protocol_type), RT_BYTES_LITERAL("consumer")))
         return;
     for (const struct kafka_classic_member *at = classic->members; at; at = at->hh.next) {
         struct kafka_classic_assignment has =
-            kafka_classic_assignment_over(rt_buf_bytes(&at->assignment));
+            kafka_classic_assignment_reader(rt_buf_bytes(&at->assignment));
         while (kafka_classic_assignment_next(&has))
             each(context, &(struct coord_assigned){at->profile.client_id, at->profile.client_host,
                                                    has.topic, has.partition});
     }
 }
 
-static void classic_log_write(const struct coord_group *group, struct rt_bytes key, bool exists,
-                              struct kafka_offsets_log *log) {
+static void classic_write_to_offsets_log(const struct coord_group *group, struct rt_bytes key,
+                                         bool exists, struct kafka_offsets_log *log) {
     const struct kafka_shown_key shown_key = {KAFKA_SHOWN_CLASSIC_GROUP, .group = group->name};
     (void)key;  // it has one record
     if (!exists) return kafka_offsets_log_put(log, shown_key, NULL);
@@ -253,7 +255,7 @@ static void classic_log_write(const struct coord_group *group, struct rt_bytes k
             .client_host = each->profile.client_host,
             .rebalance_timeout_ms = (int32_t)each->profile.rebalance_ms,
             .session_timeout_ms = (int32_t)each->profile.session_ms,
-            .subscription = kafka_classic_metadata(classic, each),
+            .subscription = kafka_classic_member_metadata(classic, each),
             .assignment = rt_buf_bytes(&each->assignment)};
     }
     kafka_offsets_log_put(log, shown_key, &shown);
@@ -261,7 +263,7 @@ static void classic_log_write(const struct coord_group *group, struct rt_bytes k
 }
 
 static const struct kafka_kind_calls calls = {.check_member = classic_check_member,
-                                              .show = classic_log_write};
+                                              .show = classic_write_to_offsets_log};
 
 const struct coord_group_kind kafka_classic_kind = {.type = KAFKA_GROUP_CLASSIC,
                                                     .name = "classic",
@@ -272,5 +274,5 @@ const struct coord_group_kind kafka_classic_kind = {.type = KAFKA_GROUP_CLASSIC,
                                                     .close = classic_close,
                                                     .summarize = classic_summarize,
                                                     .subscribes_to = classic_subscribes_to,
-                                                    .list_assigned = classic_list_assigned,
+                                                    .list_assigned = classic_visit_assignments,
                                                     .calls = &calls};

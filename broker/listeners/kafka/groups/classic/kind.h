@@ -11,7 +11,8 @@
 extern const struct coord_group_kind kafka_classic_kind;
 
 struct kafka_classic *kafka_classic_of(const struct coord_group *group);  // NULL: it is not classic
-void kafka_classic_changed(struct coord_group *group);  // follows each use of the rules
+void kafka_classic_update_timer_and_memory(
+    struct coord_group *group);  // follows each use of the rules
 // Pauses or resumes the timeouts of a stable group while its conversion is being stored.
 void kafka_classic_pause(struct coord_group *group, bool is_paused);
 // Returns what the call's JoinGroup says about its member. The result borrows from the request.

@@ -10,15 +10,15 @@ struct kafka_classic_support {
     uint8_t name[];
 };
 
-static struct kafka_classic_support *support_find(const struct kafka_classic *group,
-                                                  struct rt_bytes name) {
+static struct kafka_classic_support *protocol_support_find(const struct kafka_classic *group,
+                                                           struct rt_bytes name) {
     struct kafka_classic_support *support = NULL;
     HASH_FIND(hh, group->supports, name.size ? name.data : (const uint8_t *)"", name.size, support);
     return support;
 }
 
-static void support_add(struct kafka_classic *group, struct rt_bytes name) {
-    struct kafka_classic_support *support = support_find(group, name);
+static void protocol_support_add(struct kafka_classic *group, struct rt_bytes name) {
+    struct kafka_classic_support *support = protocol_support_find(group, name);
     if (!support) {
         support = rt_alloc_zero(1, sizeof(*support) + name.size);
         memcpy(support->name, name.data, name.size);
@@ -27,8 +27,8 @@ static void support_add(struct kafka_classic *group, struct rt_bytes name) {
     support->members++;
 }
 
-static void support_remove(struct kafka_classic *group, struct rt_bytes name) {
-    struct kafka_classic_support *support = support_find(group, name);
+static void protocol_support_remove(struct kafka_classic *group, struct rt_bytes name) {
+    struct kafka_classic_support *support = protocol_support_find(group, name);
     assert(support && group->supports);
     if (--support->members) return;
     HASH_DEL(group->supports, support);
@@ -44,9 +44,10 @@ const struct kafka_member_protocol *kafka_classic_protocol_find(
 }
 
 // A member that lists a protocol twice counts only once for it.
-static void supports_change(struct kafka_classic *group,
-                            const struct kafka_classic_profile *profile,
-                            void (*change)(struct kafka_classic *group, struct rt_bytes name)) {
+static void protocol_supports_update(struct kafka_classic *group,
+                                     const struct kafka_classic_profile *profile,
+                                     void (*change)(struct kafka_classic *group,
+                                                    struct rt_bytes name)) {
     for (size_t i = 0; i < profile->protocol_count; i++) {
         const struct kafka_member_protocol *protocol = &profile->protocols[i];
         if (kafka_classic_protocol_find(profile, protocol->name) == protocol)
@@ -57,19 +58,20 @@ static void supports_change(struct kafka_classic *group,
 static struct kafka_classic_support *first_shared_protocol(
     const struct kafka_classic *group, const struct kafka_classic_profile *profile) {
     for (size_t i = 0; i < profile->protocol_count; i++) {
-        struct kafka_classic_support *support = support_find(group, profile->protocols[i].name);
+        struct kafka_classic_support *support =
+            protocol_support_find(group, profile->protocols[i].name);
         if (support && support->members == HASH_COUNT(group->members)) return support;
     }
     return NULL;
 }
 
-bool kafka_classic_accepts(const struct kafka_classic *group,
-                           const struct kafka_classic_profile *profile) {
+bool kafka_classic_accepts_protocols(const struct kafka_classic *group,
+                                     const struct kafka_classic_profile *profile) {
     return group->members ? first_shared_protocol(group, profile) != NULL
                           : profile->protocol_count > 0;
 }
 
-struct rt_bytes kafka_classic_vote(struct kafka_classic *group) {
+struct rt_bytes kafka_classic_elect_protocol(struct kafka_classic *group) {
     const struct kafka_classic_support *winner = NULL;
     for (struct kafka_classic_support *each = group->supports; each; each = each->hh.next)
         each->votes = 0;
@@ -86,8 +88,8 @@ struct rt_bytes kafka_classic_vote(struct kafka_classic *group) {
     return RT_BYTES(winner->name, winner->hh.keylen);
 }
 
-struct rt_bytes kafka_classic_metadata(const struct kafka_classic *group,
-                                       const struct kafka_classic_member *member) {
+struct rt_bytes kafka_classic_member_metadata(const struct kafka_classic *group,
+                                              const struct kafka_classic_member *member) {
     const struct kafka_member_protocol *protocol =
         kafka_classic_protocol_find(&member->profile, rt_buf_bytes(&group->protocol));
     return protocol ? protocol->metadata : RT_BYTES_LITERAL("");
@@ -134,8 +136,8 @@ struct kafka_classic_member *kafka_classic_member(const struct kafka_classic *gr
     return member;
 }
 
-struct kafka_classic_member *kafka_classic_instance(const struct kafka_classic *group,
-                                                    struct rt_bytes instance_id) {
+struct kafka_classic_member *kafka_classic_member_by_instance_id(const struct kafka_classic *group,
+                                                                 struct rt_bytes instance_id) {
     struct kafka_classic_member *member = NULL;
     if (instance_id.size)
         HASH_FIND(by_instance, group->instances, instance_id.data, instance_id.size, member);
@@ -165,18 +167,18 @@ struct kafka_classic_member *kafka_classic_member_put(struct kafka_classic *grou
         kafka_classic_member_free(group, former);
     }
     assert(id.size && !kafka_classic_member(group, id));
-    assert(!kafka_classic_instance(group, instance_id));
+    assert(!kafka_classic_member_by_instance_id(group, instance_id));
     HASH_ADD_KEYPTR(hh, group->members, id.data, id.size, member);
     if (instance_id.size)
         HASH_ADD_KEYPTR(by_instance, group->instances, instance_id.data, instance_id.size, member);
-    supports_change(group, &member->profile, support_add);
+    protocol_supports_update(group, &member->profile, protocol_support_add);
     group->bytes += kafka_classic_profile_bytes(&member->profile);
     group->changes++;
     return member;
 }
 
 void kafka_classic_member_free(struct kafka_classic *group, struct kafka_classic_member *member) {
-    supports_change(group, &member->profile, support_remove);
+    protocol_supports_update(group, &member->profile, protocol_support_remove);
     group->bytes -= kafka_classic_profile_bytes(&member->profile) + member->assignment.size;
     group->changes++;
     if (group->leader == member) group->leader = NULL;
@@ -188,7 +190,8 @@ void kafka_classic_member_free(struct kafka_classic *group, struct kafka_classic
 
 // INVITATIONS
 
-void kafka_classic_invite(struct kafka_classic *group, struct rt_bytes id, uint64_t expires_ms) {
+void kafka_classic_pending_member_add(struct kafka_classic *group, struct rt_bytes id,
+                                      uint64_t expires_ms) {
     struct kafka_classic_invitation *invitation = rt_alloc_zero(1, sizeof(*invitation) + id.size);
     memcpy(invitation->id, id.data, id.size);
     invitation->expires_ms = expires_ms;
@@ -196,7 +199,7 @@ void kafka_classic_invite(struct kafka_classic *group, struct rt_bytes id, uint6
     group->bytes += sizeof(*invitation) + id.size;
 }
 
-bool kafka_classic_uninvite(struct kafka_classic *group, struct rt_bytes id) {
+bool kafka_classic_pending_member_remove(struct kafka_classic *group, struct rt_bytes id) {
     struct kafka_classic_invitation *invitation = NULL;
     if (id.size) HASH_FIND(hh, group->invitations, id.data, id.size, invitation);
     if (!invitation) return false;
@@ -213,7 +216,8 @@ void kafka_classic_clear(struct kafka_classic *group) {
         kafka_classic_member_free(group, member);
     }
     HASH_ITER (hh, group->invitations, invitation, next) {
-        (void)kafka_classic_uninvite(group, RT_BYTES(invitation->id, invitation->hh.keylen));
+        (void)kafka_classic_pending_member_remove(group,
+                                                  RT_BYTES(invitation->id, invitation->hh.keylen));
     }
     assert(!group->bytes && !group->supports);
     rt_buf_fini(&group->protocol_type);

@@ -85,8 +85,8 @@ size_t kafka_classic_profile_bytes(const struct kafka_classic_profile *profile);
 // Both return NULL for an empty id.
 struct kafka_classic_member *kafka_classic_member(const struct kafka_classic *group,
                                                   struct rt_bytes id);
-struct kafka_classic_member *kafka_classic_instance(const struct kafka_classic *group,
-                                                    struct rt_bytes instance_id);
+struct kafka_classic_member *kafka_classic_member_by_instance_id(const struct kafka_classic *group,
+                                                                 struct rt_bytes instance_id);
 // Copies the profile. `former` may be NULL; otherwise it is freed, and the new member inherits its
 // assignment and leadership. No other member may have the profile's ids.
 struct kafka_classic_member *kafka_classic_member_put(struct kafka_classic *group,
@@ -99,16 +99,18 @@ void kafka_classic_assign(struct kafka_classic *group, struct kafka_classic_memb
 const struct kafka_member_protocol *kafka_classic_protocol_find(
     const struct kafka_classic_profile *profile, struct rt_bytes name);
 // The member's metadata for the group's protocol.
-struct rt_bytes kafka_classic_metadata(const struct kafka_classic *group,
-                                       const struct kafka_classic_member *member);
+struct rt_bytes kafka_classic_member_metadata(const struct kafka_classic *group,
+                                              const struct kafka_classic_member *member);
 
 // Whether all members support one of the profile's protocols.
-bool kafka_classic_accepts(const struct kafka_classic *group,
-                           const struct kafka_classic_profile *profile);
+bool kafka_classic_accepts_protocols(const struct kafka_classic *group,
+                                     const struct kafka_classic_profile *profile);
 // Each member votes for the first of its protocols that all support. The group must have members.
-struct rt_bytes kafka_classic_vote(struct kafka_classic *group);
+struct rt_bytes kafka_classic_elect_protocol(struct kafka_classic *group);
 
-void kafka_classic_invite(struct kafka_classic *group, struct rt_bytes id, uint64_t expires_ms);
-bool kafka_classic_uninvite(struct kafka_classic *group, struct rt_bytes id);  // false: it was not
+void kafka_classic_pending_member_add(struct kafka_classic *group, struct rt_bytes id,
+                                      uint64_t expires_ms);
+bool kafka_classic_pending_member_remove(struct kafka_classic *group,
+                                         struct rt_bytes id);  // false: it was not
 
 #endif

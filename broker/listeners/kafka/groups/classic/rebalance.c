@@ -10,14 +10,14 @@ enum { EXPIRY_GAP_MS = 50 };
 
 // SESSIONS AND HELD REQUESTS
 
-static void check_schedule(struct kafka_classic *group, uint64_t time_ms) {
+static void timeout_check_schedule(struct kafka_classic *group, uint64_t time_ms) {
     if (time_ms && (!group->check_ms || time_ms < group->check_ms)) group->check_ms = time_ms;
 }
 
 static void session_renew(struct kafka_classic *group, struct kafka_classic_member *member,
                           uint64_t now_ms) {
     member->expires_ms = now_ms + member->profile.session_ms;
-    check_schedule(group, member->expires_ms);
+    timeout_check_schedule(group, member->expires_ms);
 }
 
 static void member_hold_request(struct kafka_classic *group, struct kafka_classic_member *member,
@@ -29,8 +29,9 @@ static void member_hold_request(struct kafka_classic *group, struct kafka_classi
 }
 
 // Answers the member's held request, if any: a SyncGroup in the state COMPLETING, else a JoinGroup.
-static void member_answer_held(struct kafka_classic *group, struct kafka_classic_member *member,
-                               int16_t error, uint64_t now_ms) {
+static void member_answer_held_request(struct kafka_classic *group,
+                                       struct kafka_classic_member *member, int16_t error,
+                                       uint64_t now_ms) {
     void *request = member->request;
     if (!member->is_held) return;
     member->is_held = false;
@@ -44,13 +45,14 @@ static void member_answer_held(struct kafka_classic *group, struct kafka_classic
         group->events->joined(group, request, error, error ? NULL : member);
 }
 
-static void members_answer_held(struct kafka_classic *group, int16_t error, uint64_t now_ms) {
+static void members_answer_held_requests(struct kafka_classic *group, int16_t error,
+                                         uint64_t now_ms) {
     for (struct kafka_classic_member *member = group->members; member; member = member->hh.next)
-        member_answer_held(group, member, error, now_ms);
+        member_answer_held_request(group, member, error, now_ms);
     assert(!group->held_count);
 }
 
-void kafka_classic_withdraw(struct kafka_classic *group, struct rt_bytes id) {
+void kafka_classic_withdraw_request(struct kafka_classic *group, struct rt_bytes id) {
     struct kafka_classic_member *member = kafka_classic_member(group, id);
     assert(member && member->request);
     member->request = NULL;
@@ -58,15 +60,17 @@ void kafka_classic_withdraw(struct kafka_classic *group, struct rt_bytes id) {
 
 static int16_t member_identify(const struct kafka_classic *group, struct rt_bytes id,
                                struct rt_bytes instance_id, struct kafka_classic_member **member) {
-    *member = instance_id.size ? kafka_classic_instance(group, instance_id)
+    *member = instance_id.size ? kafka_classic_member_by_instance_id(group, instance_id)
                                : kafka_classic_member(group, id);
     if (!*member) return PROTO_KAFKA_UNKNOWN_MEMBER_ID;
     return rt_bytes_equal((*member)->profile.id, id) ? 0 : PROTO_KAFKA_FENCED_INSTANCE_ID;
 }
 
 // A valid request of a member is also its heartbeat.
-static int16_t sender_admit(struct kafka_classic *group, const struct kafka_classic_sender *sender,
-                            uint64_t now_ms, struct kafka_classic_member **member) {
+static int16_t sender_check_and_renew_session(struct kafka_classic *group,
+                                              const struct kafka_classic_sender *sender,
+                                              uint64_t now_ms,
+                                              struct kafka_classic_member **member) {
     assert(!group->is_storing);
     int16_t error = member_identify(group, sender->id, sender->instance_id, member);
     if (error) return error;
@@ -77,33 +81,33 @@ static int16_t sender_admit(struct kafka_classic *group, const struct kafka_clas
 
 // REBALANCES
 
-static void deadline_start(struct kafka_classic *group, uint64_t now_ms) {
+static void rebalance_deadline_start(struct kafka_classic *group, uint64_t now_ms) {
     uint32_t longest_ms = 1;
     for (struct kafka_classic_member *member = group->members; member; member = member->hh.next) {
         if (member->profile.rebalance_ms > longest_ms) longest_ms = member->profile.rebalance_ms;
     }
     group->deadline_ms = now_ms + longest_ms;
-    check_schedule(group, group->deadline_ms);
+    timeout_check_schedule(group, group->deadline_ms);
 }
 
 static void rebalance_begin(struct kafka_classic *group, uint64_t now_ms) {
     if (group->state == KAFKA_CLASSIC_PREPARING) return;
-    members_answer_held(group, PROTO_KAFKA_REBALANCE_IN_PROGRESS, now_ms);
+    members_answer_held_requests(group, PROTO_KAFKA_REBALANCE_IN_PROGRESS, now_ms);
     group->state = KAFKA_CLASSIC_PREPARING;
-    deadline_start(group, now_ms);
+    rebalance_deadline_start(group, now_ms);
 }
 
 static void member_remove(struct kafka_classic *group, struct kafka_classic_member *member,
                           uint64_t now_ms) {
-    member_answer_held(group, member, PROTO_KAFKA_UNKNOWN_MEMBER_ID, now_ms);
+    member_answer_held_request(group, member, PROTO_KAFKA_UNKNOWN_MEMBER_ID, now_ms);
     kafka_classic_member_free(group, member);
     rebalance_begin(group, now_ms);
 }
 
-void kafka_classic_stored(struct kafka_classic *group, int16_t error, uint64_t now_ms) {
+void kafka_classic_on_stored(struct kafka_classic *group, int16_t error, uint64_t now_ms) {
     assert(group->is_storing);
     group->is_storing = false;
-    members_answer_held(group, error, now_ms);
+    members_answer_held_requests(group, error, now_ms);
     group->returned = NULL;
     if (!group->members) return;
     group->state = KAFKA_CLASSIC_STABLE;
@@ -113,14 +117,14 @@ void kafka_classic_stored(struct kafka_classic *group, int16_t error, uint64_t n
 static void group_store(struct kafka_classic *group, uint64_t now_ms) {
     group->is_storing = true;
     int16_t error = group->events->store(group);
-    if (error) kafka_classic_stored(group, error, now_ms);
+    if (error) kafka_classic_on_stored(group, error, now_ms);
 }
 
 static void generation_begin(struct kafka_classic *group, uint64_t now_ms) {
     group->generation = group->generation == INT32_MAX ? 1 : group->generation + 1;
     group->gathers_until_ms = group->deadline_ms = 0;
-    kafka_classic_text_set(&group->protocol,
-                           group->members ? kafka_classic_vote(group) : RT_BYTES_LITERAL(""));
+    kafka_classic_text_set(&group->protocol, group->members ? kafka_classic_elect_protocol(group)
+                                                            : RT_BYTES_LITERAL(""));
     if (!group->members) {
         group->state = KAFKA_CLASSIC_EMPTY;
         return group_store(group, now_ms);
@@ -130,12 +134,12 @@ static void generation_begin(struct kafka_classic *group, uint64_t now_ms) {
         member->owes_sync = true;
         kafka_classic_assign(group, member, RT_BYTES_LITERAL(""));
     }
-    members_answer_held(group, 0, now_ms);
+    members_answer_held_requests(group, 0, now_ms);
     group->state = KAFKA_CLASSIC_COMPLETING;
-    deadline_start(group, now_ms);
+    rebalance_deadline_start(group, now_ms);
 }
 
-static void joining_end_if_complete(struct kafka_classic *group, uint64_t now_ms) {
+static void join_phase_end_if_complete(struct kafka_classic *group, uint64_t now_ms) {
     if (group->state != KAFKA_CLASSIC_PREPARING) return;
     bool have_all_joined = group->held_count == HASH_COUNT(group->members) && !group->invitations;
     if (!group->members || (have_all_joined && !group->gathers_until_ms))
@@ -145,20 +149,21 @@ static void joining_end_if_complete(struct kafka_classic *group, uint64_t now_ms
 // TIME
 
 // A static member never counts as late for the join; it stays until its session ends.
-static bool member_is_late(const struct kafka_classic_member *member, bool is_joining) {
+static bool member_is_late_for_rebalance(const struct kafka_classic_member *member,
+                                         bool is_joining) {
     return is_joining ? !member->is_held && !member->profile.instance_id.size : member->owes_sync;
 }
 
-static void deadline_expire(struct kafka_classic *group, uint64_t now_ms) {
+static void on_rebalance_deadline(struct kafka_classic *group, uint64_t now_ms) {
     struct kafka_classic_member *member, *next;
     bool is_joining = group->state == KAFKA_CLASSIC_PREPARING;
     group->deadline_ms = 0;
     HASH_ITER (hh, group->members, member, next) {
-        if (member_is_late(member, is_joining)) member_remove(group, member, now_ms);
+        if (member_is_late_for_rebalance(member, is_joining)) member_remove(group, member, now_ms);
     }
     if (!is_joining) return;
     if (group->held_count) return generation_begin(group, now_ms);
-    deadline_start(group, now_ms);
+    rebalance_deadline_start(group, now_ms);
 }
 
 static void sessions_expire(struct kafka_classic *group, uint64_t now_ms) {
@@ -167,15 +172,16 @@ static void sessions_expire(struct kafka_classic *group, uint64_t now_ms) {
     HASH_ITER (hh, group->members, member, next_member) {
         if (member->is_held) continue;
         if (member->expires_ms > now_ms)
-            check_schedule(group, member->expires_ms);
+            timeout_check_schedule(group, member->expires_ms);
         else
             member_remove(group, member, now_ms);
     }
     HASH_ITER (hh, group->invitations, invitation, next) {
         if (invitation->expires_ms > now_ms)
-            check_schedule(group, invitation->expires_ms);
+            timeout_check_schedule(group, invitation->expires_ms);
         else
-            (void)kafka_classic_uninvite(group, RT_BYTES(invitation->id, invitation->hh.keylen));
+            (void)kafka_classic_pending_member_remove(
+                group, RT_BYTES(invitation->id, invitation->hh.keylen));
     }
 }
 
@@ -185,13 +191,14 @@ void kafka_classic_advance(struct kafka_classic *group, uint64_t now_ms) {
         group->check_ms = 0;
         sessions_expire(group, now_ms);
         if (group->gathers_until_ms <= now_ms) group->gathers_until_ms = 0;
-        if (group->deadline_ms && group->deadline_ms <= now_ms) deadline_expire(group, now_ms);
-        check_schedule(group, group->gathers_until_ms);
-        check_schedule(group, group->deadline_ms);
+        if (group->deadline_ms && group->deadline_ms <= now_ms)
+            on_rebalance_deadline(group, now_ms);
+        timeout_check_schedule(group, group->gathers_until_ms);
+        timeout_check_schedule(group, group->deadline_ms);
         if (group->check_ms && group->check_ms < now_ms + EXPIRY_GAP_MS)
             group->check_ms = now_ms + EXPIRY_GAP_MS;
     }
-    joining_end_if_complete(group, now_ms);
+    join_phase_end_if_complete(group, now_ms);
 }
 
 void kafka_classic_resume(struct kafka_classic *group, uint64_t now_ms) {
@@ -221,11 +228,11 @@ static void member_await_generation(struct kafka_classic *group,
     if (group->initial_delay_ms &&
         (group->state == KAFKA_CLASSIC_EMPTY || group->gathers_until_ms)) {
         group->gathers_until_ms = now_ms + group->initial_delay_ms;
-        check_schedule(group, group->gathers_until_ms);
+        timeout_check_schedule(group, group->gathers_until_ms);
     }
     rebalance_begin(group, now_ms);
     member_hold_request(group, member, request);
-    joining_end_if_complete(group, now_ms);
+    join_phase_end_if_complete(group, now_ms);
 }
 
 // Handles a static member that has restarted. In a stable group it keeps its assignment. Its new id
@@ -233,34 +240,36 @@ static void member_await_generation(struct kafka_classic *group,
 static void static_member_rejoin(struct kafka_classic *group,
                                  const struct kafka_classic_profile *profile, void *request,
                                  uint64_t now_ms) {
-    struct kafka_classic_member *former = kafka_classic_instance(group, profile->instance_id);
-    member_answer_held(group, former, PROTO_KAFKA_FENCED_INSTANCE_ID, now_ms);
+    struct kafka_classic_member *former =
+        kafka_classic_member_by_instance_id(group, profile->instance_id);
+    member_answer_held_request(group, former, PROTO_KAFKA_FENCED_INSTANCE_ID, now_ms);
     if (group->leader) kafka_classic_text_set(&group->former_leader, group->leader->profile.id);
     struct kafka_classic_member *member = kafka_classic_member_put(group, profile, former);
     if (group->state != KAFKA_CLASSIC_STABLE ||
-        !rt_bytes_equal(kafka_classic_vote(group), rt_buf_bytes(&group->protocol)))
+        !rt_bytes_equal(kafka_classic_elect_protocol(group), rt_buf_bytes(&group->protocol)))
         return member_await_generation(group, member, request, now_ms);
     member_hold_request(group, member, request);
     group->returned = member;
     group_store(group, now_ms);
 }
 
-static bool join_fits(const struct kafka_classic_join *join,
-                      const struct kafka_classic_profile *profile,
-                      const struct kafka_classic_member *former) {
+static bool join_fits_group_size(const struct kafka_classic_join *join,
+                                 const struct kafka_classic_profile *profile,
+                                 const struct kafka_classic_member *former) {
     return join->may_grow || (former && kafka_classic_profile_bytes(profile) <=
                                             kafka_classic_profile_bytes(&former->profile));
 }
 
-static int16_t newcomer_join(struct kafka_classic *group, const struct kafka_classic_join *join,
-                             void *request, uint64_t now_ms) {
+static int16_t new_member_join(struct kafka_classic *group, const struct kafka_classic_join *join,
+                               void *request, uint64_t now_ms) {
     struct kafka_classic_profile profile = join->profile;
-    const struct kafka_classic_member *former = kafka_classic_instance(group, profile.instance_id);
+    const struct kafka_classic_member *former =
+        kafka_classic_member_by_instance_id(group, profile.instance_id);
     if (!profile.id.size) profile.id = join->new_id;
-    if (!join_fits(join, &profile, former)) return PROTO_KAFKA_GROUP_MAX_SIZE_REACHED;
+    if (!join_fits_group_size(join, &profile, former)) return PROTO_KAFKA_GROUP_MAX_SIZE_REACHED;
     if (!join->profile.id.size && !profile.instance_id.size && join->takes_invitation) {
-        kafka_classic_invite(group, profile.id, now_ms + profile.session_ms);
-        check_schedule(group, now_ms + profile.session_ms);
+        kafka_classic_pending_member_add(group, profile.id, now_ms + profile.session_ms);
+        timeout_check_schedule(group, now_ms + profile.session_ms);
         return PROTO_KAFKA_MEMBER_ID_REQUIRED;
     }
     kafka_classic_text_set(&group->protocol_type, join->protocol_type);
@@ -288,8 +297,8 @@ static int16_t member_rejoin(struct kafka_classic *group, const struct kafka_cla
         return 0;
     }
     profile.instance_id = member->profile.instance_id;
-    if (!join_fits(join, &profile, member)) return PROTO_KAFKA_GROUP_MAX_SIZE_REACHED;
-    member_answer_held(group, member, PROTO_KAFKA_REBALANCE_IN_PROGRESS, now_ms);
+    if (!join_fits_group_size(join, &profile, member)) return PROTO_KAFKA_GROUP_MAX_SIZE_REACHED;
+    member_answer_held_request(group, member, PROTO_KAFKA_REBALANCE_IN_PROGRESS, now_ms);
     member_await_generation(group, kafka_classic_member_put(group, &profile, member), request,
                             now_ms);
     return 0;
@@ -301,28 +310,29 @@ int16_t kafka_classic_join(struct kafka_classic *group, const struct kafka_class
     assert(!group->is_storing && request && profile->protocol_count <= KAFKA_CLASSIC_PROTOCOLS_MAX);
     bool is_same_type =
         !group->members || rt_bytes_equal(join->protocol_type, rt_buf_bytes(&group->protocol_type));
-    if (!join->protocol_type.size || !is_same_type || !kafka_classic_accepts(group, profile))
+    if (!join->protocol_type.size || !is_same_type ||
+        !kafka_classic_accepts_protocols(group, profile))
         return PROTO_KAFKA_INCONSISTENT_GROUP_PROTOCOL;
-    if (profile->id.size && !kafka_classic_uninvite(group, profile->id))
+    if (profile->id.size && !kafka_classic_pending_member_remove(group, profile->id))
         return member_rejoin(group, join, request, now_ms);
-    int16_t error = newcomer_join(group, join, request, now_ms);
-    if (error) joining_end_if_complete(group, now_ms);  // its invitation may have been the last
+    int16_t error = new_member_join(group, join, request, now_ms);
+    if (error) join_phase_end_if_complete(group, now_ms);  // its invitation may have been the last
     return error;
 }
 
 // THE OTHER REQUESTS
 
-static bool text_differs(struct rt_bytes given, const struct rt_buf *text) {
+static bool text_is_set_and_differs(struct rt_bytes given, const struct rt_buf *text) {
     return given.size && !rt_bytes_equal(given, rt_buf_bytes(text));
 }
 
 int16_t kafka_classic_sync(struct kafka_classic *group, const struct kafka_classic_sync *sync,
                            void *request, uint64_t now_ms) {
     struct kafka_classic_member *member;
-    int16_t error = sender_admit(group, &sync->sender, now_ms, &member);
+    int16_t error = sender_check_and_renew_session(group, &sync->sender, now_ms, &member);
     if (error) return error;
-    if (text_differs(sync->protocol_type, &group->protocol_type) ||
-        text_differs(sync->protocol, &group->protocol))
+    if (text_is_set_and_differs(sync->protocol_type, &group->protocol_type) ||
+        text_is_set_and_differs(sync->protocol, &group->protocol))
         return PROTO_KAFKA_INCONSISTENT_GROUP_PROTOCOL;
     if (group->state == KAFKA_CLASSIC_PREPARING) return PROTO_KAFKA_REBALANCE_IN_PROGRESS;
     member->owes_sync = false;
@@ -330,7 +340,7 @@ int16_t kafka_classic_sync(struct kafka_classic *group, const struct kafka_class
         group->events->synced(group, request, 0, member);
         return 0;
     }
-    member_answer_held(group, member, PROTO_KAFKA_REBALANCE_IN_PROGRESS, now_ms);
+    member_answer_held_request(group, member, PROTO_KAFKA_REBALANCE_IN_PROGRESS, now_ms);
     member_hold_request(group, member, request);
     if (member != group->leader) return 0;
     for (size_t i = 0; i < sync->share_count; i++) {
@@ -344,7 +354,7 @@ int16_t kafka_classic_sync(struct kafka_classic *group, const struct kafka_class
 int16_t kafka_classic_heartbeat(struct kafka_classic *group,
                                 const struct kafka_classic_sender *sender, uint64_t now_ms) {
     struct kafka_classic_member *member;
-    int16_t error = sender_admit(group, sender, now_ms, &member);
+    int16_t error = sender_check_and_renew_session(group, sender, now_ms, &member);
     if (error) return error;
     return group->state == KAFKA_CLASSIC_PREPARING ? PROTO_KAFKA_REBALANCE_IN_PROGRESS : 0;
 }
@@ -355,7 +365,7 @@ int16_t kafka_classic_check_commit(struct kafka_classic *group,
     struct kafka_classic_member *member;
     bool is_anonymous = !sender->id.size && !sender->instance_id.size;
     if (sender->generation < 0 && (!group->members || (is_transactional && is_anonymous))) return 0;
-    int16_t error = sender_admit(group, sender, now_ms, &member);
+    int16_t error = sender_check_and_renew_session(group, sender, now_ms, &member);
     if (error || is_transactional) return error;
     return group->state == KAFKA_CLASSIC_COMPLETING ? PROTO_KAFKA_REBALANCE_IN_PROGRESS : 0;
 }
@@ -364,7 +374,7 @@ int16_t kafka_classic_leave(struct kafka_classic *group, const struct kafka_clas
                             uint64_t now_ms) {
     struct kafka_classic_member *member;
     assert(!group->is_storing);
-    if (kafka_classic_uninvite(group, sender->id)) return 0;
+    if (kafka_classic_pending_member_remove(group, sender->id)) return 0;
     int16_t error = member_identify(group, sender->id, sender->instance_id, &member);
     if (!member || (error && sender->id.size)) return error;
     member_remove(group, member, now_ms);

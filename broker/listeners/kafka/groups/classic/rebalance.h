@@ -1,7 +1,7 @@
 // The rules of a classic group: joining, syncing, heartbeats, leaving and timeouts. Pure.
 //
-// Errors are Kafka's. `now_ms` never falls. While `is_storing` is set, only kafka_classic_stored()
-// and kafka_classic_withdraw() may be called.
+// Errors are Kafka's. `now_ms` never falls. While `is_storing` is set, only
+// kafka_classic_on_stored() and kafka_classic_withdraw_request() may be called.
 #ifndef GEMINGA_BROKER_LISTENERS_KAFKA_GROUPS_CLASSIC_REBALANCE_H
 #define GEMINGA_BROKER_LISTENERS_KAFKA_GROUPS_CLASSIC_REBALANCE_H
 
@@ -13,7 +13,7 @@ struct kafka_classic_events {
                    const struct kafka_classic_member *member);
     void (*synced)(struct kafka_classic *group, void *request, int16_t error,
                    const struct kafka_classic_member *member);
-    // Begins to store the group as it is now. Unless it returns an error, kafka_classic_stored()
+    // Begins to store the group as it is now. Unless it returns an error, kafka_classic_on_stored()
     // follows.
     int16_t (*store)(struct kafka_classic *group);
 };
@@ -48,7 +48,7 @@ int16_t kafka_classic_join(struct kafka_classic *group, const struct kafka_class
 int16_t kafka_classic_sync(struct kafka_classic *group, const struct kafka_classic_sync *sync,
                            void *request, uint64_t now_ms);
 // Forgets the member's held request, which then gets no event.
-void kafka_classic_withdraw(struct kafka_classic *group, struct rt_bytes id);
+void kafka_classic_withdraw_request(struct kafka_classic *group, struct rt_bytes id);
 int16_t kafka_classic_heartbeat(struct kafka_classic *group,
                                 const struct kafka_classic_sender *sender, uint64_t now_ms);
 int16_t kafka_classic_check_commit(struct kafka_classic *group,
@@ -60,7 +60,7 @@ int16_t kafka_classic_leave(struct kafka_classic *group, const struct kafka_clas
 
 // Expires the sessions and waits that are due. Call it at `check_ms`, or soon after.
 void kafka_classic_advance(struct kafka_classic *group, uint64_t now_ms);
-void kafka_classic_stored(struct kafka_classic *group, int16_t error, uint64_t now_ms);
+void kafka_classic_on_stored(struct kafka_classic *group, int16_t error, uint64_t now_ms);
 // Gives each member of a group that was just decoded a whole session to find its new coordinator.
 // A group that was converted begins a rebalance.
 void kafka_classic_resume(struct kafka_classic *group, uint64_t now_ms);

@@ -37,7 +37,7 @@ static void member_decode(struct kafka_classic *group, struct rt_reader *reader)
         protocols[i].metadata = broker_sized_read(reader);
     }
     if (!profile.id.size || kafka_classic_member(group, profile.id) ||
-        kafka_classic_instance(group, profile.instance_id) ||
+        kafka_classic_member_by_instance_id(group, profile.instance_id) ||
         !kafka_classic_protocol_find(&profile, rt_buf_bytes(&group->protocol)))
         return rt_reader_fail(reader);
     kafka_classic_assign(group, kafka_classic_member_put(group, &profile, NULL), assignment);
@@ -81,7 +81,7 @@ bool kafka_classic_subscription_decode(struct rt_bytes metadata, struct rt_buf *
     return !rt_reader_failed(&reader);
 }
 
-struct kafka_classic_assignment kafka_classic_assignment_over(struct rt_bytes bytes) {
+struct kafka_classic_assignment kafka_classic_assignment_reader(struct rt_bytes bytes) {
     struct kafka_classic_assignment self = {.reader = rt_reader_over(bytes)};
     (void)rt_read_be16(&self.reader);  // all versions begin alike
     self.topics_left = rt_read_be32(&self.reader);

@@ -26,7 +26,7 @@ struct kafka_classic_assignment {
     struct rt_reader reader;  // private from here
     uint32_t topics_left, partitions_left;
 };
-struct kafka_classic_assignment kafka_classic_assignment_over(struct rt_bytes bytes);
+struct kafka_classic_assignment kafka_classic_assignment_reader(struct rt_bytes bytes);
 bool kafka_classic_assignment_next(struct kafka_classic_assignment *self);  // false: it has ended
 
 #endif

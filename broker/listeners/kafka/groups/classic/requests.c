@@ -54,8 +54,8 @@ struct kafka_classic_profile kafka_classic_profile_of(struct kafka_group_call *c
                                           .protocol_count = body->protocols_count};
 }
 
-static int16_t join_admit(struct coord_group *group,
-                          const struct proto_kafka_join_group_request *body) {
+static int16_t join_check_and_claim_group(struct coord_group *group,
+                                          const struct proto_kafka_join_group_request *body) {
     const struct kafka_settings *settings = kafka_server_of(group)->settings;
     if (body->session_timeout_ms < settings->session_min_ms ||
         body->session_timeout_ms > settings->session_max_ms)
@@ -65,7 +65,7 @@ static int16_t join_admit(struct coord_group *group,
         return PROTO_KAFKA_INCONSISTENT_GROUP_PROTOCOL;
     if (classic_calls_of(group)) return 0;
     if (body->member_id.size && !kafka_classic_of(group)) return PROTO_KAFKA_UNKNOWN_MEMBER_ID;
-    int16_t error = kafka_group_claim(group, &kafka_classic_kind);
+    int16_t error = kafka_group_claim_for_kind(group, &kafka_classic_kind);
     return error == PROTO_KAFKA_GROUP_ID_NOT_FOUND ? PROTO_KAFKA_INCONSISTENT_GROUP_PROTOCOL
                                                    : error;
 }
@@ -74,7 +74,7 @@ static void join_group_serve(struct kafka_group_call *call) {
     const struct proto_kafka_join_group_request *body = call->request->body;
     struct proto_kafka_join_group_response *response = call->request->response;
     struct coord_group *group = call->group;
-    int16_t error = join_admit(group, body);
+    int16_t error = join_check_and_claim_group(group, body);
     if (error) return kafka_group_call_fail(call, error);
     const struct rt_bytes prefix =
         body->group_instance_id.size ? body->group_instance_id : call->request->header.client_id;
@@ -91,15 +91,15 @@ static void join_group_serve(struct kafka_group_call *call) {
         coord_group_has_memory(group, bytes);
     if (!body->member_id.size) join.new_id = response->member_id;
     error = kafka_classic_join(classic, &join, call, coord_now_ms(group->groups));
-    kafka_classic_changed(group);
+    kafka_classic_update_timer_and_memory(group);
     if (error) kafka_group_call_fail(call, error);
 }
 
-static void join_withdraw(struct kafka_group_call *call) {
+static void join_request_withdraw(struct kafka_group_call *call) {
     const struct proto_kafka_join_group_response *response = call->request->response;
     if (!kafka_classic_of(call->group))
         return kafka_kind_calls(call->group->kind)->classic_calls->withdraw_join(call);
-    kafka_classic_withdraw(kafka_classic_of(call->group), response->member_id);
+    kafka_classic_withdraw_request(kafka_classic_of(call->group), response->member_id);
 }
 
 static void join_fail(struct kafka_request *request, size_t index, int16_t error) {
@@ -114,7 +114,7 @@ void kafka_join_group_handle(struct kafka_request *request) {
     static const struct kafka_group_api api = {.operation = BROKER_OP_READ,
                                                .run = join_group_serve,
                                                .fail = join_fail,
-                                               .withdraw = join_withdraw};
+                                               .withdraw = join_request_withdraw};
     const struct proto_kafka_join_group_request *body = request->body;
     kafka_group_request_run(request, &body->group_id, 1, &api);
 }
@@ -146,13 +146,13 @@ static void sync_group_serve(struct kafka_group_call *call) {
         .shares = shares,
         .share_count = body->assignments_count};
     int16_t error = kafka_classic_sync(classic, &sync, call, coord_now_ms(group->groups));
-    kafka_classic_changed(group);
+    kafka_classic_update_timer_and_memory(group);
     if (error) kafka_group_call_fail(call, error);
 }
 
-static void sync_withdraw(struct kafka_group_call *call) {
+static void sync_request_withdraw(struct kafka_group_call *call) {
     const struct proto_kafka_sync_group_request *body = call->request->body;
-    kafka_classic_withdraw(kafka_classic_of(call->group), body->member_id);
+    kafka_classic_withdraw_request(kafka_classic_of(call->group), body->member_id);
 }
 
 static void sync_fail(struct kafka_request *request, size_t index, int16_t error) {
@@ -165,7 +165,7 @@ void kafka_sync_group_handle(struct kafka_request *request) {
     static const struct kafka_group_api api = {.operation = BROKER_OP_READ,
                                                .run = sync_group_serve,
                                                .fail = sync_fail,
-                                               .withdraw = sync_withdraw};
+                                               .withdraw = sync_request_withdraw};
     const struct proto_kafka_sync_group_request *body = request->body;
     kafka_group_request_run(request, &body->group_id, 1, &api);
 }
@@ -226,7 +226,7 @@ static void leave_group_serve(struct kafka_group_call *call) {
     if (classic_calls_of(call->group)) return classic_calls_of(call->group)->leave(call);
     members_leave(classic ? classic : &empty, call->request, coord_now_ms(call->group->groups));
     if (!classic) return kafka_group_call_end(call);
-    kafka_classic_changed(call->group);
+    kafka_classic_update_timer_and_memory(call->group);
     if (!classic->is_storing) return kafka_group_call_end(call);
     rt_err err = coord_group_append(call->group, NULL, 0, &call->write);
     if (err) kafka_group_call_fail(call, kafka_append_error(err));

@@ -70,7 +70,7 @@ static size_t slot_find(const struct kafka_offsets_log *log, int64_t offset) {
     return low;
 }
 
-static void slots_pack_if_sparse(struct kafka_offsets_log *log) {
+static void slots_compact_if_sparse(struct kafka_offsets_log *log) {
     size_t kept = 0;
     if (slot_count(log) <= 2 * (size_t)HASH_COUNT(log->records)) return;
     for (size_t i = 0; i < slot_count(log); i++) {
@@ -90,7 +90,7 @@ static void record_remove(struct kafka_offsets_log *log, struct kafka_log_record
     rt_list_remove(&record->tombstone_link);
     HASH_DEL(log->records, record);
     rt_free(record);
-    slots_pack_if_sparse(log);
+    slots_compact_if_sparse(log);
 }
 
 // `encoded` has the key and the value.

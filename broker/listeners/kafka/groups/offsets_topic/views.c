@@ -28,8 +28,8 @@ struct kafka_view_of_space {
 
 // RECORDS
 
-static void commit_log_write(struct kafka_offsets_log *log, const struct coord_group *group,
-                             struct rt_bytes name, const struct coord_stored *stored) {
+static void commit_write_to_log(struct kafka_offsets_log *log, const struct coord_group *group,
+                                struct rt_bytes name, const struct coord_stored *stored) {
     struct coord_offset offset = {0};
     coord_offset_name_decode(name, &offset);
     const struct kafka_shown_key key = {KAFKA_SHOWN_COMMIT, group->name, offset.topic,
@@ -43,12 +43,13 @@ static void commit_log_write(struct kafka_offsets_log *log, const struct coord_g
 }
 
 // Writes the group's current record with this name to the view, or a tombstone if there is none.
-static void record_log_write(struct kafka_view_of_space *view, const struct coord_group *group,
-                             enum coord_section section, struct rt_bytes name) {
+static void group_record_write_to_view(struct kafka_view_of_space *view,
+                                       const struct coord_group *group, enum coord_section section,
+                                       struct rt_bytes name) {
     const struct coord_stored *stored = coord_group_record(group, section, name);
     if (stored && stored->stored_ms <= view->end_ms) return;
     view->log.record_ms = (int64_t)(stored ? stored->stored_ms : coord_wall_ms(group->groups));
-    if (section == COORD_SECTION_OFFSETS) commit_log_write(&view->log, group, name, stored);
+    if (section == COORD_SECTION_OFFSETS) commit_write_to_log(&view->log, group, name, stored);
     if (section < COORD_SECTION_KINDS) return;
     const struct coord_group_kind *kind = group->groups->kinds[section - COORD_SECTION_KINDS];
     if (kind && kafka_kind_calls(kind)->show)
@@ -57,7 +58,7 @@ static void record_log_write(struct kafka_view_of_space *view, const struct coor
 
 // THE LIFE OF A VIEW
 
-static void view_trim_and_charge(struct kafka_view_of_space *view) {
+static void view_trim_and_charge_memory(struct kafka_view_of_space *view) {
     const struct coord_groups *groups = view->coordinator->groups;
     kafka_offsets_log_drop_tombstones(&view->log, (int64_t)coord_wall_ms(groups) - KEPT_MS);
     rt_charge_set(&view->charge, rt_state_budget(groups->loop, view->account),
@@ -76,7 +77,7 @@ static void view_free(struct kafka_view_of_space *view) {
     rt_free(view);
 }
 
-static void expiry_fire(struct rt_timer *timer) {
+static void on_view_expired(struct rt_timer *timer) {
     view_free(rt_container_of(timer, struct kafka_view_of_space, expiry));
 }
 
@@ -85,7 +86,7 @@ static void view_fill(struct kafka_view_of_space *view, const struct coord_group
         for (enum coord_section section = 0; section < COORD_SECTIONS; section++) {
             for (const struct coord_stored *each = group->records[section]; each;
                  each = each->hh.next)
-                record_log_write(view, group, section, each->name);
+                group_record_write_to_view(view, group, section, each->name);
         }
     }
 }
@@ -111,11 +112,11 @@ static struct kafka_view_of_space *view_new(struct coord_machine *coordinator,
     memcpy(view->space, name.data, name.size);
     view->coordinator = coordinator;
     view->account = account;
-    view->end_ms = broker_space_end_ms(server->service, view->space);
+    view->end_ms = broker_space_deleted_ms(server->service, view->space);
     int64_t start = (int64_t)(broker_machine_epoch(coordinator->machine) & EPOCH_MASK)
                     << OFFSET_BITS;
     kafka_offsets_log_init(&view->log, start > own->views_end ? start : own->views_end);
-    rt_timer_init(&view->expiry, server->loop, expiry_fire, "kafka.offsets_topic");
+    rt_timer_init(&view->expiry, server->loop, on_view_expired, "kafka.offsets_topic");
     HASH_ADD_KEYPTR(hh, own->views, view->space, name.size, view);
     if (space) view_fill(view, space);
     return view;
@@ -127,7 +128,7 @@ static struct kafka_view_of_space *view_find(struct coord_machine *coordinator,
     const struct kafka_coordinator *own = coordinator->own;
     struct kafka_view_of_space *view = NULL;
     HASH_FIND(hh, own->views, name.data, name.size, view);
-    if (!view || broker_space_end_ms(coordinator->groups->service, view->space) <= view->end_ms)
+    if (!view || broker_space_deleted_ms(coordinator->groups->service, view->space) <= view->end_ms)
         return view;
     view_free(view);
     return NULL;
@@ -142,8 +143,8 @@ void kafka_views_apply_record(struct coord_machine *coordinator,
     if (!view) return;
     const struct coord_group *group = coord_group_open(
         coordinator, RT_BYTES(key.space.data, key.space.size + 1 + key.group.size));
-    record_log_write(view, group, key.section, key.name);
-    view_trim_and_charge(view);
+    group_record_write_to_view(view, group, key.section, key.name);
+    view_trim_and_charge_memory(view);
 }
 
 void kafka_views_close(struct coord_machine *coordinator) {
@@ -181,7 +182,8 @@ static void records_read(struct kafka_offsets_read *read, const struct kafka_off
         read->answer.offset = log->end;
 }
 
-static void on_confirmed(struct broker_machine_write *write, const struct broker_refusal *refusal) {
+static void on_leadership_confirmed(struct broker_machine_write *write,
+                                    const struct broker_refusal *refusal) {
     broker_machine_answer(&rt_container_of(write, struct kafka_offsets_read, write)->call, refusal);
 }
 
@@ -194,21 +196,21 @@ static void view_read_serve(struct broker_machine_call *call, struct broker_mach
         read->error = PROTO_KAFKA_NOT_LEADER_OR_FOLLOWER;
         return broker_machine_answer(call, NULL);
     }
-    view_trim_and_charge(view);
+    view_trim_and_charge_memory(view);
     rt_timer_after(&view->expiry, KEPT_MS * RT_NS_PER_MS);
     read->answer.bounds =
         (struct broker_offset_bounds){view->log.start, view->log.end, view->log.end};
     (read->fetches ? records_read : offset_query_answer)(read, &view->log);
     if (!read->error && read->query.subject != BROKER_OFFSET_CONFIRMED_END)
         return broker_machine_answer(call, NULL);
-    read->write.done = on_confirmed;
+    read->write.done = on_leadership_confirmed;
     if (!broker_machine_append(machine, RT_BYTES_LITERAL("none"), NULL, 0, &read->write)) return;
     read->error = PROTO_KAFKA_NOT_LEADER_OR_FOLLOWER;
     broker_machine_answer(call, NULL);
 }
 
-static void on_read(struct broker_machine_call *call, const struct broker_refusal *refusal,
-                    const struct broker_location *owner) {
+static void on_view_read(struct broker_machine_call *call, const struct broker_refusal *refusal,
+                         const struct broker_location *owner) {
     struct kafka_offsets_read *read = rt_container_of(call, struct kafka_offsets_read, call);
     (void)owner;  // the client asks for Metadata
     if (refusal) read->error = PROTO_KAFKA_NOT_LEADER_OR_FOLLOWER;
@@ -219,6 +221,6 @@ void kafka_views_read(struct broker_machines *machines, struct kafka_offsets_rea
     read->call = (struct broker_machine_call){.partition = read->partition,
                                               .names_partition = true,
                                               .run = view_read_serve,
-                                              .done = on_read};
+                                              .done = on_view_read};
     broker_machine_call_start(machines, &read->call);
 }
