@@ -109,9 +109,17 @@ size_t rt_huge_mapped_bytes(void) {
 // An arena of their own keeps the huge pages from the rest of the heap, which they would bloat.
 static unsigned huge_arena;  // 0: there is none
 
+// With another allocator in LD_PRELOAD, jemalloc is still linked, but free() cannot take its
+// blocks. The calling thread must have allocated before.
+static bool jemalloc_serves_malloc(void) {
+    uint64_t allocated = 0;
+    size_t size = sizeof(allocated);
+    return mallctl && !mallctl("thread.allocated", &allocated, &size, NULL, 0) && allocated > 0;
+}
+
 static void huge_arena_create(void) {
     size_t size = sizeof(huge_arena);
-    if (!mallctl || mallctl("arenas.create", &huge_arena, &size, NULL, 0)) return;
+    if (!jemalloc_serves_malloc() || mallctl("arenas.create", &huge_arena, &size, NULL, 0)) return;
     // Giving back a free block splits its huge page, so that waits longer than in other arenas.
     ssize_t decay_ms = 30000;
     char name[64];

@@ -123,6 +123,26 @@ class MemoryLimitTest(unittest.TestCase):
         self.assertIn("is ready", process.stdout.readline())
         self.write_and_read([process], address.url, address.http)
 
+    def test_a_backlog_is_read_with_another_allocator_preloaded(self):
+        """Heap profilers work that way. jemalloc stays linked, but free() is not its function."""
+        address = Address()
+        environment = {**os.environ, "LD_PRELOAD": "libc.so.6 libstdc++.so.6"}
+        for load in (["produce", "-r", "0", "-s", "16K", "--payload-kind", "random", "--disable-batching"],
+                     ["consume", "-ss", "sub"]):
+            process = subprocess.Popen(
+                [program(), "standalone", "--data-dir", str(self.folder / "data"), "--broker-port", str(address.port),
+                 "--http-port", str(address.http_port), "--log-level", "error"],
+                stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True, env=environment)
+            self.addCleanup(process.communicate)
+            self.addCleanup(process.kill)
+            self.assertIn("is ready", process.stdout.readline())
+            if load[0] == "produce":
+                subprocess.run([program(), "admin", "--admin-url", address.http, "topics", "create-subscription",
+                                "backlog", "-s", "sub"], check=True, capture_output=True)
+            self.perf([process], address.url, *load, "backlog", "-m", "4000")
+            process.terminate()
+            self.assertEqual(process.wait(), 0)
+
     def test_a_metadata_server_survives_more_records_than_it_has_memory(self):
         with self.starting("meta"):
             ensemble = Ensemble(force_sync=True)
