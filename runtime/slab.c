@@ -182,19 +182,25 @@ struct rt_slab *rt_slab_get_huge(struct rt_slab_pool *pool, size_t size, struct 
     return slab_begin(slab_init(slab, pool, RT_SLAB_HUGE, size), budget);
 }
 
+// The time at which the mark expires lies behind the data, so other slabs need no field for it.
 struct rt_slab *rt_slab_get_span(struct rt_slab_pool *pool, size_t size) {
     assert(size < SIZE_MAX / 2);
-    struct rt_slab *slab = rt_huge_alloc(sizeof(*slab) + size);
+    struct rt_slab *slab = rt_huge_alloc(sizeof(*slab) + size + sizeof(uint64_t));
     return slab_begin(slab_init(slab, pool, RT_SLAB_SPAN, size), NULL);
 }
 
-void rt_slab_mark_verified(struct rt_slab *slab) {
+void rt_slab_mark_verified(struct rt_slab *slab, uint64_t verified_ns) {
     assert(slab->class_index == RT_SLAB_SPAN);
+    const uint64_t expiry_ns = verified_ns + RT_SLAB_VERIFIED_MS * RT_NS_PER_MS;
+    memcpy(slab->data + slab->capacity, &expiry_ns, sizeof(expiry_ns));
     slab->class_index = RT_SLAB_VERIFIED;
 }
 
-bool rt_slice_is_verified(struct rt_slice slice) {
-    return slice.slab && slice.slab->class_index == RT_SLAB_VERIFIED;
+bool rt_slice_is_verified(struct rt_slice slice, uint64_t now_ns) {
+    if (!slice.slab || slice.slab->class_index != RT_SLAB_VERIFIED) return false;
+    uint64_t expiry_ns;
+    memcpy(&expiry_ns, slice.slab->data + slice.slab->capacity, sizeof(expiry_ns));
+    return now_ns < expiry_ns;
 }
 
 struct rt_slab *rt_slab_get(struct rt_slab_pool *pool, size_t size, struct rt_budget *budget) {

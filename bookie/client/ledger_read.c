@@ -44,7 +44,9 @@ static void range_begin(struct ledger_read *range);
 rt_err ledger_entry_verify(struct ledger *ledger, struct rt_bytes bookie, struct rt_slice body,
                            int64_t entry, struct proto_entry *out) {
     const struct rt_bytes bytes = rt_slice_bytes(body);
-    rt_err err = ledger->keys.digest == PROTO_DIGEST_CRC32C && rt_slice_is_verified(body)
+    const bool is_verified = ledger->keys.digest == PROTO_DIGEST_CRC32C &&
+                             rt_slice_is_verified(body, rt_loop_now(ledger->client->loop));
+    rt_err err = is_verified
                      ? proto_entry_decode(PROTO_DIGEST_CRC32C, bytes, ledger->id, entry, out)
                      : proto_entry_open(&ledger->keys, bytes, ledger->id, entry, out);
     if (!err) return RT_OK;

@@ -35,6 +35,7 @@ struct bookie_span {
     uint8_t *memory;
     struct rt_slab *slab;
     struct bookie_load *last;
+    uint64_t begun_ns;
     struct rt_file *handle, *opened;  // as those of a load, but past the page cache
 };
 
@@ -136,7 +137,7 @@ static bool span_read_now(struct bookie_load *first) {
         digests_fit = digests_fit && bookie_extent_open_with_digests(stored, &load->extent);
         if (!digests_fit && bookie_extent_open(stored, load->memory, &load->extent)) return false;
     }
-    if (digests_fit) rt_slab_mark_verified(span->slab);
+    if (digests_fit) rt_slab_mark_verified(span->slab, span->begun_ns);
     return true;
 }
 
@@ -330,6 +331,7 @@ static struct bookie_span *span_new(const struct bookie_load *first, struct book
     rt_slab_recharge(span->slab, NULL, &store->read_budget);
     span->memory = span->slab->data + -(uintptr_t)span->slab->data % page;
     span->last = last;
+    span->begun_ns = rt_loop_now(store->loop);
     span->handle = first->file->direct_handle;
     return span;
 }

@@ -4,6 +4,7 @@
 #include <stdint.h>
 #include <stdlib.h>
 
+#include "bookie/server/store/store_internal.h"
 #include "proto/bookkeeper/ledger_entry.h"
 #include "runtime/sim/sim.h"
 #include "runtime/slab.h"
@@ -145,6 +146,7 @@ SIM_CASE(bookie_store_spans, each_extent_is_loaded_once_while_readers_hold_the_w
 }
 
 enum { WRONG_ENTRY = 41 };
+static uint64_t put_ns;
 
 // Puts entries with CRC32C digests. One was changed after its digest was made.
 static void digested_put_piece(struct fixture *fixture) {
@@ -159,10 +161,17 @@ static void digested_put_piece(struct fixture *fixture) {
             bookie_store_put(fixture->store, fixture->ledger, entry, -1, &RT_BYTES(body, BODY), 1),
             RT_OK);
     }
+    put_ns = rt_loop_now(fixture->store->loop);
     fixture_done(fixture, RT_OK);
 }
 
-BOTH_CASE(bookie_store_spans, only_a_span_whose_digests_all_fit_is_marked_as_verified) {
+static void expiry_check_piece(struct fixture *fixture) {
+    uint64_t later_ns = rt_loop_now(fixture->store->loop) + RT_SLAB_VERIFIED_MS * RT_NS_PER_MS;
+    cr_assert_not(rt_slice_is_verified(held[0], later_ns));
+    fixture_done(fixture, RT_OK);
+}
+
+BOTH_CASE(bookie_store_spans, only_a_span_whose_digests_all_fit_counts_as_verified_for_a_while) {
     store_open(fixture, BODY, false);
     struct bookie_ledger *ledger = fixture->ledger = fixture_acquire(fixture, LEDGER);
     fixture_run(fixture, digested_put_piece);
@@ -176,8 +185,9 @@ BOTH_CASE(bookie_store_spans, only_a_span_whose_digests_all_fit_is_marked_as_ver
         fixture_release(fixture, ledger);
         cr_assert_eq(fixture->err, RT_OK);
     }
-    cr_assert(rt_slice_is_verified(held[0]));
-    cr_assert_not(rt_slice_is_verified(held[WRONG_ENTRY]));
+    cr_assert(rt_slice_is_verified(held[0], put_ns));
+    cr_assert_not(rt_slice_is_verified(held[WRONG_ENTRY], put_ns));
+    fixture_run(fixture, expiry_check_piece);
     fixture_run(fixture, drop_piece);
 }
 
