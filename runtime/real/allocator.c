@@ -129,7 +129,8 @@ static void huge_arena_create(void) {
 
 void *rt_huge_alloc(size_t size) {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
-    if (!may_advise()) return rt_alloc(size);
+    // A larger block would stay resident for the arena's long decay, outside of any budget.
+    if (size > RT_HUGE_PAGE || !may_advise()) return rt_alloc(size);
     pthread_once(&once, huge_arena_create);
     // The flags are jemalloc's MALLOCX_ARENA(huge_arena).
     char *memory = huge_arena ? mallocx(size, (int)(huge_arena + 1) << 20) : NULL;
