@@ -21,8 +21,8 @@ struct probe {
 // The latest probes of searches by time, as a sparse time index. A probe reads a whole entry, often
 // a batch of 1 MiB, and a stamp never changes.
 struct broker_probes {
-    struct probe items[PROBES_KEPT];
-    unsigned oldest;
+    unsigned count, oldest;
+    struct probe items[];  // grows up to PROBES_KEPT, since most topics are searched once
 };
 
 // Exists during a step only, because most walks wait at the end of their topic.
@@ -248,16 +248,21 @@ static bool probe_apply(struct broker_offset_walk *walk, const struct probe *pro
 }
 
 static void probe_keep(struct broker_offsets *offsets, struct probe probe) {
-    if (!offsets->probes) offsets->probes = RT_NEW(struct broker_probes);
-    struct broker_probes *kept = offsets->probes;
-    kept->items[kept->oldest] = probe;
-    kept->oldest = (kept->oldest + 1) % PROBES_KEPT;
+    struct broker_probes *kept = offsets->probes ? offsets->probes : RT_NEW(struct broker_probes);
+    if (kept->count < PROBES_KEPT) {
+        kept = rt_realloc(kept, sizeof(*kept) + (kept->count + 1) * sizeof(probe));
+        kept->items[kept->count++] = probe;
+    } else {
+        kept->items[kept->oldest] = probe;
+        kept->oldest = (kept->oldest + 1) % PROBES_KEPT;
+    }
+    offsets->probes = kept;
 }
 
 // Leaves the place in front of the entry `last`, since the step must read within its segment.
 static void kept_probes_apply(struct broker_offset_walk *walk, uint64_t last) {
     const struct broker_probes *kept = broker_offsets_of(walk->topic)->probes;
-    for (unsigned i = 0; kept && i < PROBES_KEPT; i++) {
+    for (unsigned i = 0; kept && i < kept->count; i++) {
         const struct probe *probe = &kept->items[i];
         if (probe->ordinal <= walk->place.point.ordinal || probe->ordinal > walk->high.ordinal)
             continue;

@@ -220,6 +220,15 @@ Test(sim_kafka_store_costs, seeks_by_time_probe_no_entry_twice) {
     reading_close();
 }
 
+Test(sim_kafka_store_costs, seeks_by_time_stay_right_when_old_probes_are_replaced) {
+    enum { COUNT = 200 };
+    BEGIN(ARCHIVE, LEDGERS_OF(400));
+    cr_assert_eq(reading_offset_at(SIM_KAFKA_LATEST), 0);
+    fill(COUNT, false);
+    for (unsigned i = 0; i < 2 * COUNT; i++) (void)time_seek_check(i * 27 % COUNT);
+    reading_close();
+}
+
 // A scan takes a segment's bound from all its stamps, and the first has that of the ledger before.
 Test(sim_kafka_store_costs, kept_probes_skip_no_entry_behind_a_segment_with_a_loose_bound) {
     enum { COUNT = 20 };
