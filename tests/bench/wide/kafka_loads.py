@@ -141,15 +141,24 @@ def single_records(trial, partitions, has_session=True, count=50):
     trial.repeat(passes, calls=count)
 
 
-def offset_for_time(trial, count):
-    began_ms = int(time.time() * 1000)
-    publish(trial, count)
+def offset_for_time(trial, count, batch=1000):
+    """One call for each batch, in random order. With more, only a small log would answer most from a cache."""
+    create(trial)
+    producer = Producer(settings(trial, {"linger.ms": 10_000, "batch.num.messages": batch}))
+    first_ms = int(time.time() * 1000) - count
+    for offset, payload in enumerate(trial.payloads(count)):
+        producer.produce("t", payload, timestamp=first_ms + offset)
+        if (offset + 1) % batch == 0 or offset + 1 == count:
+            assert producer.flush(PATIENCE_S) == 0
     trial.empty_caches()
     consumer = consumer_of(trial)
-    consumer.assign([TopicPartition("t", 0, count)])
-    last_ms = consumer.poll(PATIENCE_S).timestamp()[1]
-    trial.repeat(lambda: 0 <= consumer.offsets_for_times(
-        [TopicPartition("t", 0, trial.chance.randint(began_ms, last_ms))], PATIENCE_S)[0].offset <= count, calls=50)
+    assert consumer.get_watermark_offsets(TopicPartition("t", 0), PATIENCE_S) == (0, count)
+    offsets = [trial.chance.randrange(first, min(first + batch, count)) for first in range(0, count, batch)]
+    trial.chance.shuffle(offsets)
+    with trial.measured(len(offsets)):
+        for offset in offsets:
+            [found] = consumer.offsets_for_times([TopicPartition("t", 0, first_ms + offset)], PATIENCE_S)
+            assert found.offset == offset
 
 
 def create_topics(trial, count):

@@ -74,8 +74,7 @@ ROWS = [Row(*cells) for cells in (
     ("Kafka", "one record with a fetch session (partitions)", 100, kafka.single_records),
     ("Kafka", "one record without a session (partitions)", 100, given(kafka.single_records, has_session=False), None,
      "each request and each answer names all partitions"),
-    ("Kafka", "offset for a time (records)", 20_000, kafka.offset_for_time, None,
-     "a call reads and checks the batch with its record, and only the small log has that batch in the bookie's cache"),
+    ("Kafka", "offset for a time (records)", 20_000, kafka.offset_for_time),
     ("Kafka", "create topics of 3 partitions", 50, kafka.create_topics),
     ("Kafka", "delete topics of 3 partitions", 50, kafka.delete_topics, kafka.create_topics),
     ("Kafka", "metadata of topics", 50, kafka.metadata, admin.listing),
@@ -113,7 +112,7 @@ ROWS = [Row(*cells) for cells in (
     ("RocketMQ", "POP with acknowledgements", 1000, rocketmq.pop, rocketmq.backlog,
      "leases are stored, and each message has an acknowledgement that is answered when it is stored"),
     ("RocketMQ", "delayed, from send to pull", 1000, given(rocketmq.end_to_end, properties={"TIMER_DELAY_MS": 500}),
-     rocketmq.end_to_end, "each message is stored twice as an entry of its own, while plain ones share one entry"),
+     rocketmq.end_to_end),
     ("RocketMQ", "transaction", 100, rocketmq.transactions, given(rocketmq.publish, window=1),
      "the half message, its copy in the topic and its end are stored in turn"),
 
