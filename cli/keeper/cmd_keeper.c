@@ -85,6 +85,10 @@ static void on_stop(struct rt_signals *signals, int number) {
     quick_exit(CLI_OK);
 }
 
+static void on_reload(struct rt_signals *signals) {
+    rt_log_reopen(rt_container_of(signals, struct process, signals)->log);
+}
+
 // ROUNDS
 
 static enum keeper_progress tier_reconcile(struct keeper_view *view) {
@@ -176,7 +180,7 @@ static int serve_with(const struct rt_config_source *source) {
     if (!err) err = rt_real_open(&machine, &p->machine, &why);
     if (!err) {
         rt_real_start(p->machine);
-        p->signals = (struct rt_signals){.on_stop = on_stop};
+        p->signals = (struct rt_signals){.on_stop = on_stop, .on_reload = on_reload};
         rt_signals_start(&p->signals, p->machine->loops[0]);
         err = clients_open(p, source, &why);
     }

@@ -209,21 +209,29 @@ class OpenPorts(Case):
 
 
 class LogRotation(Case):
-    def test_autorecovery_opens_its_log_file_again_after_sighup(self):
-        log = self.folder / "recovery.log"
-        with Cluster(1) as cluster, subprocess.Popen(
-                [program(), "autorecovery", f"--metadataServiceUri={cluster.uri}", "--log-file", log],
-                stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True) as process:
+    def check(self, last_line, command, *arguments):
+        log = self.folder / "own.log"
+        with subprocess.Popen([program(), command, *arguments, "--log-file", log],
+                              stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True) as process:
             try:
                 self.assertIn("is running", process.stdout.readline())
-                log.rename(self.folder / "recovery.log.1")
+                log.rename(self.folder / "own.log.1")
                 process.send_signal(signal.SIGHUP)
                 wait_until("the log file is opened again", log.exists)
                 process.terminate()
                 self.assertEqual(process.wait(STOP_S), 0)
-                self.assertIn("stopping signal=15", log.read_text())
+                self.assertIn(last_line, log.read_text())
             finally:
                 process.kill()
+
+    def test_autorecovery_opens_its_log_file_again_after_sighup(self):
+        with Cluster(1) as cluster:
+            self.check("stopping signal=15", "autorecovery", f"--metadataServiceUri={cluster.uri}")
+
+    def test_keeper_opens_its_log_file_again_after_sighup(self):
+        port, = free_ports(1)  # a keeper without StatefulSets sends no request
+        self.check("stopped signal=15", "keeper", f"--apiServer=127.0.0.1:{port}", "--namespace=n",
+                   f"--accountDir={self.folder}")
 
 
 class Stopping(Case):
