@@ -75,7 +75,7 @@ static json_t *page_get(struct admin_session *session, const char *path, size_t 
     else
         rt_form_encode(rt_bytes_of(after), &target);
     rt_buf_append(&target, RT_BYTES("", 1));
-    json_t *page = admin_fetch(session, "GET", (const char *)target.data, rt_buf_bytes(&body));
+    json_t *page = admin_fetch(session, "GET", (const char *)target.data, rt_buf_bytes(&body), 0);
     json_decref(former);
     rt_buf_fini(&target);
     rt_buf_fini(&body);

@@ -37,7 +37,7 @@ static bool stats_read(struct admin_session *session, struct admin_words *words,
     rt_buf_append(&text, RT_BYTES("", 1));
     *size = strtoll((const char *)text.data, NULL, 10);
     if (err) pulsar_complain(session->command, "%s", why.text);
-    if (!err) *stats = admin_fetch(session, "GET", (const char *)path.data, RT_BYTES("", 0));
+    if (!err) *stats = admin_fetch(session, "GET", (const char *)path.data, RT_BYTES("", 0), 0);
     rt_buf_fini(&path);
     rt_buf_fini(&text);
     return *stats != NULL;

@@ -48,7 +48,7 @@ static json_t *page_fetch(struct admin_session *session, const char *method, con
     rt_buf_print(&text, "%s%s", path, after ? "&after=" : "");
     if (after) broker_name_encode(rt_bytes_of(after), &text);
     rt_buf_append(&text, RT_BYTES("", 1));
-    json_t *page = admin_fetch(session, method, (const char *)text.data, RT_BYTES("", 0));
+    json_t *page = admin_fetch(session, method, (const char *)text.data, RT_BYTES("", 0), 0);
     rt_buf_fini(&text);
     return page;
 }

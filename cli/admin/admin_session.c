@@ -240,13 +240,21 @@ void admin_ask_each(struct admin_session *session, const char *method, const cha
 }
 
 json_t *admin_fetch(struct admin_session *session, const char *method, const char *path,
-                    struct rt_bytes body) {
+                    struct rt_bytes body, unsigned accepted) {
+    struct rt_why why = {{0}};
     json_t *answer = NULL;
     if (!admin_ask(session, method, path, body)) return NULL;
-    if (session->status < 300 &&
-        !rt_json_parse_content(RT_BYTES(session->body, session->body_size), &answer, NULL))
-        return answer ? answer : json_null();
-    admin_answer_show(session, method);
+    if (session->status >= 300) {
+        admin_answer_show(session, method);
+        return NULL;
+    }
+    const struct rt_bytes text = RT_BYTES(session->body, session->body_size);
+    rt_err err = accepted & ADMIN_ANSWER_WITH_NUL ? rt_json_parse_content(text, &answer, &why)
+                                                  : rt_json_parse(text, &answer, &why);
+    if (answer) return answer;
+    if (!err && (accepted & ADMIN_ANSWER_EMPTY)) return json_null();
+    pulsar_complain(session->command, "the broker's answer is no JSON: %s",
+                    err ? why.text : "it is empty");
     return NULL;
 }
 
@@ -264,7 +272,8 @@ int admin_fetch_form(struct admin_session *session, const char *method, const ch
                      struct admin_words *words, struct rt_bytes body, json_t **answer) {
     struct rt_buf path = {0};
     const bool is_valid = admin_text_fill(session, form, words, &path);
-    *answer = is_valid ? admin_fetch(session, method, (const char *)path.data, body) : NULL;
+    const char *target = (const char *)path.data;
+    *answer = is_valid ? admin_fetch(session, method, target, body, ADMIN_ANSWER_WITH_NUL) : NULL;
     rt_buf_fini(&path);
     return *answer ? CLI_OK : is_valid ? CLI_FAILED : CLI_USAGE;
 }

@@ -95,15 +95,18 @@ void admin_answer_header(const struct admin_session *session, const char *name, 
                          size_t size);
 // Prints the last response, or its error to stderr. Returns the exit status.
 int admin_answer_show(const struct admin_session *session, const char *method);
+// Answers that are errors unless the caller accepts them. An empty one would pass for an empty
+// list, and a C string that ends at a NUL for another name.
+enum { ADMIN_ANSWER_EMPTY = 1, ADMIN_ANSWER_WITH_NUL = 2 };
 // These are admin_ask for the usual kinds of requests, and print every error. admin_fetch returns
-// the answer's JSON, json_null() if it is empty, or NULL after an error.
+// the answer's JSON, json_null() for an accepted empty one, or NULL after an error.
 json_t *admin_fetch(struct admin_session *session, const char *method, const char *path,
-                    struct rt_bytes body);
+                    struct rt_bytes body, unsigned accepted);
 // Returns whether the broker has accepted the change. `body` is borrowed, and may be NULL.
 bool admin_submit(struct admin_session *session, const char *method, const char *path,
                   const json_t *body);
 // Like admin_fetch, for a path that is a template of admin_text_fill. Returns an exit status, and
-// sets `answer` with CLI_OK.
+// sets `answer` with CLI_OK. Its strings may contain NUL.
 int admin_fetch_form(struct admin_session *session, const char *method, const char *form,
                      struct admin_words *words, struct rt_bytes body, json_t **answer);
 // Sends a GET request and parses the answer. Returns NULL after an error, which is printed if

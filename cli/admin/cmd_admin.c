@@ -31,7 +31,7 @@ static void names_join(const json_t *list, struct rt_buf *names) {
 static bool list_fill(struct admin_session *session, const char *path, const char *member,
                       struct admin_word *word, struct rt_buf *names) {
     if (!word || word->is_given) return true;
-    json_t *answer = admin_fetch(session, "GET", path, RT_BYTES("", 0));
+    json_t *answer = admin_fetch(session, "GET", path, RT_BYTES("", 0), 0);
     if (!answer) return false;
     names_join(json_is_array(answer) ? answer : json_object_get(answer, member), names);
     json_decref(answer);

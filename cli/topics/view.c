@@ -173,7 +173,8 @@ const char *view_failure(struct view *view, const struct admin_request *request)
 
 json_t *view_ask(struct view *view, const char *method, const char *path, json_t *body) {
     if (body) return users_send(&view->session, method, path, body);
-    return admin_fetch(&view->session, method, path, RT_BYTES("", 0));
+    return admin_fetch(&view->session, method, path, RT_BYTES("", 0),
+                       ADMIN_ANSWER_EMPTY | ADMIN_ANSWER_WITH_NUL);
 }
 
 bool view_change(struct view *view, const char *method, const char *path, json_t *body) {

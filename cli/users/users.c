@@ -56,7 +56,7 @@ json_t *users_send(struct admin_session *session, const char *method, const char
     }
     rt_json_print(body, &text);
     json_decref(body);
-    json_t *answer = admin_fetch(session, method, path, rt_buf_bytes(&text));
+    json_t *answer = admin_fetch(session, method, path, rt_buf_bytes(&text), ADMIN_ANSWER_EMPTY);
     rt_buf_fini(&text);
     return answer;
 }

@@ -1,6 +1,7 @@
 """Names and payloads of users stay text: in the output of the tools and in the completion of a shell.
 Shells and tools run on real terminals."""
 
+import http.server
 import json
 import os
 import pty
@@ -12,6 +13,7 @@ import subprocess
 import sys
 import tempfile
 import termios
+import threading
 import time
 import unittest
 import urllib.parse
@@ -153,6 +155,49 @@ class Output(OddNames):
         stats = json.loads(self.admin("topics", "stats", "plain"))
         self.assertEqual(stats["publishers"][0]["producerName"], UNPRINTABLE)
         self.assertIn("[2J", self.admin("topics", "examine-messages", "plain", "-i", "earliest"))
+
+
+class UnusableAnswers(unittest.TestCase):
+    def assert_refused(self, command, status, body):
+        """The command gets this answer to its first request. It must fail, and send no other."""
+        requests = []
+
+        class Broker(http.server.BaseHTTPRequestHandler):
+            def do_GET(self):
+                requests.append(self.command)
+                self.send_response(status)
+                self.send_header("Content-Length", str(len(body)))
+                self.end_headers()
+                self.wfile.write(body.encode())
+
+            do_POST = do_PUT = do_GET
+
+            def log_message(self, *arguments):
+                pass
+
+        with self.subTest(command, status=status), http.server.HTTPServer(("127.0.0.1", 0), Broker) as server:
+            threading.Thread(target=server.serve_forever, args=(0.01,)).start()
+            try:
+                done = subprocess.run(
+                    [program(), "admin", "--admin-url", f"http://127.0.0.1:{server.server_port}", *command.split()],
+                    stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=START_TIMEOUT_S)
+            finally:
+                server.shutdown()
+            self.assertEqual((done.returncode, done.stdout, requests), (1, "", ["GET"]), done.stderr)
+            self.assertIn("the broker's answer is no JSON", done.stderr)
+
+    def test_a_name_with_nul_is_not_cut_into_another_name(self):
+        name = "admin\0x"
+        for command, answer in (("tenants update t -c c", {"adminRoles": [name]}),
+                                ("mqtt list-sessions t/n", {"sessions": [{"clientId": name}]}),
+                                ("namespaces scan-offloaded-ledgers t/n --all", {"objects": [{"name": name}]})):
+            self.assert_refused(command, 200, json.dumps(answer))
+
+    def test_an_empty_answer_is_not_an_empty_list(self):
+        for command in ("tenants update t -c c", "mqtt list-sessions t/n", "namespaces scan-offloaded-ledgers t/n",
+                        "topics offload t/n/x -s 1M", "amqp list-queues t/n", "kafka list-groups"):
+            for status in (200, 204):
+                self.assert_refused(command, status, "")
 
 
 if __name__ == "__main__":
