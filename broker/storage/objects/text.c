@@ -53,13 +53,18 @@ bool text_equal(const char *a, const char *b) {
 
 // TIMES. They are converted from and to the runtime's format, "2026-12-24T08:05:00.000Z".
 
-// Ignores fractions of a second, and whatever else follows the seconds.
+// Ignores fractions of a second, and whatever else follows the seconds. A leap second, which the
+// runtime refuses, counts as the second after it.
 uint64_t text_parse_iso_time(const char *text) {
     char whole_seconds[RT_TIME_TEXT_SIZE];
     uint64_t ms;
     if (strlen(text) < ISO_SIZE) return 0;
-    snprintf(whole_seconds, sizeof(whole_seconds), "%.*sZ", ISO_SIZE, text);
-    return rt_time_parse(rt_bytes_of(whole_seconds), &ms) ? 0 : ms;
+    const char *second = text + ISO_SIZE - 2;
+    const bool is_leap = memcmp(second, "60", 2) == 0;
+    snprintf(whole_seconds, sizeof(whole_seconds), "%.*s%.2sZ", ISO_SIZE - 2, text,
+             is_leap ? "59" : second);
+    if (rt_time_parse(rt_bytes_of(whole_seconds), &ms)) return 0;
+    return is_leap ? ms + 1000 : ms;
 }
 
 uint64_t text_parse_http_time(const char *text) {

@@ -119,6 +119,14 @@ Test(text, times_are_read_and_printed) {
     rt_buf_fini(&out);
 }
 
+Test(text, a_leap_second_counts_as_the_next_second) {
+    const uint64_t new_year_ms = UINT64_C(1483228800000);
+    cr_expect_eq(text_parse_iso_time("2016-12-31T23:59:60.500Z"), new_year_ms);
+    cr_expect_eq(text_parse_http_time("Sat, 31 Dec 2016 23:59:60 GMT"), new_year_ms);
+    cr_expect_eq(text_parse_iso_time("2016-12-31T23:59:61Z"), 0);
+    cr_expect_eq(text_parse_iso_time("2016-12-32T23:59:60Z"), 0);
+}
+
 Test(text, reserved_characters_are_encoded) {
     struct rt_buf out = {0};
     text_url_encode(&out, "a/b c+~\xc3\xa4", true);
