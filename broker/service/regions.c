@@ -69,7 +69,7 @@ static void on_read(struct broker_namespace_wait *wait, const struct broker_name
     broker_service_unref(service);
 }
 
-void broker_region_watch_refresh(struct broker_region_watch *watch) {
+static void region_read(struct broker_region_watch *watch) {
     const uint8_t *slash = memchr(watch->space.data, '/', watch->space.size);
     if (watch->reading || !slash || broker_service_is_stopping(watch->service)) return;
     const size_t tenant_size = (size_t)(slash - watch->space.data);
@@ -81,7 +81,7 @@ void broker_region_watch_refresh(struct broker_region_watch *watch) {
 }
 
 static void retry_fire(struct rt_timer *timer) {
-    broker_region_watch_refresh(rt_container_of(timer, struct broker_region_watch, retry));
+    region_read(rt_container_of(timer, struct broker_region_watch, retry));
 }
 
 void broker_region_watch_start(struct broker_region_watch *watch, struct broker_service *service,
@@ -91,7 +91,7 @@ void broker_region_watch_start(struct broker_region_watch *watch, struct broker_
     watch->inner.changed = on_changed;
     rt_timer_init(&watch->retry, service->loop, retry_fire, "service.region");
     watch_add(service, &watch->inner);
-    broker_region_watch_refresh(watch);
+    region_read(watch);
 }
 
 void broker_region_watch_end(struct broker_region_watch *watch) {

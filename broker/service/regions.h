@@ -28,11 +28,10 @@ struct broker_region_watch {
     struct region_reading *reading;
     struct rt_timer retry;
 };
-// `space` is "tenant/namespace", and is borrowed.
+// `space` is "tenant/namespace", and is borrowed. A deletion of the namespace leaves `region` as it
+// is. A creation is noticed when this loop next reads the namespace, as it does to find a topic.
 void broker_region_watch_start(struct broker_region_watch *watch, struct broker_service *service,
                                struct rt_bytes space);
-// Reads the namespace again. A watch does not notice by itself that a deleted one is created anew.
-void broker_region_watch_refresh(struct broker_region_watch *watch);
 void broker_region_watch_end(struct broker_region_watch *watch);  // harmless if it watches nothing
 
 // Asks whether a topic is replicated, by its namespace or by its own policy, without loading it.

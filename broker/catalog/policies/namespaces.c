@@ -226,7 +226,12 @@ static void records_apply(struct broker_namespace *namespace, struct rt_bytes lo
         rt_buf_clear(&namespace->record);
         rt_buf_append(&namespace->record, record);
         settings_update(namespace, fresh);
-        if (!is_first) change_report(namespace);
+        // No topic has used a first record, but a watch may have found the namespace missing, or
+        // have seen a deleted one of this name.
+        if (is_first)
+            watches_notify(namespace);
+        else
+            change_report(namespace);
     }
     rt_buf_fini(&kept);
     json_decref(fresh);
