@@ -1,4 +1,4 @@
-// Internals of the HTTP server. Private to runtime/http_*.c.
+// Internals of the HTTP server. Private to runtime/http.
 //
 // A server belongs to its loop. Its connections live in shards, one for each loop that it uses, and
 // only that loop touches a shard. Loops share the number of connections (an atomic) and post two

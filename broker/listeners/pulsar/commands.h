@@ -29,7 +29,7 @@ rt_err on_topics(struct broker_conn *conn, struct proto_pulsar_command *command)
 rt_err on_watch_topics(struct broker_conn *conn, struct proto_pulsar_command *command);
 rt_err on_watch_close(struct broker_conn *conn, struct proto_pulsar_command *command);
 void conn_watches_end(struct broker_conn *conn);
-// schemas.c. A command may add this many topics or subscriptions to a transaction. Clients add one
+// A command may add this many topics or subscriptions to a transaction. Clients add one
 // at a time.
 enum { CONN_TXN_JOIN_MAX = 1000 };
 void conn_txn_partition_refuse(struct broker_conn *conn, uint64_t request,
