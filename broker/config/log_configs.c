@@ -158,7 +158,7 @@ struct broker_log_configs broker_log_configs_read(broker_log_property_fn *proper
     return configs;
 }
 
-bool broker_log_has_kafka_mark(broker_log_property_fn *property, const void *source) {
+bool broker_log_is_marked(broker_log_property_fn *property, const void *source) {
     static const char *const marks[] = {BROKER_OFFSETS_MARK,
                                         BROKER_LOG_NONCE,
                                         (BROKER_LOG_SOURCE_RETENTION),
@@ -215,7 +215,7 @@ static bool is_lower(int64_t limit, int64_t than) {
 
 bool broker_log_needs_retention_exemption(const void *properties, const void *space_properties,
                                           struct broker_retention inherited) {
-    if (broker_log_has_kafka_mark(broker_log_json_property, properties)) return false;
+    if (broker_log_is_marked(broker_log_json_property, properties)) return false;
     const struct broker_log_layers layers = {broker_log_json_property, properties,
                                              space_properties};
     const struct broker_log_configs configs =

@@ -62,7 +62,7 @@ struct broker_log_configs broker_log_configs_read(broker_log_property_fn *proper
                                                   const void *source);
 // Whether the properties are those of a topic that was created, configured or used through Kafka's
 // protocol, here or in a cluster that replicates it.
-bool broker_log_has_kafka_mark(broker_log_property_fn *property, const void *source);
+bool broker_log_is_marked(broker_log_property_fn *property, const void *source);
 // A broker_log_property_fn for a JSON object, which may be NULL.
 struct rt_bytes broker_log_json_property(const void *properties, const char *key);
 // A property source of two JSON objects. A member of `patch` overrides that of `properties`, even

@@ -14,7 +14,7 @@ static struct rt_bytes property_of(const void *topic, const char *key) {
 
 bool broker_topic_is_read_by_offset(const struct broker_topic *topic) {
     bool is_marked = managed_ledger_property(topic->log, BROKER_OFFSETS_MARK).size ||
-                     broker_log_has_kafka_mark(property_of, topic) || broker_topic_is_stream(topic);
+                     broker_log_is_marked(property_of, topic) || broker_topic_is_stream(topic);
     return is_marked && topic->name.is_persistent && !broker_topic_is_internal(&topic->name);
 }
 

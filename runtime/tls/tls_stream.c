@@ -42,7 +42,7 @@ struct tls_link {
     size_t encrypted;  // bytes of the send in flight that were encrypted
     struct rt_task step;
     rt_err failed;
-    bool step_queued, advancing, upgraded, connected, on_underlying_closed, closing;
+    bool step_queued, advancing, upgraded, connected, under_closed, closing;
     bool receiving, unreceiving, sending;
     bool has_asked_for_room, has_room;  // for the handshake of a peer without a login
     bool shaken;                        // the handshake is complete

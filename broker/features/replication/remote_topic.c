@@ -152,7 +152,7 @@ static void configs_compare(struct replication_remote_topic *self) {
     json_t *theirs = NULL;
     RT_IGNORE(rt_json_parse(rt_buf_bytes(&self->request.answer), &theirs,
                             NULL));  // Apache's brokers send no body for no properties
-    bool is_marked = broker_log_has_kafka_mark(broker_log_json_property, theirs);
+    bool is_marked = broker_log_is_marked(broker_log_json_property, theirs);
     json_decref(theirs);
     if (is_marked) return check_end(self, NULL);
     step_request_send(self, TOPIC_CONFIGURING);

@@ -119,7 +119,7 @@ static bool is_partition_of_offset_topic(const struct manage_job *job) {
         rt_json_parse(job->steps.record.data, &record, NULL))
         return false;
     bool is_marked =
-        broker_log_has_kafka_mark(broker_log_json_property, json_object_get(record, "properties"));
+        broker_log_is_marked(broker_log_json_property, json_object_get(record, "properties"));
     json_decref(record);
     return is_marked;
 }
