@@ -339,6 +339,6 @@ void broker_load_manager_close(struct broker_load_manager *manager, struct rt_ta
     manager->closed = closed;
     manager->sending++;  // counts the history
     rt_timer_cancel(&manager->timer);
-    rt_task_init(&manager->history_closed, history_closed, "broker.load_history_closed");
+    rt_task_init(&manager->history_closed, on_history_closed, "broker.load_history_closed");
     broker_load_history_close(&manager->history, &manager->history_closed);
 }
