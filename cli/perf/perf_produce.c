@@ -284,7 +284,8 @@ static bool send_one(struct load *load, struct source *source) {
     }
     sending->sent_ns = due_ns(load, load->sent);
     sending->size = payload.data.size;
-    client_result result = client_producer_send(source->producer, &payload, &sending->send, sent);
+    client_result result =
+        client_producer_send(source->producer, &payload, &sending->send, on_message_sent);
     if (!result) {
         load->sent++;
         if (txn) perf_txns_sent(&load->txns);
