@@ -5,8 +5,8 @@
 #ifndef GEMINGA_BROKER_FEATURES_IDEMPOTENCE_IDEMPOTENCE_H
 #define GEMINGA_BROKER_FEATURES_IDEMPOTENCE_IDEMPOTENCE_H
 
-#include "broker/features/idempotence/table.h"
 #include "broker/features/features.h"
+#include "broker/features/idempotence/table.h"
 
 // Returns false while the producers are being recovered. `*table` is NULL if the topic never had
 // one.

@@ -101,7 +101,7 @@ void deleted_restore_refuse(struct deleted_call *self, const char *why);
 
 // records.c. Results live in the call's arena, or are kept by deleted_json_retain.
 json_t *deleted_json_retain(struct deleted_call *self, json_t *value);  // until the call ends
-void deleted_note_add(struct deleted_call *self, const char *text);  // for the answer
+void deleted_note_add(struct deleted_call *self, const char *text);     // for the answer
 // Whether the topic was deleted from this tenant and, if it exists, this namespace, not from
 // earlier namesakes.
 bool deleted_is_of_same_namespace(const struct deleted_call *self, const json_t *kept);

@@ -107,7 +107,8 @@ class Tables(unittest.TestCase):
         members = found_in(LISTENER / "rules/document.c", r'members_check\(value, "(.*?)"')
         options = [name for path in (ROOT / "proto/mqtt").glob("*.h")
                    for name in found_in(path, r"PROTO_MQTT_OPTION_(\w+) =")]
-        for table, names in ((KEYS, found_in(LISTENER / "listener.c", r'(?:TEXT|BYTES|NUMBER|SECONDS|KEY)\(\s*"(.*?)"')),
+        keys = found_in(LISTENER / "listener.c", r'(?:TEXT|BYTES|NUMBER|SECONDS|KEY)\(\s*"(.*?)"')
+        for table, names in ((KEYS, keys),
                              (PROPERTIES, wire.PROPERTIES), (OPTIONS, options),
                              (MEMBERS, ", ".join(members).split(", "))):
             self.assertEqual(set(table), set(names))
