@@ -37,6 +37,6 @@ enum ledger_growth ledger_client_growth(const struct ledger_client *client);
 // `metadata` and `version` must date from a time when these entries were confirmed.
 rt_err ledger_open_with_known_end(struct ledger_client *client, const struct ledger_cut_end *end,
                                   const struct proto_ledger_metadata *metadata, int32_t version,
-                                  struct ledger **ledger, struct rt_why *why);
+                                  struct ledger **opened, struct rt_why *why);
 
 #endif

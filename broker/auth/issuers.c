@@ -116,9 +116,9 @@ bool issuers_may_allow(const struct issuers *self, const char *issuer) {
     return key_copy_find(state_of(self), issuer) != NULL;
 }
 
-rt_err issuers_find_keys(const struct issuers *self, const char *issuer, const char *id,
+rt_err issuers_find_keys(const struct issuers *issuers, const char *issuer, const char *id,
                          bool has_waited, const struct key_set **keys) {
-    const struct loop_state *state = state_of(self);
+    const struct loop_state *state = state_of(issuers);
     const struct copy *copy = key_copy_find(state, issuer);
     assert(copy);
     *keys = &copy->keys;

@@ -101,7 +101,8 @@ struct subtree {
 };
 
 static void subtree_add(struct subtree *tree, const char *parent, struct rt_bytes name) {
-    tree->paths = rt_array_grow(tree->paths, tree->count, &tree->capacity, sizeof(*tree->paths));
+    tree->paths = (char **)rt_array_grow((void *)tree->paths, tree->count, &tree->capacity,
+                                         sizeof(*tree->paths));
     size_t parent_size = strcmp(parent, "/") == 0 ? 0 : strlen(parent);
     size_t size = parent_size + (name.size > 0 ? name.size + 1 : 0);
     char *path = rt_alloc(size + 2);

@@ -43,7 +43,7 @@ size_t proto_pb_field_item_size(const struct proto_pb_field *field) {
 static void *list_add(const struct proto_pb_field *field, struct rt_arena *arena, void *record) {
     size_t size = proto_pb_field_item_size(field);
     size_t *count = member_at_offset(record, field->has);
-    void **items = member_at_offset(record, field->offset);
+    void **items = (void **)member_at_offset(record, field->offset);
     if ((*count & (*count - 1)) == 0) {
         void *more = rt_arena_zero(arena, *count ? 2 * *count : 1, size);
         if (*count) memcpy(more, *items, *count * size);

@@ -262,12 +262,12 @@ static bool acl_claims_group_or_txn_id(const struct broker_acl *acl) {
 }
 
 const struct broker_rule *broker_rules_find_claim(const struct broker_rules *rules,
-                                                  const struct broker_request *access) {
+                                                  const struct broker_request *request) {
     const struct broker_rule_list *acls = &rules->of[BROKER_RULE_KAFKA];
     for (size_t i = 0; i < acls->count; i++) {
         const struct broker_acl *acl = &acls->items[i].acl;
-        if (acl_claims_group_or_txn_id(acl) &&
-            (!access || (acl->resource == access->resource && acl_covers_name(acl, access->name))))
+        if (acl_claims_group_or_txn_id(acl) && (!request || (acl->resource == request->resource &&
+                                                             acl_covers_name(acl, request->name))))
             return &acls->items[i];
     }
     return NULL;

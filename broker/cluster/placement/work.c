@@ -46,6 +46,6 @@ void broker_load_spots_sum(struct broker_load_spot *spots, size_t count,
     }
     if (count) qsort(spots, count, sizeof(*spots), spot_compare);
     for (size_t i = 0; i < count;)
-        i += bundle_cut_points_find(spots + i, count - i, all / PART_OF_BROKER,
+        i += bundle_cut_points_find(spots + i, count - i, all / (double)PART_OF_BROKER,
                                     &stats[spots[i].bundle]);
 }

@@ -35,7 +35,7 @@ json_t *admin_names(struct admin_call *call) {
 
 char **admin_stored_names(struct admin_call *call) {
     const struct meta_record_op *listed = &call->steps.record;
-    char **names = rt_arena_zero(call->arena, listed->name_count + 1, sizeof(*names));
+    char **names = (char **)rt_arena_zero(call->arena, listed->name_count + 1, sizeof(*names));
     for (size_t i = 0; i < listed->name_count; i++)
         names[i] = rt_arena_text(call->arena, listed->names[i]);
     return names;

@@ -59,7 +59,8 @@ static void next_cluster_search(struct admin_call *call) {
             admin_list(call, on_cluster_children_listed);
         return;
     }
-    if (call->space_count) qsort(call->spaces, call->space_count, sizeof(char *), name_compare);
+    if (call->space_count)
+        qsort((void *)call->spaces, call->space_count, sizeof(char *), name_compare);
     call->updated(call, RT_OK);
 }
 

@@ -65,8 +65,8 @@ struct meta_session_entry *meta_session_table_next(const struct meta_session_tab
 }
 
 static struct meta_session_block *block_insert(struct meta_session_table *table, size_t at) {
-    table->blocks = rt_array_grow(table->blocks, table->block_count, &table->block_capacity,
-                                  sizeof(*table->blocks));
+    table->blocks = (struct meta_session_block **)rt_array_grow(
+        (void *)table->blocks, table->block_count, &table->block_capacity, sizeof(*table->blocks));
     struct meta_session_block **to = &table->blocks[at];
     memmove(to + 1, to, (table->block_count - at) * sizeof(*to));
     *to = rt_alloc(sizeof(**to));
