@@ -6,7 +6,7 @@ if(TARGET unit_broker_dispatch)
     foreach(name broker_ack_log_open broker_ack_log_trim broker_ack_log_close broker_snapshot_get broker_snapshot_put managed_ledger_read managed_ledger_append managed_ledger_terminate managed_ledger_trim managed_ledger_truncate managed_cursor_changed
             managed_cursor_flush managed_cursor_delete
             managed_ledger_set_property meta_record_read managed_cursor_open broker_topic_end broker_topic_discard
-            broker_sequence_ids_of replication_remote_join replication_remote_leave replication_peer_hold replication_peer_drop replication_memory_take replication_memory_set
+            broker_sequence_ids_of replication_remote_join replication_remote_leave replication_peer_hold replication_peer_drop replication_memory_reserve replication_memory_set
             broker_producer_publish client_producer_open client_producer_send_entry client_producer_close
             client_producer_partitions client_producer_replication_level
             client_open client_close client_credentials_of meta_record_follow meta_records_unwatch

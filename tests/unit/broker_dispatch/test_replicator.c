@@ -30,7 +30,7 @@ void __wrap_replication_remote_join(struct replication_remotes *remotes, const c
 void __wrap_replication_remote_leave(struct replication_remote_user *user);
 struct replication_peer *__wrap_replication_peer_hold(struct replication_remote_user *user);
 void __wrap_replication_peer_drop(struct replication_peer *peer);
-bool __wrap_replication_memory_take(struct replication_remote_user *user, size_t bytes);
+bool __wrap_replication_memory_reserve(struct replication_remote_user *user, size_t bytes);
 void __wrap_replication_memory_set(struct replication_remote_user *user, size_t bytes);
 struct client_producer *__wrap_client_producer_open(struct client *client,
                                                     const struct client_producer_options *options,
@@ -62,7 +62,7 @@ void __wrap_replication_peer_drop(struct replication_peer *peer) {
     (void)peer;
 }
 
-bool __wrap_replication_memory_take(struct replication_remote_user *user, size_t bytes) {
+bool __wrap_replication_memory_reserve(struct replication_remote_user *user, size_t bytes) {
     (void)user;
     (void)bytes;
     return true;

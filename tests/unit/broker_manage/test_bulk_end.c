@@ -22,8 +22,8 @@ void __wrap_broker_topic_get(struct broker_topics *from, const struct broker_nam
                              struct broker_wait *wait, bool creates);
 void __wrap_broker_topic_end(struct broker_topic *ended, struct broker_ending *ending,
                              bool deletes);
-bool __wrap_broker_owners_have(const struct broker_owners *owners, const struct rt_loop *loop,
-                               const struct broker_ask *ask);
+bool __wrap_broker_owners_own_topic(const struct broker_owners *owners, const struct rt_loop *loop,
+                                    const struct broker_ask *ask);
 
 void __wrap_broker_topic_get(struct broker_topics *from, const struct broker_name *asked,
                              struct broker_wait *wait, bool creates) {
@@ -41,8 +41,8 @@ void __wrap_broker_topic_end(struct broker_topic *ended, struct broker_ending *e
     ending->done(ending, RT_OK);
 }
 
-bool __wrap_broker_owners_have(const struct broker_owners *owners, const struct rt_loop *loop,
-                               const struct broker_ask *ask) {
+bool __wrap_broker_owners_own_topic(const struct broker_owners *owners, const struct rt_loop *loop,
+                                    const struct broker_ask *ask) {
     (void)owners;
     (void)loop;
     (void)ask;
