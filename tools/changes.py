@@ -15,7 +15,9 @@ import sys
 from pathlib import Path
 
 RECENT_S = 8 * 3600
-FIRST_LINTED = "c26d964c541a0f995a196d58f23646754b1aaa8a"  # older lines are linted when they are changed
+# Older lines are linted when they are changed. After a change of most files has passed the linters and clang, this
+# moves behind it: checking it again would take a slow machine a quarter of the hour that CI has.
+FIRST_LINTED = "c0ab4d913aa1de1d8a103c322b8a9e182110ecec"
 HUNK = re.compile(r"@@ -\S+ \+(\d+)(?:,(\d+))? @@")
 # A move of files changes these lines all over the tree, and no behaviour.
 ONLY_A_PATH = re.compile(r"\s*$|#include\s|#(ifndef|define) GEMINGA_\w+_H$|from tests\.\S+ import ")
