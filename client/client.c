@@ -223,7 +223,7 @@ uint64_t client_next_id(struct client *client) {
 uint64_t client_backoff_ns(struct client *client, unsigned failures) {
     const struct rt_backoff backoff = {client->options.backoff_first_ms,
                                        client->options.backoff_max_ms};
-    return rt_backoff_ns(backoff, failures, rt_loop_random(client->loop));
+    return rt_retry_ns(client->loop, backoff, failures);
 }
 
 bool client_result_denies(client_result result) {
