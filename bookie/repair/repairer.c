@@ -76,7 +76,6 @@ static void on_copy_done(struct segment_copy *copy, rt_err err) {
     struct ledger_repairer *repairer = rt_container_of(copy, struct ledger_repairer, copy);
     if (end_if_canceled(repairer)) return;
     repairer->repair_request->entries += copy->entries;
-    repairer->repair_request->bytes += copy->bytes;
     if (err && err != RT_ENOTFOUND) return repair_finish(repairer, err);
     if (err && repairer->repair_request->catches_up) return repair_finish(repairer, RT_OK);
     bool is_only = repairer->metadata->write_quorum == 1;
@@ -312,7 +311,7 @@ static void repair_request_start(struct bookie_repairer *base,
     assert(!repairer->is_busy && !repairer->closed);
     rt_err err = ledger_access_ensure(repairer);
     assert(!err);  // the bookie has parsed the same list of servers before
-    repair_request->entries = repair_request->bytes = 0;
+    repair_request->entries = 0;
     snprintf(repairer->bookie_id, sizeof(repairer->bookie_id), "%s", repair_request->bookie);
     repairer->repair_request = repair_request;
     repairer->is_busy = true;

@@ -52,8 +52,6 @@ static void answer_stats_record(struct bookie_call *call, enum proto_bk_code cod
     if (latencies) rt_histogram_record(&latencies[code == PROTO_BK_OK], ns);
     kind->calls++;
     kind->failures += code != PROTO_BK_OK;
-    kind->ns_sum += ns;
-    if (ns > kind->ns_max) kind->ns_max = ns;
     core->stats.rejected += code == PROTO_BK_TOO_MANY_REQUESTS;
 }
 

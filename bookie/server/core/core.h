@@ -144,7 +144,7 @@ void bookie_core_wake_polls(struct bookie_core *core, int64_t id);
 
 struct bookie_core_stats {
     struct bookie_core_kind_stats {
-        uint64_t calls, failures, ns_sum, ns_max;
+        uint64_t calls, failures;
     } kinds[PROTO_BK_KINDS];
     uint64_t adds_in_progress, reads_in_progress, parked, parked_bytes, long_polls, fences,
         add_bytes, read_bytes, rejected;

@@ -27,7 +27,6 @@ struct loss_check_item {
 };
 
 struct bookie_loss_check {
-    struct rt_loop *loop;
     struct bookie_loss_check_options options;
     struct meta_client *client;
     struct meta_client_owner owner;
@@ -320,7 +319,6 @@ rt_err bookie_loss_check_start(struct rt_loop *loop,
                                const struct bookie_loss_check_options *options,
                                struct bookie_loss_check **loss_check, struct rt_why *why) {
     struct bookie_loss_check *self = RT_NEW(struct bookie_loss_check);
-    self->loop = loop;
     self->options = *options;
     self->owner.name = "bookie.loss_check";
     rt_list_init(&self->reports);

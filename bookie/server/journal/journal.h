@@ -131,7 +131,6 @@ void bookie_journal_release(struct bookie_journal *journal, struct bookie_mark m
 
 struct bookie_journal_stats {
     uint64_t appends, batches, bytes, queued_bytes, segments, spare_segments, bytes_since_release;
-    uint64_t sync_ns_last, sync_ns_max;
     uint64_t queued;  // records that are not written yet
 };
 struct bookie_journal_stats bookie_journal_stats(const struct bookie_journal *journal);

@@ -414,8 +414,6 @@ void bookie_journal_sync_fire(struct rt_timer *timer) {
 
 static void queue_stats_update(struct bookie_journal *journal) {
     uint64_t took_ns = rt_loop_clock(journal->loop) - journal->begun_ns;
-    journal->stats.sync_ns_last = took_ns;
-    if (took_ns > journal->stats.sync_ns_max) journal->stats.sync_ns_max = took_ns;
     bool has_synced = journal->syncs || journal->state == JOURNAL_SYNCING;
     if (journal->sync_times && has_synced) rt_histogram_record(journal->sync_times, took_ns);
 }

@@ -7,7 +7,7 @@
 
 #include "meta/client/client.h"
 
-enum { BOOKIE_INSTANCE_SIZE = 37, BOOKIE_ROOT_MAX = 400 };
+enum { BOOKIE_INSTANCE_SIZE = 37 };
 
 // Owned by the caller, who sets root, client and done. The other members are private.
 struct bookie_layout {

@@ -124,7 +124,6 @@ rt_err bookie_node_open_now(struct rt_machine *machine, const struct bookie_node
     self->options = *options;
     self->http_owner.name = "bookie";
     rt_list_init(&self->mode_changes);
-    self->opened_ns = rt_loop_clock(self->loop);
     self->forced_read_only = options->config->values.force_read_only;
     self->cookie_check_events.done = cookie_checked;
     self->spaces = rt_alloc_zero(machine->loop_count, sizeof(*self->spaces));

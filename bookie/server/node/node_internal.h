@@ -71,7 +71,6 @@ struct bookie_node {
     struct rt_task start;
     struct rt_task *closed;
     struct rt_task part_closed;
-    uint64_t opened_ns;
 };
 
 // read_only.c

@@ -15,7 +15,6 @@ static void on_repair_result(struct rt_task *task) {
     if (!request) return;
     relay->request = NULL;
     request->entries = relay->copy.entries;
-    request->bytes = relay->copy.bytes;
     request->lost_first = relay->copy.lost_first;
     request->lost_last = relay->copy.lost_last;
     request->is_only_replica = relay->copy.is_only_replica;

@@ -21,13 +21,11 @@ static void add_v2_send(struct bookie_conn *conn, const struct proto_bk_response
     rt_write_be32(&w, ADD_V2_SIZE);
     proto_bk_response_encode(response, 0, &w);
     assert(!rt_writer_failed(&w) && w.written == LENGTH_SIZE + ADD_V2_SIZE);
-    conn->server->stats.bytes_out += LENGTH_SIZE + ADD_V2_SIZE;
 }
 
-// Encodes the length word and the response without its entries into server->scratch. Returns the
-// size of the whole frame.
-static size_t head_encode(struct bookie_server *server, const struct proto_bk_response *response,
-                          size_t body_size) {
+// Encodes the length word and the response without its entries into server->scratch.
+static void head_encode(struct bookie_server *server, const struct proto_bk_response *response,
+                        size_t body_size) {
     struct rt_buf *scratch = &server->scratch;
     if (scratch->capacity > SCRATCH_KEPT_MAX) rt_buf_fini(scratch);
     rt_buf_clear(scratch);
@@ -37,14 +35,12 @@ static size_t head_encode(struct bookie_server *server, const struct proto_bk_re
     size_t size = scratch->size + body_size;
     struct rt_writer length = rt_writer_over(scratch->data, LENGTH_SIZE);
     rt_write_be32(&length, (uint32_t)(size - LENGTH_SIZE));
-    return size;
 }
 
 static void head_send(struct bookie_conn *conn, const struct proto_bk_response *response,
                       size_t body_size) {
-    size_t size = head_encode(conn->server, response, body_size);
+    head_encode(conn->server, response, body_size);
     rt_conn_send(&conn->stream, rt_buf_bytes(&conn->server->scratch));
-    conn->server->stats.bytes_out += size;
 }
 
 static void error_send(struct bookie_conn *conn, const struct proto_bk_response *response,
@@ -94,10 +90,7 @@ void bookie_conn_answer(struct bookie_conn *conn, struct bookie_call *call) {
         add_v2_send(conn, response);
         return;
     }
-    size_t bodies = bodies_size(call);
-    size_t size = head_encode(server, response, bodies);
-    server->stats.bytes_out += size;
-    rt_conn_send(&conn->stream, rt_buf_bytes(&server->scratch));
+    head_send(conn, response, bodies_size(call));
     bodies_send(conn, call);
 }
 

@@ -188,7 +188,6 @@ static void frame_arrived(struct rt_conn *stream, const struct rt_frame *frame) 
     struct bookie_server *server = conn->server;
     assert(!conn->is_over && !conn->pauses);
     server->stats.requests++;
-    server->stats.bytes_in += frame->size + sizeof(uint32_t);
     if (frame->piece_count == 1) {
         struct rt_bytes bytes = rt_frame_bytes(frame, 0, frame->size);
         packet_arrived(conn, (struct rt_slice){frame->pieces[0].slab, bytes.data, bytes.size},

@@ -59,7 +59,6 @@ static void conn_accept(struct bookie_server *server, struct rt_incoming *incomi
     rt_list_push_back(&server->conns, &conn->link);
     server->conn_count++;
     server->stats.connections++;
-    server->stats.connections_opened++;
     rt_conn_accept(&conn->stream, server->loop, incoming, &bookie_conn_events, &server->streams);
 }
 

@@ -49,8 +49,7 @@ uint16_t bookie_server_port(const struct bookie_server *server);
 void bookie_server_close(struct bookie_server *server, struct rt_task *closed);
 
 struct bookie_server_stats {
-    uint64_t connections, connections_opened, connections_refused, requests, responses, bytes_in,
-        bytes_out, protocol_errors;
+    uint64_t connections, connections_refused, requests, responses, protocol_errors;
 };
 // Called on `loop`, which may be any loop. Returns the statistics of the connections on that loop.
 struct bookie_server_stats bookie_server_stats(const struct bookie_server *server,

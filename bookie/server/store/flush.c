@@ -281,8 +281,6 @@ void bookie_flush_ops_answer(struct rt_list *ops, rt_err err) {
 static void flush_ended(struct bookie_flush *flush) {
     struct bookie_store *store = flush->store;
     uint64_t took_ns = rt_loop_clock(store->loop) - flush->started_ns;
-    store->stats.flush_ns_last = took_ns;
-    if (took_ns > store->stats.flush_ns_max) store->stats.flush_ns_max = took_ns;
     struct rt_list ops;
     rt_list_init(&ops);
     rt_list_splice(&ops, &flush->ops);

@@ -310,7 +310,7 @@ struct bookie_store_stats {
     uint64_t ledgers_in_memory, write_cache_bytes, write_cache_entries, read_cache_bytes;
     uint64_t puts, put_bytes, flushes, flushed_extents, flushed_bytes, index_records, index_bytes;
     uint64_t write_cache_hits, read_cache_hits, disk_reads, disk_read_bytes, corrupt_extents;
-    uint64_t files, file_bytes, live_bytes, flush_ns_last, flush_ns_max;
+    uint64_t files, file_bytes, live_bytes;
     uint64_t direct_entries, direct_bytes, replayed_direct_entries;
 };
 struct bookie_store_stats bookie_store_stats(const struct bookie_store *store);

@@ -34,7 +34,6 @@ static struct bookie_repair *repair_request_end(struct bookie_repair_request *re
     assert(repair->has_repair_request && !repair->is_stopped);
     repair->has_repair_request = false;
     repair->entries += repair_request->entries;
-    repair->bytes += repair_request->bytes;
     return repair;
 }
 

@@ -47,7 +47,7 @@ struct bookie_repair {
     unsigned unsure_rounds;
     size_t unsure_next, unsure_count;  // count: the ledgers that are still unsure
     // Since the start of the bookie.
-    uint64_t mended_ranges, lost_ranges, checked_ledgers, entries, bytes;
+    uint64_t mended_ranges, lost_ranges, checked_ledgers, entries;
 };
 
 void bookie_repair_start(struct bookie_repair *repair);

@@ -32,7 +32,7 @@ struct bookie_repair_request {
     // exists; RT_EAGAIN if other replicas may still get missing entries; RT_ENOTFOUND if some
     // entries are on no bookie (the others were copied). After any other error, retry later.
     void (*done)(struct bookie_repair_request *repair_request, rt_err err);
-    uint64_t entries, bytes;  // copied
+    uint64_t entries;  // copied
     // With RT_ENOTFOUND: the first and the last entry that is on no bookie, and whether the ledger
     // has a write quorum of 1. If it has, the loss check has already reported the loss.
     int64_t lost_first, lost_last;

@@ -218,7 +218,6 @@ static void scrubbed(struct bookie_scrubber *scrubber) {
     struct bookie_upkeep *upkeep = rt_container_of(scrubber, struct bookie_upkeep, scrubber);
     if (upkeep->is_stopped) return;
     upkeep->status.scrubs++;
-    upkeep->status.scrubbed_ms = wall_ms(upkeep);
     if (upkeep->wants_scrub)
         bookie_upkeep_scrub(upkeep);
     else if (scrubs(upkeep))
@@ -322,7 +321,6 @@ struct bookie_upkeep_status bookie_upkeep_status(const struct bookie_upkeep *upk
     status.mended_ranges = upkeep->repair.mended_ranges;
     status.lost_ranges = upkeep->repair.lost_ranges;
     status.fetched_entries = upkeep->repair.entries;
-    status.fetched_bytes = upkeep->repair.bytes;
     return status;
 }
 

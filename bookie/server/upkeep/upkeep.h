@@ -89,7 +89,7 @@ struct bookie_upkeep_status {
     bool is_compacting_major, is_compacting_minor, is_scrubbing;
     bool is_major_suspended, is_minor_suspended;  // by an operator
     // Wall clock time of the last end; 0: never.
-    uint64_t collected_ms, major_ms, minor_ms, scrubbed_ms;
+    uint64_t collected_ms, major_ms, minor_ms;
     // Since the start of the bookie.
     uint64_t collections, failed_collections, majors, minors, scrubs;
     uint64_t ledgers;           // existing ledgers in the last collection
@@ -102,7 +102,7 @@ struct bookie_upkeep_status {
     uint64_t collect_ns, compact_ns;          // total duration
     bool is_in_doubt;                         // ledgers may lack entries
     uint64_t mended_ranges, lost_ranges;      // lost: no bookie has the entries
-    uint64_t fetched_entries, fetched_bytes;  // copied from other bookies
+    uint64_t fetched_entries;                 // copied from other bookies
 };
 struct bookie_upkeep_status bookie_upkeep_status(const struct bookie_upkeep *upkeep);
 // Damage found by the scrubber and not repaired yet, at most 1000. Valid until the next turn of the

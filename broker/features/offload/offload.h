@@ -44,7 +44,7 @@ struct broker_offload {
     int64_t spare_attempt;  // of the last run
     bool starts_asked;      // once the present run has ended
     bool is_clean;          // no attempt has left anything that can be deleted
-    bool is_loading, is_reading, reads_again, checks_again;
+    bool is_reading, reads_again, checks_again;
     struct broker_namespace_wait space;
     struct source_reading *source_reading;      // of a shadow topic; NULL: none is under way
     json_t *source_policies;                    // of its source topic; NULL: none, or not known

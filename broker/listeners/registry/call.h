@@ -12,7 +12,6 @@
 // Confluent's error codes. The status of HTTP is their first three digits.
 enum registry_error {
     REGISTRY_BAD_REQUEST = 400,
-    REGISTRY_UNAUTHORIZED = 401,
     REGISTRY_NOT_FOUND = 404,
     REGISTRY_INCOMPATIBLE = 409,
     REGISTRY_UNPROCESSABLE = 422,

@@ -32,7 +32,6 @@ static void absence_begin(struct managed_ledger *ledger, uint64_t ordinal, rt_er
     if (!is_news && ordinal > absence->ordinal) return;
     if (is_news) {
         const struct proto_ml_position at = broker_position_of(&ledger->ledger_list, ordinal);
-        absence->since_ms = managed_now_ms(ledger);
         rt_log_warn("managed",
                     "readers wait for an entry topic=%s entry=%" PRId64 ":%" PRId64 " err=%s: %s%s",
                     ledger->name, at.ledger, at.entry, rt_err_name(err), managed_absence_text(err),

@@ -15,8 +15,8 @@
 // The first entry that readers have recently failed to read.
 struct managed_absence {
     uint64_t ordinal;
-    rt_err err;                  // of its storage
-    uint64_t since_ms, last_ms;  // wall clock of the first and the latest failure
+    rt_err err;        // of its storage
+    uint64_t last_ms;  // wall clock of the latest failure
 };
 
 // Returns NULL if no reader waits. Valid during this turn.

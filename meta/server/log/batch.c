@@ -219,10 +219,6 @@ static void batch_ended(struct meta_log *log, struct meta_log_batch *batch) {
 static void batch_written(struct rt_file_op *op, rt_err err) {
     struct meta_log *log = rt_container_of(op, struct meta_log, op);
     struct meta_log_batch *batch = log->writing;
-    uint64_t took_ns = rt_loop_clock(log->loop) - log->write_begun_ns;
-    log->stats.sync_ns_last = took_ns;
-    if (took_ns > log->stats.sync_ns_max) log->stats.sync_ns_max = took_ns;
-    log->stats.appends++;
     if (log->sync) log->stats.syncs++;
     if (err) {
         log->writing = NULL;
@@ -250,7 +246,6 @@ static void batch_start(struct meta_log *log) {
             batch_ended(log, batch);
             return;
         }
-        log->write_begun_ns = rt_loop_clock(log->loop);
         unsigned count = parts_fill(log, batch);
         rt_file_write(&log->op, batch->segment->file, batch_write_at(batch), log->parts, count,
                       log->sync, batch_written);

@@ -108,7 +108,7 @@ void meta_log_save_space(struct meta_log *log, bool saves);
 bool meta_log_is_waiting(const struct meta_log *log);  // for space; no write completes meanwhile
 
 struct meta_log_stats {
-    uint64_t segments, bytes, appends, syncs, entries, sync_ns_last, sync_ns_max;
+    uint64_t segments, bytes, syncs, entries;
 };
 struct meta_log_stats meta_log_stats(const struct meta_log *log);
 

@@ -139,7 +139,6 @@ struct meta_log {
     struct rt_file_op op;
     struct rt_bytes parts[RT_FILE_PARTS_MAX];
     struct rt_flush flush;
-    uint64_t write_begun_ns;
 
     struct meta_log_hard hard;
     struct meta_log_claim_file claim_file;

@@ -170,9 +170,8 @@ static void receive_done(struct rt_work *work) {
     if (in->err) {
         rt_log_warn("snapshots", "transfer failed index=%llu why=%s",
                     (unsigned long long)chunk->at.index, in->why.text);
-    } else {
-        snapshots->stats.received_bytes += chunk->data.size;
-        if (event.chunk_written.end == chunk->total) meta_snapshot_add(snapshots, chunk->at);
+    } else if (event.chunk_written.end == chunk->total) {
+        meta_snapshot_add(snapshots, chunk->at);
     }
     in->is_busy = false;
     in->chunk = NULL;

@@ -4,8 +4,6 @@
 
 #include <string.h>
 
-enum { HEAD_SIZE = 4 };  // size of the field that precedes the manifest
-
 struct sender {
     struct rt_list link;
     struct meta_snapshots *snapshots;
@@ -193,7 +191,6 @@ static void read_done(struct rt_work *work) {
         rt_log_error("snapshots", "snapshot could not be read path=%s err=%s", read->sender->path,
                      rt_err_name(read->err));
     }
-    if (!read->err) snapshots->stats.sent_bytes += read->block->bytes.size;
     snapshots->reads--;
     if (!snapshots->is_closing) snapshots->events->chunk_read(snapshots->events, &read->event);
     raft_payload_drop(&read->block->payload);

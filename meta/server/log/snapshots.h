@@ -75,7 +75,7 @@ void meta_snapshots_carry_out(struct meta_snapshots *snapshots,
 
 struct meta_snapshots_stats {
     struct raft_position last;
-    uint64_t taken, sent_bytes, received_bytes, installed, last_bytes;
+    uint64_t taken, installed, last_bytes;
 };
 struct meta_snapshots_stats meta_snapshots_stats(const struct meta_snapshots *snapshots);
 void meta_snapshots_close(struct meta_snapshots *snapshots, struct rt_task *closed);

@@ -134,7 +134,7 @@ void meta_replica_touch(struct meta_replica *replica, int64_t session);
 struct meta_replica_status {
     struct raft_status raft;
     bool is_serving;  // started, and a leader is known or this node is a ready leader
-    bool is_alone, is_removed;
+    bool is_alone;
     const char *problem;  // a sentence for operators; NULL: none
     uint64_t cluster;
     uint64_t leaderless_ns;  // no leader since (loop clock); 0: there is one

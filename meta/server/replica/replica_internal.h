@@ -179,7 +179,6 @@ struct meta_replica {
     // Closing.
     struct rt_task *closed;
     struct rt_task part_closed;
-    unsigned parts;
     struct meta_log_found found_log;
     struct meta_snapshots_found found_snapshot;
     bool founded, starts;  // starts: the first effects of the Raft core are pending
