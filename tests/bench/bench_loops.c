@@ -31,7 +31,6 @@ struct ball {
 struct court {
     struct rt_loop *loops[2];
     struct ball balls[BALLS];
-    unsigned balls_down;
     atomic_ulong thrown;
     bool within;
     sem_t ended;

@@ -80,7 +80,7 @@ static bool child_end(struct child *child) {
 
 // Cost of an echo server, which it prints when its client has disconnected.
 struct serve_cost {
-    double cpu_us, wakeups, syscalls;  // per message
+    double cpu_us, wakeups;  // per message
 };
 
 struct echo_run {

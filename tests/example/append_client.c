@@ -50,9 +50,8 @@ static void client_on_frame(struct rt_conn *conn, const struct rt_frame *frame) 
     struct rt_reader r = rt_reader_over(rt_frame_bytes(frame, 0, frame->size));
     uint8_t kind = rt_read_u8(&r);
     struct append_call *call = call_find(client, rt_read_be64(&r));
-    rt_err err = RT_OK;
     if (kind == APPEND_APPENDED && call) call->id = rt_read_be64(&r);
-    if (kind != APPEND_ECHO) err = (rt_err)rt_read_u8(&r);
+    const rt_err err = (rt_err)rt_read_u8(&r);
     if (!call || rt_reader_failed(&r)) {
         rt_conn_close(conn, RT_EPROTO);
         return;
@@ -147,12 +146,4 @@ void append_client_read(struct append_client *client, struct append_call *call, 
     call_start(client, call, APPEND_READ, &head, done);
     rt_write_be64(&head.w, id);
     call_send(client, call, &head, RT_BYTES(NULL, 0));
-}
-
-void append_client_echo(struct append_client *client, struct append_call *call,
-                        struct rt_bytes body, struct rt_buf *content, append_call_done *done) {
-    struct append_head head;
-    call->content = content;
-    call_start(client, call, APPEND_ECHO, &head, done);
-    call_send(client, call, &head, body);
 }

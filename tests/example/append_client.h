@@ -12,7 +12,7 @@ struct append_call {
     struct rt_task task;
     uint64_t request;
     uint64_t id;             // append: the id of the new entry
-    struct rt_buf *content;  // read and echo: the returned content is appended; borrowed until done
+    struct rt_buf *content;  // for a read: the returned content is appended; borrowed until done
     rt_err err;
     void (*done)(struct append_call *call, rt_err err);
 };
@@ -41,7 +41,5 @@ void append_client_append(struct append_client *client, struct append_call *call
                           struct rt_bytes body, append_call_done *done);
 void append_client_read(struct append_client *client, struct append_call *call, uint64_t id,
                         struct rt_buf *content, append_call_done *done);
-void append_client_echo(struct append_client *client, struct append_call *call,
-                        struct rt_bytes body, struct rt_buf *content, append_call_done *done);
 
 #endif

@@ -267,17 +267,6 @@ static void log_on_durable(struct append_log *log, rt_err err) {
 
 // CLIENTS
 
-static void on_echo(struct session *session, struct rt_reader *r) {
-    struct append_head head;
-    append_head_start(&head, APPEND_ECHO);
-    rt_write_be64(&head.w, rt_read_be64(r));
-    if (rt_reader_failed(r)) {
-        rt_conn_close(&session->conn, RT_EPROTO);
-        return;
-    }
-    append_frame_send(&session->conn, &head, rt_read_rest(r));
-}
-
 static void on_append(struct session *session, struct rt_reader *r) {
     struct append_server *server = session->server;
     uint64_t request = rt_read_be64(r);
@@ -330,8 +319,11 @@ static void on_read(struct session *session, struct rt_reader *r) {
 }
 
 static void (*const handlers[])(struct session *, struct rt_reader *) = {
-    [APPEND_ECHO] = on_echo,   [APPEND_APPEND] = on_append,   [APPEND_READ] = on_read,
-    [APPEND_HELLO] = on_hello, [APPEND_ENTRIES] = on_entries, [APPEND_DURABLE] = NULL};
+    [APPEND_APPEND] = on_append,
+    [APPEND_READ] = on_read,
+    [APPEND_HELLO] = on_hello,
+    [APPEND_ENTRIES] = on_entries,
+};
 
 static void session_on_frame(struct rt_conn *conn, const struct rt_frame *frame) {
     struct session *session = rt_container_of(conn, struct session, conn);
@@ -416,7 +408,6 @@ uint16_t append_server_port(const struct append_server *server) {
 
 static void log_on_closed(struct append_log *log) {
     struct append_server *server = rt_container_of(log, struct append_server, log);
-    server->log_closed = true;
     server->on_closed(server);
 }
 

@@ -1,5 +1,5 @@
-// The example service: a small replicated log with echo, which uses all ports of the runtime and
-// runs unchanged on the real machine and in the simulator.
+// The example service: a small replicated log, which uses all ports of the runtime and runs
+// unchanged on the real machine and in the simulator.
 //
 // There is one fixed primary with two followers. An append is acknowledged when it is durable on
 // the primary and on one follower. The primary's log is authoritative: when the primary connects, a
@@ -48,7 +48,7 @@ struct append_server {
     struct rt_listener listener;
     struct append_log log;
     struct append_replica replicas[APPEND_FOLLOWERS];
-    bool is_primary, closing, listening, log_closed;
+    bool is_primary, closing, listening;
     struct rt_list sessions;  // of struct session
     struct rt_list waiting;   // struct pending: appends that are not acknowledged yet, by id
     struct session *primary;  // on a follower: the connection that sent the last HELLO

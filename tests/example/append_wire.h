@@ -1,7 +1,6 @@
 // Frames of the example: a 4-byte length (added by the stream), one byte of kind, then the fields.
 //
 //   kind        direction            fields (big-endian)
-//   ECHO        client to any        request u64, body *         answered by ECHO with the same
 //   APPEND      client to primary    request u64, body *         answered by APPENDED
 //   APPENDED    primary to client    request u64, id u64, error u8
 //   READ        client to any        request u64, id u64         answered by CONTENT
@@ -16,8 +15,7 @@
 #include "runtime/stream.h"
 
 enum append_kind {
-    APPEND_ECHO = 1,
-    APPEND_APPEND,
+    APPEND_APPEND = 1,
     APPEND_APPENDED,
     APPEND_READ,
     APPEND_CONTENT,

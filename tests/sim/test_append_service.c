@@ -39,7 +39,7 @@ struct client_program {
     struct append_call read;
     struct rt_buf content;
     struct rt_timer read_pace;
-    bool stopping, verifying;
+    bool stopping;
     struct rt_sim_condition verified, served;
     size_t served_before;
 };

@@ -17,7 +17,7 @@ struct nng_side {
     uint8_t *in, *out;
     size_t in_have, out_size, out_sent;
     uint64_t sent, answered, messages;
-    bool is_client, sending;
+    bool is_client;
     sem_t ended;
 };
 

@@ -328,7 +328,6 @@ def frame(command, entry=b""):
 
 CONNECT = frame(bytes.fromhex("0802 1205 0a01 61 2015".replace(" ", "")))
 PING = frame(bytes.fromhex("0812920100"))
-PONG_SIZE = len(PING)
 
 
 class Hostile(PulsarCase):

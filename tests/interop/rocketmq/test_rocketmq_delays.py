@@ -69,13 +69,6 @@ def path(topic):
     return f"{SPACE}/{topic.replace('%', '%25')}"
 
 
-def positions(server, topic):
-    """That of its replicator to west, and its end."""
-    stats = server.ask("GET", f"{path(topic)}/internalStats")
-    return [tuple(map(int, text.split(":")))
-            for text in (stats["cursors"]["pulsar.repl.west"]["markDeletePosition"], stats["lastConfirmedEntry"])]
-
-
 def waiting(server, topic):
     """None while a companion is being loaded."""
     try:

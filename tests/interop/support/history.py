@@ -44,7 +44,6 @@ ODD_PATHS = ("/.x", "/...", "/a b", "/\u00e9", "/\u4e2d", "/a\u200b")
 # ZooKeeper refuses malformed quotas from 3.9.7 on. Geminga stores them, and ignores what it cannot read.
 QUOTAS = ("count=3,bytes=100", "count=-1,bytes=-1=;byteHardLimit=5;countHardLimit=2", "other=1")
 UNKNOWN_KINDS = (0, 10, 99, 108, 500, 2**31 - 1, -1, -12)
-CREATES = (CREATE, CREATE2)
 LAST_TTL = 2**40 - 1
 
 

@@ -485,6 +485,3 @@ class Words(Base):
     def everywhere(self, name):
         from tests.interop.support.servers import word
         return [word(server.port, name) for server in self.ensemble.running()]
-
-
-ALL = (Nodes, Ephemerals, Watches, Transactions, Security, Recipes, Words)

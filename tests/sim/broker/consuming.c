@@ -5,7 +5,7 @@
 #include "tests/sim/broker/world.h"
 
 enum { RANGE = (1 << 16) / PEERS + 1 };  // hash slots of each consumer
-enum { TIMEOUT_MS = 20000, PAUSE_MS = 200, QUEUE_MAX = 40, STATS_MS = 200 };
+enum { TIMEOUT_MS = 20000, PAUSE_MS = 200, QUEUE_MAX = 40 };
 
 static const char topic[] = "persistent://public/default/t";
 static const char *const names[CONSUMERS] = {"one", "all", "keys"};

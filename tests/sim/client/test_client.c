@@ -30,9 +30,9 @@ struct world {
         bool is_busy;
     } slots[SLOTS];
     unsigned sent, acknowledged, arrived, repeated;
-    bool is_stored[MESSAGES], is_seen[MESSAGES];
+    bool is_seen[MESSAGES];
     int64_t last_seen[FAKE_PARTITIONS];
-    unsigned open_count, closed_count;
+    unsigned closed_count;
     struct rt_task closed[3];
     struct client_call flush;
     unsigned flushed;  // messages with a receipt when the flush completed
@@ -64,7 +64,6 @@ static void sent(struct client_send *send, client_result result, const struct cl
     (void)id;
     if (result)
         rt_sim_fail(world.brokers.sim, "message %u: %s", slot->number, client_result_name(result));
-    world.is_stored[slot->number] = true;
     world.acknowledged++;
     slot->is_busy = false;
     send_more();
@@ -104,7 +103,6 @@ static void producer_opened(struct client_producer_owner *owner, client_result r
                             const char *why) {
     (void)owner;
     if (result) rt_sim_fail(world.brokers.sim, "no producer: %s", why);
-    world.open_count++;
     if (result) return;
     send_more();
     world.flush.done = flush_done;
@@ -147,7 +145,6 @@ static void consumer_opened(struct client_consumer_owner *owner, client_result r
                             const char *why) {
     (void)owner;
     if (result) rt_sim_fail(world.brokers.sim, "no consumer: %s", why);
-    world.open_count++;
 }
 
 // THE CLIENT

@@ -12,7 +12,6 @@ static void frame_send(struct peer *peer, struct rt_conn *conn) {
     rt_write_be64(&w, peer->next_number);
     for (size_t i = 8; i < size; i++) rt_write_u8(&w, (uint8_t)(peer->next_number * 31 + i));
     peer->next_number++;
-    peer->pings++;
     rt_conn_send(conn, RT_BYTES(frame, size + 4));
 }
 
@@ -29,14 +28,12 @@ static bool frame_is_whole(const struct rt_frame *frame) {
 static void saw_frame(struct peer *peer, const struct rt_frame *frame) {
     uint64_t now_ns = rt_sim_now(peer->sim);
     if (peer->frames++ == 0) peer->first_frame_ns = now_ns;
-    peer->last_frame_ns = now_ns;
     peer->bytes += frame->size;
     if (!frame_is_whole(frame)) peer->damaged = true;
 }
 
 static void saw_close(struct peer *peer, rt_err why) {
     peer->closed++;
-    peer->closed_ns = rt_sim_now(peer->sim);
     peer->why = why;
     peer->why_count[why]++;
 }

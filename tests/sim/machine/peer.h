@@ -6,8 +6,6 @@
 #include "runtime/sim/sim.h"
 #include "runtime/stream.h"
 
-enum { PEER_PORT = 7000 };
-
 struct peer {
     struct rt_sim_program program;
     struct rt_sim *sim;
@@ -26,12 +24,12 @@ struct peer {
     bool pings_in_turn;      // sends the next frame when the previous one has come back
 
     // Recorded events.
-    unsigned boots, crashes, opened, accepted, closed, frames, pings;
-    uint64_t bytes, opened_ns, closed_ns, first_frame_ns, last_frame_ns;
+    unsigned boots, crashes, opened, accepted, closed, frames;
+    uint64_t bytes, opened_ns, first_frame_ns;
     rt_err why;  // reason of the last close
     unsigned why_count[RT_ERR_COUNT];
     bool damaged;  // a received frame had other bytes than the sent one
-    uint64_t next_number, expected_number;
+    uint64_t next_number;
     rt_err listen_err;
     uint16_t port;
 

@@ -188,7 +188,6 @@ struct double_listen {
     struct rt_sim_program program;
     struct rt_listener first, second;
     rt_err first_err, second_err, after_err;
-    struct rt_task again;
     struct rt_loop *loop;
 };
 

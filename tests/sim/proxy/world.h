@@ -12,7 +12,7 @@
 #include "runtime/http/http_client.h"
 #include "runtime/sim/sim.h"
 
-enum { BROKERS = 2, PROXIES = 2, STREAMS = 4, PULSAR_PORT = 6650, WEB_PORT = 8080 };
+enum { BROKERS = 2, PROXIES = 2, STREAMS = 4, PULSAR_PORT = 6650 };
 
 struct world;
 

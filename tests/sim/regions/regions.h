@@ -35,7 +35,6 @@ struct region_broker {
     struct rt_task stop, stopped;
     struct rt_sim_event restart;
     bool is_stopping, is_over;
-    uint64_t stop_ns;  // when it was told to stop
 };
 
 // Writes metadata records of its cluster.
@@ -50,7 +49,7 @@ struct region_operator {
     struct rt_task task;
     struct rt_sim_condition written;
     const char *path, *text;
-    bool is_written, was_created;
+    bool is_written;
 };
 
 struct region_writer {

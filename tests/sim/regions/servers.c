@@ -42,7 +42,6 @@ static void stop(struct rt_task *task) {
 void region_broker_stop(struct region_broker *self) {
     if (!self->node || self->is_stopping || self->is_over) return;
     self->is_stopping = true;
-    self->stop_ns = rt_sim_now(region_of(self)->regions->sim);
     rt_task_init(&self->stop, stop, "test.stop");
     rt_post(self->loop, &self->stop);
 }

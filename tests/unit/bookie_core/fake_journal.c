@@ -18,7 +18,6 @@ static void task_run(struct rt_task *task) {
     journal->task_queued = false;
     for (unsigned i = journal->told; i < end && !journal->holds; i++) {
         struct fake_record *record = &journal->records[i];
-        record->is_written = !journal->fails;
         if (journal->holds_syncs && !record->is_deferred) return;
         record->is_durable = !journal->fails && !journal->holds_syncs;
         tell(journal, record, journal->fails ? RT_EIO : RT_OK);
@@ -33,10 +32,7 @@ static void go_on(struct bookie_journal *journal) {
 
 static rt_err take(struct bookie_journal *journal, struct bookie_journal_op *op,
                    const struct rt_bytes *parts, unsigned part_count, struct fake_record **taken) {
-    if (journal->room == 0) {
-        journal->was_busy = true;
-        return RT_EBUSY;
-    }
+    if (journal->room == 0) return RT_EBUSY;
     assert(journal->count < FAKE_RECORDS_MAX);
     journal->room--;
     struct fake_record *record = *taken = &journal->records[journal->count++];

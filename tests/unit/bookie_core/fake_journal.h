@@ -12,7 +12,7 @@ enum { FAKE_RECORDS_MAX = 4096 };
 struct fake_record {
     struct rt_buf bytes;
     struct bookie_journal_op *op;  // NULL: its callback has run
-    bool is_force, is_deferred, is_written, is_durable;
+    bool is_force, is_deferred, is_durable;
     bool has_crc32c;  // the core has passed the checksum of the bytes, which was right
 };
 
@@ -24,7 +24,6 @@ struct bookie_journal {
     bool holds_syncs;  // ... or written and not synced ...
     bool fails;        // ... or the disk is broken
     bool shares;       // batches are large: the core may reference records
-    bool was_busy;
     unsigned room;  // number of appends accepted before RT_EBUSY
     unsigned count, told;
     struct fake_record records[FAKE_RECORDS_MAX];

@@ -10,7 +10,7 @@
 #include "runtime/digest/crc32c.h"
 #include "tests/lib/entry_lists.h"
 
-enum { SETTLE_MS = 5, BODY_HEAD = 24, PACKET_MAX = 4096 };
+enum { SETTLE_MS = 5, BODY_HEAD = 24 };
 
 // THE LOG OF RESPONSES
 

@@ -36,7 +36,6 @@ struct fixture {
     uint8_t kinds[FIXTURE_RECORDS_MAX];
     struct fixture_op ops[FIXTURE_RECORDS_MAX];
     struct fixture_op forces[FIXTURE_FORCES_MAX];
-    uint64_t order;  // order of completions, to check forces against records
 
     // A checkpoint: the records that the bookie has flushed.
     struct bookie_mark from;

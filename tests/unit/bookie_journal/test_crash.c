@@ -15,7 +15,6 @@ struct crashes {
     struct rt_random random;
     uint64_t seed;
     rt_err err;
-    unsigned refused;    // number of refused starts
     bool is_planted;     // errors are counted instead of asserted
     bool has_bad_disks;  // a start may fail and is repeated
     const char *broken;

@@ -72,11 +72,6 @@ bool history_allows_fence(const struct history *history, int ledger, bool fenced
     return sequence == 0 || sequence > mark || is_maybe_gone(history, ledger, sequence);
 }
 
-uint64_t history_latest(const struct history *history, int ledger, int entry) {
-    const struct history_put *put = latest_until(history, ledger, entry, UINT64_MAX);
-    return put ? put->version : 0;
-}
-
 void history_forget(struct history *history) {
     history->put_count = history->delete_count = 0;
     for (int i = 0; i < HISTORY_LEDGERS; i++) history->fences[i] = 0;

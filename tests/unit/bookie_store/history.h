@@ -39,8 +39,6 @@ void history_delete_end(struct history *history, size_t index);
 bool history_allows(const struct history *history, int ledger, int entry, uint64_t version,
                     uint64_t mark, uint64_t since);
 bool history_allows_fence(const struct history *history, int ledger, bool fenced, uint64_t mark);
-// Returns the latest version of an entry that is never deleted; 0: none.
-uint64_t history_latest(const struct history *history, int ledger, int entry);
 // After a crash: forgets all operations that the crash has lost.
 void history_forget(struct history *history);
 void history_found(struct history *history, int ledger, int entry, uint64_t version);

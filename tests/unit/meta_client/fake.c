@@ -276,7 +276,7 @@ struct deed {
     struct rt_task task;
     struct fake *fake;
     void (*run)(struct deed *deed);
-    int32_t xid, opcode, err;
+    int32_t opcode;
     struct rt_bytes bytes;
     const struct proto_zk_reply *reply;
 };
@@ -309,20 +309,6 @@ static void event_deed(struct deed *deed) {
 void fake_event(struct fake *fake, int32_t type, const char *path) {
     struct deed deed = {
         .fake = fake, .run = event_deed, .opcode = type, .bytes = rt_bytes_of(path)};
-    deed_do(&deed);
-}
-
-static void reply_deed(struct deed *deed) {
-    reply_send(deed->fake->conn, deed->xid, deed->opcode, deed->err, deed->bytes);
-}
-
-void fake_reply(struct fake *fake, int32_t xid, int32_t opcode, int32_t err, const char *path) {
-    struct deed deed = {.fake = fake,
-                        .run = reply_deed,
-                        .xid = xid,
-                        .opcode = opcode,
-                        .err = err,
-                        .bytes = rt_bytes_of(path)};
     deed_do(&deed);
 }
 

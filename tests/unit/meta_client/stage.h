@@ -134,7 +134,6 @@ void stage_expect_servers(struct stage *stage, const char *format, ...) RT_PRINT
 // fake.c
 void fake_init(struct stage *stage, unsigned index);
 void fake_event(struct fake *fake, int32_t type, const char *path);
-void fake_reply(struct fake *fake, int32_t xid, int32_t opcode, int32_t err, const char *path);
 void fake_raw(struct fake *fake, struct rt_bytes frame);    // sends a frame with a correct length
 void fake_bytes(struct fake *fake, struct rt_bytes bytes);  // sends bytes without a length
 // Answers the held requests in order and all later requests at once.

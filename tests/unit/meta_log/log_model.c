@@ -8,10 +8,6 @@ static struct raft_position state_last(const struct model_state *state) {
     return (struct raft_position){state->base.index + state->count, state->terms[state->count - 1]};
 }
 
-struct raft_position model_last(const struct model *model) {
-    return state_last(&model->writes[model->count].after);
-}
-
 void model_write(struct model *model, struct fixture *fixture, struct rt_random *random) {
     assert(model->count < MODEL_WRITES_MAX);
     const struct model_state *before = &model->writes[model->count].after;

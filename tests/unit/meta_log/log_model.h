@@ -25,7 +25,6 @@ struct model {
     uint64_t released;
 };
 
-struct raft_position model_last(const struct model *model);
 // Draws a random write, records it and passes it to the log.
 void model_write(struct model *model, struct fixture *fixture, struct rt_random *random);
 // Returns whether the model allows the log that was found, if `written` was the last version that

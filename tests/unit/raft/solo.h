@@ -6,8 +6,6 @@
 #include "meta/raft/bugs.h"
 #include "meta/raft/raft.h"
 
-enum { SOLO_ENTRIES_MAX = 32 };
-
 struct solo {
     struct raft_options options;
     struct raft_found found;

@@ -311,9 +311,7 @@ struct stress_loop {
     uint64_t ran;
     struct rt_timer timer;
     uint64_t ticks;
-    bool ending;
     struct rt_task end;
-    struct latch ended;
 };
 
 struct stress {

@@ -11,7 +11,7 @@ struct talk {
     struct rt_listener listener;
     struct rt_conn client, server;
     struct rt_task start, wait, second, end;
-    unsigned fulls, draineds, open;
+    unsigned fulls, draineds;
     bool was_full;
 };
 
