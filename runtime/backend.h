@@ -116,7 +116,6 @@ struct rt_file {
     const struct rt_file_backend *backend;
     char *path;
     unsigned flags;
-    uint64_t append_offset;
     bool failed;  // a write or sync failed: all later ones are refused
     void *state;  // the backend's own state
 };

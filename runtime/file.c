@@ -10,13 +10,12 @@
 
 static const char *const kind_names[] = {
     [RT_FILE_DO_READ] = "read",         [RT_FILE_DO_WRITE] = "write",
-    [RT_FILE_DO_APPEND] = "append",     [RT_FILE_DO_SYNC] = "sync",
-    [RT_FILE_DO_TRUNCATE] = "truncate", [RT_FILE_DO_ALLOCATE] = "allocate",
-    [RT_FILE_DO_CLOSE] = "close",
+    [RT_FILE_DO_SYNC] = "sync",         [RT_FILE_DO_TRUNCATE] = "truncate",
+    [RT_FILE_DO_ALLOCATE] = "allocate", [RT_FILE_DO_CLOSE] = "close",
 };
 
 static bool kind_has_bytes(enum rt_file_kind kind) {
-    return kind == RT_FILE_DO_READ || kind == RT_FILE_DO_WRITE || kind == RT_FILE_DO_APPEND;
+    return kind == RT_FILE_DO_READ || kind == RT_FILE_DO_WRITE;
 }
 
 static bool kind_changes(enum rt_file_kind kind) {
@@ -45,8 +44,7 @@ static bool memory_is_aligned(const struct rt_file_op *op) {
     return true;
 }
 
-// Checks the caller's obligations. The offset of an append is not known yet: rt_file_begin checks
-// it.
+// Checks the caller's obligations.
 static void op_assert(const struct rt_file_op *op) {
     unsigned flags = op->file->flags;
     assert(op->part_count <= RT_FILE_PARTS_MAX);
@@ -55,7 +53,7 @@ static void op_assert(const struct rt_file_op *op) {
     if (!(flags & RT_FILE_DIRECT) || !kind_has_bytes(op->kind)) return;
     assert(memory_is_aligned(op));
     assert(is_aligned(op->size));
-    if (op->kind != RT_FILE_DO_APPEND) assert(is_aligned(op->offset));
+    assert(is_aligned(op->offset));
 }
 
 // EXECUTION, on the backend's threads
@@ -64,10 +62,6 @@ rt_err rt_file_begin(struct rt_file_op *op) {
     struct rt_file *file = op->file;
     if (!kind_changes(op->kind)) return RT_OK;
     if (file->failed) return RT_EFAILED;
-    if (op->kind == RT_FILE_DO_APPEND) {
-        op->offset = file->append_offset;
-        assert(!(file->flags & RT_FILE_DIRECT) || is_aligned(op->offset));
-    }
     if (op->offset > FILE_SIZE_MAX || op->size > FILE_SIZE_MAX - op->offset) return RT_ETOOBIG;
     return RT_OK;
 }
@@ -91,8 +85,6 @@ rt_err rt_file_settle(struct rt_file_op *op, rt_err err) {
                      "write failed, the file accepts no further changes path=%s at=%s err=%s",
                      file->path, kind_names[op->kind], rt_err_name(err));
     }
-    if (!err && op->kind == RT_FILE_DO_APPEND) file->append_offset = op->offset + op->size;
-    if (!err && op->kind == RT_FILE_DO_TRUNCATE) file->append_offset = op->size;
     if (op->kind == RT_FILE_DO_CLOSE) {
         op->file = NULL;
         file_free(file);
@@ -162,18 +154,12 @@ rt_err rt_file_open_now(struct rt_machine *machine, const char *path, unsigned f
     opened->path = rt_strdup(path);
     opened->flags = flags;
     rt_err err = opened->backend->open(machine, path, flags, opened, why);
-    if (err) goto free_file;
-    err = opened->backend->size(opened, &opened->append_offset);
-    if (err) goto close_file;
+    if (err) {
+        file_free(opened);
+        return err;
+    }
     *file = opened;
     return RT_OK;
-
-close_file:
-    rt_file_close_now(opened);
-    return rt_why_set(why, err, "cannot tell the size of %s", path);
-free_file:
-    file_free(opened);
-    return err;
 }
 
 static rt_err op_perform_now(struct rt_file_op *op) {

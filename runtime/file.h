@@ -38,7 +38,6 @@ enum { RT_FILE_ALIGN = 4096, RT_FILE_PARTS_MAX = 64 };
 enum rt_file_kind {
     RT_FILE_DO_READ,
     RT_FILE_DO_WRITE,
-    RT_FILE_DO_APPEND,
     RT_FILE_DO_SYNC,
     RT_FILE_DO_TRUNCATE,
     RT_FILE_DO_ALLOCATE,
@@ -54,7 +53,7 @@ struct rt_file_op {
     const struct rt_bytes *parts;  // to write; array and bytes are borrowed until done
     unsigned part_count;
     void *memory;        // to read into; borrowed until done
-    uint64_t offset;     // of a read or write; for an append, set when done
+    uint64_t offset;     // of a read or write
     uint64_t size;       // bytes to read, to truncate or allocate to
     uint64_t done_size;  // bytes read: less than `size` only at the end of the file
     bool sync;           // for a write: complete it only when its bytes are durable

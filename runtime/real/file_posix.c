@@ -309,8 +309,7 @@ static rt_err file_close(struct rt_file_op *op) {
 rt_err real_file_execute(struct rt_file_op *op) {
     switch (op->kind) {
     case RT_FILE_DO_READ: return file_read(op);
-    case RT_FILE_DO_WRITE:
-    case RT_FILE_DO_APPEND: return write_and_sync(op);
+    case RT_FILE_DO_WRITE: return write_and_sync(op);
     case RT_FILE_DO_SYNC: return real_file_sync(state_of(op->file));
     case RT_FILE_DO_TRUNCATE: return file_truncate(op);
     case RT_FILE_DO_ALLOCATE: return file_allocate(op);

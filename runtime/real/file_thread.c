@@ -50,8 +50,7 @@ static void list_answer(struct op_list *list) {
 // GROUPS: consecutive writes that were queued together and share one sync.
 
 static bool joins_group(const struct rt_file_op *op) {
-    return op->kind == RT_FILE_DO_WRITE || op->kind == RT_FILE_DO_APPEND ||
-           op->kind == RT_FILE_DO_SYNC;
+    return op->kind == RT_FILE_DO_WRITE || op->kind == RT_FILE_DO_SYNC;
 }
 
 static rt_err group_op_write(struct rt_file_op *op) {

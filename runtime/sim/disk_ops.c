@@ -98,8 +98,7 @@ static rt_err execute(struct sim_open *open, struct rt_file_op *op) {
     struct sim_inode *inode = open->inode;
     switch (op->kind) {
     case RT_FILE_DO_READ: return execute_read(inode, op);
-    case RT_FILE_DO_WRITE:
-    case RT_FILE_DO_APPEND: return execute_write(inode, op);
+    case RT_FILE_DO_WRITE: return execute_write(inode, op);
     case RT_FILE_DO_SYNC: return sim_disk_sync(inode);
     case RT_FILE_DO_TRUNCATE: return sim_disk_truncate(inode, op->size);
     case RT_FILE_DO_ALLOCATE: return sim_disk_allocate(inode, op->size);
@@ -140,8 +139,7 @@ static uint64_t transfer_bytes(const struct sim_open *open, const struct rt_file
         uint64_t behind = op->offset < size ? size - op->offset : 0;
         return op->size < behind ? op->size : behind;
     }
-    case RT_FILE_DO_WRITE:
-    case RT_FILE_DO_APPEND: return op->size;
+    case RT_FILE_DO_WRITE: return op->size;
     case RT_FILE_DO_SYNC: return sim_content_dirty_bytes(open->inode);
     case RT_FILE_DO_ALLOCATE: return op->size > size ? op->size - size : 0;
     case RT_FILE_DO_TRUNCATE:
@@ -252,11 +250,9 @@ static bool coin(const struct sim_open *open) {
 
 static void interrupt_write(struct sim_open *open, const struct rt_file_op *op,
                             enum rt_sim_crash_kind kind) {
-    const struct rt_file *file = op->file;
-    uint64_t offset = op->kind == RT_FILE_DO_APPEND ? file->append_offset : op->offset;
     bool syncing = op->sync && kind == RT_SIM_KILL && coin(open);
     bool whole = syncing || kind == RT_SIM_POWER_LOSS;
-    sim_disk_interrupt_write(open->inode, offset, op->parts, op->part_count, whole);
+    sim_disk_interrupt_write(open->inode, op->offset, op->parts, op->part_count, whole);
     if (syncing) sim_disk_interrupt_sync(open->inode);
 }
 
@@ -274,8 +270,7 @@ static void interrupt(struct sim_open *open, const struct rt_file_op *op,
                       enum rt_sim_crash_kind kind) {
     if (op->file->failed) return;
     switch (op->kind) {
-    case RT_FILE_DO_WRITE:
-    case RT_FILE_DO_APPEND: interrupt_write(open, op, kind); break;
+    case RT_FILE_DO_WRITE: interrupt_write(open, op, kind); break;
     case RT_FILE_DO_SYNC:
         if (kind == RT_SIM_KILL) sim_disk_interrupt_sync(open->inode);
         break;

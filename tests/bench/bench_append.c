@@ -9,7 +9,6 @@
 #include "runtime/file.h"
 #include "runtime/real/real.h"
 #include "tests/bench/bench.h"
-#include "tests/lib/file_ops.h"
 
 enum { APPEND_SIZE = 1 << 16, SEGMENT_SIZE = 256 << 20, PATH_SIZE = 512 };
 static const uint64_t run_ns = 3000000000u;
@@ -19,7 +18,7 @@ struct appender {
     struct rt_task start;
     struct rt_file *file;
     struct rt_bytes part;
-    uint64_t begin_ns, took_ns, count, offset;
+    uint64_t begin_ns, took_ns, count;
     sem_t ended;
 };
 
@@ -38,13 +37,9 @@ static void appended(struct rt_file_op *op, rt_err err) {
 }
 
 static void append_next(struct appender *appender) {
-    appender->offset += APPEND_SIZE;
-    if (appender->offset == SEGMENT_SIZE) {
-        appender->offset = 0;
-        // Starts again at the beginning: a journal also reuses its segments.
-        test_file_append_at(appender->file, 0);
-    }
-    test_file_append(&appender->op, appender->file, &appender->part, 1, true, appended);
+    // Returns to the beginning at the end: a journal also reuses its segments.
+    const uint64_t offset = appender->count * APPEND_SIZE % SEGMENT_SIZE;
+    rt_file_write(&appender->op, appender->file, offset, &appender->part, 1, true, appended);
 }
 
 static void start_run(struct rt_task *task) {
@@ -66,7 +61,6 @@ void bench_append(const char *directory) {
         RT_FILE_READ | RT_FILE_WRITE | RT_FILE_CREATE | RT_FILE_DIRECT | RT_FILE_OWN_THREAD;
     if (rt_file_open_now(machine, path, flags, &appender.file, &why)) bench_die(why.text);
     if (rt_file_allocate_now(appender.file, SEGMENT_SIZE)) bench_die("allocate");
-    test_file_append_at(appender.file, 0);
     uint8_t *memory = rt_alloc_aligned(RT_FILE_ALIGN, APPEND_SIZE);
     memset(memory, 'j', APPEND_SIZE);
     appender.part = RT_BYTES(memory, APPEND_SIZE);

@@ -5,7 +5,6 @@
 
 #include "runtime/digest/crc32c.h"
 #include "runtime/log.h"
-#include "tests/lib/file_ops.h"
 
 // INDEX, in the store's default column
 //   'e' id (be64)  -> offset of the record (be64)
@@ -127,7 +126,6 @@ static rt_err replay_now(struct append_log *log) {
     if (!err) err = rt_file_sync_now(log->file);
     if (!err) err = rt_kv_write_now(log->kv, log->writing_index, RT_KV_DURABLE);
     rt_kv_batch_clear(log->writing_index);
-    test_file_append_at(log->file, head_offset);
     log->last_id = log->durable_id = head_id;
     log->end_offset = head_offset;
 
@@ -229,8 +227,8 @@ static void batch_start(struct append_log *log) {
     log->written_id = log->last_id;
     log->busy = true;
     log->writing_bytes = rt_buf_bytes(&log->writing);
-    test_file_append(&log->file_op, log->file, &log->writing_bytes, 1, !log->ack_before_sync,
-                     batch_written);
+    rt_file_write(&log->file_op, log->file, log->end_offset - log->writing.size,
+                  &log->writing_bytes, 1, !log->ack_before_sync, batch_written);
 }
 
 static void gathered(struct rt_flush *flush) {
@@ -257,7 +255,6 @@ static void rewind_run(struct rt_work *work) {
     if (!err) err = rt_file_truncate_now(log->file, offset);
     if (!err) err = rt_file_sync_now(log->file);
     if (err) goto done;
-    test_file_append_at(log->file, offset);
     log->end_offset = offset;
     log->last_id = log->durable_id = log->rewind_to;
 

@@ -95,9 +95,6 @@ static void flight_check(struct flight *flight, rt_err err) {
     }
     step_expect(run, step, err == step->err, rt_err_name(err), (uint64_t)err);
     if (err) return;
-    if (step->kind == FILE_APPEND) {
-        step_expect(run, step, op->offset == step->offset, "landed elsewhere", op->offset);
-    }
     if (step->kind == FILE_READ) {
         bool is_size = op->done_size == content_size(step);
         step_expect(run, step, is_size, "read another number of bytes", op->done_size);
@@ -143,14 +140,12 @@ static void flight_start(struct file_run *run, const struct file_step *step) {
     struct rt_file_op *op = &flight->op;
     size_t size = content_size(step);
     unsigned parts = 0;
-    if (step->kind == FILE_APPEND || step->kind == FILE_WRITE) {
+    if (step->kind == FILE_WRITE) {
         content_fill(step, flight->memory);
         parts = content_split(flight, size);
     }
     run->starting = true;
-    if (step->kind == FILE_APPEND) {
-        test_file_append(op, run->file, flight->parts, parts, step->sync, flight_done);
-    } else if (step->kind == FILE_WRITE) {
+    if (step->kind == FILE_WRITE) {
         rt_file_write(op, run->file, step->offset, flight->parts, parts, step->sync, flight_done);
     } else if (step->kind == FILE_READ) {
         size_t asked = step->size ? (size_t)step->size : size;
@@ -184,11 +179,9 @@ static void size_check(struct file_run *run, const struct file_step *step) {
 static void step_take(struct file_run *run, const struct file_step *step) {
     switch (step->kind) {
     case FILE_OPEN: file_open(run, 0); break;
-    case FILE_APPEND_AT: test_file_append_at(run->file, step->offset); break;
     case FILE_SIZE: size_check(run, step); break;
     case FILE_FAULT_ON: run->fault(run, true); break;
     case FILE_FAULT_OFF: run->fault(run, false); break;
-    case FILE_APPEND:
     case FILE_WRITE:
     case FILE_READ:
     case FILE_SYNC:

@@ -8,7 +8,6 @@
 
 enum file_step_kind {
     FILE_STEP_END,
-    FILE_APPEND,  // appends text, `times` times; must be written at offset
     FILE_WRITE,   // writes text, `times` times, at offset
     // Reads size bytes (0: as many as expected) at offset; must be text, `times` times.
     FILE_READ,
@@ -17,7 +16,6 @@ enum file_step_kind {
     FILE_ALLOCATE,  // size
     FILE_CLOSE,
     FILE_OPEN,       // reopens the file, after a close
-    FILE_APPEND_AT,  // offset
     FILE_SIZE,       // the file size must be size
     FILE_WAIT,       // until all started operations are complete; steps before it start in one turn
     FILE_FAULT_ON,   // from now on all writes fail
@@ -42,7 +40,6 @@ struct file_run;
 struct file_case {
     const char *name;
     unsigned flags;  // besides READ and WRITE
-    bool needs_fault;
     void (*check)(struct file_run *run);
     struct file_step steps[FILE_STEPS_MAX];
 };

@@ -19,20 +19,6 @@ static inline void test_file_read(struct rt_file_op *op, struct rt_file *file, u
     test_file_start(op, done);
 }
 
-// Writes at the append position. That is the file's size at opening; each append moves it to its
-// end and each truncate to the new size. Allocations and writes do not move it.
-static inline void test_file_append(struct rt_file_op *op, struct rt_file *file,
-                                    const struct rt_bytes *parts, unsigned part_count, bool sync,
-                                    rt_file_done_fn *done) {
-    *op = (struct rt_file_op){.kind = RT_FILE_DO_APPEND,
-                              .file = file,
-                              .parts = parts,
-                              .part_count = part_count,
-                              .sync = sync};
-    for (unsigned i = 0; i < part_count; i++) op->size += parts[i].size;
-    test_file_start(op, done);
-}
-
 static inline void test_file_truncate(struct rt_file_op *op, struct rt_file *file, uint64_t size,
                                       rt_file_done_fn *done) {
     *op = (struct rt_file_op){.kind = RT_FILE_DO_TRUNCATE, .file = file, .size = size};
@@ -43,10 +29,6 @@ static inline void test_file_allocate(struct rt_file_op *op, struct rt_file *fil
                                       rt_file_done_fn *done) {
     *op = (struct rt_file_op){.kind = RT_FILE_DO_ALLOCATE, .file = file, .size = size};
     test_file_start(op, done);
-}
-
-static inline void test_file_append_at(struct rt_file *file, uint64_t offset) {
-    file->append_offset = offset;
 }
 
 #endif

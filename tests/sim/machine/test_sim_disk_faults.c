@@ -331,7 +331,7 @@ static void write_start(struct disk_world *world, struct ops *ops, bool sync) {
     ops->bytes = rt_alloc(ops->size);
     memset(ops->bytes, 'n', ops->size);
     ops->part = RT_BYTES(ops->bytes, ops->size);
-    test_file_append(&ops->write, ops->file, &ops->part, 1, sync, on_write);
+    rt_file_write(&ops->write, ops->file, 0, &ops->part, 1, sync, on_write);
 }
 
 static void ops_piece(struct disk_world *world, void *argument) {

@@ -6,7 +6,6 @@
 
 #include "runtime/file.h"
 #include "tests/lib/harness.h"
-#include "tests/lib/file_ops.h"
 
 enum { RECORD_SIZE = 64, RECORDS = 400, AT_ONCE = 16 };
 
@@ -28,7 +27,7 @@ struct crowd {
     struct rt_file *file;
     struct member members[2][AT_ONCE];
     unsigned running[2];
-    atomic_uint sides_left;
+    atomic_uint sides_left, started;
     unsigned flags;
     bool sync;
 };
@@ -51,13 +50,21 @@ static void crowd_check(struct crowd *crowd) {
     rt_file_close_now(crowd->file);
 }
 
+static rt_file_done_fn appended;
+
+static void member_append(struct member *member) {
+    struct crowd *crowd = member->crowd;
+    const uint64_t offset = (uint64_t)atomic_fetch_add(&crowd->started, 1) * RECORD_SIZE;
+    rt_file_write(&member->op, crowd->file, offset, &member->part, 1, crowd->sync, appended);
+}
+
 static void appended(struct rt_file_op *op, rt_err err) {
     struct member *member = rt_container_of(op, struct member, op);
     struct crowd *crowd = member->crowd;
     unsigned side = rt_loop_index(rt_loop_current());
     HARNESS_CHECK(&crowd->harness, err == RT_OK);
     if (--member->left > 0) {
-        test_file_append(op, crowd->file, &member->part, 1, crowd->sync, appended);
+        member_append(member);
         return;
     }
     if (--crowd->running[side] > 0) return;
@@ -82,7 +89,7 @@ static void side_start(struct harness *harness, struct rt_loop *loop) {
         member->crowd = crowd;
         member->part = RT_BYTES(member->record, RECORD_SIZE);
         member->left = RECORDS / AT_ONCE;
-        test_file_append(&member->op, crowd->file, &member->part, 1, crowd->sync, appended);
+        member_append(member);
     }
 }
 
@@ -141,7 +148,7 @@ static void closer_next(struct closer *closer) {
     struct rt_machine *machine = rt_loop_machine(rt_loop_current());
     rt_err err = rt_file_open_now(machine, closer->path, flags, &closer->file, NULL);
     HARNESS_CHECK(&closer->harness, err == RT_OK);
-    test_file_append(&closer->op, closer->file, &closer->part, 1, false, closer_appended);
+    rt_file_write(&closer->op, closer->file, 0, &closer->part, 1, false, closer_appended);
 }
 
 static void closer_start(struct harness *harness, struct rt_loop *loop) {
