@@ -231,29 +231,13 @@ static bool topic_reattach(struct reading *reading) {
 
 static void on_change_events_read(struct topic_policies_ask *ask, rt_err err) {
     struct reading *reading = rt_container_of(ask, struct reading, ask);
-    json_t *local = NULL, *global = NULL;
+    rt_buf_fini(&reading->record);
     if (!reading->done && !topic_reattach(reading)) {
         rt_buf_fini(&ask->record);
-        rt_buf_fini(&reading->record);
         return rt_free(reading);
     }
-    if (!err && !reading->record.size) {
-        reading->record = ask->record;
-        return policies_read_complete(reading);
-    }
-    if (!err && ask->record.size) {
-        err = rt_json_parse(rt_buf_bytes(&reading->record), &local, NULL);
-        if (!err) err = rt_json_parse(rt_buf_bytes(&ask->record), &global, NULL);
-        json_t *both = topic_policies_merge(local, global);
-        rt_buf_clear(&reading->record);
-        rt_json_print(both, &reading->record);
-        json_decref(both);
-        json_decref(local);
-        json_decref(global);
-    }
-    rt_buf_fini(&ask->record);
+    reading->record = ask->record;
     if (!err) return policies_read_complete(reading);
-    rt_buf_fini(&reading->record);
     policies_read_fail(reading, err);
 }
 
@@ -270,9 +254,9 @@ static void on_legacy_policies_read(struct meta_record_op *op, rt_err err) {
     rt_arena_fini(&reading->arena);
     if (!events) return policies_read_complete(reading);
     reading->ask = (struct topic_policies_ask){.done = on_change_events_read,
-                                               .scope = reading->record.size ? TOPIC_POLICIES_GLOBAL
-                                                                             : TOPIC_POLICIES_BOTH,
-                                               .is_exact = was_moved};
+                                               .scope = TOPIC_POLICIES_BOTH,
+                                               .is_exact = was_moved,
+                                               .unmoved = rt_buf_bytes(&reading->record)};
     topic_policies_get(events, topic->loop, &topic->name, &reading->ask);
     if (!reading->done) topic_detach(reading);
 }

@@ -4,12 +4,13 @@
 
 #include "broker/backup/renumber.h"
 #include "broker/catalog/topic_policies/event.h"
-#include "broker/catalog/topic_policies/migration.h"
+#include "broker/catalog/topic_policies/record.h"
 #include "broker/features/compaction/messages.h"
 #include "broker/topic/entry.h"
 #include "broker/types/schema.h"
 #include "cli/backup/opened_backup.h"
 #include "proto/pulsar/schema_records.h"
+#include "runtime/json/members.h"
 
 #define RECORDS_ROOT "/admin/topic-policies/"
 
@@ -113,9 +114,10 @@ static rt_err records_read(struct reading *self, const char *space, bool is_glob
         rt_buf_print(&full, "persistent://%s/", space);
         rt_err err = broker_name_decode(rt_bytes_of(node->path + strlen(folder)), &full);
         if (!err) err = rt_json_parse(node->data, &policies, NULL);
-        json_object_del(policies, "movedAtVersion");
-        json_object_set_new(self->scopes[is_global],
-                            rt_arena_text(&self->arena, rt_buf_bytes(&full)), policies);
+        const char *topic = rt_arena_text(&self->arena, rt_buf_bytes(&full));
+        if (!err)
+            topic_policies_overlay(rt_json_object_ensure(self->scopes[is_global], topic), policies);
+        json_decref(policies);
         rt_buf_fini(&full);
         if (err) return unreadable_error(self);
     }

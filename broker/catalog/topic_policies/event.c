@@ -161,6 +161,13 @@ static bool is_unset(const char *name, const json_t *value) {
     return false;
 }
 
+bool topic_policies_is_map(const char *name) {
+    for (unsigned i = 0; i < MAPS; i++) {
+        if (strcmp(name, collections[i]) == 0) return true;
+    }
+    return false;
+}
+
 json_t *topic_policies_merge(const json_t *local, const json_t *global) {
     json_t *all = global ? json_copy((json_t *)global) : json_object(), *value;
     const char *name;

@@ -54,6 +54,8 @@ rt_err topic_event_decode(const struct broker_avro_schema *schema, struct rt_byt
                           struct rt_bytes value, struct rt_bytes more, struct topic_event *event);
 void topic_event_fini(struct topic_event *event);
 
+// Whether this member of the policies has one policy for each quota type or subscription.
+bool topic_policies_is_map(const char *name);
 // Returns the policies that are in force: for each policy the one of this cluster, or else the one
 // of all clusters. Either may be NULL.
 json_t *topic_policies_merge(const json_t *local, const json_t *global);

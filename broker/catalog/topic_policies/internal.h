@@ -4,6 +4,7 @@
 //   reader           reads __change_events of a namespace
 //   writer           changes policies
 //   table            the policies of a namespace
+//   record           policies in the metadata
 //   migration        policies that earlier releases stored elsewhere
 #ifndef GEMINGA_BROKER_CATALOG_TOPIC_POLICIES_INTERNAL_H
 #define GEMINGA_BROKER_CATALOG_TOPIC_POLICIES_INTERNAL_H

@@ -10,24 +10,8 @@
 
 enum { INTERVAL_S = 3600 };
 
-static const char mark[] = "movedAtVersion", noted[] = "movingPolicies";
 static const char root[] = "/admin/topic-policies/";
 static const char lock[] = "/admin/topic-policies/moving", domain[] = "/persistent";
-
-bool topic_policies_were_moved(struct rt_bytes record, int32_t version) {
-    json_t *policies = NULL;
-    if (rt_json_parse(record, &policies, NULL)) return false;
-    const json_t *moved = json_object_get(policies, mark);
-    bool is_moved = json_is_integer(moved) && json_integer_value(moved) == version;
-    json_decref(policies);
-    return is_moved;
-}
-
-void topic_policies_clear(json_t *record) {
-    json_t *names = json_incref(json_object_get(record, noted));
-    json_object_clear(record);
-    if (names) json_object_set_new(record, noted, names);
-}
 
 void topic_policies_keep_records(struct topic_policies *policies) {
     policies->keeps_records = true;
@@ -35,11 +19,6 @@ void topic_policies_keep_records(struct topic_policies *policies) {
 
 bool topic_policies_keeps_records(const struct topic_policies *policies) {
     return policies->keeps_records;
-}
-
-void topic_policies_mark_moved(json_t *record, int32_t version) {
-    json_object_del(record, noted);
-    json_object_set_new(record, mark, json_integer(version + 1));
 }
 
 // A record to look at. Those with children are listed, those of topics are read.
@@ -212,23 +191,13 @@ static void on_policies_written(struct topic_policies_change *change, rt_err err
     rt_buf_fini(&text);
 }
 
-// Merges the record's policies, which were in force until now, into the event. A policy found only
-// in the event is kept if it was never in the record. Otherwise it is dropped: an earlier attempt,
-// perhaps one that crashed, moved it, and it was later removed from the record.
+// The record has noted the policies that an earlier attempt moved, unless an earlier release has
+// emptied it since.
 static void policies_edit(struct topic_policies_change *change, json_t *policies) {
     const struct topic_policies_migration *self =
         rt_container_of(change, const struct topic_policies_migration, change);
-    const char *name;
-    json_t *value;
-    size_t i;
-    if (json_object_get(self->record, mark)) json_object_clear(policies);
-    json_array_foreach(json_object_get(self->record, noted), i, value) {
-        if (json_is_string(value)) json_object_del(policies, json_string_value(value));
-    }
-    json_object_foreach(self->former, name, value) json_object_del(policies, name);
-    json_object_update(policies, self->record);
-    json_object_del(policies, mark);
-    json_object_del(policies, noted);
+    (void)topic_policies_note(self->record, self->former);
+    topic_policies_overlay(policies, self->record);
 }
 
 static void record_migrate(struct topic_policies_migration *self) {
@@ -269,26 +238,11 @@ static void on_policy_names_written(struct meta_record_op *op, rt_err err) {
     path_visit_next(self);  // reads the record again
 }
 
-// Adds the names that the record lacks. Returns whether there were any.
-static bool policy_names_add(json_t *record) {
-    json_t *names = json_object_get(record, noted), *value;
-    const char *name;
-    size_t before = json_array_size(names);
-    names = json_is_array(names) ? json_incref(names) : json_array();
-    json_object_foreach(record, name, value) {
-        if (!rt_json_has_text(names, name) && strcmp(name, mark) != 0 && strcmp(name, noted) != 0)
-            json_array_append_new(names, json_string(name));
-    }
-    bool has_new = json_array_size(names) > before;
-    json_object_set_new(record, noted, names);
-    return has_new;
-}
-
 static void names_store_or_record_migrate(struct topic_policies_migration *self) {
     json_t *record = NULL;
     struct rt_buf text = {0};
     bool is_valid = !rt_json_parse(self->op.data, &record, NULL) && json_is_object(record);
-    if (is_valid && policy_names_add(record)) {
+    if (is_valid && topic_policies_note(record, record)) {
         rt_json_print(record, &text);
         meta_record_write(self->records, &self->op, rt_bytes_of(current_path(self)->path),
                           rt_buf_bytes(&text), self->op.version, on_policy_names_written);

@@ -7,27 +7,23 @@
 // policies empties the record. A record with another version was changed by a broker without a
 // shared login: it counts again, and is moved again.
 //
-//   record                          policies in force
-//   absent, or moved                those of __change_events
-//   not moved, or changed since     those of the record
+//   record                     policies in force, before and after the next move
+//   absent, or moved           those of __change_events
+//   not moved                  those of the record, then those of __change_events that it does not
+//                              note: without a shared login, 0.4 wrote records and ignored events
+//   changed since its move     those of the record
 //
-// The names of policies are noted in the record ("movingPolicies") before they are written to
-// __change_events: a policy that is removed after a crash does not come back from there.
+// A record notes the names of policies ("movingPolicies") before they are copied to or from
+// __change_events: a policy that is then removed from the record does not come back from there.
+// An item of a map is noted as MAP/ITEM.
 //
 // So a crash at any point loses nothing, and no policy is ever out of force. One broker at a time
 // moves records; the ephemeral record /admin/topic-policies/moving says which.
 #ifndef GEMINGA_BROKER_CATALOG_TOPIC_POLICIES_MIGRATION_H
 #define GEMINGA_BROKER_CATALOG_TOPIC_POLICIES_MIGRATION_H
 
+#include "broker/catalog/topic_policies/record.h"
 #include "broker/catalog/topic_policies/topic_policies.h"
-
-// Returns whether the policies in this version of a /admin/topic-policies record were moved.
-bool topic_policies_were_moved(struct rt_bytes record, int32_t version);
-// Marks a record that is about to be written over this version.
-void topic_policies_mark_moved(json_t *record, int32_t version);
-
-// Removes all policies from a record that was not moved.
-void topic_policies_clear(json_t *record);
 
 // Call this on a broker without a shared login, which does not migrate records. A topic without
 // policies in __change_events then gets a record. Policies already in __change_events apply, and

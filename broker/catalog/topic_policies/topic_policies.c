@@ -3,6 +3,8 @@
 #include <string.h>
 
 #include "broker/catalog/topic_policies/internal.h"
+#include "broker/catalog/topic_policies/record.h"
+#include "runtime/log.h"
 
 // REQUESTS travel from the loop of the topic to that of the policies, and back.
 
@@ -19,19 +21,38 @@ static void request_end(struct topic_policies_ask *ask, rt_err err) {
     rt_post(ask->loop, &ask->task);
 }
 
+// Replaces `*policies` by a new reference to those in force with the record. Returns false if the
+// record is damaged.
+static bool unmoved_record_apply(struct rt_bytes text, json_t **policies) {
+    json_t *record = nullptr;
+    const bool is_valid = !rt_json_parse(text, &record, nullptr) && json_is_object(record);
+    if (is_valid) {
+        *policies = *policies ? json_deep_copy(*policies) : json_object();
+        topic_policies_overlay(*policies, record);
+    }
+    json_decref(record);
+    return is_valid;
+}
+
 static void request_reply(const struct policy_space *space, struct topic_policies_ask *ask) {
     const struct policy_item *item = policy_table_find(&space->table, ask->topic);
-    const json_t *local = item ? item->policies[0] : NULL;
-    const json_t *global = item ? item->policies[1] : NULL;
-    if (ask->scope == TOPIC_POLICIES_LOCAL) {
-        if (local) rt_json_print(local, &ask->record);
-    } else if (ask->scope == TOPIC_POLICIES_GLOBAL) {
-        if (global) rt_json_print(global, &ask->record);
-    } else if (item) {
-        json_t *merged = topic_policies_merge(local, global);
+    json_t *own = item ? item->policies[ask->scope == TOPIC_POLICIES_GLOBAL] : NULL;
+    const json_t *global = item && ask->scope == TOPIC_POLICIES_BOTH ? item->policies[1] : NULL;
+    if (ask->unmoved.size && !unmoved_record_apply(ask->unmoved, &own)) {
+        rt_log_error(
+            "broker",
+            "a record below /admin/topic-policies is damaged; repair or delete it topic=%s",
+            ask->topic);
+        return request_end(ask, RT_ECORRUPT);
+    }
+    if (ask->scope != TOPIC_POLICIES_BOTH) {
+        if (own) rt_json_print(own, &ask->record);
+    } else if (own || global) {
+        json_t *merged = topic_policies_merge(own, global);
         if (json_object_size(merged)) rt_json_print(merged, &ask->record);
         json_decref(merged);
     }
+    if (ask->unmoved.size) json_decref(own);
     request_end(ask, RT_OK);
 }
 

@@ -55,6 +55,9 @@ struct topic_policies_ask {
     // Waits for all events that are in the topic now. Otherwise an event of the last moment may be
     // missing; `changed` then reports it.
     bool is_exact;
+    // The topic's record in the metadata, unless it was moved (migration.h): the global one for
+    // that scope, else the local one. Must stay valid until `done`.
+    struct rt_bytes unmoved;
     struct rt_buf record;  // result: a JSON object; empty: no policies. The caller frees it.
     struct rt_loop *loop;  // private from here
     struct topic_policies *policies;
@@ -64,7 +67,7 @@ struct topic_policies_ask {
     rt_err err;
 };
 // Fails with RT_ETIMEDOUT if __change_events exists and cannot be read, and with RT_ECANCELED if
-// the broker is closing.
+// the broker is closing. Fails with RT_ECORRUPT if `unmoved` is damaged.
 void topic_policies_get(struct topic_policies *policies, struct rt_loop *loop,
                         const struct broker_name *topic, struct topic_policies_ask *ask);
 

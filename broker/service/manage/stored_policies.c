@@ -9,7 +9,9 @@ struct stored_policies {
     broker_change_fn *edit;
     broker_step_fn *next;
     bool is_global, changes;
-    bool was_moved;  // there is a record that was moved
+    bool was_moved;         // there is a record that was moved
+    bool has_record;        // there is one that was not
+    struct rt_bytes event;  // before a change of the record: the policies in __change_events
     struct topic_policies_ask ask;
     struct topic_policies_change change;
 };
@@ -40,6 +42,8 @@ static void events_query(struct stored_policies *state,
                                              .scope = state->is_global ? TOPIC_POLICIES_GLOBAL
                                                                        : TOPIC_POLICIES_LOCAL,
                                              .is_exact = state->was_moved || state->changes};
+    if (state->has_record && !state->changes)
+        state->ask.unmoved = rt_arena_copy(job->arena, job->steps.record.data);
     topic_policies_get(events_of(state), job->service->loop, &job->name, &state->ask);
 }
 
@@ -85,25 +89,35 @@ static bool record_edit(struct broker_steps *steps, json_t *record) {
         policies_change_by_event(state);
         return false;
     }
+    json_t *event = nullptr;
+    if (state->event.size && !rt_json_parse(state->event, &event, nullptr))
+        topic_policies_absorb(record, event);
+    json_decref(event);
     if (state->edit) return state->edit(&job->steps, record);
     topic_policies_clear(record);
     return true;
 }
 
+// Topics read global policies only from __change_events.
+static void on_record_changed(struct broker_steps *steps, rt_err err) {
+    struct stored_policies *state = state_of(manage_job_of(steps));
+    if (!err && state->is_global && state->event.size) return policies_change_by_event(state);
+    state->next(steps, err);
+}
+
 static void policies_change_in_record(struct stored_policies *state) {
-    broker_steps_update(&state->job->steps, record_edit, state->edit != NULL, state->next);
+    broker_steps_update(&state->job->steps, record_edit, state->edit != NULL, on_record_changed);
 }
 
 // FINDING OUT where the policies are
 
-// A new record would hide the policies that the topic has in __change_events.
 static void on_events_checked(struct topic_policies_ask *ask, rt_err err) {
     struct stored_policies *state = rt_container_of(ask, struct stored_policies, ask);
-    const bool has_event = ask->record.size != 0;
+    state->event = rt_arena_copy(state->job->arena, rt_buf_bytes(&ask->record));
     rt_buf_fini(&ask->record);
     if (err)
         state->next(&state->job->steps, err);
-    else if (has_event)
+    else if (state->event.size && !state->has_record)
         policies_change_by_event(state);
     else
         policies_change_in_record(state);
@@ -114,19 +128,16 @@ static void on_policies_record_read(struct broker_steps *steps, rt_err err) {
     struct stored_policies *state = state_of(job);
     struct topic_policies *events = events_of(state);
     if (err && err != RT_ENOTFOUND) return state->next(&job->steps, err);
-    state->was_moved =
-        !err && events && topic_policies_were_moved(steps->record.data, steps->record.version);
-    bool is_in_record = !events || (!err && !state->was_moved);
-    if (state->changes && is_in_record)
-        policies_change_in_record(state);
-    else if (state->changes && topic_policies_keeps_records(events))
-        events_query(state, on_events_checked);
-    else if (state->changes)
-        policies_change_by_event(state);
-    else if (is_in_record)
-        state->next(&job->steps, err);
-    else
+    if (!events)
+        return state->changes ? policies_change_in_record(state) : state->next(&job->steps, err);
+    state->was_moved = !err && topic_policies_were_moved(steps->record.data, steps->record.version);
+    state->has_record = !err && !state->was_moved;
+    if (!state->changes)
         events_query(state, on_event_policies_read);
+    else if (state->has_record || topic_policies_keeps_records(events))
+        events_query(state, on_events_checked);
+    else
+        policies_change_by_event(state);
 }
 
 static void access_begin(struct manage_job *job, const struct stored_policies *wanted) {

@@ -161,6 +161,73 @@ class LoginsTurnedOn(unittest.TestCase):
         self.ask(server, "PUT", topic)
         self.assertIsNone(self.ask(server, "GET", f"{topic}/retention"))
 
+    def with_record_over_event(self, record):
+        """Returns a server with logins, whose topic got `record` from a release that did not read __change_events."""
+        server, topic = self.standalone(), "persistent/public/default/kept"
+        self.ask(server, "PUT", topic)
+        self.ask(server, "PUT", f"{topic}/subscription/s")
+        self.ask(server, "POST", f"{topic}/retention", self.FOR_EVER)
+        self.ask(server, "POST", f"{topic}/maxProducers", 1)
+        self.ask(server, "POST", f"{topic}/maxConsumers", 7)
+        client = self.client(server)
+        client.create_producer("kept").send(b"retained")
+        client.close()
+        self.ask(server, "POST", f"{topic}/subscription/s/skip_all")
+        meta = KazooClient(server.meta)
+        meta.start()
+        meta.create(f"{OLD}/kept", json.dumps(record).encode(), makepath=True)
+        meta.stop()
+        self.restart(server, *self.LOGINS)
+        return server, topic
+
+    def test_a_record_hides_no_other_policy_of_an_event(self):
+        for record in ({"maxProducerPerTopic": 3}, {}):
+            with self.subTest(record=record):
+                server, topic = self.with_record_over_event(record)
+                client = self.client(server)
+                client.create_producer("kept").send(b"later")
+                self.ask(server, "POST", f"{topic}/trim")
+                first = client.create_reader("kept", pulsar.MessageId.earliest).read_next(PATIENCE_MS).data()
+                client.close()
+                self.assertEqual(first, b"retained")
+                self.assertEqual(self.ask(server, "GET", f"{topic}/retention"), self.FOR_EVER)
+                self.assertEqual(self.ask(server, "GET", f"{topic}/maxProducers"), 3 if record else 1)
+
+    def test_a_policy_of_an_event_below_a_record_can_be_removed(self):
+        server, topic = self.with_record_over_event({"maxProducerPerTopic": 3})
+
+        def policies():
+            names = ("retention", "maxProducers", "maxConsumers")
+            return [self.ask(server, "GET", f"{topic}/{name}") for name in names]
+        self.ask(server, "DELETE", f"{topic}/maxProducers")
+        self.assertEqual(policies(), [self.FOR_EVER, None, 7])
+        self.ask(server, "DELETE", f"{topic}/maxConsumers")
+        self.restart(server, "authenticationEnabled=false")
+        meta = KazooClient(server.meta)
+        meta.start()
+        self.addCleanup(meta.stop)
+        wait_until("the policies are moved", lambda: b"movedAtVersion" in meta.get(f"{OLD}/kept")[0])
+        self.assertEqual(policies(), [self.FOR_EVER, None, None])
+
+    def test_a_topic_with_a_damaged_record_is_not_loaded(self):
+        server, topic = self.with_record_over_event("damaged")
+        reply = self.send(server, "GET", f"{topic}/stats").getresponse()
+        self.assertEqual(reply.status // 100, 5, reply.read())
+
+    def test_a_global_policy_below_a_record_can_be_removed(self):
+        server, topic = self.standalone(), "persistent/public/default/both"
+        self.ask(server, "PUT", topic)
+        self.ask(server, "POST", f"{topic}/maxProducers?isGlobal=true", 1)
+        meta = KazooClient(server.meta)
+        meta.start()
+        meta.create(f"{OLD.replace('local', 'global')}/both", b'{"maxConsumerPerTopic":3}', makepath=True)
+        meta.stop()
+        self.restart(server, *self.LOGINS)
+        self.ask(server, "DELETE", f"{topic}/maxProducers?isGlobal=true")
+        client = self.client(server)
+        self.addCleanup(client.close)
+        self.assertTrue(all(producer.is_connected() for producer in [client.create_producer("both") for _ in range(2)]))
+
     def test_new_policies_are_records_as_in_the_previous_release(self):
         server, topic = self.standalone(*self.LOGINS), "persistent/public/default/new"
         self.ask(server, "PUT", topic)

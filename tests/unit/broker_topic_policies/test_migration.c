@@ -205,6 +205,19 @@ Test(policy_migration, keeps_policies_that_only_the_event_has) {
     cr_assert(topic_policies_were_moved(rt_bytes_of(record), version));
 }
 
+Test(policy_migration, keeps_the_quota_that_only_the_event_has) {
+    event_begin("{\"backLogQuotaMap\":{\"a\":1,\"b\":1}}");
+    cr_assert_str_eq(moved("{\"backLogQuotaMap\":{\"b\":2}}"),
+                     "{\"backLogQuotaMap\":{\"a\":1,\"b\":2}}");
+}
+
+Test(policy_migration, a_quota_removed_meanwhile_stays_removed) {
+    is_changed = true;
+    next_record = "{\"backLogQuotaMap\":{}}";
+    event_begin("{\"backLogQuotaMap\":{\"a\":1}}");
+    cr_assert_str_eq(moved("{\"backLogQuotaMap\":{\"b\":2}}"), "{\"backLogQuotaMap\":{\"a\":1}}");
+}
+
 Test(policy_migration, a_policy_removed_meanwhile_stays_removed) {
     is_changed = true;
     next_record = "{\"b\":2}";
