@@ -8,6 +8,7 @@
 #include "broker/features/recovery/chunk_check.h"
 #include "broker/features/replication/replication.h"
 #include "broker/storage/log/managed_stats.h"
+#include "broker/storage/log/pages/rows.h"
 #include "broker/storage/log/readers/scan.h"
 #include "broker/topic/chunks.h"
 #include "broker/topic/log_rules.h"
@@ -335,14 +336,44 @@ static uint64_t unrecorded_trim_limit(const struct broker_offsets *self, uint64_
     return passed < unnoted->last && safe < passed ? safe : passed;
 }
 
+// Returns the end of the ledgers that were closed more than COPY_OPEN_MS before any entry after
+// `passed` was stored; 0 if that is not known.
+static uint64_t last_outwaited_ordinal(const struct broker_offsets *self, uint64_t passed) {
+    const struct managed_ledger *log = self->feature.topic->log;
+    const struct broker_ledger_list *spans = broker_offsets_spans(self);
+    const struct broker_ledger_span *span = broker_ledger_list_find(spans, ledger_of(self, passed));
+    if (!span || span->before <= broker_ledger_list_first(spans)) return 0;
+    const int64_t previous = ledger_of(self, span->before);
+    const struct proto_ml_ledger *row = managed_ledger_row(log, previous);
+    const struct broker_page *page = row ? nullptr : managed_ledger_page(log, previous);
+    const int64_t closed_ms = row ? row->closed_ms : page ? page->first_closed_ms : 0;
+    uint64_t last = 0;
+    if (closed_ms > COPY_OPEN_MS)  // a page that is not in memory counts as too young
+        (void)managed_ledger_closed_before(log, (uint64_t)(closed_ms - COPY_OPEN_MS), &last);
+    return last;
+}
+
+// Returns the ordinal after which the chunk range keeps entries for messages that end after
+// `passed`. Joins and guesses hand its beginning on to ever newer messages, so that is no bound.
+static uint64_t range_trim_limit(const struct broker_offsets *self, const struct range *range,
+                                 uint64_t passed) {
+    uint64_t cut = earliest_possible_chunk(passed);
+    if (range->has_copies && range->before < cut) {
+        const bool is_exact = range->first && !range->is_wide;
+        const uint64_t unneeded =
+            is_exact ? range->first - 1 : last_outwaited_ordinal(self, passed);
+        if (unneeded < cut) cut = unneeded;
+    }
+    return range->before > cut ? range->before : cut;
+}
+
 static uint64_t recorded_trim_limit(const struct broker_offsets *self, uint64_t passed) {
     uint64_t limit = passed;
     for (size_t i = 0; i < range_count_of(self); i++) {
         const struct range *range = &self->ranges->items[i];
-        const bool is_cut = !range->has_copies && range->before < earliest_possible_chunk(passed);
-        const uint64_t before = is_cut ? earliest_possible_chunk(passed) : range->before;
-        if (before < limit && (range->last > passed || range->until_ms > now_ms_of(self)))
-            limit = before;
+        if (range->last <= passed && range->until_ms <= now_ms_of(self)) continue;
+        const uint64_t before = range_trim_limit(self, range, passed);
+        if (before < limit) limit = before;
     }
     return limit;
 }
