@@ -82,6 +82,21 @@ class Operating(MqttCase):
         expect("offline", "tooLarge")
         self.assertIn("The device is not connected", self.operator.command("why", "-c", self.topic))
 
+    def test_messages_of_qos_0_that_are_too_large_are_counted(self):
+        before = self.server.metric("geminga_mqtt_dropped_too_large_total")
+        small = self.resume(self.topic, maximum_size=200)
+        self.device.publish(f"{self.topic}/retained", bytes(300), 1, retain=True)
+        for name in (f"{self.topic}/retained", self.topic, f"$share/group/{self.topic}/shared"):
+            small.subscribe(name, 0)
+        for name in (self.topic, f"{self.topic}/shared"):
+            for payload in (bytes(300), b"fits"):
+                self.device.publish(name, payload, 1)
+            self.assertEqual(small.receive().payload, b"fits")
+        self.assertEqual(self.operator.mqtt("GET", "session", clientId=self.topic)["dropped"]["tooLarge"], 3)
+        self.assertEqual(self.server.metric("geminga_mqtt_dropped_too_large_total"), before + 3)
+        self.assertIn("tooLarge", self.operator.why(self.topic))
+        self.device.publish(f"{self.topic}/retained", b"", 1, retain=True)
+
     def test_rules_and_deletions_outlast_a_kill(self):
         lists = {"rules": [{"filter": "r/#", "topic": "r", "orderBy": [2]}]}
         status, answer = self.operator.attempt("PUT", "permissions", [{"role": "a"}])

@@ -49,7 +49,7 @@ const struct broker_statistic mqtt_statistics[MQTT_STATISTICS] = {
     COUNTER(DROPPED_EXPIRED, "dropped_expired",
             "Messages that expired before they were sent to a session."),
     COUNTER(DROPPED_TOO_LARGE, "dropped_too_large",
-            "Messages of QoS 1 and 2 that were larger than a device accepts."),
+            "Messages that were larger than a device accepts."),
     COUNTER(DROPPED_DENIED, "dropped_denied",
             "Messages that a subscribed session had no permission to receive."),
     COUNTER(ROLLED_BACK_SESSIONS, "rolled_back_sessions",

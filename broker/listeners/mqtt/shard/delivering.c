@@ -244,18 +244,17 @@ static void item_publish(struct mqtt_attachment *conn, struct mqtt_inbox_item *i
     item->is_unsent = false;
 }
 
-// Whether the packet exceeds the device's size limit, measured as the gateway does before adding an
-// alias. If the gateway discarded it instead, later items could be sent before the discard is
+// If the gateway discarded such an item instead, later items could be sent before the discard is
 // stored.
 static bool item_is_too_large(const struct mqtt_attachment *conn,
                               const struct mqtt_inbox_item *item,
                               const struct mqtt_message *message) {
-    struct proto_mqtt_delivery publish = mqtt_message_delivery(message, 0);
     const struct mqtt_identifiers identifiers = mqtt_inbox_identifiers(item);
-    publish.qos = item->qos;
-    publish.identifiers = identifiers.values;
-    publish.identifier_count = identifiers.count;
-    return proto_mqtt_delivery_size(&publish, conn->version) > conn->packet_size_max;
+    const struct mqtt_delivery delivery = {.message = message,
+                                           .qos = item->qos,
+                                           .identifiers = identifiers.values,
+                                           .identifier_count = identifiers.count};
+    return mqtt_attachment_is_too_large(conn, &delivery);
 }
 
 // Drops an item that is expired, denied or too large, and returns whether it did. An item that the

@@ -230,7 +230,13 @@ bool mqtt_attachment_admits_publish(struct mqtt_attachment *conn, bool *is_spare
 // The window for the inbox, which is smaller while the tenant has no memory left.
 uint32_t mqtt_attachment_window(const struct mqtt_attachment *conn);
 void mqtt_attachment_await_memory(struct mqtt_attachment *conn);  // wakes it after a few ms
-// As mqtt_peer_can_receive() and mqtt_peer_deliver(), within the tenant's memory in flight.
+// Whether the packet exceeds the device's size limit, measured as the gateway does before adding an
+// alias.
+bool mqtt_attachment_is_too_large(const struct mqtt_attachment *conn,
+                                  const struct mqtt_delivery *delivery);
+// As mqtt_peer_can_receive() and mqtt_peer_deliver(), within the tenant's memory in flight. A
+// delivery of QoS 0 that is too large is dropped and counted, since the gateway would not report
+// it.
 bool mqtt_attachment_can_receive(struct mqtt_attachment *conn);
 void mqtt_attachment_deliver(struct mqtt_attachment *conn, uint64_t key,
                              const struct mqtt_delivery *delivery);

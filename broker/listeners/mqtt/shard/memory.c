@@ -151,8 +151,20 @@ bool mqtt_attachment_can_receive(struct mqtt_attachment *conn) {
     return false;
 }
 
+bool mqtt_attachment_is_too_large(const struct mqtt_attachment *conn,
+                                  const struct mqtt_delivery *delivery) {
+    struct proto_mqtt_delivery publish = mqtt_message_delivery(delivery->message, 0);
+    publish.qos = delivery->qos;
+    publish.identifiers = delivery->identifiers;
+    publish.identifier_count = delivery->identifier_count;
+    return proto_mqtt_delivery_size(&publish, conn->version) > conn->packet_size_max;
+}
+
 void mqtt_attachment_deliver(struct mqtt_attachment *conn, uint64_t key,
                              const struct mqtt_delivery *delivery) {
+    const bool has_size_limit = conn->packet_size_max < PROTO_MQTT_PACKET_SIZE_MAX;
+    if (has_size_limit && !delivery->qos && mqtt_attachment_is_too_large(conn, delivery))
+        return mqtt_session_count_drop(conn->session, MQTT_DROP_TOO_LARGE);
     struct mqtt_served_space *served = conn->served;
     const struct mqtt_message *message = delivery->message;
     uint64_t now_ns = rt_loop_now(served->sent_timer.loop);
