@@ -259,7 +259,7 @@ groups:
       - alert: GemingaMqttMessagesDropped
         expr: increase(geminga_mqtt_dropped_full_total[10m]) + increase(geminga_mqtt_dropped_too_large_total[10m]) > 0
         labels: {severity: warning}
-        annotations: {summary: "MQTT sessions on {{ $labels.instance }} did not get messages of QoS 1 or 2; geminga status names those that are full", runbook_url: "docs/run-book.md#consumer-alerts"}
+        annotations: {summary: "MQTT sessions on {{ $labels.instance }} did not get messages; geminga status names those that are full", runbook_url: "docs/run-book.md#consumer-alerts"}
       - alert: GemingaMqttMessagesUnstored
         expr: increase(geminga_mqtt_messages_unstored_total[10m]) > 0
         labels: {severity: warning}
