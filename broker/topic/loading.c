@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "broker/catalog/policies/topic_claims.h"
+#include "broker/catalog/topic_policies/record.h"
 #include "broker/names/staging_topics.h"
 #include "broker/records/partitions.h"
 #include "broker/storage/topic_creation.h"
@@ -338,7 +339,9 @@ static void on_policies_read(struct broker_topic *topic, rt_err err) {
     if (err) {
         broker_topic_fail(topic, err,
                           err == RT_ETIMEDOUT ? "Failed to load topic within timeout"
-                                              : "its policies could not be read");
+                          : err == RT_ECORRUPT
+                              ? "the record of its policies is damaged. " TOPIC_POLICIES_REMEDY
+                              : "its policies could not be read");
         return load_complete(
             topic);  // even for a forced deletion: the policies may name shadow topics
     }

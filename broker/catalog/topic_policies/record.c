@@ -7,6 +7,15 @@
 
 static const char mark[] = "movedAtVersion", noted[] = "movingPolicies";
 
+json_t *topic_policies_parse(struct rt_bytes record) {
+    json_t *policies = nullptr;
+    if (rt_json_parse(record, &policies, nullptr)) return nullptr;
+    if (!policies) return json_object();  // an empty record
+    if (json_is_object(policies)) return policies;
+    json_decref(policies);
+    return nullptr;
+}
+
 bool topic_policies_were_moved(struct rt_bytes record, int32_t version) {
     json_t *policies = NULL;
     if (rt_json_parse(record, &policies, NULL)) return false;

@@ -5,6 +5,11 @@
 
 #include "runtime/json/json.h"
 
+#define TOPIC_POLICIES_REMEDY \
+    "Repair it, or run `geminga admin topicPolicies delete TOPIC` and set the policies again"
+
+// Returns a new reference to the record's JSON object, or NULL if the record is damaged.
+json_t *topic_policies_parse(struct rt_bytes record);
 // Returns whether the policies in this version of a /admin/topic-policies record were moved.
 bool topic_policies_were_moved(struct rt_bytes record, int32_t version);
 // Marks a record that is about to be written over this version.

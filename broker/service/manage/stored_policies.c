@@ -123,11 +123,34 @@ static void on_events_checked(struct topic_policies_ask *ask, rt_err err) {
         policies_change_in_record(state);
 }
 
+static void on_policies_record_read(struct broker_steps *steps, rt_err err);
+
+static void on_damaged_record_deleted(struct broker_steps *steps, rt_err err) {
+    on_policies_record_read(steps, err ? err : RT_ENOTFOUND);
+}
+
+// Nobody knows which policies a damaged record had, so only the removal of all gets past it.
+static void damaged_record_handle(struct stored_policies *state) {
+    struct broker_steps *steps = &state->job->steps;
+    if (state->changes && !state->edit)
+        return broker_steps_delete(steps, on_damaged_record_deleted);
+    broker_steps_refuse(steps, BROKER_MANAGE_FAILED,
+                        "The record %s is damaged. " TOPIC_POLICIES_REMEDY, steps->path);
+}
+
+static bool is_damaged(struct rt_bytes text) {
+    json_t *record = topic_policies_parse(text);
+    const bool is_valid = record != nullptr;
+    json_decref(record);
+    return !is_valid;
+}
+
 static void on_policies_record_read(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     struct stored_policies *state = state_of(job);
     struct topic_policies *events = events_of(state);
     if (err && err != RT_ENOTFOUND) return state->next(&job->steps, err);
+    if (!err && is_damaged(steps->record.data)) return damaged_record_handle(state);
     if (!events)
         return state->changes ? policies_change_in_record(state) : state->next(&job->steps, err);
     state->was_moved = !err && topic_policies_were_moved(steps->record.data, steps->record.version);

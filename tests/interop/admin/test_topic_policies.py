@@ -5,6 +5,7 @@ import http.client
 import json
 import select
 import signal
+import subprocess
 import unittest
 from pathlib import Path
 
@@ -14,7 +15,7 @@ from kazoo.client import KazooClient
 from tests.interop.support.bookies import Cluster
 from tests.interop.support.brokers import Address, Broker
 from tests.interop.support.regions import Region, introduce, replicate
-from tests.interop.support.servers import wait_until
+from tests.interop.support.servers import program, wait_until
 from tests.interop.admin.test_admin import AdminCase
 from tests.interop.listeners.test_pulsar_access import SECRET, token
 from tests.interop.listeners.test_pulsar_python import PATIENCE_MS, Standalone
@@ -209,10 +210,21 @@ class LoginsTurnedOn(unittest.TestCase):
         wait_until("the policies are moved", lambda: b"movedAtVersion" in meta.get(f"{OLD}/kept")[0])
         self.assertEqual(policies(), [self.FOR_EVER, None, None])
 
-    def test_a_topic_with_a_damaged_record_is_not_loaded(self):
+    def test_a_topic_with_a_damaged_record_is_not_loaded_until_its_policies_are_removed(self):
         server, topic = self.with_record_over_event("damaged")
-        reply = self.send(server, "GET", f"{topic}/stats").getresponse()
-        self.assertEqual(reply.status // 100, 5, reply.read())
+        for method, rest, body in (("GET", "/stats", None), ("GET", "/retention", None), ("POST", "/maxProducers", 2),
+                                   ("DELETE", "/maxProducers", None), ("DELETE", "?force=true", None)):
+            with self.subTest(method=method, rest=rest):
+                reply = self.send(server, method, topic + rest, body).getresponse()
+                self.assertRegex(reply.read().decode(), "is damaged.*`geminga admin topicPolicies delete TOPIC`")
+                self.assertEqual(reply.status // 100, 5)
+        subprocess.run([program(), "admin", "--admin-url", f"http://127.0.0.1:{server.http_port}", "--token", self.TOKEN,
+                        "topicPolicies", "delete", "kept"], timeout=PATIENCE_MS / 1000, check=True)
+        self.assertIsNone(self.ask(server, "GET", f"{topic}/maxConsumers"))
+        self.ask(server, "POST", f"{topic}/retention", self.FOR_EVER)
+        client = self.client(server)
+        self.addCleanup(client.close)
+        self.assertEqual(client.create_reader("kept", pulsar.MessageId.earliest).read_next(PATIENCE_MS).data(), b"retained")
 
     def test_a_global_policy_below_a_record_can_be_removed(self):
         server, topic = self.standalone(), "persistent/public/default/both"
