@@ -1,5 +1,6 @@
 #include "broker/backup/reader.h"
 
+#include "broker/catalog/topic_policies/in_force.h"
 #include "broker/storage/offload/storage.h"
 
 static void open_callback_run(struct rt_task *task) {
@@ -51,11 +52,10 @@ static void on_namespace_read(struct meta_record_op *op, rt_err err) {
     struct backup_reader *self = rt_container_of(op, struct backup_reader, space);
     self->is_reading_space = false;
     if (err) op->data = (struct rt_bytes){0};
-    self->ask =
-        (struct topic_policies_ask){.done = on_topic_policies_read, .scope = TOPIC_POLICIES_BOTH};
+    self->ask = (struct topic_policies_ask){.done = on_topic_policies_read};
     if (self->is_canceled || !self->policies)
         return on_topic_policies_read(&self->ask, RT_ECANCELED);
-    topic_policies_get(self->policies, self->context->loop, &self->name, &self->ask);
+    topic_policies_get_in_force(self->policies, self->context->loop, &self->name, &self->ask);
 }
 
 static rt_err job_name_parse(struct backup_reader *self) {

@@ -1,6 +1,6 @@
 #include "broker/service/regions.h"
 
-#include "broker/catalog/topic_policies/topic_policies.h"
+#include "broker/catalog/topic_policies/in_force.h"
 #include "broker/topic/topic.h"
 #include "runtime/json/json.h"
 #include "runtime/backoff.h"
@@ -149,12 +149,17 @@ static void on_topic_policies_read(struct topic_policies_ask *policies, rt_err e
     topic_reading_end(rt_container_of(policies, struct topic_reading, policies), err, count > 1);
 }
 
+// Of the policies that were read last, only those of __change_events are in memory.
 static void topic_policies_read(struct topic_reading *self) {
     struct topic_policies *policies = self->service->topics->policies;
     if (!self->ask || !policies) return topic_reading_end(self, RT_OK, false);
     self->policies =
         (struct topic_policies_ask){.done = on_topic_policies_read, .scope = TOPIC_POLICIES_BOTH};
-    topic_policies_get(policies, self->service->loop, &self->ask->topic, &self->policies);
+    if (broker_service_lacks_metadata(self->service))
+        topic_policies_get(policies, self->service->loop, &self->ask->topic, &self->policies);
+    else
+        topic_policies_get_in_force(policies, self->service->loop, &self->ask->topic,
+                                    &self->policies);
 }
 
 static void on_topic_namespace_read(struct broker_namespace_wait *wait,

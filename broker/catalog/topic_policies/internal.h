@@ -5,6 +5,7 @@
 //   writer           changes policies
 //   table            the policies of a namespace
 //   record           policies in the metadata
+//   in_force         reads the record of a topic, then asks
 //   migration        policies that earlier releases stored elsewhere
 #ifndef GEMINGA_BROKER_CATALOG_TOPIC_POLICIES_INTERNAL_H
 #define GEMINGA_BROKER_CATALOG_TOPIC_POLICIES_INTERNAL_H
@@ -69,7 +70,8 @@ struct topic_policies {
     struct client *client;  // NULL: not started
     struct broker_avro_schema schema;
     struct policy_space *spaces;
-    unsigned open;  // searches, readers and writers that have not ended yet
+    struct rt_list lookups;  // struct policy_lookup, while it reads its record
+    unsigned open;           // those, and searches, readers and writers that have not ended yet
     bool keeps_records;  // see topic_policies_keep_records
     bool is_closing;
     struct rt_task *closed;
@@ -94,7 +96,24 @@ void policy_events_topic_search_end(struct policy_space *space);  // when closin
 void policy_changes_run(struct policy_space *space, rt_err err);
 void policy_changes_cancel(struct policy_space *space);
 
-// Called when a search, reader or writer has ended.
+// Called when a lookup, search, reader or writer has ended.
 void policy_child_closed(struct topic_policies *all);
+
+// REQUESTS
+
+// State of topic_policies_get_in_force.
+struct policy_lookup {
+    struct topic_policies_ask *ask, inner;
+    struct rt_list link;
+    struct rt_buf path;
+    struct meta_record_op op;
+    struct rt_arena arena;
+};
+
+void policy_request_init(struct topic_policies *policies, struct rt_loop *loop,
+                         const struct broker_name *topic, struct topic_policies_ask *ask);
+// On the loop of the policies. Both hand the request back to its own loop, perhaps at once.
+void policy_request_run(struct topic_policies_ask *ask);
+void policy_request_end(struct topic_policies_ask *ask, rt_err err);
 
 #endif

@@ -15,7 +15,7 @@ static void request_callback_run(struct rt_task *task) {
     ask->done(ask, ask->err);
 }
 
-static void request_end(struct topic_policies_ask *ask, rt_err err) {
+void policy_request_end(struct topic_policies_ask *ask, rt_err err) {
     ask->err = err;
     rt_task_init(&ask->task, request_callback_run, "broker.topic_policies_known");
     rt_post(ask->loop, &ask->task);
@@ -24,14 +24,12 @@ static void request_end(struct topic_policies_ask *ask, rt_err err) {
 // Replaces `*policies` by a new reference to those in force with the record. Returns false if the
 // record is damaged.
 static bool unmoved_record_apply(struct rt_bytes text, json_t **policies) {
-    json_t *record = nullptr;
-    const bool is_valid = !rt_json_parse(text, &record, nullptr) && json_is_object(record);
-    if (is_valid) {
-        *policies = *policies ? json_deep_copy(*policies) : json_object();
-        topic_policies_overlay(*policies, record);
-    }
+    json_t *record = topic_policies_parse(text);
+    if (!record) return false;
+    *policies = *policies ? json_deep_copy(*policies) : json_object();
+    topic_policies_overlay(*policies, record);
     json_decref(record);
-    return is_valid;
+    return true;
 }
 
 static void request_reply(const struct policy_space *space, struct topic_policies_ask *ask) {
@@ -39,11 +37,11 @@ static void request_reply(const struct policy_space *space, struct topic_policie
     json_t *own = item ? item->policies[ask->scope == TOPIC_POLICIES_GLOBAL] : NULL;
     const json_t *global = item && ask->scope == TOPIC_POLICIES_BOTH ? item->policies[1] : NULL;
     if (ask->unmoved.size && !unmoved_record_apply(ask->unmoved, &own)) {
-        rt_log_error(
-            "broker",
-            "a record below /admin/topic-policies is damaged; repair or delete it topic=%s",
-            ask->topic);
-        return request_end(ask, RT_ECORRUPT);
+        rt_log_error("broker",
+                     "a record below /admin/topic-policies is damaged. " TOPIC_POLICIES_REMEDY
+                     " topic=%s",
+                     ask->topic);
+        return policy_request_end(ask, RT_ECORRUPT);
     }
     if (ask->scope != TOPIC_POLICIES_BOTH) {
         if (own) rt_json_print(own, &ask->record);
@@ -53,7 +51,7 @@ static void request_reply(const struct policy_space *space, struct topic_policie
         json_decref(merged);
     }
     if (ask->unmoved.size) json_decref(own);
-    request_end(ask, RT_OK);
+    policy_request_end(ask, RT_OK);
 }
 
 // NAMESPACES
@@ -63,7 +61,7 @@ static void requests_end(struct policy_space *space, rt_err err) {
         struct topic_policies_ask *ask =
             rt_container_of(rt_list_pop_front(&space->asks), struct topic_policies_ask, link);
         if (err)
-            request_end(ask, err);
+            policy_request_end(ask, err);
         else
             request_reply(space, ask);
     }
@@ -113,13 +111,16 @@ void policy_space_refresh(struct policy_space *space) {
     policy_space_follow(space);
 }
 
-static void on_get_request(struct rt_task *task) {
-    struct topic_policies_ask *ask = rt_container_of(task, struct topic_policies_ask, task);
-    if (ask->policies->is_closing) return request_end(ask, RT_ECANCELED);
+void policy_request_run(struct topic_policies_ask *ask) {
+    if (ask->policies->is_closing) return policy_request_end(ask, RT_ECANCELED);
     struct policy_space *space = namespace_ensure(ask->policies, ask->space);
     if (space->is_known && !ask->is_exact) return request_reply(space, ask);
     rt_list_push_back(&space->asks, &ask->link);
     policy_space_refresh(space);
+}
+
+static void on_get_request(struct rt_task *task) {
+    policy_request_run(rt_container_of(task, struct topic_policies_ask, task));
 }
 
 static void namespace_and_topic_copy(const struct broker_name *topic, char **space, char **full) {
@@ -132,12 +133,17 @@ static void namespace_and_topic_copy(const struct broker_name *topic, char **spa
     *full = (char *)names[1].data;
 }
 
-void topic_policies_get(struct topic_policies *policies, struct rt_loop *loop,
-                        const struct broker_name *topic, struct topic_policies_ask *ask) {
+void policy_request_init(struct topic_policies *policies, struct rt_loop *loop,
+                         const struct broker_name *topic, struct topic_policies_ask *ask) {
     ask->record = (struct rt_buf){0};
     ask->loop = loop;
     ask->policies = policies;
     namespace_and_topic_copy(topic, &ask->space, &ask->topic);
+}
+
+void topic_policies_get(struct topic_policies *policies, struct rt_loop *loop,
+                        const struct broker_name *topic, struct topic_policies_ask *ask) {
+    policy_request_init(policies, loop, topic, ask);
     rt_task_init(&ask->task, on_get_request, "broker.topic_policies_ask");
     rt_post(policies->loop, &ask->task);
 }
@@ -197,6 +203,7 @@ struct topic_policies *topic_policies_open(const struct topic_policies_options *
     struct rt_why why = {{0}};
     all->options = *options;
     all->loop = options->loop;
+    rt_list_init(&all->lookups);
     all->cluster = rt_strdup(options->cluster);
     rt_err err = broker_avro_parse(rt_bytes_of(topic_event_schema), &all->schema, &why);
     RT_IGNORE(err);  // a constant, which tests parse
@@ -242,6 +249,8 @@ void topic_policies_close(struct topic_policies *policies, struct rt_task *close
         requests_end(space, RT_ECANCELED);
         policy_changes_cancel(space);
     }
+    rt_list_each_safe (node, &policies->lookups)
+        meta_record_cancel(&rt_container_of(node, struct policy_lookup, link)->op);
     policies->closed = closed;
     policy_child_closed(policies);
 }

@@ -3,7 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "broker/catalog/topic_policies/topic_policies.h"
+#include "broker/catalog/topic_policies/in_force.h"
 #include "broker/features/offload/pressure.h"
 #include "broker/features/offload/rules.h"
 #include "broker/features/offsets/offsets.h"
@@ -452,9 +452,10 @@ static void settings_renew(struct broker_offload *self) {
         return;
     const struct broker_name source = ledger_owner_topic_name(topic, &full);
     self->source_reading = RT_NEW(struct source_reading);
-    *self->source_reading = (struct source_reading){
-        .ask = {.done = on_source_policies_read, .scope = TOPIC_POLICIES_BOTH}, .self = self};
-    topic_policies_get(topic->topics->policies, topic->loop, &source, &self->source_reading->ask);
+    *self->source_reading =
+        (struct source_reading){.ask = {.done = on_source_policies_read}, .self = self};
+    topic_policies_get_in_force(topic->topics->policies, topic->loop, &source,
+                                &self->source_reading->ask);
     rt_buf_fini(&full);
 }
 

@@ -14,6 +14,7 @@ from confluent_kafka import (
     admin,
 )
 
+from tests.interop.storage.test_copies import metadata_of
 from tests.interop.support.kafka_servers import QUICK
 from tests.interop.support.region_pair import PATIENCE_MS, RegionPair, Site, consume, numbers
 from tests.interop.support.servers import free_ports, wait_until
@@ -121,6 +122,18 @@ class LateListener(Regions):
         self.assertEqual(offset, west.offsets("admin", 20)[10])
         with contextlib.closing(west.member("member")) as member:
             self.assertEqual(int(member.consume(1, PATIENCE_S)[0].value()), 10)
+
+
+class LateListenerWithRecords(LateListener):
+    """In the west only the topics' own policies replicate them, and these are in records of the metadata."""
+
+    def setUp(self):
+        self.west.ask("POST", "namespaces/public/default/replication", ["west"])
+        with metadata_of(self.west) as meta:
+            meta.create("/admin/topic-policies/moving", makepath=True)  # keeps the broker from moving them
+            for name in ("member", "admin"):
+                meta.create(f"/admin/topic-policies/local/public/default/persistent/{name}",
+                            b'{"replicationClusters":["east","west"]}', makepath=True)
 
 
 class Groups(Regions):

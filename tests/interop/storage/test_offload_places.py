@@ -6,6 +6,7 @@ import os
 import re
 import signal
 import socket
+import subprocess
 import tempfile
 import unittest
 import urllib.parse
@@ -16,6 +17,7 @@ import pulsar
 
 from tests.interop.support.memory_bucket import MemoryBucket
 from tests.interop.support.ledger_pages import folder_of, page_of, page_path, paged_record, rows_of, summary_of
+from tests.interop.support.servers import program
 from tests.interop.storage.test_copies import SWEEPS, metadata_of
 from tests.interop.storage.test_offload import PER_LEDGER, OffloadCase
 from tests.interop.listeners.test_pulsar_python import PATIENCE_MS, Standalone
@@ -299,6 +301,42 @@ class Guarded(PlacesCase):
         self.unload()
         self.check(500, "GET", f"persistent/{self.topic}/messageid/{inside}")
         self.assertEqual(set(store.signers), {"own", "anonymous"})
+
+
+class PoliciesInRecords(PlacesCase):
+    """With logins but no shared login, the policies of a topic are in a record of the metadata."""
+
+    @classmethod
+    def setUpClass(cls):
+        root = Path(cls.enterClassContext(tempfile.TemporaryDirectory(ignore_cleanup_errors=True)))
+        (root / "backups").mkdir()
+        (root / "key").write_text(os.urandom(32).hex())
+        cls.own = cls.enterClassContext(MemoryBucket("own"))
+        cls.config = (*Guarded.config, f"managedLedgerOffloadTenantPlaces=public={cls.own.url}/bucket",
+                      f"geminga.backupUrl={root}/backups", f"geminga.backupKeyFile={root}/key",
+                      "geminga.backupIntervalSeconds=0")
+        super().setUpClass()
+
+    def setUp(self):
+        super().setUp()
+        self.check(204, "PUT", f"persistent/{self.topic}")
+        self.check(204, "POST", f"persistent/{self.topic}/offloadPolicies", self.own.policy())
+        with metadata_of(self.server) as meta:
+            self.assertIn(b"offloadPolicies", meta.get(f"/admin/topic-policies/local/{self.space}/persistent/t")[0])
+        self.unload()
+        self.fill()
+
+    def test_a_shadow_reads_with_the_credentials_of_its_source(self):
+        source, self.topic = self.topic, f"{self.space}/shadow"
+        self.check(204, "PUT", f"persistent/{self.topic}", {"PULSAR.SHADOW_SOURCE": f"persistent://{source}"})
+        self.expect_messages(last=COUNT - 1)
+
+    def test_a_backup_reads_with_the_credentials_of_the_topic(self):
+        asked = len(self.own.signers)
+        done = subprocess.run([program(), "backup", "--admin-url", f"http://127.0.0.1:{self.server.http_port}"],
+                              capture_output=True, text=True, timeout=PATIENCE_MS / 1000, check=False)
+        self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+        self.assertEqual(set(self.own.signers[asked:]), {"own"})
 
 
 if __name__ == "__main__":
