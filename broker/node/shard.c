@@ -14,6 +14,7 @@
 #include "broker/features/replication/shadow_access.h"
 #include "broker/features/upkeep/purge.h"
 #include "broker/features/upkeep/upkeep.h"
+#include "broker/service/mirrors/last_commits.h"
 #include "broker/storage/backup/source.h"
 #include "broker/standby/objects.h"
 #include "broker/storage/offload/custody.h"
@@ -21,6 +22,12 @@
 #include "broker/storage/offload/identities.h"
 #include "broker/storage/shared_store.h"
 #include "broker/topic/deleted/keeping.h"
+
+static bool kept_groups_confirm(struct broker_keeping_groups *groups) {
+    struct broker_shard *shard =
+        rt_container_of(groups->topic->topics, struct broker_shard, topics);
+    return broker_last_commits_fetch(&shard->service, groups);
+}
 
 static void topics_configure(struct broker_shard *shard) {
     const struct broker_config *config = &shard->config;
@@ -46,9 +53,10 @@ static void topics_configure(struct broker_shard *shard) {
     shard->topics.consumer_waiting_max = (uint64_t)config->consumer_waiting_max;
     shard->topics.counts_batches = config->counts_batches;
     shard->topics.limits_backlogs_only = !config->limits_all_dispatch;
-    broker_keeping_configure(
-        &shard->topics, (struct broker_keeping_rules){config->keeps_deleted_s * 1000,
-                                                      &amqp_queue_records, broker_topics_auth});
+    broker_keeping_configure(&shard->topics,
+                             (struct broker_keeping_rules){config->keeps_deleted_s * 1000,
+                                                           &amqp_queue_records, broker_topics_auth,
+                                                           kept_groups_confirm});
     broker_upkeep_set_intervals(&shard->topics, &paces);
     broker_pressure_set_limit(&shard->topics, (unsigned)config->offload.disk_percent);
     if (config->offload.driver && *config->offload.driver) broker_pressure_watch(&shard->topics);

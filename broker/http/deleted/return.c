@@ -5,7 +5,6 @@
 #include "broker/catalog/policies/policies.h"
 #include "broker/features/replication/shadow_access.h"
 #include "broker/http/deleted/deleted.h"
-#include "broker/names/mirrors.h"
 #include "broker/service/mirrors/commits.h"
 #include "broker/storage/log/origin.h"
 #include "broker/storage/log/pages/walk.h"
@@ -71,8 +70,8 @@ static void next_kept_record_delete(struct admin_call *call, rt_err err) {
 }
 
 // GROUPS. A coordinator that has an offset for this topic id keeps it. Otherwise it commits the
-// offset of the group's mirror. A mirror may have missed a reset, so the coordinator is first asked
-// for the group's last commit on the deleted topic.
+// kept offset. That may have missed a reset if the coordinator did not answer during the deletion,
+// so the coordinator is first asked for the group's last commit on the deleted topic.
 
 static void next_group_offset_restore(struct rt_timer *timer);
 
@@ -120,6 +119,20 @@ static void on_group_offset_answered(struct broker_remote_call *remote,
     next_group_offset_restore(&self->pause);
 }
 
+// Warns, at most once, if nothing but its mirror has told the current group's offset.
+static void unconfirmed_offset_warn(struct deleted_call *self, bool has_last_commit) {
+    const struct deleted_log *log = &self->logs[self->at];
+    json_t *unconfirmed = json_object_get(log->kept, "unconfirmedGroups");
+    if (json_object_del(unconfirmed, current_group_mirror_name(self)) || has_last_commit) return;
+    deleted_note_add(
+        self, rt_arena_print(self->call.arena,
+                             "Check the offset %lld of the group %s on %.*s: its coordinator did "
+                             "not answer during the deletion, so a last reset may be missing",
+                             json_integer_value(current_group_offset(self)),
+                             current_group_mirror_name(self), (int)log->target.local.size,
+                             (const char *)log->target.local.data));
+}
+
 static bool group_last_commit_recall(struct deleted_call *self, bool is_foreign);
 
 static void on_last_commit_recalled(struct broker_remote_call *remote,
@@ -139,6 +152,7 @@ static void on_last_commit_recalled(struct broker_remote_call *remote,
     if (has_committed && is_own && last >= 0 &&
         last < json_integer_value(current_group_offset(self)))
         json_integer_set(current_group_offset(self), last);
+    unconfirmed_offset_warn(self, has_committed && is_own);
     self->remote = (struct broker_remote_call){.done = on_group_offset_answered};
     if (broker_mirror_commit_if_absent(self->call.steps.service, &self->remote,
                                        &self->logs[self->at].target,
@@ -157,11 +171,7 @@ static bool group_last_commit_recall(struct deleted_call *self, bool is_foreign)
 }
 
 static bool may_be_other_namespaces_group(const struct deleted_call *self) {
-    const struct rt_bytes group =
-        broker_mirror_group_name(rt_bytes_of(current_group_mirror_name(self)));
-    const struct rt_bytes space = broker_name_namespace(&self->former);
-    return broker_mirror_may_be_foreign(group) &&
-           !(rt_bytes_starts_with(group, space) && group.data[space.size] == '/');
+    return broker_mirror_may_name_other_namespace(&self->former, current_group_mirror_name(self));
 }
 
 static void next_group_offset_restore(struct rt_timer *timer) {

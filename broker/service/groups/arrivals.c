@@ -83,18 +83,20 @@ static void mirror_commit_apply(struct arrival *self, struct coord_group *group,
     if (coord_changes_store(changes, &self->write)) mirror_commit_reply(&self->write, &busy);
 }
 
+// If `topic` is not NULL, an offset that was committed for it is answered as -1.
 static void last_offset_reply(struct arrival *self, struct coord_group *group,
                               const struct coord_topic *topic) {
     const struct coord_offset wanted = {.topic = self->commit.topic,
                                         .partition = (int32_t)self->commit.partition};
     struct coord_offset last;
     if (!coord_group_offset(group, &wanted, &last)) return mirror_commit_reply(&self->write, NULL);
-    if (topic->presence == COORD_TOPIC_UNDECIDED) return mirror_commit_reply(&self->write, &busy);
+    if (topic && topic->presence == COORD_TOPIC_UNDECIDED)
+        return mirror_commit_reply(&self->write, &busy);
+    if (topic && coord_topic_has_id(topic, &last.topic_id)) last.offset = -1;
     uint8_t answer[1 + 2 * sizeof(uint64_t)];
     struct rt_writer writer = rt_writer_over(answer, sizeof(answer));
     rt_write_u8(&writer, (uint8_t)self->verdict);
-    rt_write_be64(&writer,
-                  (uint64_t)(coord_topic_has_id(topic, &last.topic_id) ? -1 : last.offset));
+    rt_write_be64(&writer, (uint64_t)last.offset);
     rt_write_be64(&writer, last.committed_ms);
     broker_remote_answer(self->request, NULL, RT_BYTES(answer, sizeof(answer)));
     arrival_free(self);
@@ -146,8 +148,9 @@ static void mirror_commit_serve(struct broker_remote_request *request) {
         (self->commit.shown != BROKER_MIRROR_SHOWN_RESTORED &&
          memchr(self->commit.topic.data, '/', self->commit.topic.size)))
         return mirror_commit_reply(&self->write, &malformed);
-    const struct coord_group *group = coord_group_open(coordinator, request->key);
+    struct coord_group *group = coord_group_open(coordinator, request->key);
     if (!group) return mirror_commit_reply(&self->write, NULL);  // no group can have this name
+    if (self->commit.act == BROKER_MIRROR_READS) return last_offset_reply(self, group, NULL);
     self->key = (struct coord_topic_key){.name = self->commit.topic,
                                          .partitions_min = self->commit.partition + 1};
     // Sets an id that no topic has, so that the lookup bypasses a cache that may still have the

@@ -25,18 +25,16 @@ bool broker_mirror_commit_decode(struct rt_bytes bytes, struct broker_mirror_com
     commit->born_min_ms = (int64_t)rt_read_be64(&reader);
     commit->partition = rt_read_be32(&reader);
     commit->topic = rt_read_rest(&reader);
-    return commit->topic.size && act <= BROKER_MIRROR_RECALLS && commit->partition < INT32_MAX &&
+    return commit->topic.size && act <= BROKER_MIRROR_READS && commit->partition < INT32_MAX &&
            (act != BROKER_MIRROR_COMMITS || commit->offset >= 0);
 }
 
-// Takes the topic and the partition from `topic`.
-static void commit_send(struct broker_service *service, struct broker_remote_call *call,
-                        const struct broker_name *topic, const char *mirror, bool is_foreign,
-                        const struct broker_mirror_commit *commit) {
+void broker_mirror_call_prepare(struct broker_remote_call *call, const struct broker_name *topic,
+                                const char *mirror, bool is_foreign,
+                                const struct broker_mirror_commit *commit, struct rt_arena *arena) {
     const struct broker_mirror_traits *traits = broker_mirror_traits_of(rt_bytes_of(mirror));
     const bool is_of_kafka = traits == broker_mirror_traits(BROKER_MIRRORS_OF_KAFKA);
     const struct rt_bytes local = broker_name_base_local(topic);
-    struct rt_arena arena = {0};
     struct rt_buf key = {0}, bytes = {0};
     struct rt_writer writer = rt_writer_into(&bytes);
     const char *group = mirror + strlen(traits->prefix);
@@ -57,17 +55,31 @@ static void commit_send(struct broker_service *service, struct broker_remote_cal
         rt_write_bytes(&writer, broker_name_namespace(topic));
         rt_write_u8(&writer, '/');
     }
-    rt_write_bytes(&writer, is_of_kafka ? broker_kafka_name_of(local, &arena) : local);
+    rt_write_bytes(&writer, is_of_kafka ? broker_kafka_name_of(local, arena) : local);
     call->handler = traits->commit_handler;
-    call->key = rt_buf_bytes(&key);
-    call->bytes = rt_buf_bytes(&bytes);
-    broker_remote_call_start(service, call);
+    call->key = rt_arena_copy(arena, rt_buf_bytes(&key));
+    call->bytes = rt_arena_copy(arena, rt_buf_bytes(&bytes));
     rt_buf_fini(&key);
     rt_buf_fini(&bytes);
+}
+
+static void commit_send(struct broker_service *service, struct broker_remote_call *call,
+                        const struct broker_name *topic, const char *mirror, bool is_foreign,
+                        const struct broker_mirror_commit *commit) {
+    struct rt_arena arena = {0};
+    broker_mirror_call_prepare(call, topic, mirror, is_foreign, commit, &arena);
+    broker_remote_call_start(service, call);
     rt_arena_fini(&arena);
 }
 
-static bool has_coordinator(const struct broker_service *service, const char *mirror) {
+bool broker_mirror_may_name_other_namespace(const struct broker_name *topic, const char *mirror) {
+    const struct rt_bytes group = broker_mirror_group_name(rt_bytes_of(mirror));
+    const struct rt_bytes space = broker_name_namespace(topic);
+    return broker_mirror_may_be_foreign(group) &&
+           !(rt_bytes_starts_with(group, space) && group.data[space.size] == '/');
+}
+
+bool broker_mirror_has_coordinator(const struct broker_service *service, const char *mirror) {
     const struct broker_mirror_traits *traits = broker_mirror_traits_of(rt_bytes_of(mirror));
     return traits && broker_remote_has_handler(service, traits->commit_handler);
 }
@@ -77,7 +89,7 @@ bool broker_mirror_commit_if_absent(struct broker_service *service, struct broke
                                     bool is_foreign, int64_t offset) {
     const struct broker_mirror_commit commit = {
         .act = BROKER_MIRROR_COMMITS, .shown = BROKER_MIRROR_SHOWN_RESTORED, .offset = offset};
-    if (!has_coordinator(service, mirror)) return false;
+    if (!broker_mirror_has_coordinator(service, mirror)) return false;
     commit_send(service, call, topic, mirror, is_foreign, &commit);
     return true;
 }
@@ -88,7 +100,7 @@ bool broker_mirror_request_last_commit(struct broker_service *service,
                                        bool is_foreign) {
     const struct broker_mirror_commit commit = {.act = BROKER_MIRROR_RECALLS,
                                                 .shown = BROKER_MIRROR_SHOWN_RESTORED};
-    if (!has_coordinator(service, mirror)) return false;
+    if (!broker_mirror_has_coordinator(service, mirror)) return false;
     commit_send(service, call, topic, mirror, is_foreign, &commit);
     return true;
 }

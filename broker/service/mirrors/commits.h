@@ -16,9 +16,10 @@ enum broker_mirror_act {
     BROKER_MIRROR_RENEWS,   // the offset must not expire
     BROKER_MIRROR_COMMITS,  // unless the group has members
     BROKER_MIRROR_REMOVES,  // likewise
-    BROKER_MIRROR_RECALLS   // see broker_mirror_request_last_commit
+    BROKER_MIRROR_RECALLS,  // see broker_mirror_request_last_commit
+    BROKER_MIRROR_READS     // likewise, but the offset is that of any topic with the name
 };
-// The first byte of an answer. Only BROKER_MIRROR_RECALLS gets more.
+// The first byte of an answer. Only BROKER_MIRROR_RECALLS and BROKER_MIRROR_READS get more.
 enum broker_mirror_verdict {
     BROKER_MIRROR_CHANGED,    // and stored; a move follows
     BROKER_MIRROR_UNCHANGED,  // there is nothing to do, or the group has members
@@ -43,6 +44,18 @@ struct broker_mirror_commit {
 bool broker_mirror_commit_decode(struct rt_bytes bytes, struct broker_mirror_commit *commit);
 
 struct broker_remote_call;
+struct rt_arena;
+
+// False if `mirror` names no group, or the group's listener is off.
+bool broker_mirror_has_coordinator(const struct broker_service *service, const char *mirror);
+// Whether `mirror` can be the name of a group outside of the topic's namespace. That group is asked
+// first, and then the one of the topic's namespace with the whole name.
+bool broker_mirror_may_name_other_namespace(const struct broker_name *topic, const char *mirror);
+// Sets the handler, the key and the bytes of a call. `topic` gives the topic and the partition.
+void broker_mirror_call_prepare(struct broker_remote_call *call, const struct broker_name *topic,
+                                const char *mirror, bool is_foreign,
+                                const struct broker_mirror_commit *commit, struct rt_arena *arena);
+
 // Asks the coordinator of a mirror's group to commit an offset, unless the group has one for the
 // topic. The caller has set `done`. Returns false if `mirror` names no group, or the group's
 // listener is off. `is_foreign` means that `mirror` includes the group's namespace

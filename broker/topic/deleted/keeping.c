@@ -66,6 +66,7 @@ struct broker_keeping {
     managed_op_done_fn *done;
     struct meta_record_op record;
     struct broker_schema_op schemas;
+    struct broker_keeping_groups groups;
     struct rt_arena arena;
     json_t *kept;
     struct broker_kept_name name;
@@ -110,22 +111,23 @@ static void obstacle_log(const struct broker_topic *topic, const char *why) {
     rt_log_warn("broker", "a deleted topic is not kept topic=%s why=\"%s\"", topic->full, why);
 }
 
-// Whether this is a restored mirror whose name does not identify its group's namespace. Such a
-// mirror reports its offset itself.
-static bool is_mirror_without_known_group(const struct broker_subscription *mirror) {
-    int64_t mark = 0;
-    return broker_mirror_may_be_foreign(rt_bytes_of(mirror->name)) &&
-           managed_cursor_number(mirror->cursor, BROKER_RESTORED_MIRROR, &mark);
-}
-
-static json_t *groups_of(const struct broker_topic *topic) {
-    json_t *groups = json_object();
-    for (const struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
-        if (at->is_mirror && broker_mirror_state(at).offset >= 0 &&
-            !is_mirror_without_known_group(at))
-            json_object_set_new(groups, at->name, json_integer(broker_mirror_state(at).offset));
+// A restored mirror's group has not committed on this topic, so its coordinator is not asked. If
+// the mirror's name does not identify the group's namespace, the mirror reports its offset itself.
+static void groups_collect(struct broker_keeping *self) {
+    json_t *offsets = json_object(), *unconfirmed = json_object();
+    for (const struct broker_subscription *at = self->topic->subscriptions; at; at = at->hh.next) {
+        int64_t mark = 0;
+        if (!at->is_mirror || broker_mirror_state(at).offset < 0) continue;
+        const bool is_restored = managed_cursor_number(at->cursor, BROKER_RESTORED_MIRROR, &mark);
+        if (is_restored && broker_mirror_may_be_foreign(rt_bytes_of(at->name))) continue;
+        json_object_set_new(offsets, at->name, json_integer(broker_mirror_state(at).offset));
+        if (!is_restored && broker_mirror_traits_of(rt_bytes_of(at->name)))
+            json_object_set_new(unconfirmed, at->name, json_true());
     }
-    return groups;
+    json_object_set_new(self->kept, "groups", offsets);
+    json_object_set_new(self->kept, "unconfirmedGroups", unconfirmed);
+    self->groups = (struct broker_keeping_groups){
+        .topic = self->topic, .offsets = offsets, .unconfirmed = unconfirmed};
 }
 
 // Whether the topic may hold dead letters of other topics. Also true if the table of origins cannot
@@ -153,8 +155,9 @@ void broker_keeping_begin(struct broker_topic *topic) {
     self->records = topic->topics->storage->context.records;
     self->queues = broker_keeping_queues(topic->topics);
     self->name.content = is_empty ? BROKER_KEPT_EMPTY : BROKER_KEPT_LEDGERS;
-    self->kept = json_pack("{ss so so* s{}}", "name", managed_ledger_name(topic->log), "groups",
-                           groups_of(topic), "policies", policies, "cursors");
+    self->kept = json_pack("{ss so* s{}}", "name", managed_ledger_name(topic->log), "policies",
+                           policies, "cursors");
+    groups_collect(self);
     json_object_set_new(self->kept, "hasOrigins", json_boolean(may_hold_dead_letters(topic)));
 }
 
@@ -410,11 +413,18 @@ static void on_tenant_read(struct meta_record_op *op, rt_err err) {
     policies_read(self, broker_name_namespace(&self->topic->name), on_namespace_read);
 }
 
+static void on_groups_confirmed(struct broker_keeping_groups *groups) {
+    struct broker_keeping *self = rt_container_of(groups, struct broker_keeping, groups);
+    policies_read(self, self->topic->name.tenant, on_tenant_read);
+}
+
 static void on_log_sealed(struct managed_op *op, rt_err err) {
     struct broker_keeping *self = rt_container_of(op, struct broker_keeping, seal);
     if (err == RT_ELOCKED || err == RT_ECANCELED) return keeping_end(self, err);
     if (err) return keeping_refuse(self, rt_err_text(err));
-    policies_read(self, self->topic->name.tenant, on_tenant_read);
+    const struct rules *rules = rules_of(self->topic->topics);
+    self->groups.done = on_groups_confirmed;
+    if (!rules || !rules->given.groups_confirm(&self->groups)) on_groups_confirmed(&self->groups);
 }
 
 void broker_keeping_finish(struct broker_topic *topic, struct managed_op *op,

@@ -6,12 +6,23 @@
 
 #include "broker/records/queues.h"
 #include "broker/topic/topic.h"
+#include "runtime/json/json.h"
+
+// The groups of a topic that is being deleted. Their mirrors may lag behind their commits.
+struct broker_keeping_groups {
+    struct broker_topic *topic;
+    json_t *offsets, *unconfirmed;  // `groups` and `unconfirmedGroups` of the kept record
+    void (*done)(struct broker_keeping_groups *groups);
+};
 
 struct broker_auth;
 struct broker_keeping_rules {
     uint64_t keep_ms;
     const struct broker_queue_records *queues;                                 // static
     const struct broker_auth *(*auth_of)(const struct broker_topics *topics);  // may return NULL
+    // Gives the unconfirmed groups their last commits, within seconds. Returns false if there is no
+    // coordinator to ask; then `done` is not called.
+    bool (*groups_confirm)(struct broker_keeping_groups *groups);
 };
 // Until this is called nothing is kept.
 void broker_keeping_configure(struct broker_topics *topics, struct broker_keeping_rules rules);

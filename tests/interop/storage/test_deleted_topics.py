@@ -545,6 +545,66 @@ class Protocols(unittest.TestCase):
             "GET", "brokers/configuration/runtime")["geminga.deletedTopicRetentionSeconds"] == "86400")
 
 
+class LastCommits(unittest.TestCase):
+    """The group `g` belongs to public/default, and ends with it."""
+
+    SPACE = "namespaces/public/default?force=true"
+    GROUPS = "/admin/partitioned-topics/pulsar/system/persistent/__kafka_groups"
+    BALLAST = 150
+
+    def setUp(self):
+        self.server = self.enterContext(AllListeners(["forceDeleteNamespaceAllowed=true"]))
+        self.kafka = {"bootstrap.servers": f"127.0.0.1:{self.server.kafka_port}", "group.id": "g", "log_level": 0}
+
+    def fill(self, topic):
+        self.server.ask("PUT", f"{TOPICS}/{topic}/partitions", 1)
+        publish(self.server, topic, map(str, range(5)))
+
+    def commit_and_await_mirror(self, consumer, topic, ballast=()):
+        consumer.commit(offsets=[*ballast, TopicPartition(topic, 0, 3)], asynchronous=False)
+        stats = f"{TOPICS}/{topic}-partition-0/stats"
+        wait_until("the group has its mirror", lambda: "kafka.g" in self.server.ask("GET", stats)["subscriptions"])
+
+    def committed(self, topic):
+        with contextlib.closing(Consumer(self.kafka)) as consumer:
+            return consumer.committed([TopicPartition(topic, 0)], START_TIMEOUT_S)[0].offset
+
+    def test_a_reset_just_before_the_deletion_returns(self):
+        server = self.server
+        server.ask("PUT", "namespaces/public/other")
+        server.ask("PUT", "persistent/public/other/ballast/partitions", self.BALLAST)
+        # Mirrors rest after a round of many moves, so the deletion overtakes the move of the reset.
+        ballast = [TopicPartition("public/other/ballast", number, 0) for number in range(self.BALLAST)]
+        for topic, offset, paths in (("back", 1, [self.SPACE]), ("ahead", 4, [self.SPACE]),
+                                     ("apart", 1, [f"{TOPICS}/apart/partitions?force=true", self.SPACE])):
+            with self.subTest(topic):
+                self.fill(topic)
+                with contextlib.closing(Consumer(self.kafka)) as consumer:
+                    self.commit_and_await_mirror(consumer, topic, ballast)
+                    consumer.commit(offsets=[TopicPartition(topic, 0, offset)], asynchronous=False)
+                    for path in paths:
+                        server.ask("DELETE", path)
+                self.assertNotIn("Check the offset", deleted(server, topic))
+                self.assertEqual(self.committed(topic), offset)
+
+    def test_a_silent_coordinator_holds_up_no_deletion_and_the_restore_says_so(self):
+        server = self.server
+        self.fill("log")
+        with contextlib.closing(Consumer(self.kafka)) as consumer:
+            self.commit_and_await_mirror(consumer, "log")
+        with metadata_of(server) as meta:
+            record = meta.get(self.GROUPS)[0]
+            meta.set(self.GROUPS, json.dumps(json.loads(record) | {"deleted": True}).encode())
+        server.restart(signal.SIGTERM)
+        server.ask("DELETE", self.SPACE)
+        with metadata_of(server) as meta:
+            meta.set(self.GROUPS, record)
+        server.ask("PUT", "namespaces/public/default")
+        self.assertLess(self.committed("log"), 0)
+        self.assertIn("Check the offset 3 of the group kafka.g", deleted(server, "log", "--as", "public/default/log"))
+        self.assertEqual(self.committed("log"), 3)
+
+
 class Objects(test_standby_objects.PairCase):
     def test_objects_and_pages_outlast_sweeps_and_scans_and_go_with_a_purge(self):
         server = self.enterContext(self.server(*KEEPS_ALL, KEEPS_DELETED, "managedLedgerPageLedgers=2"))

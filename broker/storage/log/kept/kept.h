@@ -6,6 +6,7 @@
 //   log*      its record
 //   cursors   {encoded name: record*}
 //   groups    {name of a mirror: committed offset}
+//   unconfirmedGroups  {name of a mirror: true} if its coordinator has not confirmed that offset
 //   whole     the record of its partitioned topic, if it has one
 //   madeMs    when that record, or else the log's, was created
 //   policies  of the topic
