@@ -96,12 +96,14 @@ static void on_activated(struct client_receiver *receiver, bool is_active) {
         consumer->owner->activated(consumer->owner, receiver->link.topic, is_active);
 }
 
-// Notifies the application when the last topic is lost.
+// Notifies the application when the last topic is lost, or any with `ends_with_topic`.
 static void on_ended(struct client_receiver *receiver, client_result result, const char *why) {
     struct client_consumer *consumer = consumer_of(receiver);
     bool goes_on = consumer->pattern && !client_result_denies(result);  // other topics may appear
+    if (consumer->options.ends_with_topic && !consumer->was_opened)
+        return opening_over(consumer, result, why);
     if (goes_on || consumer->is_closing || !consumer->owner->ended) return;
-    for (uint32_t i = 0; i < consumer->part_count; i++) {
+    for (uint32_t i = 0; i < consumer->part_count && !consumer->options.ends_with_topic; i++) {
         if (!consumer->parts[i]->receiver.is_gone) return;
     }
     consumer->owner->ended(consumer->owner, result, why);
@@ -125,13 +127,14 @@ static const struct client_receiver_events receiver_events = {.opened = on_opene
                                                               .closed = on_closed,
                                                               .ended = on_ended};
 
-static void part_add(struct client_consumer *consumer, const char *topic) {
+static void part_add(struct client_consumer *consumer, const char *topic, bool is_partition) {
     const struct client_consumer_options *options = &consumer->options;
     struct part *part = RT_NEW(struct part);
     uint32_t share = options->queue_size_all / (consumer->part_count + 1);
     consumer->parts =
         rt_realloc(consumer->parts, (consumer->part_count + 1) * sizeof(consumer->parts[0]));
     part->consumer = consumer;
+    part->receiver.is_partition = is_partition;
     part->receiver.source = consumer->part_count;
     part->receiver.queue_size = options->queue_size < share ? options->queue_size : share;
     if (!part->receiver.queue_size) part->receiver.queue_size = 1;
@@ -159,12 +162,12 @@ static void partitions_known(struct client_retried_request *retried,
     uint32_t count = 0;
     client_result result = client_partitions_of(response, &count);
     if (!wanted->is_known && result) return opening_over(consumer, result, response->text);
-    if (!wanted->is_known && !count) part_add(consumer, wanted->topic);
+    if (!wanted->is_known && !count) part_add(consumer, wanted->topic, false);
     for (; wanted->partitions < count; wanted->partitions++) {
         rt_buf_clear(&name);
         rt_buf_print(&name, "%s-partition-%u", wanted->topic, wanted->partitions);
         rt_buf_append(&name, RT_BYTES("", 1));
-        part_add(consumer, (const char *)name.data);
+        part_add(consumer, (const char *)name.data, true);
     }
     rt_buf_fini(&name);
     if (wanted->is_known) return;
@@ -242,7 +245,7 @@ static void listed(struct client_retried_request *retried, const struct client_r
     for (size_t i = 0; i < list->topics_count; i++) {
         char *topic = rt_arena_text(&consumer->arena, list->topics[i]);
         if (is_matching(consumer, list->topics[i]) && !has_topic(consumer, topic))
-            part_add(consumer, topic);
+            part_add(consumer, topic, false);
     }
     opening_over(consumer, CLIENT_OK, "");
 }

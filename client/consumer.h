@@ -56,6 +56,9 @@ struct client_consumer_options {
     bool pins_start;
     // A topic without partitions is checked every minute too: it may be created again with some.
     bool awaits_partitions;
+    // The consumer ends when a topic or partition is deleted, instead of creating it again. Missing
+    // partitions of an existing topic are created, even with `expects_topic`.
+    bool ends_with_topic;
     bool expects_topic;  // a missing topic is not created
     bool non_durable;    // delete the subscription with its last consumer
     bool read_compacted;

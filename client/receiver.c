@@ -288,6 +288,13 @@ static void reader_resume(struct client_receiver *receiver) {
     receiver->has_start = true;
 }
 
+static bool creates_missing_topic(const struct client_receiver *receiver) {
+    const struct client_consumer_options *options = receiver->options;
+    if (options->pattern) return false;
+    if (!options->ends_with_topic) return !options->expects_topic;
+    return !receiver->link.was_ready && (receiver->is_partition || !options->expects_topic);
+}
+
 static void on_attach(struct client_link *link, struct proto_pulsar_command *command) {
     struct client_receiver *receiver = receiver_of(link);
     const struct client_consumer_options *options = receiver->options;
@@ -314,7 +321,7 @@ static void on_attach(struct client_link *link, struct proto_pulsar_command *com
                       .has_initial_position = true,
                       .replicate_subscription_state = options->replicates_subscription,
                       .has_replicate_subscription_state = options->replicates_subscription,
-                      .force_topic_creation = !options->pattern && !options->expects_topic,
+                      .force_topic_creation = creates_missing_topic(receiver),
                       .has_force_topic_creation = true,
                       .consumer_epoch = receiver->epoch,
                       .has_consumer_epoch = client_receiver_keeps_order(receiver),

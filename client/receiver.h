@@ -43,6 +43,7 @@ struct client_receiver {
     bool is_paused;
     bool is_stale;  // the broker redelivers the rest of `current`
     bool is_reader, was_opened, is_active;
+    bool is_partition;   // of a requested topic; set before it is opened
     bool is_gone;        // refused for good
     bool is_at_end;      // the topic is terminated and everything was delivered
     uint64_t epoch;      // incremented when all messages are requested again

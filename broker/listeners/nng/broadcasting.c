@@ -4,6 +4,9 @@
 // server nothing. So a topic needs a feed, which the configuration or a request opens. A feed reads
 // as a client without credentials, also if a role has asked for it: SUB sockets get only what any
 // client may read.
+//
+// A feed creates its topic only when it is first opened, or requested again. If it loses the topic
+// or the permission later, it waits for them to return.
 #include "broker/config/config.h"
 #include "broker/listeners/nng/handles.h"
 #include "broker/listeners/nng/reply.h"
@@ -20,7 +23,8 @@ struct feed {
     char *name;              // as it was given, which is what subscribers filter by
     struct rt_list waiting;  // requests that came before the subscriber was open
     unsigned waiting_count;
-    bool is_open, is_configured;
+    enum { FEED_OPENING, FEED_OPEN, FEED_LOST } state;  // of the subscriber
+    bool was_open, is_configured;
 };
 
 struct waiting_request {
@@ -43,6 +47,7 @@ static void waiting_calls_answer(struct feed *feed, const struct broker_handle_r
             broker_nng_call_confirm(request->call, "ok");
         rt_free(request);
     }
+    feed->waiting_count = 0;
 }
 
 static void on_messages_arrived(struct broker_subscriber_owner *owner) {
@@ -63,22 +68,26 @@ static void on_subscriber_ended(struct broker_subscriber_owner *owner,
                                 const struct broker_handle_result *result) {
     struct feed *feed = FEED_OF(owner, owner);
     struct broker_nng_server *server = feed->handle.server;
-    if ((feed->is_open || feed->is_configured) && !server->is_stopping &&
-        rt_log_allows(&server->feed_log_limit, "nng"))
+    const bool is_news = feed->was_open ? feed->state == FEED_OPEN : feed->is_configured;
+    if (is_news && !server->is_stopping && rt_log_allows(&server->feed_log_limit, "nng"))
         rt_log_warn("nng", "cannot broadcast a topic topic=%s why=\"%s\"", feed->name, result->why);
-    broker_nng_handle_close(&feed->handle, result);
+    if (!feed->was_open) return broker_nng_handle_close(&feed->handle, result);
+    feed->state = FEED_LOST;
+    waiting_calls_answer(feed, result);
 }
 
 static void on_subscriber_opened(struct broker_subscriber_owner *owner,
                                  const struct broker_handle_result *result) {
     if (result->status) return on_subscriber_ended(owner, result);
-    FEED_OF(owner, owner)->is_open = true;
-    waiting_calls_answer(FEED_OF(owner, owner), result);
+    struct feed *feed = FEED_OF(owner, owner);
+    feed->state = FEED_OPEN;
+    feed->was_open = true;
+    waiting_calls_answer(feed, result);
 }
 
 static bool feed_is_busy(struct broker_nng_handle *handle) {
     const struct feed *feed = FEED_OF(handle, handle);
-    return feed->is_configured || !feed->is_open ||
+    return feed->is_configured || feed->waiting_count ||
            rt_nng_peer_count(&handle->server->sockets[RT_NNG_PUB]) > 0;
 }
 
@@ -93,6 +102,27 @@ static void feed_close(struct broker_nng_handle *handle,
 static const struct broker_nng_handle_kind feed_kind = {"feed", sizeof(struct feed), FEED_IDLE_MS,
                                                         feed_is_busy, feed_close};
 
+// Replaces the subscriber, if there is one. A non-persistent topic exists only while it has
+// clients, so it is always created.
+static void subscriber_open(struct feed *feed, const struct broker_nng_login *anonymous,
+                            bool creates_topic) {
+    struct broker_service *service = feed->handle.server->service;
+    const bool is_persistent =
+        !rt_bytes_starts_with(rt_bytes_of(feed->name), RT_BYTES_LITERAL("non-persistent:"));
+    const char *const topics[] = {feed->name};
+    const struct broker_subscriber_options options = {
+        .topics = topics,
+        .topic_count = 1,
+        .start = BROKER_START_LATEST,
+        .name = "nng-broadcast",
+        .expects_topic = is_persistent && !creates_topic,
+        .ends_with_topic = is_persistent,
+        .message_bytes_max = (size_t)service->config->expanded_max};
+    if (feed->subscriber) broker_subscriber_close(feed->subscriber, NULL);
+    feed->state = FEED_OPENING;
+    feed->subscriber = broker_subscriber_open(service, &anonymous->user, &options, &feed->owner);
+}
+
 // Returns NULL if there are too many handles.
 static struct feed *feed_find_or_open(struct broker_nng_server *server,
                                       const struct broker_nng_login *anonymous,
@@ -104,19 +134,11 @@ static struct feed *feed_find_or_open(struct broker_nng_server *server,
     struct feed *feed = FEED_OF(handle, handle);
     if (!is_new) return feed;
     feed->name = memcpy(rt_alloc_zero(name.size + 1, 1), name.data, name.size);
-    const char *const topics[] = {feed->name};
-    const struct broker_subscriber_options options = {
-        .topics = topics,
-        .topic_count = 1,
-        .start = BROKER_START_LATEST,
-        .name = "nng-broadcast",
-        .message_bytes_max = (size_t)server->service->config->expanded_max};
     rt_list_init(&feed->waiting);
     feed->owner = (struct broker_subscriber_owner){.opened = on_subscriber_opened,
                                                    .arrived = on_messages_arrived,
                                                    .ended = on_subscriber_ended};
-    feed->subscriber =
-        broker_subscriber_open(server->service, &anonymous->user, &options, &feed->owner);
+    subscriber_open(feed, anonymous, true);
     return feed;
 }
 
@@ -132,6 +154,17 @@ void broker_nng_feeds_renew(struct broker_nng_server *server) {
     }
 }
 
+// Polled because nothing tells a listener that a topic was created.
+void broker_nng_feeds_resume(struct broker_nng_server *server) {
+    struct rt_why why = {{0}};
+    const struct broker_nng_login *anonymous = NULL;
+    for (struct broker_nng_handle *handle = server->handles; handle; handle = handle->hh.next) {
+        if (handle->kind != &feed_kind || FEED_OF(handle, handle)->state != FEED_LOST) continue;
+        if (!anonymous && broker_nng_log_in(server, RT_BYTES(NULL, 0), &anonymous, &why)) return;
+        subscriber_open(FEED_OF(handle, handle), anonymous, false);
+    }
+}
+
 void broker_nng_broadcast(struct broker_nng_server *server, struct broker_nng_call *call) {
     struct rt_why why = {{0}};
     const struct broker_nng_login *anonymous = NULL;
@@ -143,7 +176,8 @@ void broker_nng_broadcast(struct broker_nng_server *server, struct broker_nng_ca
                                       "this broker serves no SUB sockets: set geminga.nngSubUrl");
     struct feed *feed = feed_find_or_open(server, anonymous, server->request.topic_as_given);
     if (!feed) return broker_nng_call_refuse_handle(call);
-    if (feed->is_open) return broker_nng_call_confirm(call, "ok");
+    if (feed->state == FEED_OPEN) return broker_nng_call_confirm(call, "ok");
+    if (feed->was_open && !feed->waiting_count) subscriber_open(feed, anonymous, true);
     if (feed->waiting_count == WAITING_MAX)
         return broker_nng_call_refuse(call, "busy", "the topic is being opened");
     struct waiting_request *request = RT_NEW(struct waiting_request);

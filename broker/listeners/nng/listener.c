@@ -128,6 +128,7 @@ static void on_sweep_timer(struct rt_timer *timer) {
     uint64_t now_ns = rt_loop_now(server->loop), kept_ns = REPLY_KEPT_S * RT_NS_PER_S;
     sockets_follow_reachability(server);
     if (self->sweep_count++ % FEED_RETRY_SWEEPS == 0) broker_nng_feeds_renew(server);
+    broker_nng_feeds_resume(server);
     broker_nng_handles_close_idle(server);
     broker_nng_key_waits_sweep(server);
     broker_nng_logins_forget(server);

@@ -19,5 +19,7 @@ void broker_nng_ack_or_nack(struct broker_nng_server *server, struct broker_nng_
 void broker_nng_broadcast(struct broker_nng_server *server, struct broker_nng_call *call);
 // Opens the feeds of geminga.nngSubTopics that are not open, and keeps the others from closing.
 void broker_nng_feeds_renew(struct broker_nng_server *server);
+// Called every second. Lets the feeds that have lost their topic look for it again.
+void broker_nng_feeds_resume(struct broker_nng_server *server);
 
 #endif

@@ -109,6 +109,7 @@ static struct client_consumer_options options_convert(
                                             .pins_start = true,
                                             .awaits_partitions = options->awaits_partitions,
                                             .expects_topic = options->expects_topic,
+                                            .ends_with_topic = options->ends_with_topic,
                                             .non_durable = options->is_non_durable,
                                             .read_compacted = options->reads_compacted,
                                             .priority = options->priority,

@@ -53,6 +53,7 @@ struct broker_subscriber_options {
     int32_t priority;
     bool reads_compacted;
     bool expects_topic;           // a missing topic is not created
+    bool ends_with_topic;         // a deleted topic or partition ends it, and is not created again
     bool awaits_partitions;       // also follows a topic that is created again with partitions
     uint32_t credits;             // [1000] messages that each topic sends ahead,
     uint32_t credits_all;         // [50000] and all topics together

@@ -1,6 +1,8 @@
 """nngcat and pynng against `geminga standalone --nng-url`, both ways with Pulsar's client. wide/nng_faults has what
 takes longer."""
 
+import contextlib
+import json
 import os
 import re
 import shutil
@@ -319,6 +321,64 @@ class DepartureTest(unittest.TestCase):
             peer, _ = self.peer(protocol, suffix)
             peer.sendall(struct.pack(">BQ", 1, 2 * len(self.LARGE)) + self.LARGE)
         self.server.stop()
+
+
+class DeletedTopicsTest(unittest.TestCase):
+    def setUp(self):
+        self.server = NngStandalone(("geminga.nngSubTopics=configured", "geminga.deletedTopicRetentionSeconds=86400"))
+        self.server.start()
+        self.addCleanup(self.server.stop)
+        self.nng = self.enterContext(Requester(self.server.ipc))
+        self.sub = self.enterContext(pynng.Sub0(dial=f"{self.server.ipc}.sub", topics="", recv_timeout=100))
+
+    def admin(self, method, path, body=None):
+        status, text = request(self.server.http_port, method, f"/admin/v2/{path}", body)
+        self.assertLess(status, 300, text)
+        return json.loads(text or "null")
+
+    def await_broadcast(self, topic, payload):
+        """Publishes over REST, which leaves no producer that would create the topic again."""
+        def arrives():
+            request(self.server.http_port, "POST", f"/topics/persistent/public/default/{topic}",
+                    {"messages": [{"payload": payload}]})
+            with contextlib.suppress(pynng.Timeout):
+                while (reply := Reply(self.sub.recv())).kind != topic or reply.payload != payload.encode():
+                    pass
+                return True
+        wait_until(f"a broadcast of {topic}", arrives)
+
+    def test_a_broadcast_leaves_a_deleted_topic_deleted_and_goes_on_when_it_returns(self):
+        space = "persistent/public/default"
+        self.admin("PUT", f"{space}/parted/partitions", 2)
+        topics = {"configured": "", "requested": "", "parted": "/partitions"}
+        for topic in topics:
+            if topic != "configured":
+                self.nng.must(f"broadcast {topic}")
+            self.await_broadcast(topic, "before")
+        for topic, suffix in topics.items():
+            self.admin("DELETE", f"{space}/{topic}{suffix}?force=true")
+        time.sleep(6)  # longer than the pause before a configured topic is opened again
+        self.assertEqual(self.admin("GET", space), [])
+        rows = self.admin("GET", "deletedTopics")
+        self.assertEqual(len(rows), len(topics))
+        for row in rows:
+            self.admin("POST", f"deletedTopics/public/default/{row['id']}")
+        for topic in topics:
+            self.await_broadcast(topic, "after")
+
+    def test_a_broadcast_follows_a_topic_that_is_created_again_with_other_partitions(self):
+        path = "persistent/public/default/prices"
+        self.admin("PUT", f"{path}/partitions", 2)
+        self.nng.must("broadcast prices")
+        self.admin("DELETE", f"{path}/partitions?force=true")
+        self.admin("PUT", path)
+        self.await_broadcast("prices", "plain")
+        self.admin("DELETE", f"{path}?force=true")
+        wait_until("the feed has lost its topic twice",
+                   lambda: self.server.whole_log().count("cannot broadcast a topic topic=prices") == 2)
+        self.nng.must("broadcast prices")
+        self.assertIn(f"persistent://{path.removeprefix('persistent/')}", self.admin("GET", "persistent/public/default"))
+        self.await_broadcast("prices", "requested")
 
 
 class SecureStandalone(NngStandalone):
