@@ -1,7 +1,8 @@
 // Reports what would be lost with this region, in the admin API and as metrics.
 //
 // A scrape cannot wait for a survey, so it gets the last result and starts the next survey. Only
-// the leader of the brokers has these metrics.
+// the leader of the brokers has these metrics. They count what geo-replication lacks; a standby
+// has its own (broker/standby/report.c).
 #include <inttypes.h>
 
 #include "broker/http/call/fields.h"
@@ -105,7 +106,8 @@ static void gaps_print(struct rt_buf *out, const json_t *status, const json_t *s
 static void status_print(const json_t *status, uint64_t age_s, struct rt_buf *out) {
     static const struct {
         const char *name, *member, *help;
-    } rows[] = {{"loss_messages", "messages", "Messages that no other cluster has; NaN: not known"},
+    } rows[] = {{"loss_messages", "messages",
+                 "Messages that no geo-replicated cluster has; a standby may. NaN: not known"},
                 {"loss_seconds", "seconds", "Age of the oldest of these messages; NaN: not known"},
                 {"unknown_topics", "unknownTopics", "Replicated topics whose loss is not known"}};
     json_t *spaces = json_object_get(status, "namespaces"), *space;
@@ -118,7 +120,8 @@ static void status_print(const json_t *status, uint64_t age_s, struct rt_buf *ou
             if (value) sample_print(out, rows[i].name, status, space, NULL, NULL, value);
         }
     }
-    header_print(out, "unprotected", "What the loss of this region would take along, by kind");
+    header_print(out, "unprotected",
+                 "What geo-replication does not protect, by kind; a standby may");
     gaps_print(out, status, NULL);
     json_array_foreach(spaces, at, space) gaps_print(out, status, space);
     header_print(out, "status_age_seconds", "Age of the other metrics of the region");
@@ -193,7 +196,7 @@ static const struct admin_route routes[] = {
     {"GET", "/admin/v2/region/pair", ADMIN_SUPERUSER, get_standby_pair_status,
      .help = "Get the role of this cluster, and how far its standby is behind"},
     {"GET", "/admin/v2/region/status", ADMIN_SUPERUSER, get_status, sizeof(struct status_call),
-     "Get what the loss of this region would cost, and what is not protected"},
+     "Get what the loss of this region and any standby would cost, and what is not protected"},
     {"GET", REGION_SHARE_PATH, ADMIN_SUPERUSER, get_broker_tally, sizeof(struct share_call),
      "Get this broker's share of the status of the region, for another broker"},
 };

@@ -172,7 +172,7 @@ groups:
         expr: geminga_region_loss_seconds > 300 or geminga_region_unknown_topics > 0
         for: 5m
         labels: {severity: warning}
-        annotations: {summary: "The loss of {{ $labels.cluster }} would cost {{ $labels.namespace }} over 5 minutes of messages, or an unknown amount", runbook_url: "docs/run-book.md#backup-and-replication-alerts"}
+        annotations: {summary: "Geo-replication of {{ $labels.namespace }} from {{ $labels.cluster }} is over 5 minutes behind, or its lag is unknown", runbook_url: "docs/run-book.md#backup-and-replication-alerts"}
       # Only the leading broker has these metrics, and another one may take over.
       - alert: GemingaStandbyBehind
         expr: max without (instance, pod) (geminga_standby_problem == 1 unless on (job, instance) geminga_standby_role{standby_role="fenced"})

@@ -75,6 +75,10 @@ class TwoRegions(unittest.TestCase):
         self.assertIn("such as audit\\u001b on", screen)
         self.assertIn("There is no backup", screen)
         self.assertEqual(east.metric("geminga_region_loss_messages"), 25)
+        with urllib.request.urlopen(f"{east.http}/metrics", timeout=START_TIMEOUT_S) as answer:
+            page = answer.read().decode()
+        for name in "loss_messages", "unprotected":
+            self.assertRegex(page, f"# HELP geminga_region_{name} .*geo-replicat.*standby")
 
         batches_send(east, "many", 1500, 2)
         loss = namespace_of(status())["loss"]
