@@ -199,10 +199,6 @@ void nng_listen(unsigned region, unsigned topic) {
     (void)application_start(region, topic, false);
 }
 
-bool nng_may_have_feed(unsigned region, unsigned topic) {
-    return applications[region][topic][false].node != NULL;
-}
-
 void nng_listener_kill(unsigned region, unsigned topic) {
     application_kill(&applications[region][topic][false]);
 }

@@ -8,8 +8,6 @@
 // These start the process unless it is connected, and return at once.
 void nng_push(unsigned region, unsigned topic, unsigned number);
 void nng_listen(unsigned region, unsigned topic);  // asks for a broadcast by REQ
-// Whether the broker may still read the topic for SUB sockets, and so creates it again.
-bool nng_may_have_feed(unsigned region, unsigned topic);
 
 void nng_listener_kill(unsigned region, unsigned topic);
 // Kills both. Returns when the last PUSH socket of the topic ended; 0: there was none.

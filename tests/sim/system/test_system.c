@@ -294,6 +294,27 @@ Test(sim_system, a_broadcast_lacks_nothing_after_an_unload_before_its_first_mess
     }
 }
 
+// The step's number decides whether sweeps pass before the topic returns.
+Test(sim_system, a_broadcast_goes_on_when_its_deleted_topic_returns) {
+    static const char *const deletions[] = {"delete the topic and bring it back",
+                                            "delete the topic and create it again"};
+    for (unsigned seed = 0; seed < 16; seed++) {
+        const unsigned topic = seed % 2;
+        const struct plan plan = {
+            .seed = seed + 1,
+            .features =
+                WITH(NNG) | WITH(NNG_SUB) | WITH(PARTITIONS) | (seed % 3 ? WITH(TWO_BROKERS) : 0),
+            .step_count = 5,
+            .steps = {{act_find("listen by nng"), .topic = topic, .number = 1, .pause_ms = 300},
+                      {act_find("publish"), .topic = topic, .pause_ms = 300},
+                      {act_find(deletions[seed / 8]), .topic = topic, .number = seed / 2 % 2},
+                      {act_find("listen by nng"), .topic = topic, .number = 1, .pause_ms = 300},
+                      {act_find("publish"), .topic = topic}}};
+        struct verdict verdict = plan_judge(&plan, 0, true);
+        cr_expect_str_empty(verdict.rule, "seed %u: %s", seed + 1, verdict.text);
+    }
+}
+
 // The consumer comes after the repair, and after the recovery from the crash.
 Test(sim_system, priorities_outlast_objects_that_are_missing_while_a_topic_loads) {
     for (uint64_t seed = 1; seed <= 4; seed++) {

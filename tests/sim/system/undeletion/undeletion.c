@@ -7,7 +7,6 @@
 #include "tests/sim/system/clients.h"
 #include "tests/sim/system/fetchers.h"
 #include "tests/sim/system/kafka/offsets.h"
-#include "tests/sim/system/nng_one_way.h"
 #include "tests/sim/system/oracle.h"
 #include "tests/sim/system/together/together.h"
 
@@ -16,13 +15,12 @@
 
 enum { ID_SIZE = 24, SWEEPS_MS = 5000, RETURN_MS = 40, TRIES_MAX = 60 };
 
-// These topics are not kept, do not return into their namespace, return without some state, or
-// have a client that cannot be stopped.
+// These topics are not kept, do not return into their namespace, or return without some state.
 static bool is_exempt(const struct step *step) {
     const uint64_t features =
         WITH(REPLICATION) | WITH(SHADOWS) | WITH(HALVES) | WITH(RETRIES) | WITH(TRACE);
     return (run.plan->features & features) || run.has_offload_policy || has_trait(FULL_BOOKIES) ||
-           (has_guests() && step->topic == 0) || nng_may_have_feed(step->region, step->topic);
+           (has_guests() && step->topic == 0);
 }
 
 static bool id_find(unsigned region, unsigned topic, char id[ID_SIZE]) {
