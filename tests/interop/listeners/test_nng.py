@@ -377,7 +377,7 @@ class DeletedTopicsTest(unittest.TestCase):
         wait_until("the feed has lost its topic twice",
                    lambda: self.server.whole_log().count("cannot broadcast a topic topic=prices") == 2)
         self.nng.must("broadcast prices")
-        self.assertIn(f"persistent://{path.removeprefix('persistent/')}", self.admin("GET", "persistent/public/default"))
+        self.assertIn("persistent://public/default/prices", self.admin("GET", "persistent/public/default"))
         self.await_broadcast("prices", "requested")
 
 
