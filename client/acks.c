@@ -5,7 +5,11 @@
 
 #include "runtime/hash.h"
 
-enum { WORD_BITS = 64 };
+enum {
+    WORD_BITS = 64,
+    // A batch that another consumer or a dead letter policy finishes is never completed here.
+    UNFINISHED_MAX = 1 << 16
+};
 
 // A filter in the broker may deliver an entry again with fewer messages, which have other indexes.
 struct ack_key {
@@ -18,8 +22,9 @@ struct client_ack {
     struct rt_list due;  // linked while it has to be sent
     int32_t size, left;  // messages in the batch; left 0: the whole entry
     bool has_own;        // the application has acknowledged one of them
-    bool has_removed;    // a bit was cleared for a message that the application has not seen
-    uint64_t words[];    // bit 1: unacknowledged; least significant bit first
+    // Two bitmaps, least significant bit first: the unacknowledged messages, then those that count
+    // as acknowledged only because they were removed from the batch.
+    uint64_t words[];
 };
 
 void client_acks_init(struct client_acks *acks, bool within_batches) {
@@ -27,9 +32,13 @@ void client_acks_init(struct client_acks *acks, bool within_batches) {
     rt_list_init(&acks->due);
 }
 
-static void ack_free(struct client_acks *acks, struct client_ack *ack) {
+static void due_remove(struct client_acks *acks, struct client_ack *ack) {
     if (rt_list_is_linked(&ack->due)) acks->due_count--;
     rt_list_remove(&ack->due);
+}
+
+static void ack_free(struct client_acks *acks, struct client_ack *ack) {
+    due_remove(acks, ack);
     HASH_DEL(acks->entries, ack);
     rt_free(ack);
 }
@@ -51,24 +60,41 @@ static struct client_ack *ack_find(const struct client_acks *acks, const struct 
     return ack;
 }
 
+static uint64_t bit_of(int32_t index) {
+    return UINT64_C(1) << index % WORD_BITS;
+}
+
+static uint64_t *removed_word(struct client_ack *ack, int32_t index) {
+    return &ack->words[words_of(ack->size) + (size_t)index / WORD_BITS];
+}
+
+// With `within_batches`, the broker has been told all that is not due.
+static void oldest_forget(struct client_acks *acks) {
+    while (acks->within_batches && HASH_COUNT(acks->entries) >= UNFINISHED_MAX &&
+           !rt_list_is_linked(&acks->entries->due))
+        ack_free(acks, acks->entries);
+}
+
 static struct client_ack *ack_get(struct client_acks *acks, const struct client_id *id) {
     struct client_ack *ack = ack_find(acks, id);
     int32_t size = id->batch_index < 0 ? 0 : id->batch_size;
     if (ack) return ack;
-    ack = rt_alloc_zero(1, sizeof(*ack) + words_of(size) * sizeof(ack->words[0]));
+    oldest_forget(acks);
+    ack = rt_alloc_zero(1, sizeof(*ack) + 2 * words_of(size) * sizeof(ack->words[0]));
     ack->key = (struct ack_key){id->ledger, id->entry, id->batch_size};
     ack->size = ack->left = size;
     rt_list_init(&ack->due);
-    for (int32_t i = 0; i < size; i++) ack->words[i / WORD_BITS] |= UINT64_C(1) << i % WORD_BITS;
+    for (int32_t i = 0; i < size; i++) ack->words[i / WORD_BITS] |= bit_of(i);
     HASH_ADD(hh, acks->entries, key, sizeof(ack->key), ack);
     return ack;
 }
 
-static void message_clear(struct client_ack *ack, int32_t index) {
-    uint64_t bit = UINT64_C(1) << index % WORD_BITS;
-    if (!(ack->words[index / WORD_BITS] & bit)) return;
-    ack->words[index / WORD_BITS] &= ~bit;
+// Returns whether the message was unacknowledged.
+static bool message_clear(struct client_ack *ack, int32_t index) {
+    if (!(ack->words[index / WORD_BITS] & bit_of(index))) return false;
+    ack->words[index / WORD_BITS] &= ~bit_of(index);
     ack->left--;
+    return true;
 }
 
 static void due_add(struct client_acks *acks, struct client_ack *ack) {
@@ -77,23 +103,22 @@ static void due_add(struct client_acks *acks, struct client_ack *ack) {
     acks->due_count++;
 }
 
-static struct client_ack *ack_add(struct client_acks *acks, const struct client_id *id,
-                                  bool is_sent) {
-    struct client_ack *ack = ack_get(acks, id);
-    if (id->batch_index < 0)
-        ack->left = 0;
-    else if (id->batch_index < ack->size)
-        message_clear(ack, id->batch_index);
-    if (ack->left == 0 || is_sent) due_add(acks, ack);
-    return ack;
-}
-
 void client_acks_add(struct client_acks *acks, const struct client_id *id) {
-    ack_add(acks, id, acks->within_batches)->has_own = true;
+    struct client_ack *ack = ack_get(acks, id);
+    const int32_t index = id->batch_index;
+    if (index < 0)
+        ack->left = 0;
+    else if (index < ack->size && !message_clear(ack, index))
+        *removed_word(ack, index) &= ~bit_of(index);
+    ack->has_own = true;
+    if (ack->left == 0 || acks->within_batches) due_add(acks, ack);
 }
 
 void client_acks_add_removed(struct client_acks *acks, const struct client_id *id, bool is_filler) {
-    ack_add(acks, id, acks->within_batches && !is_filler)->has_removed = true;
+    struct client_ack *ack = ack_get(acks, id);
+    const int32_t index = id->batch_index;
+    if (index < ack->size && message_clear(ack, index)) *removed_word(ack, index) |= bit_of(index);
+    if (ack->left == 0 || (acks->within_batches && !is_filler)) due_add(acks, ack);
 }
 
 void client_acks_forget_removed(struct client_acks *acks, const struct client_id *id) {
@@ -101,18 +126,26 @@ void client_acks_forget_removed(struct client_acks *acks, const struct client_id
     if (ack && !ack->has_own && !rt_list_is_linked(&ack->due)) ack_free(acks, ack);
 }
 
-bool client_acks_has(const struct client_acks *acks, const struct client_id *id) {
-    const struct client_ack *ack = ack_find(acks, id);
-    int32_t index = id->batch_index;
+static bool ack_has(const struct client_ack *ack, int32_t index) {
     if (!ack) return false;
     if (ack->left == 0) return true;
-    return index >= 0 && index < ack->size &&
-           !(ack->words[index / WORD_BITS] >> index % WORD_BITS & 1);
+    return index >= 0 && index < ack->size && !(ack->words[index / WORD_BITS] & bit_of(index));
 }
 
-bool client_acks_has_own(const struct client_acks *acks, const struct client_id *id) {
-    const struct client_ack *ack = ack_find(acks, id);
-    return ack && !ack->has_removed && client_acks_has(acks, id);
+bool client_acks_has(const struct client_acks *acks, const struct client_id *id) {
+    return ack_has(ack_find(acks, id), id->batch_index);
+}
+
+bool client_acks_note_received(struct client_acks *acks, const struct client_id *id) {
+    struct client_ack *ack = ack_find(acks, id);
+    const int32_t index = id->batch_index;
+    if (ack && index >= 0 && index < ack->size && *removed_word(ack, index) & bit_of(index)) {
+        *removed_word(ack, index) &= ~bit_of(index);
+        ack->words[index / WORD_BITS] |= bit_of(index);
+        ack->left++;
+        if (!acks->within_batches) due_remove(acks, ack);
+    }
+    return ack_has(ack, index);
 }
 
 // Drops acknowledgements that a cumulative one covers.
@@ -137,7 +170,7 @@ void client_acks_add_up_to(struct client_acks *acks, const struct client_id *id)
     if (id->batch_index >= 0) {
         struct client_ack *ack = ack_get(acks, id);
         ack->has_own = true;
-        for (int32_t i = 0; i <= id->batch_index && i < ack->size; i++) message_clear(ack, i);
+        for (int32_t i = 0; i <= id->batch_index && i < ack->size; i++) (void)message_clear(ack, i);
         if (ack->left == 0) {
             up_to.batch_index = -1;
             ack_free(acks, ack);
@@ -179,8 +212,7 @@ size_t client_acks_take(struct client_acks *acks, struct rt_arena *arena,
             continue;
         }
         set_fill(ack, arena, id);
-        rt_list_remove(&ack->due);
-        acks->due_count--;
+        due_remove(acks, ack);
     }
     assert(acks->due_count == 0);
     *ids = list;

@@ -34,8 +34,9 @@ void client_acks_add_removed(struct client_acks *acks, const struct client_id *i
 void client_acks_forget_removed(struct client_acks *acks, const struct client_id *id);
 // Whether the message was acknowledged. An entry is known until all of it has been sent.
 bool client_acks_has(const struct client_acks *acks, const struct client_id *id);
-// The same, but false in a batch with removed messages: another filter may deliver one of those.
-bool client_acks_has_own(const struct client_acks *acks, const struct client_id *id);
+// Notes that a message of a batch has arrived, and returns whether the application has acknowledged
+// it. If an earlier delivery had it removed, it counts as unacknowledged from now on.
+bool client_acks_note_received(struct client_acks *acks, const struct client_id *id);
 
 // Return the acknowledgements to send, in the arena, and forget them.
 size_t client_acks_take(struct client_acks *acks, struct rt_arena *arena,

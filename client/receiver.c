@@ -186,7 +186,8 @@ static bool current_next(struct client_receiver *receiver) {
     removed.batch_index = current->index;
     removed.batch_size = current->count;
     bool has_next = client_unpack_next(current, &receiver->message);
-    if (current->count <= 0 || receiver->is_reader) return has_next;
+    if (current->count <= 0 || receiver->is_reader || current->count == receiver->spent_size)
+        return has_next;
     // The application may take nothing more after the last message of the batch.
     if (has_next && receiver->ack_set) client_unpack_skip_fillers(current);
     for (; removed.batch_index < current->index; removed.batch_index++) {
@@ -202,7 +203,7 @@ static bool current_next(struct client_receiver *receiver) {
 static bool is_spent_copy(struct client_receiver *receiver, const struct client_id *id) {
     if (id->batch_size <= 1 || receiver->is_reader || receiver->is_non_persistent) return false;
     if (id->batch_size == receiver->spent_size) return true;
-    if (!client_acks_has_own(&receiver->acks, id)) return false;
+    if (!client_acks_note_received(&receiver->acks, id)) return false;
     client_receiver_ack(receiver, id);
     return true;
 }

@@ -363,6 +363,32 @@ class ConsumerFilters(FilterCase):
             consumer.send(json.dumps({"messageId": own}))
         self.await_figure("msgBacklog", 1)
 
+    def test_a_websocket_gets_no_acknowledged_message_of_a_compacted_batch_again(self):
+        self.create()
+        self.send(range(4), batch=4, key=lambda n: str(n % 3))
+        self.check(204, "PUT", f"{self.path}/compaction")
+        wait_until("the compaction", lambda: self.check(200, "GET", f"{self.path}/compaction")["status"] == "SUCCESS")
+        consumer = websocket.create_connection(
+            f"ws://127.0.0.1:{self.server.http_port}/ws/v2/consumer/{self.path}/s"
+            "?pullMode=true&readCompacted=true&negativeAckRedeliveryDelay=1", timeout=TIMEOUT_S)
+        self.addCleanup(consumer.close)
+
+        def take(numbers):
+            consumer.send(json.dumps({"type": "permit", "permitMessages": len(numbers)}))
+            messages = [json.loads(consumer.recv()) for _ in numbers]
+            self.assertEqual([int(message["properties"]["n"]) for message in messages], numbers)
+            return [message["messageId"] for message in messages]
+
+        one, two, three = take([1, 2, 3])
+        consumer.send(json.dumps({"type": "negativeAcknowledge", "messageId": two}))
+        wait_until("the batch is sent again", lambda: self.figures()["msgOutCounter"] > 4)
+        for own in one, three:
+            consumer.send(json.dumps({"messageId": own}))
+        self.send([9])
+        for own in take([2, 9]):
+            consumer.send(json.dumps({"messageId": own}))
+        self.await_figure("msgBacklog", 0)
+
     def test_a_websocket_names_a_filter(self):
         self.send(range(8), batch=4)
         address = f"ws://127.0.0.1:{self.server.http_port}/ws/v2/reader/{self.path}?"

@@ -74,6 +74,23 @@ Test(client_acks, a_partial_ack_of_a_batch_lists_its_unacknowledged_messages) {
     fini(&f);
 }
 
+// Other consumers acknowledge the rest of each batch.
+Test(client_acks, the_oldest_unfinished_batch_is_forgotten_once_the_broker_knows_of_it) {
+    enum { MANY = 70000 };
+    for (unsigned within_batches = 0; within_batches < 2; within_batches++) {
+        struct fixture f = {.count = 0};
+        const struct client_id oldest = member(0, 0, 2), newest = member(MANY, 0, 2);
+        client_acks_init(&f.acks, within_batches);
+        for (int64_t entry = 0; entry < MANY; entry++) add(&f, entry, 0, 2);
+        take(&f);
+        cr_assert_eq(f.count, within_batches ? MANY : 0);
+        add(&f, MANY, 0, 2);
+        cr_assert_eq(client_acks_has(&f.acks, &oldest), !within_batches);
+        cr_assert(client_acks_has(&f.acks, &newest));
+        fini(&f);
+    }
+}
+
 Test(client_acks, without_batch_index_acks_a_cumulative_ack_stops_before_a_partial_batch) {
     struct fixture f = {.count = 0};
     struct proto_pulsar_id id;

@@ -270,7 +270,7 @@ static void batch_ack(int32_t index) {
 }
 
 // The application has rejected "a". It acknowledges "b" when the copy is on its way.
-static void copy_take(void) {
+static void copy_take(const char *letters) {
     static struct client_local local = {.execute = command_execute};
     static struct client_channel channel = {
         .client = &client, .state = CHANNEL_READY, .is_local = true};
@@ -278,16 +278,16 @@ static void copy_take(void) {
     client.options.local = &local;
     receiver.link.channel = &channel;
     receiver.link.state = LINK_READY;
-    batch_deliver("abc", 0);
+    batch_deliver(letters, 0);
     batches_take();
     batch_ack(1);
-    batch_deliver("abc", 1);
+    batch_deliver(letters, 1);
     batches_take();
 }
 
 static void copies_take(struct rt_task *task) {
     (void)task;
-    copy_take();
+    copy_take("abc");
     batch_deliver("abc", 2);
     batch_ack(0);
     batch_ack(2);
@@ -298,6 +298,38 @@ static void copies_take(struct rt_task *task) {
 
 Test(client_receiver, a_redelivered_batch_omits_messages_that_were_acknowledged_meanwhile) {
     taken_check(copies_take, "abcac");
+}
+
+static void padded_copies_take(struct rt_task *task) {
+    (void)task;
+    copy_take("ab-");
+    cr_assert_eq(first_unacknowledged, 0);
+    batch_deliver("ab-", 2);
+    batch_ack(0);
+    cr_assert_eq(first_unacknowledged, 1);
+    batches_take();
+    cr_assert_null(receiver.acks.entries);
+    client_receiver_fini(&receiver);
+}
+
+Test(client_receiver, a_batch_with_removed_messages_omits_acknowledged_ones_too) {
+    taken_check(padded_copies_take, "aba");
+}
+
+static void former_filler_ack(struct rt_task *task) {
+    (void)task;
+    copy_take("ab-");
+    batch_deliver("abc", 2);
+    batches_take();
+    batch_ack(0);
+    cr_assert_eq(first_unacknowledged, 0);
+    batch_ack(2);
+    cr_assert_eq(first_unacknowledged, 1);
+    client_receiver_fini(&receiver);
+}
+
+Test(client_receiver, only_the_application_acknowledges_a_message_in_the_place_of_a_filler) {
+    taken_check(former_filler_ack, "abaac");
 }
 
 static void padded_batches_take(struct rt_task *task) {
@@ -317,7 +349,7 @@ Test(client_receiver, a_message_in_the_place_of_a_former_filler_is_no_copy) {
 static void non_persistent_batches_take(struct rt_task *task) {
     (void)task;
     topic.is_non_persistent = true;
-    copy_take();
+    copy_take("abc");
     client_receiver_fini(&receiver);
 }
 
