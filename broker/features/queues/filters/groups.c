@@ -62,15 +62,14 @@ static bool client_has_prefix(const struct broker_consumer *consumer, const char
 }
 
 // Returns the level of doubt from which the consumer gets padded batches. Geminga's client
-// acknowledges fillers by itself, so it can always finish one. It also merges the acknowledgements
-// of deliveries of equal size, so it needs padding when the layout is in doubt.
+// acknowledges fillers by itself, so it can always finish one. It gets no cut batch, whose ids
+// would stop counting once the batch has been sent again with padding.
 static enum filter_doubt padding_doubt_threshold(const struct broker_consumer *consumer,
                                                  const struct filter_request *request) {
     if (!consumer->subscription->cursor) return FILTER_DOUBT_NEVER;
-    if (filter_request_keeps_indexes(request)) return FILTER_DOUBT_NONE;
     bool is_own =
         client_has_prefix(consumer, "Geminga") || client_has_prefix(consumer, "WebSocket");
-    return is_own ? FILTER_DOUBT_LAYOUT : FILTER_DOUBT_NEVER;
+    return is_own || filter_request_keeps_indexes(request) ? FILTER_DOUBT_NONE : FILTER_DOUBT_NEVER;
 }
 
 void filter_member_add(struct filter_subscription *self, struct broker_consumer *consumer) {

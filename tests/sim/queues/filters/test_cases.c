@@ -309,6 +309,42 @@ Test(filters, our_client_does_not_add_up_acknowledgements_of_two_layouts) {
     stage_close();
 }
 
+// The worker holds 0, 1 and 2. It acknowledges 2 when the batch has come again because of 1.
+static void late_ack_check(void) {
+    const struct held rejected = one.held[1], late = one.held[2];
+    worker_answer(&one, one.held[0], ACK);
+    worker_answer(&one, rejected, NACK);
+    cluster_pass_ms(1000);
+    worker_answer(&one, late, ACK);
+    one.count = 0;
+    expect(&one, "1");
+    cr_assert_eq(workers_backlog(), 1);
+    reopen(&one);
+    expect(&one, "1");
+    all_ack(&one);
+    AWAIT(!workers_backlog());
+    stage_close();
+}
+
+Test(filters, our_client_omits_acknowledged_messages_after_a_change_of_the_filter) {
+    workers_as_own_client(true);
+    one.acks_within_batches = true;
+    (void)filter_replace("n < 3", "0 1 2");
+    late_ack_check();
+}
+
+Test(filters, our_client_omits_acknowledged_messages_after_an_unload) {
+    workers_as_own_client(true);
+    stage_open("n < 3");
+    workers_send(0, 4);
+    workers_admin("PUT", "/unload", NULL);
+    one.condition = "n >= 0";
+    one.acks_within_batches = true;
+    worker_open(&one);
+    expect(&one, "0 1 2");
+    late_ack_check();
+}
+
 Test(filters, ids_of_a_consumer_with_another_filter_remove_nothing) {
     workers_as_own_client(true);
     stage_open("");

@@ -53,7 +53,7 @@ static void stage_open(uint64_t seed) {
         worker->queue_size = 1 + chance(60);
     }
     drill.changes = drill.filters_subscription && seed % 2;
-    workers_as_own_client(drill.changes && (!drill.transacts || chance(2)));
+    workers_as_own_client((drill.changes && !drill.transacts) || chance(2));
     workers_open(seed, (enum proto_pulsar_compression)chance(5));
     workers_set_filter(drill.filters_subscription ? "n % 5 <> 1" : "", true);
     drill.reader.condition = conditions[0];
