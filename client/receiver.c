@@ -66,8 +66,11 @@ static bool is_before_start(const struct client_receiver *receiver, const struct
     if (id->ledger != start->ledger || id->entry != start->entry)
         return start->is_chunked && !receiver->start_inclusive && client_id_compare(id, start) < 0;
     if (start->batch_index < 0 || id->batch_index < 0) return !receiver->start_inclusive;
-    return receiver->start_inclusive ? id->batch_index < start->batch_index
-                                     : id->batch_index <= start->batch_index;
+    // Under a filter, a consumer's id has the stored index, in a batch with one more place. A
+    // reader gets that batch cut, and any of the messages that it lacks may have preceded this one.
+    const int64_t cut = (int64_t)start->batch_size - 1 - id->batch_size;
+    const int64_t index = id->batch_index + (cut > 0 ? cut : 0);
+    return receiver->start_inclusive ? index < start->batch_index : index <= start->batch_index;
 }
 
 // A reader goes on behind a message that it cannot deliver. Otherwise it would wait for that

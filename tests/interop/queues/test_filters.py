@@ -389,6 +389,21 @@ class ConsumerFilters(FilterCase):
             consumer.send(json.dumps({"messageId": own}))
         self.await_figure("msgBacklog", 0)
 
+    def test_a_websocket_reader_goes_on_behind_the_id_of_a_consumer_with_its_filter(self):
+        def take(place, query, numbers):
+            query = urllib.parse.urlencode(query | {"queue.filter": "n > 1"})
+            peer = websocket.create_connection(f"ws://127.0.0.1:{self.server.http_port}/ws/v2/{place}?{query}",
+                                               timeout=TIMEOUT_S)
+            self.addCleanup(peer.close)
+            messages = [json.loads(peer.recv()) for _ in numbers]
+            self.assertEqual([int(message["properties"]["n"]) for message in messages], numbers)
+            return messages[-1]["messageId"]
+
+        self.create()
+        self.send(range(5), batch=5)
+        self.send([8, 9])
+        take(f"reader/{self.path}", {"messageId": take(f"consumer/{self.path}/s", {}, [2])}, [3, 4])
+
     def test_a_websocket_names_a_filter(self):
         self.send(range(8), batch=4)
         address = f"ws://127.0.0.1:{self.server.http_port}/ws/v2/reader/{self.path}?"

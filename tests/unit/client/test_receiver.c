@@ -346,6 +346,41 @@ Test(client_receiver, a_message_in_the_place_of_a_former_filler_is_no_copy) {
     taken_check(padded_batches_take, "aab");
 }
 
+// The reader starts behind a message of a padded batch.
+static void start_check(const char *padded, int32_t index, const char *batch,
+                        const char *expected) {
+    const struct client_consumer_options reading = {
+        .subscription = "reader",
+        .start = {.ledger = 3, .batch_index = index, .batch_size = (int32_t)strlen(padded)},
+        .ack_count_max = 100};
+    memset(topic.taken, 0, sizeof(topic.taken));
+    receiver = (struct client_receiver){.queue_size = 100};
+    client_receiver_open(&receiver, &client, "topic", true, &reading, NULL);
+    rt_timer_cancel(&receiver.link.timer);
+    batch_deliver(batch, 0);
+    batches_take();
+    cr_expect_str_eq(topic.taken, expected, "%s behind %d of %s gives %s", batch, index, padded,
+                     topic.taken);
+    client_receiver_fini(&receiver);
+}
+
+static void cut_batches_read(struct rt_task *task) {
+    (void)task;
+    client.loop = hand_loop(&hand, 0);
+    start_check("--cde-", 2, "cde", "de");
+    start_check("-b-de-", 3, "bde", "e");
+    start_check("a-c-e-", 2, "ace", "ce");  // the id does not tell how many fillers precede "c"
+    start_check("--cde-", 2, "abcde", "de");
+    start_check("--cde-", 2, "--cde-", "de");
+}
+
+Test(client_receiver, a_reader_behind_an_id_of_a_padded_batch_misses_nothing_of_the_cut_one) {
+    struct rt_task task;
+    hand_machine_init(&hand, 1);
+    hand_in_turn(&hand, cut_batches_read, &task);
+    hand_machine_fini(&hand);
+}
+
 static void non_persistent_batches_take(struct rt_task *task) {
     (void)task;
     topic.is_non_persistent = true;
